@@ -15,6 +15,7 @@ fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=build.rs");
     let mut files = Vec::new();
     collect(Path::new(HOME), &mut files)?;
+
     // A folder is listed in no order, and the same source must give the same program.
     files.sort();
     let mut archive = Vec::new();
@@ -25,6 +26,7 @@ fn main() -> io::Result<()> {
         archive.extend(format!("{} {}\n", content.len(), name.join("/")).bytes());
         archive.extend(content);
     }
+
     let packed = miniz_oxide::deflate::compress_to_vec(&archive, 9);
     let out = env::var_os("OUT_DIR").expect("cargo sets it");
     fs::write(Path::new(&out).join("scenarios.deflate"), packed)
@@ -34,9 +36,9 @@ fn collect(folder: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
         if entry.file_type()?.is_dir() {
-            collect(&entry.path(), files)?
+            collect(&entry.path(), files)?;
         } else {
-            files.push(entry.path())
+            files.push(entry.path());
         }
     }
     Ok(())

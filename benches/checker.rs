@@ -37,18 +37,22 @@ fn matrix() -> Vec<(String, Shape)> {
             },
         ));
     };
+
     for clients in [10, 100] {
         for stale in [false, true] {
             add(Workload::UniqueWrites, 1_000_000, clients, 1, 0, stale);
         }
     }
+
     add(Workload::UniqueWrites, 100_000, 10, 10, 0, false);
     add(Workload::UniqueWrites, 100_000, 10, 10, 0, true);
     add(Workload::UniqueWrites, 10_000, 10, 1, 10, false);
     add(Workload::UniqueWrites, 10_000, 10, 1, 10, true);
+
     for (operations, clients) in [(1_000, 30), (100_000, 10), (100_000, 30)] {
         add(Workload::FewValues, operations, clients, 1, 0, false);
     }
+
     add(Workload::FewValues, 10_000, 10, 1, 10, false);
     matrix
 }
@@ -64,12 +68,14 @@ fn judging(criterion: &mut Criterion) {
                 .expect("the model has these operations");
             judge(&case, &mut Budget::UNLIMITED.clone())
         };
+
         let expected = if shape.stale {
             Verdict::Invalid
         } else {
             Verdict::Valid
         };
         assert_eq!(judge(operations.clone()).verdict, expected, "{name}");
+
         let mut group = criterion.benchmark_group("judge");
         group
             .sample_size(10)

@@ -32,6 +32,7 @@ fn measure<P: Process + Clone>(
         world.run_until(SimTime::MAX, until, &mut ());
     };
     run(&mut world);
+
     let mut ahead = world.clone();
     run(&mut ahead);
     let mut group = c.benchmark_group("engine");
@@ -73,6 +74,7 @@ fn measure_raft(c: &mut Criterion, nodes: u32) {
         world.run_until(end, u64::MAX, &mut historian);
         historian.recorder.counts().ok
     };
+
     let mut group = c.benchmark_group("engine");
     group.throughput(Throughput::Elements(run(world.clone())));
     group.bench_function(format!("w4 raft {nodes}"), |b| {
@@ -90,6 +92,7 @@ fn measure_multi_paxos(c: &mut Criterion, nodes: u32) {
         world.run_until(end, u64::MAX, &mut historian);
         historian.recorder.counts().ok
     };
+
     let mut group = c.benchmark_group("engine");
     group.throughput(Throughput::Elements(run(world.clone())));
     group.bench_function(format!("w4 multi-paxos {nodes}"), |b| {
@@ -102,7 +105,8 @@ fn measure_multi_paxos(c: &mut Criterion, nodes: u32) {
 /// sweep would run them, and then a few under criterion's eye.
 fn measure_seeds(c: &mut Criterion) {
     const SEEDS: u64 = 1_000;
-    let (scenario, flaky) = (seeds::scenario(), seeds::flaky());
+    let scenario = seeds::scenario();
+    let flaky = seeds::flaky();
     for (name, scenario) in [("w5", &scenario), ("w5 flaky", &flaky)] {
         let begin = Instant::now();
         let operations: u64 = (0..SEEDS).map(|seed| seeds::run(scenario, seed)).sum();
@@ -113,6 +117,7 @@ fn measure_seeds(c: &mut Criterion) {
              time"
         );
     }
+
     let mut group = c.benchmark_group("engine");
     let mut seed = 0;
     let mut next = || {
@@ -131,6 +136,7 @@ fn engine(c: &mut Criterion) {
     for nodes in [5, 100, 1_000, 10_000, 100_000] {
         measure_gossip(c, &format!("w2 gossip {nodes}"), nodes, 1);
     }
+
     measure(
         c,
         "w2 gossip 100, faulty links",
@@ -138,6 +144,7 @@ fn engine(c: &mut Criterion) {
         messages,
         gossip::faulty(100),
     );
+
     for rumours in [1, 100, 1_000] {
         measure_gossip(
             c,
@@ -146,6 +153,7 @@ fn engine(c: &mut Criterion) {
             rumours,
         );
     }
+
     measure(c, "w3 heartbeats", 1_000_000, events, heartbeats::world());
     measure_raft(c, 3);
     measure_raft(c, 5);

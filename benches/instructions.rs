@@ -51,16 +51,16 @@ fn judged(workload: Workload, clients: u32, crashes: u64, times: u64) -> u64 {
         crashes,
         stale: false,
     };
-    let (history, specification) = (
-        history(shape),
-        Specification::new(ModelName::CasRegister, Value::Nil),
-    );
+    let history = history(shape);
+    let specification = Specification::new(ModelName::CasRegister, Value::Nil);
+
     let judged = || {
         let operations = history.operations().ok()?;
         let case = specification.case(&history, operations).ok()?;
         let report = judge(&case, &mut Budget::UNLIMITED.clone());
         (report.verdict == Verdict::Valid).then_some(report.operations.total())
     };
+
     (0..times).filter_map(|_| judged()).sum()
 }
 
@@ -73,6 +73,7 @@ fn main() {
     let (Some(workload), Some(nodes), Some(length)) = (told.first(), number(1), number(2)) else {
         return println!("instructions WORKLOAD NODES LENGTH; see instructions.sh");
     };
+
     let nodes = nodes as u32;
     let units = match workload.as_str() {
         "w1" => events(ping_pong::world(), length),
@@ -102,5 +103,6 @@ fn main() {
         "check-cas" => judged(Workload::FewValues, nodes, 0, length),
         _ => return println!("no such workload: {workload}"),
     };
+
     println!("{units}");
 }

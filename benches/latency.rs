@@ -49,6 +49,7 @@ fn scenario(name: &str, far: bool, surroundings: &str) -> Option<Scenario> {
         ("raft" | "multi-paxos", true) => (3, ELECTIONS_FAR),
         _ => (3, ""),
     };
+
     // More patience than the distance asks for would hide how soon there is a new leader.
     let retry = if far { "800ms" } else { "50ms" };
     let text = format!(
@@ -68,6 +69,7 @@ fn scenario(name: &str, far: bool, surroundings: &str) -> Option<Scenario> {
         name: name.into(),
         text: text.as_bytes(),
     };
+
     Some(scenario::read(source, &registry::specs()).unwrap_or_else(|wrong| panic!("{wrong:?}")))
 }
 
@@ -96,6 +98,7 @@ fn mean_latency(history: &History) -> u64 {
             .time
             .expect("a history of our own has times")
     };
+
     let timed = operations
         .iter()
         .filter(|operation| operation.outcome == Completion::Ok);
@@ -107,6 +110,7 @@ fn mean_latency(history: &History) -> u64 {
     let (count, sum) = latencies.fold((0, 0), |(count, sum), latency: SimDuration| {
         (count + 1, sum + latency.as_ns())
     });
+
     assert!(count > 0, "no operation succeeded");
     sum / count
 }
@@ -143,7 +147,9 @@ impl Measurement for SimulatedTime {
 
 impl ValueFormatter for SimulatedTime {
     fn scale_values(&self, _: f64, values: &mut [f64]) -> &'static str {
-        values.iter_mut().for_each(|value| *value /= 1e6);
+        for value in values.iter_mut() {
+            *value /= 1e6;
+        }
         "simulated ms"
     }
 
@@ -160,6 +166,7 @@ fn latency(c: &mut Criterion<SimulatedTime>) {
     for (surroundings, far, text) in SURROUNDINGS {
         let mut group = c.benchmark_group(surroundings);
         group.sampling_mode(SamplingMode::Flat);
+
         for name in registry::PROTOCOLS
             .iter()
             .map(|protocol| protocol.spec.name)
@@ -167,6 +174,7 @@ fn latency(c: &mut Criterion<SimulatedTime>) {
             let Some(scenario) = scenario(name, far, text) else {
                 continue;
             };
+
             // The first call is criterion's warm-up, which is over at once; each further one is a
             // sample.
             let mut seeds = 0..;
@@ -177,6 +185,7 @@ fn latency(c: &mut Criterion<SimulatedTime>) {
                 });
             });
         }
+
         group.finish();
     }
 }

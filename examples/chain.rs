@@ -64,6 +64,7 @@ impl Process for Node {
             id,
             operation,
         };
+
         match operation {
             Operation::Read { .. } if self.config.reads_anywhere => {
                 let answer = self.registers.execute(request);

@@ -61,6 +61,7 @@ impl Node {
             }
             _ => {}
         }
+
         let result = match command.request {
             Request::Add(job) => {
                 self.jobs.insert(job);
@@ -68,6 +69,7 @@ impl Node {
             }
             Request::Take => self.jobs.pop_first(),
         };
+
         self.latest.insert(command.client, (command.id, result));
         (result, true)
     }
@@ -129,9 +131,11 @@ impl Process for Node {
         if is_new && !(is_take && self.config.forgets_takes) {
             ctx.persist(command.clone());
         }
+
         if ctx.id() != NodeId(0) {
             return self.pass_on(command, ctx);
         }
+
         if let (Some(job), true, true) = (result, is_new, is_take) {
             ctx.observe(Taken(job));
         }
@@ -170,7 +174,9 @@ impl Worker {
             Request::Add(job) => ("add-job", Value::Int(job)),
             Request::Take => ("take-job", result.map_or(Value::Nil, Value::Int)),
         };
-        let (process, f, time) = (ctx.id().0.into(), Function::parse(f), Some(ctx.now()));
+        let process = ctx.id().0.into();
+        let f = Function::parse(f);
+        let time = Some(ctx.now());
         ctx.record(Event {
             process,
             kind,
@@ -195,6 +201,7 @@ impl Client<Node> for Worker {
             (RETRY, Some(request)) => self.send(request, ctx),
             (NEXT, None) if ctx.now() < self.schedule.end() => {
                 self.id = RequestId(self.id.0 + 1);
+
                 // A job has a random priority and a unique number.
                 let priority = ctx.workload().below(10) as i64;
                 let job =
@@ -222,6 +229,7 @@ impl Client<Node> for Worker {
         let Some(request) = self.open.filter(|_| id == self.id) else {
             return;
         };
+
         match response {
             Response::Done(result) => {
                 self.open = None;
@@ -257,18 +265,21 @@ impl Model for JobQueue {
         let Value::List(jobs) = jobs else {
             unreachable!("the state is a list")
         };
+
         let mut jobs = jobs.to_vec();
         if operation.f.name() == "add-job" {
             jobs.push(operation.input.clone());
             jobs.sort();
             return Some(jobs.into());
         }
+
         let first = if jobs.is_empty() {
             Value::Nil
         } else {
             jobs.remove(0)
         };
         let is_legal = operation.outcome != history::Completion::Ok || operation.output == first;
+
         is_legal.then(|| jobs.into())
     }
 }
@@ -320,6 +331,7 @@ fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
         forgets_takes: scenario.has_bug("jobs/forgets-takes"),
         repeats_requests: scenario.has_bug("jobs/repeats-requests"),
     };
+
     let worker = |client: u32| Worker {
         config: scenario.clients.clone(),
         schedule: OperationSchedule::new(&scenario.clients, client),
@@ -327,11 +339,13 @@ fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
         open: None,
         node: NodeId(0),
     };
+
     let monitor = JobMonitor {
         taken: BTreeSet::new(),
         earlier: Observations::default(),
         violations: Violations::new(&[TAKEN_ONCE]),
     };
+
     Simulation::<Node, _, _>::new(config)
         .with_clients((0..scenario.clients.clients).map(worker).collect())
         .with_monitor(monitor)

@@ -145,6 +145,7 @@ impl Process for FrontEnd {
         {
             return;
         }
+
         self.calls.retain(|_, call| call.client != client);
         let (session, sequence, op) = match request {
             Request::OpenSession => return self.call(client, id, KvRequest::OpenSession, ctx),
@@ -182,6 +183,7 @@ impl Process for FrontEnd {
                 },
             ),
         };
+
         self.call(
             client,
             id,
@@ -209,12 +211,14 @@ impl Process for FrontEnd {
         let Call::Response(call, response) = message else {
             return;
         };
+
         let Some(&PendingCall {
             client, id, server, ..
         }) = self.calls.get(&call)
         else {
             return;
         };
+
         let response = match response {
             KvResponse::NotLeader { leader } => {
                 // Without the id of another server, the front end waits for the timer.
@@ -232,8 +236,10 @@ impl Process for FrontEnd {
                 unreachable!("the Raft group keeps more sessions than there are clients")
             }
         };
+
         ctx.cancel_timer(call);
         self.calls.remove(&call);
+
         match response {
             Some(response) => ctx.reply(client, id, response),
             // The response to a refused request contains the current value of the lock.
@@ -279,6 +285,7 @@ impl Worker {
                 }
             }
         };
+
         ctx.send(self.node, self.id, request);
         ctx.set_timer(RETRY, self.retry);
     }
@@ -317,6 +324,7 @@ impl Client<FrontEnd> for Worker {
         } else {
             return;
         }
+
         self.send(ctx);
     }
 
@@ -336,6 +344,7 @@ impl Client<FrontEnd> for Worker {
                 if !self.is_holder {
                     self.lock = Some(acquired);
                 }
+
                 self.record(Kind::Ok, ctx);
                 if self.is_holder {
                     self.lock = before.map(|held| held - 1);
@@ -344,10 +353,12 @@ impl Client<FrontEnd> for Worker {
             }
             Response::Refused(value) if self.is_waiting => {
                 self.record(Kind::Fail, ctx);
-                (self.lock, self.is_holder) = (value, false);
+                self.lock = value;
+                self.is_holder = false;
             }
             _ => return,
         }
+
         self.is_waiting = false;
         ctx.cancel_timer(RETRY);
         let pause = self
@@ -389,7 +400,9 @@ fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
             .count(role)
             .expect("the key has a default") as u32
     };
-    let (front_ends, servers) = (count("front-end"), count("server"));
+
+    let front_ends = count("front-end");
+    let servers = count("server");
     let ignores_holder = scenario.has_bug("locks/ignores-holder");
     let timeout = scenario.estimate_slow_round_trip() * 4;
     let config = FrontEndConfig {
@@ -402,6 +415,7 @@ fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
         nodes: front_ends,
         config,
     };
+
     let server = RoleConfig {
         name: "servers",
         nodes: servers,
@@ -410,6 +424,7 @@ fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
             ..RaftConfig::with_node_count(servers)
         },
     };
+
     let worker = |client: u32| {
         FirstRoleClient(Worker {
             schedule: OperationSchedule::new(&scenario.clients, client),
@@ -424,6 +439,7 @@ fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
             is_waiting: false,
         })
     };
+
     Simulation::<TwoRoles<FrontEnd, Raft>, _, _>::new((front_end, server))
         .with_monitor(RoleMonitors::new((), LogMonitors::new(servers), front_ends))
         .with_clients((0..scenario.clients.clients).map(worker).collect())
@@ -456,6 +472,7 @@ mod tests {
         let scenario =
             read(source, &registry.specs()).unwrap_or_else(|problems| panic!("{problems}"));
         let outcome = registry.run(&scenario, Seed(1), &mut ());
+
         for kind in [Kind::Ok, Kind::Fail] {
             let count = outcome
                 .history

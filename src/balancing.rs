@@ -129,6 +129,7 @@ impl Balancer {
             ServerMetrics::default(),
         );
         self.refresh_loads_if_due(now);
+
         let count = candidates.len() as u64;
         let server = match self.settings.policy {
             BalancingPolicy::Random => candidates[draws.below(count) as usize],
@@ -155,9 +156,11 @@ impl Balancer {
                 }
             }
         };
+
         self.requests += 1;
         let metrics = &mut self.servers[server.index()];
-        (metrics.outstanding, metrics.latest_request) = (metrics.outstanding + 1, self.requests);
+        metrics.outstanding += 1;
+        metrics.latest_request = self.requests;
         BalancedRequest {
             server,
             sent_at: now,
@@ -188,10 +191,8 @@ impl Balancer {
     }
 
     fn look_up_load(&mut self, node: NodeId, now: SimTime) -> u64 {
-        let (metrics, is_current) = (
-            &mut self.servers[node.index()],
-            self.settings.refresh_interval.is_zero(),
-        );
+        let metrics = &mut self.servers[node.index()];
+        let is_current = self.settings.refresh_interval.is_zero();
         if is_current {
             metrics.calculate_load(self.settings, now)
         } else {
@@ -205,6 +206,7 @@ impl ServerMetrics {
         if settings.policy != BalancingPolicy::PeakEwma {
             return u64::from(self.outstanding);
         }
+
         // As in Finagle, each load calculation counts as a latency of 0, so that a server without
         // requests is tried again.
         self.add_latency(SimDuration::ZERO, now, settings.decay);
@@ -214,6 +216,7 @@ impl ServerMetrics {
         } else {
             self.latency_ns
         };
+
         (latency * f64::from(self.outstanding + 1)) as u64
     }
 
@@ -240,6 +243,7 @@ fn choose_lowest(
             mix_bits(tie_breaker ^ mix_bits(u64::from(node.0) + 1)),
         )
     };
+
     candidates
         .iter()
         .copied()
@@ -336,15 +340,18 @@ mod tests {
 
     #[test]
     fn peak_ewma_jumps_to_a_peak_and_then_decays() {
-        let (mut metrics, decay) = (ServerMetrics::default(), BalancingSettings::DEFAULT_DECAY);
+        let mut metrics = ServerMetrics::default();
+        let decay = BalancingSettings::DEFAULT_DECAY;
         metrics.add_latency(SimDuration::from_ms(1), time_from_ms(0), decay);
         metrics.add_latency(SimDuration::from_ms(100), time_from_ms(0), decay);
         metrics.outstanding = 1;
+
         let settings = BalancingSettings::new(BalancingPolicy::PeakEwma);
         assert_eq!(
             metrics.calculate_load(settings, time_from_ms(0)),
             200_000_000
         );
+
         // After the decay time, the load is 2 × 100 ms / e.
         assert_eq!(
             metrics.calculate_load(settings, time_from_ms(10_000)),

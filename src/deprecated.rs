@@ -132,6 +132,7 @@ pub fn simulate<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
     let simulation = simulation
         .with_admin_commands(admin)
         .with_max_damaged_disks(damaged_most);
+
     simulation
         .with_quorum(quorum)
         .with_recovery_time(patience)

@@ -37,6 +37,7 @@ impl Registry {
         let ProtocolSpec { name, section, .. } = protocol.spec;
         let is_known = self.protocols.iter().any(|other| other.spec.name == name);
         assert!(!is_known, "two protocols have the name `{name}`");
+
         let is_reserved = sections::is_reserved_name(name, &[]);
         assert!(
             !is_reserved,
@@ -48,6 +49,7 @@ impl Registry {
         );
         check_declared_names(&protocol.spec);
         self.protocols.push(protocol);
+
         self
     }
 
@@ -106,6 +108,7 @@ fn check_declared_names(spec: &ProtocolSpec) {
         is_valid,
         "the name of a protocol has only letters, digits, `-` and `_`, found `{protocol}`"
     );
+
     for BugSwitch { name, .. } in spec.bugs {
         let has_prefix = name
             .split_once('/')
@@ -115,12 +118,14 @@ fn check_declared_names(spec: &ProtocolSpec) {
             "the bug `{name}` needs a name that begins with `{protocol}/`"
         );
     }
+
     let keys = (
         "key",
         spec.section.keys.iter().map(|key| key.name).collect(),
     );
     let others =
         [Bug, Check, Command, Moment].map(|item| (item.name(), list_valid_names(item, &[*spec])));
+
     for (item, mut names) in [keys].into_iter().chain(others) {
         names.sort_unstable();
         for pair in names.windows(2) {

@@ -80,6 +80,7 @@ fn check_table(page: &str, header: &str, rows: &str) {
     let [heading, rule, rest] = rest.splitn(3, '\n').collect::<Vec<_>>()[..] else {
         panic!("{rest}")
     };
+
     let length = rest
         .lines()
         .take_while(|line| line.starts_with('|'))
@@ -137,6 +138,7 @@ impl Totals {
                 .as_ref()
                 .and_then(|one| one.found.as_ref())
                 .unwrap();
+
             totals.operations +=
                 outcome.operations.ok + outcome.operations.fail + outcome.operations.info;
             totals.unanswered += outcome.operations.info;
@@ -147,11 +149,13 @@ impl Totals {
             totals.dead += counter(&outcome, "max_dead_partitions");
             totals.partitions += counter(&outcome, "partitions_simulated");
             totals.duplicate_resolutions += counter(&outcome, "duplicate_resolutions");
+
             let has_timeouts = counter(&outcome, "paxos_rounds_timed_out") > 0;
             totals.single_node_clusters +=
                 u64::from(has_timeouts && counter(&outcome, "min_cluster_size") == 1);
             totals.skew_stops += counter(&outcome, "clock_skew_stops");
         }
+
         totals
     }
 
@@ -180,11 +184,13 @@ const FAULTS: [(&str, bool, bool); 13] = [
 /// Asserts the expected verdicts, and returns the rows of the table. Valid runs of SC are
 /// linearizable.
 fn measure_faults(seeds: u64) -> String {
-    let (mut rows, mut all) = (String::new(), BTreeMap::new());
+    let mut rows = String::new();
+    let mut all = BTreeMap::new();
     for (fault, may_lose, has_dead) in FAULTS {
         let modes = shipped::contestants(&format!("aerospike/{fault}"), &[]);
         let [sc, ap] = [0, 1].map(|mode| Totals::measure(&modes[mode].scenario, 0..seeds));
         assert_eq!([sc.stale, ap.dead, ap.skew_stops], [0; 3], "{fault}");
+
         // A dead partition is unavailable because its disks may have lost writes.
         assert_eq!(
             (sc.lost > 0, sc.dirty > 0 && !has_dead),
@@ -201,6 +207,7 @@ fn measure_faults(seeds: u64) -> String {
             !may_lose || fault == "pause" || ap.lost > 0,
             "{fault}: {ap:?}"
         );
+
         let percent = [&sc, &ap].map(|mode| format!("{:.1} %", mode.answered_percent()));
         let dead = sc.dead as f64 * 100.0 / sc.partitions as f64;
         let [sc_lost, lost, stale, dirty] =
@@ -212,6 +219,7 @@ fn measure_faults(seeds: u64) -> String {
         );
         all.insert(fault, (sc, ap));
     }
+
     for fault in ["split", "majority-down", "clock-skew"] {
         let (sc, ap) = &all[fault];
         assert!(
@@ -219,9 +227,12 @@ fn measure_faults(seeds: u64) -> String {
             "{fault}: {sc:?} {ap:?}"
         );
     }
+
     let split = &all["split"].1;
     assert!(split.lost > 0 && split.stale > 0, "{split:?}");
-    let (busy, blocked) = (&all["split-busy"].1, &all["fabric-blocked"].1);
+
+    let busy = &all["split-busy"].1;
+    let blocked = &all["fabric-blocked"].1;
     assert!(busy.duplicate_resolutions > 50 * seeds, "{busy:?}");
     assert_eq!(blocked.single_node_clusters, seeds, "{blocked:?}");
     rows
@@ -245,6 +256,7 @@ fn clock_skew_makes_the_older_write_win() {
             "extends = '{name}.toml'\ncontestant = [{{ name = 'ap' }}, {{ name = 'unused' }}]\n\
              aerospike = {{ mode = 'ap', conflict_resolution = 'last-update-time' }}"
         );
+
         // The last reads miss a write only if an older write has won.
         let count = |seed| {
             let operations = run_valid(&read_beside(&text), seed)
@@ -254,9 +266,12 @@ fn clock_skew_makes_the_older_write_win() {
             let model = Specification::new(ModelName::CasRegister, Value::Nil);
             Durability::of(&operations, &model).unwrap().lost.len()
         };
+
         count(0) + count(1)
     };
-    let (exact, skewed) = (count_lost("split"), count_lost("skewed-split"));
+
+    let exact = count_lost("split");
+    let skewed = count_lost("skewed-split");
     assert!(skewed > 10 * exact.max(1), "{exact} {skewed}");
 }
 
@@ -309,6 +324,7 @@ fn count_available_after_split(groups: &[Vec<u32>]) -> Vec<usize> {
         groups.len() as u64,
         "{groups:?}"
     );
+
     groups
         .iter()
         .map(|group| PARTITIONS - unavailable.0[&format!("n{}", group[0])])
@@ -333,11 +349,13 @@ fn all_splits_of_five_nodes_follow_the_rules() {
             groups[at].push(node);
             groups
         };
+
         splits = splits
             .iter()
             .flat_map(|groups| (0..=groups.len()).map(move |at| extend(groups, at)))
             .collect();
     }
+
     assert_eq!(splits.len(), 52);
     for groups in splits.iter().filter(|groups| groups.len() > 1) {
         for (group, available) in groups.iter().zip(count_available_after_split(groups)) {
@@ -359,6 +377,7 @@ fn joins_and_leaves_move_nearly_the_minimum() {
             moved.join < moved.min_join * 1.25 && moved.leave < moved.min_leave * 1.25,
             "{moved:?}"
         );
+
         let shares = [moved.join, moved.min_join, moved.leave, moved.min_leave];
         rows += &format!(
             "| {nodes} |{}\n",
@@ -367,6 +386,7 @@ fn joins_and_leaves_move_nearly_the_minimum() {
                 .concat()
         );
     }
+
     check_table(MANUAL, "| nodes | one joins", &rows);
 }
 
@@ -375,6 +395,7 @@ fn joins_and_leaves_move_nearly_the_minimum() {
 fn check_bug_scenario(bug: &str, correct_seeds: Range<u64>) -> Scenario {
     let scenario = shipped::scenario(&format!("bugs/{bug}"), &[]);
     assert_eq!(scenario.bugs, [bug]);
+
     let name = format!("| `{}` |", bug.split_once('/').unwrap().1);
     let row = read_page(BUG_PAGE)
         .lines()
@@ -387,18 +408,22 @@ fn check_bug_scenario(bug: &str, correct_seeds: Range<u64>) -> Scenario {
         row.contains(&format!("`{check}`")),
         "{bug} is detected by {check}"
     );
+
     let correct = Scenario {
         bugs: Vec::new(),
         ..scenario.clone()
     };
-    correct_seeds.for_each(|seed| drop(run_valid(&correct, seed)));
+    for seed in correct_seeds {
+        drop(run_valid(&correct, seed));
+    }
     scenario
 }
 
 #[test]
 fn each_bug_is_detected_by_its_scenario() {
-    BUGS.iter()
-        .for_each(|bug| drop(check_bug_scenario(bug.name, 0..1)));
+    for bug in BUGS.iter() {
+        drop(check_bug_scenario(bug.name, 0..1));
+    }
     assert_eq!(
         fs::read_dir(shipped::home().join("bugs/aerospike"))
             .unwrap()
@@ -417,6 +442,7 @@ fn table_of_bug_detections_is_up_to_date() {
             .count();
         let miss = 1.0 - found as f64 / seeds as f64;
         let median = (1..=seeds as i32).find(|tries| miss.powi(*tries) <= 0.5);
+
         (
             found,
             format!(
@@ -425,11 +451,13 @@ fn table_of_bug_detections_is_up_to_date() {
             ),
         )
     };
+
     let mut table =
         "bug,own_seeds,own_failures,own_median,hunt_seeds,hunt_failures,hunt_median\n".to_owned();
     for bug in BUGS.iter().map(|bug| bug.name) {
         let (found, own) = measure(&check_bug_scenario(bug, 0..50), 50);
         assert!(found >= 5, "{bug}: caught by {found} of 50 seeds");
+
         let mode = if bug == "aerospike/skips-replication" {
             "ap"
         } else {
@@ -442,6 +470,7 @@ fn table_of_bug_detections_is_up_to_date() {
         let (_, hunt) = measure(&shipped::scenario("hunt/aerospike", &set), 200);
         table += &format!("{bug},{own},{hunt}\n");
     }
+
     compare_or_bless(BUG_TABLE, &table);
 }
 
@@ -507,6 +536,7 @@ fn revive_ends_the_outage_and_accepts_the_loss() {
             .as_ref()
             .and_then(|one| one.found.as_ref())
             .unwrap();
+
         assert!(counter(&outcome, "records_rolled_back") > 0, "{base}");
         assert!(losses.lost > 0 && losses.unread == 0, "{base}: {losses:?}");
     }
@@ -552,6 +582,7 @@ fn liveness_is_checked_if_the_rules_allow_service() {
         );
         run_valid(&parse(&text).unwrap(), 0).not_judged.is_empty()
     };
+
     assert_eq!([1, 100].map(is_checked), [true, false]);
 }
 
@@ -578,6 +609,7 @@ fn racks_of_the_topology_survive_a_lost_region() {
             "max_unavailable_partitions",
         )
     };
+
     assert!(count_unavailable(false) > 0 && count_unavailable(true) == 0);
 }
 
@@ -589,12 +621,14 @@ fn restore_fills_an_empty_cluster() {
             ["records_backed_up", "records_restored"].map(|name| counter(&outcome, name)),
             [50, 50]
         );
+
         let reads = outcome
             .history
             .events
             .iter()
             .filter(|event| event.kind == Kind::Ok && event.f == Function::Read);
         let after: Vec<&Value> = reads.rev().take(50).map(|event| &event.value).collect();
+
         // The restore adds 10^12 to each value.
         assert!(
             after
@@ -603,6 +637,7 @@ fn restore_fills_an_empty_cluster() {
             "{name}: {after:?}"
         );
     }
+
     let too_late = shipped::scenario(
         "aerospike/restore-empty",
         &["aerospike.restore_at='29s'".to_owned()],
@@ -632,11 +667,13 @@ fn restore_policy_selects_the_overwritten_records() {
             0,
         );
         assert!(counter(&outcome, "records_resurrected") > 0);
+
         (
             counter(&outcome, "records_restored"),
             counter(&outcome, "records_backed_up"),
         )
     });
+
     // Live generations are never lower, so two of the policies restore only deleted records.
     assert!(
         0 < unique.0 && unique == generation && generation.0 < all.0 / 4,
@@ -658,9 +695,12 @@ fn migration_time_follows_the_limits() {
              {settings}"
         );
         let outcome = run_valid(&parse(&text).unwrap(), 0);
+
         SimDuration::from_ms(counter(&outcome, "max_migration_ms")).as_secs_f64()
     };
-    let (base, parallel) = (measure(""), measure("migrate_threads = 4"));
+
+    let base = measure("");
+    let parallel = measure("migrate_threads = 4");
     assert!(base > 3.0 && parallel < base / 2.0, "{base} {parallel}");
     assert!(measure("migrate_threads = 4\nmigrate_max_incoming = 1") > parallel * 2.0);
     assert!((measure("migrate_fill_delay = '5s'") - base - 5.0).abs() < 0.5);
@@ -677,6 +717,7 @@ fn migrations_that_outlast_the_run_are_counted() {
              aerospike.cold_records = 500_000"
         );
         let outcome = run_valid(&parse(&text).unwrap(), 0);
+
         [
             "fill_migrations",
             "migrations_unfinished",
@@ -684,7 +725,9 @@ fn migrations_that_outlast_the_run_are_counted() {
         ]
         .map(|name| counter(&outcome, name))
     };
-    let (cut, whole) = (measure("12s"), measure("100s"));
+
+    let cut = measure("12s");
+    let whole = measure("100s");
     assert!(cut[0] == 0 && cut[2] > 6_000, "{cut:?}");
     assert!(
         whole[0] > 0 && whole[0] == cut[1] && whole[1] == 0,
@@ -704,8 +747,10 @@ fn session_reads_can_be_stale_at_a_replaced_master() {
              }},\n\
              {{ kind = 'stop_clock', target = 'region:west', at = '5s', for = '15s' }}]"
         );
+
         run(&read_beside(&text), 0).verdict
     };
+
     assert_eq!(
         ["linearize", "session"].map(check),
         [Verdict::Valid, Verdict::Invalid]
@@ -772,6 +817,7 @@ fn only_settings_of_a_server_can_differ_between_nodes() {
         ));
         !found.is_err_and(|error| error.contains("cannot differ between nodes"))
     };
+
     let keys: Vec<&str> = spec
         .section
         .keys
@@ -822,6 +868,7 @@ fn stalled_backup_reports_its_remaining_scans() {
              faults = [{faults}]\naerospike = {{ backup_at = '8s', restore_at = '12s' }}"
         );
         let outcome = run_valid(&parse(&text).unwrap(), 0);
+
         [
             "backup_scans_left",
             "restore_writes_left",
@@ -830,6 +877,7 @@ fn stalled_backup_reports_its_remaining_scans() {
         ]
         .map(|name| counter(&outcome, name))
     };
+
     assert!(matches!(measure(""), [0, 0, 8_000..12_000, 12_000..15_000]));
     assert!(matches!(
         measure("{ kind = 'crash', target = [0, 3], at = '2s' }"),

@@ -25,6 +25,7 @@ fn events_do_not_allocate_in_steady_state() {
         0,
         "heartbeats"
     );
+
     // Arrays of timers still grow occasionally, when a node has more timers than ever before.
     for nodes in [5, 100, 300] {
         let grown = in_steady_state(gossip::world_of(nodes, 1), 1_000_000);

@@ -72,6 +72,7 @@ fn run_seeds(name: &str, seeds: u64) -> Vec<Outcome> {
     } else {
         Verdict::Valid
     };
+
     let run = |seed| {
         let outcome = registry::run(&scenario, Seed(seed), &mut ());
         assert_eq!(
@@ -86,8 +87,10 @@ fn run_seeds(name: &str, seeds: u64) -> Vec<Outcome> {
             "{name}, seed {seed}"
         );
         assert!(outcome.operations.ok > 100, "{name}, seed {seed}");
+
         outcome
     };
+
     (0..seeds).map(run).collect()
 }
 
@@ -132,6 +135,7 @@ fn count_timeouts(outcome: &Outcome) -> u64 {
         .filter(|event| event.time < Some(outcome.ended));
     let has_started =
         |event: &&Event| event.time > Some(SimTime::ZERO + SimDuration::from_secs(14));
+
     events
         .filter(has_started)
         .filter(|event| event.kind == Kind::Info)
@@ -173,6 +177,7 @@ fn check_faults(seeds: u64) -> String {
                 .reads
                 .map(SimDuration::as_ns)
         });
+
         let stale = summarise(&runs, |run| {
             Some(run.measures.staleness.as_ref()?.found?.stale)
         })
@@ -185,21 +190,25 @@ fn check_faults(seeds: u64) -> String {
                 .all(|ns| outage.contains(&(ns / 1_000_000_000))),
             "{name}: {writes:?}"
         );
+
         let is_expected = match anomaly {
             Anomaly::None => stale[2] == 0 && lost[2] == 0,
             Anomaly::StaleReads => stale[1] > 0 && lost[2] == 0,
             Anomaly::RareStaleReads => failovers[0] > 0 && lost[2] == 0,
             Anomaly::LostWrites => lost[1] > 0,
         };
+
         assert!(
             is_expected,
             "{name}: stale reads {stale:?}, lost writes {lost:?}, failovers {failovers:?}"
         );
+
         let seconds = |times: [u64; 3]| {
             times
                 .map(|ns| format!("{:.1}", ns as f64 / 1e9))
                 .join(" / ")
         };
+
         let description = shipped::scenario(&format!("arangodb/{name}"), &[])
             .description
             .unwrap();
@@ -209,11 +218,13 @@ fn check_faults(seeds: u64) -> String {
             .unwrap()
             .trim_end_matches('.');
         let cells = [writes, reads.unwrap()].map(seconds).join(" | ");
+
         format!(
             "| `{name}` | {fault}. | {cells} | {} |\n",
             [failovers, stale, lost].map(format_counts).join(" | ")
         )
     };
+
     FAULTS.iter().map(check).collect()
 }
 
@@ -228,6 +239,7 @@ fn compare_or_bless(path: &str, update: impl FnOnce(&str) -> String) {
     if std::env::var_os("ATROPOS_BLESS").is_some() {
         return fs::write(path, expected).unwrap();
     }
+
     assert!(
         stored == expected,
         "{} is outdated. It should be:\n{expected}",
@@ -263,9 +275,11 @@ fn table_of_shard_outages_is_up_to_date() {
         let cells = counters
             .map(|counter| format_counts(summarise_counter(&runs, counter)))
             .join(" | ");
+
         let timeouts = format_counts(summarise(&runs, |run| Some(count_timeouts(run))).unwrap());
         format!("| `{name}` | {cells} | {timeouts} |\n")
     });
+
     update_table("| scenario | outages", &rows.collect::<String>());
 }
 
@@ -301,7 +315,8 @@ fn choose_hunt(bug: &str) -> &'static str {
 fn table_of_bug_detections_is_up_to_date() {
     // The search ends after `wanted` failures.
     let measure = |scenario: &Scenario, max_seeds: u64, wanted: u64| {
-        let (mut seeds, mut found) = (0, 0);
+        let mut seeds = 0;
+        let mut found = 0;
         while seeds < max_seeds && found < wanted {
             found += u64::from(
                 registry::run(scenario, Seed(seeds), &mut ())
@@ -310,12 +325,14 @@ fn table_of_bug_detections_is_up_to_date() {
             );
             seeds += 1;
         }
+
         let miss = 1.0 - found as f64 / seeds as f64;
         let median = (1..=seeds as i32).find(|tries| miss.powi(*tries) <= 0.5);
         let median =
             median.unwrap_or_else(|| panic!("{} misses {:?}", scenario.name, scenario.bugs));
         (found, format!("{seeds},{found},{median}"))
     };
+
     let mut table =
         "bug,own_seeds,own_failures,own_median,hunt,hunt_seeds,hunt_failures,hunt_median\n"
             .to_owned();
@@ -330,6 +347,7 @@ fn table_of_bug_detections_is_up_to_date() {
         );
         table += &format!("{bug},{own},{hunt},{hunted}\n");
     }
+
     compare_or_bless("results/reference/arangodb-bugs.csv", |_| table);
 }
 
@@ -376,6 +394,7 @@ fn run_contestants(name: &str) -> Vec<Outcome> {
         runs.iter().all(|run| run.verdict == Verdict::Valid),
         "{name}"
     );
+
     runs
 }
 
@@ -388,6 +407,7 @@ fn only_synchronous_replication_loses_no_write() {
         lost[0] == 0 && (1..200).contains(&lost[1]) && lost[2] > 2_000,
         "{lost:?}"
     );
+
     for (run, visible) in runs.iter().zip(lost) {
         // The response to the last write of each client may not have arrived.
         assert!(
@@ -409,6 +429,7 @@ fn lost_host_stalls_fewer_shards_with_more_dbservers() {
         0 < outages[1] && outages[1] < outages[0] && outages[0] == outages[2],
         "{outages:?}"
     );
+
     for run in &runs {
         // The outage of the whole cluster is short, and no timeout cuts the latency of a stalled
         // shard.
@@ -460,10 +481,8 @@ fn scaling_scenario_reveals_lost_writes() {
         Seed(0),
         &mut (),
     );
-    let (visible, lost) = (
-        count_visible_losses(&run),
-        read_counter(&run, "acknowledged_writes_lost"),
-    );
+    let visible = count_visible_losses(&run);
+    let lost = read_counter(&run, "acknowledged_writes_lost");
     assert!(
         run.verdict == Verdict::Invalid && lost > 100 && visible > lost * 2 / 3,
         "{visible} of {lost}"
@@ -489,6 +508,7 @@ impl Watcher for Launches {
     fn traces(&self) -> bool {
         true
     }
+
     fn on_line(&mut self, line: TraceLine) {
         let launch = line
             .text
@@ -585,6 +605,7 @@ fn secondary_survives_the_host_of_its_primary() {
     assert!(
         read_counter(&run, "failovers") > 0 && read_counter(&run, "acknowledged_writes_lost") < 10
     );
+
     // Both primaries are now on the host `b`, and no spare is left.
     assert_eq!(
         ["shards_sharing_a_host", "secondaries_missing"].map(|name| read_counter(&run, name)),
@@ -605,6 +626,7 @@ fn lost_secondary_is_replaced_on_another_host() {
             "secondaries_missing",
             "shards_sharing_a_host",
         ];
+
         assert_eq!(
             counters.map(|name| read_counter(&run, name)),
             expected,
@@ -647,6 +669,7 @@ fn later_replicas_avoid_the_hosts_of_their_shard() {
             &settings,
             &format!("{}faults = [{fault}]", place_on_hosts(hosts)),
         );
+
         assert!(
             read_counter(&run, "shard_syncs") > 18,
             "{fault}: {:?}",
@@ -654,6 +677,7 @@ fn later_replicas_avoid_the_hosts_of_their_shard() {
         );
         assert_eq!(read_counter(&run, "shards_sharing_a_host"), 0, "{fault}");
     }
+
     let crowded = run_fast("dbservers = 3", &place_on_hosts("xxxxxaaa"));
     assert_eq!(read_counter(&crowded, "shards_sharing_a_host"), 3);
 }

@@ -33,6 +33,7 @@ fn validated(name: &str) -> (Option<i32>, String, String) {
         .output()
         .unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
+
     (
         output.status.code(),
         text(output.stdout),
@@ -44,20 +45,24 @@ fn validated(name: &str) -> (Option<i32>, String, String) {
 fn broken_scenarios_print_the_expected_errors() {
     let names = names();
     assert!(names.len() >= MIN_FILES, "{}", names.len());
+
     let bless = std::env::var_os("ATROPOS_BLESS").is_some();
     let mut differing = Vec::new();
     for name in &names {
         let (code, out, err) = validated(name);
         assert_eq!((code, out.as_str()), (Some(2), ""), "{name}: {err}");
+
         let golden = folder().join(name).with_extension("stderr");
         if bless {
             fs::write(&golden, &err).unwrap();
         }
+
         let expected = fs::read_to_string(&golden).unwrap_or_default();
         if err != expected {
             differing.push(format!("{name}\n--- expected\n{expected}--- found\n{err}"));
         }
     }
+
     assert!(
         differing.is_empty(),
         "{} differ:\n{}",
@@ -79,6 +84,7 @@ fn every_error_has_a_source_location() {
             .lines()
             .filter(|line| line.trim_start().starts_with("--> "))
             .count();
+
         assert!(
             errors > 0 && errors == places,
             "{name}: {errors} errors, {places} places\n{err}"

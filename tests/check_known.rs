@@ -17,6 +17,7 @@ fn initial(model: &str) -> Value {
         let entries = vec![("x".into(), 0.into()), ("y".into(), 0.into())];
         return Value::Map(Map::new(entries).unwrap());
     }
+
     if parameters.contains("init 0") {
         0.into()
     } else {
@@ -35,6 +36,7 @@ fn verdict(folder: &Path, file: &str, specification: &Specification) -> Verdict 
         .case(&history, operations)
         .unwrap_or_else(|e| panic!("{file}: {e}"));
     let report = judge(&case, &mut Budget::UNLIMITED.clone());
+
     if report.verdict == Verdict::Invalid {
         assert!(report.first_impossible.is_some(), "{file}");
     }
@@ -53,23 +55,30 @@ fn verdicts_match_known_histories() {
     let folder = Path::new(&folder);
     let manifest = fs::read_to_string(folder.join("MANIFEST.tsv")).unwrap();
     let mut checked = 0;
+
     for row in manifest.lines().skip(1) {
         let fields: Vec<&str> = row.split('\t').collect();
-        let (file, model, invokes, known) = (fields[0], fields[2], fields[3], fields[8]);
+        let file = fields[0];
+        let model = fields[2];
+        let invokes = fields[3];
+        let known = fields[8];
         let name = model.split(['(', ' ']).next().unwrap();
         let Ok(name) = ModelName::parse(name) else {
             continue;
         };
+
         let initial = if matches!(name, ModelName::Counter | ModelName::Set) {
             Value::Nil
         } else {
             initial(model)
         };
+
         let known = match known {
             _ if invokes == "0" => Verdict::Unknown,
             known if known.starts_with("NOT") || known.starts_with("INVALID") => Verdict::Invalid,
             _ => Verdict::Valid,
         };
+
         assert_eq!(
             verdict(folder, file, &Specification::new(name, initial)),
             known,
@@ -77,5 +86,6 @@ fn verdicts_match_known_histories() {
         );
         checked += 1;
     }
+
     assert!(checked > 120, "only {checked} files checked");
 }

@@ -28,6 +28,7 @@ fn measure_check(shape: Shape) -> AllocationInfo {
     } else {
         Verdict::Valid
     };
+
     measure(|| {
         let case = specification.case(&history, operations).unwrap();
         assert_eq!(

@@ -49,6 +49,7 @@ fn compare(contestants: &[Contestant], seeds: std::ops::Range<u64>) -> Compariso
         );
         comparison.take(&row);
     }
+
     comparison
 }
 
@@ -98,6 +99,7 @@ fn latencies_match_closed_forms_for_any_placement() {
     let trips = round_trips();
     let mut everywhere: Vec<&str> = trips.keys().map(|(from, _)| from.as_str()).collect();
     everywhere.dedup();
+
     let rtt = |a: &str, b: &str| rtt(&trips, a, b);
     for (n, start) in [(3, 0), (3, 7), (5, 3), (5, 11), (7, 5), (7, 16)] {
         let nodes: Vec<&str> = (0..n)
@@ -113,9 +115,11 @@ fn latencies_match_closed_forms_for_any_placement() {
             format!("topology.clients={clients:?}"),
             "clients.count=5".to_owned(),
         ];
+
         for Contestant { name, scenario } in contestants(NETWORK_ONLY, &set) {
             let seen = observe(&scenario, 1);
             assert_eq!(seen.regions, clients, "each client has a region of its own");
+
             for (place, client) in clients.iter().enumerate() {
                 let nearest = nodes.iter().min_by_key(|node| rtt(client, node)).unwrap();
                 let expected = match name.as_deref() {
@@ -152,11 +156,13 @@ fn identical_contestants_show_no_difference() {
          protocol = \"raft\"\n";
     let comparison = compare(&contestants(text, &[]), 0..12);
     assert_eq!(comparison.contestants[1].name, "raft-2");
+
     let mut compared = 0;
     for (place, measure) in atropos::compare::list_available_measures(&comparison) {
         let Some((contrast, _)) = comparison.contrast(0, 1, place) else {
             continue;
         };
+
         let difference = contrast.difference;
         assert_eq!(
             [difference.estimate, difference.low, difference.high],
@@ -167,6 +173,7 @@ fn identical_contestants_show_no_difference() {
         assert!(!contrast.is_detected());
         compared += 1;
     }
+
     assert!(compared >= 10, "{compared}");
 }
 
@@ -191,6 +198,7 @@ fn equal_samples_rarely_show_a_difference() {
                 .unwrap()
                 .is_detected()
         };
+
         let equal = tries.filter(|both| !detected(*both)).count();
         println!(
             "{}: no difference detected in {equal} of 100 tries",
@@ -214,7 +222,9 @@ fn pairing_narrows_confidence_intervals() {
                 .half_width()
                 * 2.0
         };
-        let (paired, apart) = (width(Pairing::Paired), width(Pairing::Unpaired));
+
+        let paired = width(Pairing::Paired);
+        let apart = width(Pairing::Unpaired);
         println!(
             "{name}: {paired:.4} ms wide in pairs, {apart:.4} ms without: {:.2} times",
             apart / paired
@@ -257,14 +267,17 @@ fn leader_load_limits_the_throughput() {
         "duration=4s",
         "node.service_time=50us",
     ];
+
     for Contestant { name, mut scenario } in shipped_contestants("saturation", &saturated) {
         if name.as_deref() == Some("abd") {
             continue; // ABD has no leader: all nodes have the same load.
         }
+
         scenario.seed = Seed(1);
         let mut seen = NodeLoad::default();
         let outcome = registry::run(&scenario, Seed(1), &mut seen);
         assert!(outcome.violation().is_none());
+
         let seconds = (scenario.duration.as_ns() - WARMUP_NS) as f64 / 1e9;
         let served = seen.completed as f64 / seconds;
         let leader = seen.handled.values().max().unwrap();

@@ -25,6 +25,7 @@ fn rows() -> Vec<Vec<String>> {
             .map(|cell| cell.trim().to_owned())
             .collect()
     };
+
     let rows = text
         .lines()
         .filter(|line| line.starts_with("| `") || line.starts_with("| the loss"));
@@ -65,6 +66,7 @@ fn every_fault_has_a_table_row() {
             "`{name}` needs exactly one row in docs/faults/tests.md"
         );
     }
+
     let scheduled = rows
         .iter()
         .filter(|row| !row[0].contains('.') && !row[0].starts_with("the "));
@@ -78,9 +80,10 @@ fn every_fault_has_a_table_row() {
 #[test]
 fn documented_tests_and_scenarios_exist() {
     let mut functions = BTreeSet::new();
-    ["tests", "src"]
-        .iter()
-        .for_each(|folder| tests(&root().join(folder), &mut functions));
+    for folder in ["tests", "src"].iter() {
+        tests(&root().join(folder), &mut functions);
+    }
+
     let text = read_page();
     // Names of tests have at least three underscores. Names of scenarios have dashes or are paths.
     let test_names = named(&text)
@@ -90,9 +93,11 @@ fn documented_tests_and_scenarios_exist() {
         .filter(|name| !name.contains(['/', '.', ' ']))
         .collect();
     assert!(test_names.len() > 40, "{test_names:?}");
+
     for test in test_names {
         assert!(functions.contains(test), "there is no test {test}");
     }
+
     let scenario = |name: &str| {
         let path = if name.contains('/') {
             name.to_owned()
@@ -101,13 +106,15 @@ fn documented_tests_and_scenarios_exist() {
         };
         root().join(format!("scenarios/{path}.toml")).is_file()
     };
+
     for row in rows() {
         let effect = row[2].contains('`') || row[2] == "the same" || row[2].ends_with("below");
         assert!(row[1].contains('`') && effect, "{row:?}");
-        named(&row[3])
-            .iter()
-            .for_each(|name| assert!(scenario(name), "there is no scenario {name}"));
+        for name in named(&row[3]).iter() {
+            assert!(scenario(name), "there is no scenario {name}");
+        }
     }
+
     let faults = fs::read_dir(root().join("scenarios/faults")).unwrap();
     for name in faults.map(|entry| entry.unwrap().path()) {
         let name = name.file_stem().unwrap().to_str().unwrap().to_owned();

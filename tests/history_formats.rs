@@ -40,8 +40,10 @@ fn all_formats_parse_to_the_same_operations() {
             Some(format),
             "{file}"
         );
+
         let history = load(&path);
         assert_eq!(count_by_kind(&history), [6, 3, 1, 1], "{file}");
+
         let operations = history.operations().unwrap();
         let fields = operations.into_iter().map(|operation| {
             // Keys are not compared: a Jepsen log contains them only for independent keys.
@@ -53,9 +55,12 @@ fn all_formats_parse_to_the_same_operations() {
                 operation.outcome,
             )
         });
+
         found.push(fields.collect::<Vec<_>>());
     }
+
     assert_eq!(Completion::Info, found[0][5].4);
+
     // Porcupine's format has different functions, so only processes and outcomes are compared.
     assert!(
         found
@@ -100,6 +105,7 @@ fn manifest(folder: &Path) -> Vec<Known> {
             "edn-lines with :key" => Format::Porcupine,
             edn => Format::parse(&edn[..3]).expect("EDN"),
         };
+
         let count = |field: usize| fields[field].parse().expect("a count");
         Known {
             file: fields[0].to_owned(),
@@ -107,6 +113,7 @@ fn manifest(folder: &Path) -> Vec<Known> {
             counts: [count(3), count(4), count(5), count(6)],
         }
     });
+
     rows.collect()
 }
 
@@ -122,6 +129,7 @@ fn known_histories_have_expected_event_counts() {
     );
     let known = manifest(&folder);
     assert!(known.len() >= 100, "only {} histories", known.len());
+
     let mut wrong = Vec::new();
     for Known {
         file,
@@ -131,10 +139,12 @@ fn known_histories_have_expected_event_counts() {
     {
         let bytes = fs::read(folder.join(file)).expect("a file of the manifest");
         let detected = Format::detect(&bytes);
+
         // The format of an empty file cannot be detected from its content.
         if !bytes.is_empty() && detected != Some(*format) {
             wrong.push(format!("{file}: detected {detected:?}, but it is {format}"));
         }
+
         let history = load(&folder.join(file));
         if count_by_kind(&history) != *counts {
             wrong.push(format!(
@@ -142,6 +152,7 @@ fn known_histories_have_expected_event_counts() {
                 count_by_kind(&history)
             ));
         }
+
         match history.operations() {
             Ok(operations) if operations.len() != counts[0] => {
                 wrong.push(format!("{file}: not all are operations"));
@@ -150,6 +161,7 @@ fn known_histories_have_expected_event_counts() {
             Err(error) => wrong.push(format!("{file}: {error}")),
         }
     }
+
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     println!("{} histories", known.len());
 }

@@ -66,7 +66,9 @@ impl Process for Faulty {
         match self.0 {
             Mistake::SendsToItselfForever => ctx.send(ctx.id(), Message(0)),
             Mistake::SendsHugeMessages => {
-                (0..20).for_each(|_| ctx.send(NodeId(1), Message(u32::MAX)))
+                for _ in 0..20 {
+                    ctx.send(NodeId(1), Message(u32::MAX));
+                }
             }
             Mistake::SendsToMissingNode => ctx.send(NodeId(9), Message(0)),
             Mistake::Panics => panic!("the log is empty"),
@@ -77,6 +79,7 @@ impl Process for Faulty {
                 ctx.observe(COUNTER.fetch_add(1, Ordering::Relaxed));
             }
         }
+
         if matches!(self.0, Mistake::GrowsItsState | Mistake::GrowsItsDisk) {
             ctx.set_timer((), SimDuration::from_us(20));
         }
@@ -124,6 +127,7 @@ fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
         .find(|(name, _)| scenario.bugs[0] == *name)
         .expect("a test sets one bug")
         .1;
+
     Simulation::<Faulty, _, _>::new(mistake)
         .with_clients(ServiceClient::all(
             DirectService,
@@ -144,6 +148,7 @@ fn run_mistake(bug: &str) -> (Verdict, String) {
         clients = {{ reads = 1, writes = 0, cas = 0 }}
         limits.events_at_once = 10000"
     );
+
     run_scenario(FAULTY, &text)
 }
 
@@ -164,6 +169,7 @@ fn run_scenario(protocol: Protocol, text: &str) -> (Verdict, String) {
             .collect();
         result = Some((outcome.verdict, details.join("\n")));
     });
+
     result.expect("the sweep has one seed")
 }
 
@@ -218,6 +224,7 @@ fn memory_limit_ends_a_run_with_growing_nodes() {
             .detail
             .clone()
             .unwrap_or_default();
+
         assert_eq!(outcome.verdict, Verdict::Unknown);
         assert!(
             detail.contains("n0") && detail.ends_with("see `limits.memory_bytes`"),
@@ -254,6 +261,7 @@ impl Client<Faulty> for FaultyClient {
     fn start(&mut self, _: &mut ClientContext<Faulty>) {
         panic!("the client has no address");
     }
+
     fn on_response(&mut self, _: NodeId, _: RequestId, _: Reply, _: &mut ClientContext<Faulty>) {}
     fn on_timer(&mut self, _: ClientTimer, _: &mut ClientContext<Faulty>) {}
 }
@@ -268,6 +276,7 @@ impl Model for FaultyModel {
     fn initial(&self) -> Value {
         Value::Nil
     }
+
     fn effect(&self, _: &history::HistoryOperation) -> Result<Effect<Value>, String> {
         panic!("the model has no rules")
     }
@@ -291,17 +300,21 @@ fn panics_of_clients_and_models_name_no_wrong_event() {
             .with_model(FaultyModel)
             .run(scenario, seed, watcher)
     });
+
     // The nodes panic later.
     let text = |protocol: &str| format!("protocol = '{protocol}'\nnodes = 3\nduration = '500ms'");
     let (verdict, details) = run_scenario(client, &text("client"));
     assert_eq!(verdict, Verdict::Invalid);
+
     let is_expected = details.starts_with("at 0.000000000s: the client has no address (at ");
     assert!(
         is_expected && !details.contains("while handling"),
         "{details}"
     );
+
     let (verdict, details) = run_scenario(model, &text("model"));
     assert_eq!(verdict, Verdict::Invalid);
+
     let is_expected = details.ends_with("; while checking the history");
     assert!(
         is_expected && details.contains(": the model has no rules (at "),
@@ -328,11 +341,13 @@ fn admin_commands_need_a_parser() {
     });
     let (verdict, details) = run_scenario(complete, text);
     assert_eq!(verdict, Verdict::Valid, "{details}");
+
     let incomplete = create(|scenario, seed, watcher| {
         create_raft_simulation(scenario).run(scenario, seed, watcher)
     });
     let (verdict, details) = run_scenario(incomplete, text);
     assert_eq!(verdict, Verdict::Invalid);
+
     let expected =
         "fault 1 (`admin`): `Simulation::with_admin_commands` sets no parser for `campaign`";
     assert!(details.contains(expected), "{details}");

@@ -36,6 +36,7 @@ fn random_schedule(seed: u64) -> String {
         pick(&["0.0", "0.02", "0.2"]),
         pick(&["0.0", "0.1"])
     );
+
     // On a FIFO link, one message with a heavy-tailed latency delays all later messages, possibly
     // for minutes.
     let fifo = if latency.contains("pareto") {
@@ -54,6 +55,7 @@ fn random_schedule(seed: u64) -> String {
         "[disk]\nsync = {sync}\ntorn = {}",
         pick(&["0.0", "1.0"])
     );
+
     let think = pick(&[
         "\"0.5ms\"",
         "\"5ms\"",
@@ -72,6 +74,7 @@ fn random_schedule(seed: u64) -> String {
     );
     let _ = writeln!(text, "[raft]\nmax_entries = {}", pick(&["1", "4", "64"]));
     let _ = writeln!(text, "max_in_flight = {}", pick(&["1", "8", "1024"]));
+
     for _ in 0..4 {
         let every = pick(&["230ms", "700ms", "1900ms", "5s"]);
         let lasts = pick(&["1ms", "90ms", "400ms", "3s"]);
@@ -83,6 +86,7 @@ fn random_schedule(seed: u64) -> String {
             "\"all\"",
             "0",
         ]);
+
         // `minority` selects no node in a cluster of one or two, which atropos rejects.
         let is_empty = target == "\"minority\"" && ["1", "2"].contains(&&*nodes);
         let target = if is_empty {
@@ -90,6 +94,7 @@ fn random_schedule(seed: u64) -> String {
         } else {
             target
         };
+
         let fault = match pick(&[
             "crash",
             "pause",
@@ -121,13 +126,16 @@ fn random_schedule(seed: u64) -> String {
             }
             kind => format!("kind = \"{kind}\"\ntarget = {target}\nfor = \"{lasts}\""),
         };
+
         let _ = writeln!(text, "[[faults]]\nevery = \"{every}\"\n{fault}");
     }
+
     text
 }
 
 fn assert_valid(seeds: std::ops::Range<u64>) {
-    let (mut progress, mut total) = (0, 0);
+    let mut progress = 0;
+    let mut total = 0;
     for seed in seeds {
         let text = random_schedule(seed);
         let Outcome {
@@ -140,6 +148,7 @@ fn assert_valid(seeds: std::ops::Range<u64>) {
         progress += u64::from(operations.ok > 20);
         total += 1;
     }
+
     // Some schedules never leave a majority available for long enough.
     assert!(
         progress * 2 > total,
@@ -176,6 +185,7 @@ fn with_node_and_disk_faults(text: &str, seed: u64) -> String {
         text,
         "[[faults]]\nkind = \"rolling_restart\"\nevery = \"2s\"\nfor = \"50ms\"\nup = \"200ms\""
     );
+
     for _ in 0..4 {
         let every = pick(&["310ms", "900ms", "2300ms", "5s"]);
         let lasts = pick(&["1ms", "90ms", "400ms", "2s"]);
@@ -215,13 +225,16 @@ fn with_node_and_disk_faults(text: &str, seed: u64) -> String {
             ),
             kind => format!("kind = \"{kind}\"\ntarget = {target}\nfor = \"{lasts}\""),
         };
+
         let _ = writeln!(text, "[[faults]]\nevery = \"{every}\"\n{fault}");
     }
+
     text
 }
 
 fn assert_valid_with_node_and_disk_faults(seeds: std::ops::Range<u64>) {
-    let (mut hits, mut total) = (0, 0);
+    let mut hits = 0;
+    let mut total = 0;
     for seed in seeds {
         let text = with_node_and_disk_faults(&random_schedule(seed), seed);
         let Outcome {
@@ -231,10 +244,12 @@ fn assert_valid_with_node_and_disk_faults(seeds: std::ops::Range<u64>) {
             ..
         } = registry::run(&scenario(&text), Seed(seed), &mut ());
         assert_ne!(verdict, Verdict::Invalid, "seed {seed}: {checks:?}\n{text}");
+
         let disk_errors = counters.syncs_failed + counters.writes_refused + counters.records_rotted;
         hits += u64::from(disk_errors + counters.disks_lost > 0);
         total += 1;
     }
+
     assert!(
         hits * 2 > total,
         "only {hits} of {total} schedules damaged a disk"
@@ -261,6 +276,7 @@ fn recovers_after_faults(text: &str, seed: u64) -> Option<bool> {
     if scenario.network.links.loss > atropos::base::Probability::new(0.1).unwrap() {
         return None;
     }
+
     let until = |fault: &atropos::faults::Fault| match fault.action.kind() {
         "rolling_restart" => 15_000_000_000,
         _ => 8_000_000_000,
@@ -268,6 +284,7 @@ fn recovers_after_faults(text: &str, seed: u64) -> Option<bool> {
     scenario
         .faults
         .retain(|fault| fault.when.find_earliest_occurrence().as_ns() < until(fault));
+
     let outcome = registry::run(&scenario, Seed(seed), &mut ());
     Some(outcome.history.events.iter().any(|event| {
         event.kind == atropos::history::Kind::Ok
@@ -294,6 +311,7 @@ fn raft_serves_clients_after_node_and_disk_faults() {
     for seed in 0..80 {
         let text = with_node_and_disk_faults(&random_schedule(seed), seed);
         let text = text.replace("[[faults]]\n", "[[faults]]\nuntil = \"8s\"\n");
+
         // Restarts continue after the other faults end, to restart fail-stopped nodes.
         let restarts = "kind = \"rolling_restart\"\n";
         let text = text.replace(
@@ -308,5 +326,6 @@ fn raft_serves_clients_after_node_and_disk_faults() {
         );
         with_verdict += u64::from(recovers.is_some());
     }
+
     assert!(with_verdict > 40);
 }

@@ -53,6 +53,7 @@ fn scenarios() -> Vec<(String, Scenario)> {
             shipped::scenario(&name, &[]),
         )
     };
+
     names.map(load).collect()
 }
 
@@ -72,6 +73,7 @@ fn raft_tolerates_each_fault_alone() {
             1,
             "{name} must expect one effect of its fault"
         );
+
         let mut seen = 0;
         for seed in (0..5).map(Seed) {
             let outcome = registry::run(&scenario, seed, &mut ());
@@ -88,6 +90,7 @@ fn raft_tolerates_each_fault_alone() {
             );
             seen += u32::from(RunResults::new(&scenario, &outcome, &[]).sometimes[0].seen);
         }
+
         assert!(
             seen >= 3,
             "{name}: {:?} in {seen} of 5 runs",
@@ -100,7 +103,9 @@ fn raft_tolerates_each_fault_alone() {
 /// link effect.
 #[test]
 fn every_fault_that_raft_tolerates_has_a_scenario() {
-    let (mut kinds, mut shapes, mut effects) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+    let mut kinds = BTreeSet::new();
+    let mut shapes = BTreeSet::new();
+    let mut effects = BTreeSet::new();
     let mut settings = BTreeSet::new();
     for (_, scenario) in scenarios_with_faults() {
         kinds.extend(
@@ -108,6 +113,7 @@ fn every_fault_that_raft_tolerates_has_a_scenario() {
                 .iter()
                 .map(|fault| fault.kind),
         );
+
         for fault in &scenario.faults {
             kinds.insert(fault.action.kind());
             match &fault.action {
@@ -127,13 +133,16 @@ fn every_fault_that_raft_tolerates_has_a_scenario() {
                 _ => {}
             }
         }
+
         let clock = scenario.clock;
         settings.extend((!clock.offset.is_zero()).then_some("offset"));
         settings.extend((clock.drift > 0).then_some("drift"));
         settings.extend(clock.poll.map(|_| "poll"));
         settings.extend(scenario.network.links.buffer.map(|_| "buffer"));
     }
+
     assert_eq!(kinds, TOLERATED_FAULTS.iter().copied().collect());
+
     let all = [
         "bridge",
         "chain",
@@ -167,6 +176,7 @@ fn row(name: &str, summary: &Value) -> String {
         valid as f64 >= MIN_VALID * SEEDS as f64,
         "{name}: only {valid} are valid"
     );
+
     let sight = &summary["sometimes"][0];
     let (effect, hits, runs) = match sight["sight"].as_str() {
         None => ("", String::new(), String::new()),
@@ -176,6 +186,7 @@ fn row(name: &str, summary: &Value) -> String {
                 runs as f64 >= FaultCoverage::MIN_SHARE * SEEDS as f64,
                 "{name}: {effect} in {runs} runs"
             );
+
             let hits = summary["coverage"][effect]["median"].as_u64();
             (
                 effect,
@@ -184,6 +195,7 @@ fn row(name: &str, summary: &Value) -> String {
             )
         }
     };
+
     let events = [
         "operations_ok",
         "leader_terms",
@@ -192,6 +204,7 @@ fn row(name: &str, summary: &Value) -> String {
     ]
     .map(median);
     let [ok, terms, deposed, conflicts] = events;
+
     format!("{name},{SEEDS},{valid},{ok},{terms},{deposed},{conflicts},{effect},{hits},{runs}\n")
 }
 
@@ -237,11 +250,13 @@ fn raft_fault_sweeps_match_reference_results() {
         .unwrap();
     let stdout = String::from_utf8(swept.stdout).unwrap();
     assert_eq!(swept.status.code(), Some(0), "{stdout}");
+
     let mut table = HEADER.to_owned();
     for (name, _) in scenarios() {
         let summary = results.read(&format!("faults/{name}/sweep.json"));
         table += &row(&name, &serde_json::from_str(&summary).unwrap());
     }
+
     let path = root().join("results/reference/faults.csv");
     if std::env::var_os("ATROPOS_BLESS").is_some() {
         fs::write(&path, &table).unwrap();

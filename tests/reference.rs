@@ -40,6 +40,7 @@ fn read(protocol: &ProtocolSpec, text: &str) -> Scenario {
             text,
         })
     };
+
     let source = Source {
         path: "example.toml",
         name: "example".to_owned(),
@@ -49,6 +50,7 @@ fn read(protocol: &ProtocolSpec, text: &str) -> Scenario {
         .opener(&open)
         .read_all(source, ContestantSelection::All);
     let mut all = all.unwrap_or_else(|found| panic!("{text}\n{}", found.render(false)));
+
     all.swap_remove(0).scenario
 }
 
@@ -74,6 +76,7 @@ fn faults_that_break_lease_reads_are_documented() {
         .flat_map(|key| key.unless)
         .copied()
         .collect();
+
     assert!(faults.contains(&"stop_clock"), "{faults:?}");
     for kind in list_schedulable_fault_kinds().filter(|kind| faults.contains(&kind.name)) {
         assert!(kind.doc.contains("Lease reads"), "{}", kind.name);
@@ -114,6 +117,7 @@ fn committed_schema_and_guide_are_up_to_date() {
         if std::env::var_os("ATROPOS_BLESS").is_some() {
             fs::write(&path, &text).unwrap();
         }
+
         let committed = fs::read_to_string(&path).unwrap_or_default();
         let line = text
             .lines()
@@ -140,6 +144,7 @@ fn names() -> Vec<(String, &'static str)> {
         };
         (name, key.doc)
     };
+
     for entry in list_sections(&specs) {
         let section = entry.section;
         if !section.name.is_empty() {
@@ -147,6 +152,7 @@ fn names() -> Vec<(String, &'static str)> {
         }
         names.extend(section.keys.iter().map(|key| of(section.name, key)));
     }
+
     for kind in list_schedulable_fault_kinds() {
         names.push((kind.name.to_owned(), kind.doc));
         names.extend(
@@ -155,12 +161,14 @@ fn names() -> Vec<(String, &'static str)> {
                 .map(|key| of(&format!("faults.{}", kind.name), key)),
         );
     }
+
     names.extend(
         OBSERVATIONS
             .iter()
             .map(|observation| (observation.name.to_owned(), observation.doc)),
     );
     names.extend(ModelName::ALL.map(|model| (model.name().to_owned(), model.doc())));
+
     for spec in &specs {
         names.push((spec.name.to_owned(), spec.doc));
         names.extend(spec.bugs.iter().map(|bug| (bug.name.to_owned(), bug.doc)));
@@ -180,6 +188,7 @@ fn names() -> Vec<(String, &'static str)> {
                 .map(|command| (command.name.to_owned(), command.doc)),
         );
     }
+
     names
 }
 
@@ -198,6 +207,7 @@ fn every_name_is_documented_and_explained() {
             "{name}"
         );
         assert!(guide.contains(doc), "{name}: {doc}");
+
         let topics = reference.find_topics(&name);
         let explanation = one_line(&reference.explain_topics(&topics));
         assert!(
@@ -209,6 +219,7 @@ fn every_name_is_documented_and_explained() {
             "{name} has a description of several lines"
         );
     }
+
     for CounterSpec { names, doc, .. } in COUNTERS {
         assert!(
             guide.contains(*doc)
@@ -218,6 +229,7 @@ fn every_name_is_documented_and_explained() {
             "{names:?}"
         );
     }
+
     for kind in registry::specs().iter().flat_map(|spec| spec.message_kinds) {
         let explanation = one_line(&reference.explain_topics(&reference.find_topics(kind)));
         assert!(
@@ -225,12 +237,14 @@ fn every_name_is_documented_and_explained() {
             "{kind} has no description"
         );
     }
+
     for target in Target::WORDS
         .into_iter()
         .chain(["zone:eu-west-1/a", "role:server/leader"])
     {
         assert!(guide.contains(&format!("\n| `{target:?}` | ")), "{target}");
     }
+
     let overview = reference.format_overview_of_keys();
     for entry in list_sections(&registry::specs()) {
         assert!(
@@ -238,6 +252,7 @@ fn every_name_is_documented_and_explained() {
             "{}",
             entry.header()
         );
+
         for key in entry.section.keys {
             assert!(
                 overview.contains(&format!("    {} ", key.name)),
@@ -258,6 +273,7 @@ fn short_names_find_all_matching_topics() {
             .map(Topic::topic_name)
             .collect::<Vec<_>>()
     };
+
     assert_eq!(
         found("loss"),
         ["network.loss", "network.link.loss", "faults.degrade.loss"]
@@ -285,6 +301,7 @@ fn short_names_find_all_matching_topics() {
         reference.find_similar_name("network.los").as_deref(),
         Some("network.loss")
     );
+
     // Several faults share this key, but its description appears once.
     let explanation = reference.explain_topics(&reference.find_topics("target"));
     assert_eq!(
@@ -303,6 +320,7 @@ fn every_example_is_a_valid_scenario() {
         let Some(example) = reference.create_example_scenario(&topic) else {
             continue;
         };
+
         let own = specs.iter().find(|spec| match topic {
             Topic::Protocol(other)
             | Topic::Bug(other, _)
@@ -323,6 +341,7 @@ fn every_example_is_a_valid_scenario() {
         read(protocol, &scenario_of(protocol, &example));
         examples += 1;
     }
+
     assert!(examples > 80, "{examples}");
 }
 
@@ -354,12 +373,14 @@ fn full_scenario_is_valid_with_and_without_comments() {
             (scenario.protocol.as_str(), scenario.faults.len()),
             (protocol.name, 1)
         );
+
         let uncommented = uncommented(&starter);
         let whole = read(protocol, &uncommented);
         assert!(
             whole.faults.len() >= list_schedulable_fault_kinds().count() - 1,
             "{uncommented}"
         );
+
         for entry in list_sections(std::slice::from_ref(protocol)) {
             for key in entry.section.keys {
                 let line = uncommented.lines().any(|line| {
@@ -381,6 +402,7 @@ fn first_scenario_is_valid_and_its_bug_is_found() {
         let text = reference.format_starter_scenario(protocol);
         let moves = usize::from(protocol.name == "sharded");
         assert_eq!(read(protocol, &text).faults.len(), 2 + moves, "{text}");
+
         let outcome = registry::run(&read(protocol, &text), Seed(1), &mut ());
         assert_eq!(
             outcome.verdict,
@@ -389,6 +411,7 @@ fn first_scenario_is_valid_and_its_bug_is_found() {
             protocol.name,
             outcome.checks
         );
+
         // Few seeds are enough to find the suggested bug.
         let with_bug = read(protocol, &uncommented(&text));
         let is_found =
@@ -430,6 +453,7 @@ fn full_scenario_of_a_minimal_protocol_is_valid() {
             .format_scenario_guide()
             .contains("The protocol has no planted bugs.")
     );
+
     let explanation = reference.explain_topics(&reference.find_topics("crash"));
     assert!(
         explanation.contains("tolerated by  no protocol"),

@@ -35,8 +35,10 @@ fn all() -> Vec<(String, Scenario)> {
 fn every_scenario_parses_and_has_a_description() {
     let all = all();
     assert!(all.len() >= 6);
+
     for (name, scenario) in all {
         assert!(scenario.description.is_some(), "{name} has no description");
+
         // A scenario without a bug may expect `invalid` if no correct protocol tolerates its
         // faults.
         let fatal = scenario
@@ -50,6 +52,7 @@ fn every_scenario_parses_and_has_a_description() {
             may_lose || is_canary == must_fail,
             "{name}: must be a canary exactly if it has bugs or expects `invalid`"
         );
+
         let expects = scenario.expect.is_some();
         assert!(
             scenario.bugs.is_empty() || !expects,
@@ -71,6 +74,7 @@ fn assert_scenarios_pass(seeds: Range<u64>) {
         {
             continue;
         }
+
         scenario.duration = SimDuration::from_secs(20);
         let count_operations = |seed| {
             let outcome = registry::run(&scenario, Seed(seed), &mut ());
@@ -82,6 +86,7 @@ fn assert_scenarios_pass(seeds: Range<u64>) {
             );
             outcome.operations.ok
         };
+
         let operations: Vec<u64> = seeds.clone().map(count_operations).collect();
         // A hunt has few operations outside its faults, and its faults can prevent nearly all of
         // them.
@@ -109,6 +114,7 @@ fn forgotten_vote_is_detected_within_200_seeds() {
     let scenario = shipped::scenario("canary/raft-forgets-vote", &[]);
     let outcome = registry::run(&scenario, scenario.seed, &mut ());
     assert_eq!(outcome.verdict, Verdict::Invalid, "the scenario's own seed");
+
     let caught = (0..200).map(Seed).find_map(|seed| {
         let outcome = registry::run(&scenario, seed, &mut ());
         outcome.violation().cloned()
@@ -117,6 +123,7 @@ fn forgotten_vote_is_detected_within_200_seeds() {
         caught.expect("caught within 200 seeds").name,
         "election-safety"
     );
+
     // Without the bug, the same seeds pass.
     let correct = Scenario {
         bugs: Vec::new(),
@@ -149,12 +156,15 @@ fn disk_fault_canaries_fail_within_200_seeds() {
             Verdict::Invalid,
             "{name}: the scenario's own seed"
         );
+
         let caught = |seed| {
             registry::run(&scenario, Seed(seed), &mut ())
                 .violation()
                 .is_some()
         };
+
         assert!((1..200).any(caught), "{name}: not caught within 200 seeds");
+
         let correct = Scenario {
             bugs: Vec::new(),
             ..scenario
@@ -162,6 +172,7 @@ fn disk_fault_canaries_fail_within_200_seeds() {
         if name == "lying-disk" {
             continue;
         }
+
         for seed in (0..20).map(Seed) {
             let outcome = registry::run(&correct, seed, &mut ());
             assert!(
@@ -190,11 +201,13 @@ fn scenario_of<'a>(
         [bug],
         "the scenario of {bug} enables only this bug"
     );
+
     let names = [short, bug].map(|name| format!("| `{name}` |"));
     let row = docs
         .lines()
         .find(|line| names.iter().any(|name| line.contains(name)));
     let row = row.unwrap_or_else(|| panic!("{bug} has no row in its page in docs/faults/"));
+
     (scenario, row.split('|').nth(3).unwrap())
 }
 
@@ -208,7 +221,8 @@ fn count_detections(
 ) -> Vec<(&'static str, usize)> {
     let docs =
         Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("docs/faults/{protocol}-bugs.md"));
-    let (docs, shipped) = (fs::read_to_string(docs).unwrap(), all());
+    let docs = fs::read_to_string(docs).unwrap();
+    let shipped = all();
     let count_one = |bug: &'static str| {
         let (scenario, checks) = scenario_of(bug, &shipped, &docs);
         let caught = registry::run(scenario, scenario.seed, &mut ());
@@ -219,16 +233,19 @@ fn count_detections(
             checks.contains(&format!("`{}`", caught.name)),
             "{bug} is caught by {caught:?}"
         );
+
         let catches = |seed: &u64| {
             registry::run(scenario, Seed(*seed), &mut ())
                 .violation()
                 .is_some()
         };
+
         let catching = seeds.clone().filter(catches).count();
         let correct = Scenario {
             bugs: Vec::new(),
             ..scenario.clone()
         };
+
         for seed in (scenario.seed.0..).take(correct_seeds as usize).map(Seed) {
             let outcome = registry::run(&correct, seed, &mut ());
             assert_eq!(
@@ -238,8 +255,10 @@ fn count_detections(
                 outcome.checks
             );
         }
+
         (bug, catching)
     };
+
     let folder = format!("bugs/{protocol}/");
     let scenarios = shipped.iter().filter(|(name, _)| name.starts_with(&folder));
     assert_eq!(scenarios.count(), bugs.len(), "one scenario for each bug");
@@ -270,6 +289,7 @@ fn rare_primary_secondary_bugs_are_detected() {
         .filter(|(name, _)| name.starts_with("bugs/primary-secondary/"))
         .collect();
     assert!(!scenarios.is_empty());
+
     for (name, scenario) in scenarios {
         assert_eq!(name.strip_prefix("bugs/"), Some(scenario.bugs[0].as_str()));
         assert!(
@@ -278,6 +298,7 @@ fn rare_primary_secondary_bugs_are_detected() {
                 .is_some(),
             "{name}"
         );
+
         let correct = Scenario {
             bugs: Vec::new(),
             ..scenario.clone()
@@ -384,6 +405,7 @@ fn fault_occurrences_match_the_run() {
         .iter()
         .map(|s| (s.kind, ms(s.at), ms(s.until)))
         .collect();
+
     let stays = ms(SimTime::MAX);
     let expected = [
         ("crash", 500, 800),
@@ -394,6 +416,7 @@ fn fault_occurrences_match_the_run() {
         ("heal", 2_500, 2_500),
         ("partition", 2_800, stays),
     ];
+
     assert_eq!(occurrences, expected);
 }
 
@@ -405,6 +428,7 @@ impl Watcher for FaultLines {
     fn traces(&self) -> bool {
         true
     }
+
     fn on_line(
         &mut self,
         TraceLine {
@@ -441,10 +465,12 @@ fn trace_lists_the_nodes_of_affected_links() {
     let scenario = read(source, &registry::specs()).unwrap();
     let mut lines = FaultLines::default();
     registry::run(&scenario, Seed(1), &mut lines);
+
     let texts: Vec<&str> = lines.0.iter().map(|(.., text)| text.as_str()).collect();
     let [slow, over, partition] = texts[..] else {
         panic!("{texts:?}")
     };
+
     assert!(
         slow.starts_with("slow_link [n") && slow.contains("] -> [n"),
         "{slow}"
@@ -479,6 +505,7 @@ fn trace_marks_the_end_of_link_and_clock_faults() {
     let scenario = read(source, &registry::specs()).unwrap();
     let mut lines = FaultLines::default();
     registry::run(&scenario, Seed(1), &mut lines);
+
     let lines: Vec<String> = lines
         .0
         .iter()
@@ -497,5 +524,6 @@ fn trace_marks_the_end_of_link_and_clock_faults() {
         "3000 fault [n0] slow_disk, for 500ms",
         "3500 fault [] slow_link all -> all: 1ms longer",
     ];
+
     assert_eq!(lines, expected);
 }

@@ -29,11 +29,13 @@ impl Validator {
     }
 
     fn of(reference: &Reference) -> Validator {
-        let (mut schemas, mut compiler) = (Schemas::new(), Compiler::new());
+        let mut schemas = Schemas::new();
+        let mut compiler = Compiler::new();
         let url = "http://localhost/scenario.schema.json";
         compiler
             .add_resource(url, reference.create_json_schema())
             .unwrap();
+
         let index = compiler
             .compile(url, &mut schemas)
             .unwrap_or_else(|error| panic!("{error:#}"));
@@ -69,6 +71,7 @@ fn toml_files(folder: &Path) -> Vec<PathBuf> {
             found.push(path);
         }
     }
+
     found.sort();
     found
 }
@@ -94,11 +97,13 @@ fn reader_accepts(text: &str) -> bool {
             text,
         })
     };
+
     let source = Source {
         path: "a.toml",
         name: "a".to_owned(),
         text: text.as_bytes(),
     };
+
     Reader::new(&specs).opener(&open).read(source).is_ok()
 }
 
@@ -107,6 +112,7 @@ fn shipped_scenarios_match_and_reference_the_schema() {
     let validator = Validator::new();
     let files = toml_files(&root().join("scenarios"));
     assert!(files.len() >= 7);
+
     for path in files {
         let text = fs::read_to_string(&path).unwrap();
         validator.accepts(&text);
@@ -138,6 +144,7 @@ fn schema_accepts_defaults_and_examples() {
         };
         validator.accepts(&starter.lines().map(bare).collect::<String>());
     }
+
     for topic in reference.list_topics() {
         if let Some(example) = reference.create_example_scenario(&topic) {
             validator.accepts(&complete_scenario(&reference, &example));
@@ -150,11 +157,13 @@ fn complete_scenario(reference: &Reference, example: &str) -> String {
     if example.lines().any(|line| line.starts_with("protocol = ")) {
         return example.to_owned();
     }
+
     let of = |name: &str| format!("protocol = \"{name}\"\n{example}");
     let mut all = reference
         .protocols()
         .iter()
         .map(|protocol| of(protocol.name));
+
     all.find(|text| reader_accepts(text))
         .unwrap_or_else(|| of(reference.protocols()[0].name))
 }
@@ -164,6 +173,7 @@ fn schema_rejects_invalid_scenarios() {
     let validator = Validator::new();
     validator.accepts("protocol = \"raft\"");
     validator.accepts("extends = \"base.toml\"\n[network]\nloss = 1");
+
     for broken in [
         "",
         "seed = 1",
@@ -285,6 +295,7 @@ fn schema_rejects_names_of_other_protocols() {
     let fault = |protocol: &str, fault: &str| {
         format!("protocol = \"{protocol}\"\n[[faults]]\nat = \"1s\"\n{fault}\n")
     };
+
     let admin = |command: &str| format!("kind = \"admin\"\ntarget = 0\ncommand = \"{command}\"");
     validator.accepts("protocol = \"ring\"\nbugs = [\"ring/broken\"]\n[ring]");
     validator.accepts(
@@ -295,6 +306,7 @@ fn schema_rejects_names_of_other_protocols() {
     );
     validator.accepts(&fault("ring", "kind = \"drop\"\nmessage = \"Token\""));
     validator.accepts(&fault("ring", &admin("transfer 2")));
+
     for broken in [
         "protocol = \"raft\"\n[ring]",
         "protocol = \"ring\"\n[raft]",
@@ -315,7 +327,8 @@ fn schema_rejects_names_of_other_protocols() {
 #[test]
 fn schema_rejects_broken_files_except_listed_ones() {
     let validator = Validator::new();
-    let (mut wrong, mut seen) = (Vec::new(), 0);
+    let mut wrong = Vec::new();
+    let mut seen = 0;
     for entry in fs::read_dir(root().join("tests/broken"))
         .into_iter()
         .flatten()
@@ -325,15 +338,18 @@ fn schema_rejects_broken_files_except_listed_ones() {
         let text = fs::read_to_string(&path)
             .ok()
             .filter(|_| name.ends_with(".toml"));
+
         // The reader rejects invalid TOML before a schema applies.
         let Some(text) = text.filter(|text| convert_toml_to_json(text).is_some()) else {
             continue;
         };
+
         seen += 1;
         if validator.error(&text).is_none() != ACCEPTED_BY_SCHEMA.contains(&name.as_str()) {
             wrong.push(name);
         }
     }
+
     wrong.sort();
     assert!(
         wrong.is_empty(),
@@ -369,6 +385,7 @@ fn duration(stream: &mut RandomStream) -> String {
         ][below(stream, 16) / 7];
         text += pick(stream, &["", " ", "  "]);
     }
+
     format!("\"{text}\"")
 }
 
@@ -392,6 +409,7 @@ fn place_list(stream: &mut RandomStream) -> String {
     let places: Vec<String> = (0..below(stream, 4))
         .map(|_| format!("\"{}\"", pick(stream, &names)))
         .collect();
+
     format!("[{}]", places.join(", "))
 }
 
@@ -408,6 +426,7 @@ fn seed(stream: &mut RandomStream) -> String {
         "\"0x0000000000000000000001\"",
         "7",
     ];
+
     pick(stream, &texts).to_owned()
 }
 
@@ -423,8 +442,10 @@ fn value(stream: &mut RandomStream, kind: KeyKind, words: &[String]) -> String {
             max,
             max.saturating_add(1),
         ];
+
         values[below(stream, values.len())].to_string()
     };
+
     let word = |stream: &mut RandomStream| format!("\"{}\"", words[below(stream, words.len())]);
     if below(stream, 8) == 0 {
         let odd = [
@@ -444,6 +465,7 @@ fn value(stream: &mut RandomStream, kind: KeyKind, words: &[String]) -> String {
         ];
         return pick(stream, &odd).to_owned();
     }
+
     match kind {
         KeyKind::Duration { .. } => duration(stream),
         KeyKind::Count { min, max, .. } => near(stream, min, max),
@@ -479,7 +501,8 @@ fn value(stream: &mut RandomStream, kind: KeyKind, words: &[String]) -> String {
         )
         .to_owned(),
         KeyKind::Latency | KeyKind::DurationOrLatency { .. } => {
-            let (one, other) = (duration(stream), duration(stream));
+            let one = duration(stream);
+            let other = duration(stream);
             let tail = pick(stream, &["0", "0.5", "100", "100.5", "3"]);
             match below(stream, 5) {
                 0 => one,
@@ -528,7 +551,10 @@ fn schema_accepts_all_scenarios_that_reader_accepts() {
         .chain(["leader", "random", "minority", "next", "all"].map(str::to_owned))
         .collect();
     let mut stream = RandomStream::new(Seed(11), RandomStreamId::Network);
-    let (mut accepted, mut rejected_by_both, mut rejected_by_reader) = (0, 0, 0);
+    let mut accepted = 0;
+    let mut rejected_by_both = 0;
+    let mut rejected_by_reader = 0;
+
     for topic in reference.list_topics() {
         let key: &Key = match topic {
             Topic::Key(_, key) | Topic::FaultKey(_, key) => key,
@@ -545,6 +571,7 @@ fn schema_accepts_all_scenarios_that_reader_accepts() {
             .unwrap_or_else(|| panic!("{topic:?}"))
             + written.len();
         let end = start + example[start..].find('\n').unwrap_or(example.len() - start);
+
         for _ in 0..150 {
             let value = value(&mut stream, key.kind, &words);
             let text = format!("{}{value}{}", &example[..start], &example[end..]);
@@ -559,6 +586,7 @@ fn schema_accepts_all_scenarios_that_reader_accepts() {
             }
         }
     }
+
     // The comparison needs many valid and many invalid scenarios.
     let all = accepted + rejected_by_both + rejected_by_reader;
     assert!(

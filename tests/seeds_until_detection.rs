@@ -127,6 +127,7 @@ fn hunt(scenario: &Scenario, base: u64) -> Option<(u64, &'static str)> {
             &Interrupt::default(),
         )
         .unwrap();
+
         guide.add_run(&outcome);
         outcome.violation().map(|check| (nth + 1, check.name))
     })
@@ -182,6 +183,7 @@ fn bugs_that_no_hunt_found_are_documented() {
             .split(". ")
             .filter(|sentence| sentence.contains("did not reveal"));
         let documented = sentences.next().unwrap_or_default();
+
         for row in table.lines() {
             let [bug, _, found, ..] = row.split(',').collect::<Vec<_>>()[..] else {
                 panic!("{row}")
@@ -220,21 +222,27 @@ struct Hunts {
 }
 
 fn hunt_repeatedly(scenario: &Scenario) -> Hunts {
-    let (mut seeds, mut walls, mut cpus, mut catchers) =
-        (Vec::new(), Vec::new(), Vec::new(), BTreeMap::new());
+    let mut seeds = Vec::new();
+    let mut walls = Vec::new();
+    let mut cpus = Vec::new();
+    let mut catchers = BTreeMap::new();
     for nth in 0..HUNTS {
         if nth == 2 && catchers.is_empty() {
             break;
         }
-        let (start, cpu_start) = (Instant::now(), processor_seconds());
+
+        let start = Instant::now();
+        let cpu_start = processor_seconds();
         let caught = hunt(scenario, FIRST_SEED + nth * SEED_STEP);
         walls.push(start.elapsed().as_secs_f64());
         cpus.push(processor_seconds() - cpu_start);
         seeds.push(caught.map_or(u64::MAX, |(seeds, _)| seeds));
-        caught
-            .into_iter()
-            .for_each(|(_, name)| *catchers.entry(name).or_insert(0) += 1);
+
+        if let Some((_, name)) = caught {
+            *catchers.entry(name).or_insert(0) += 1;
+        }
     }
+
     let found: u64 = catchers.values().sum();
     let [median_seeds, max_seeds] =
         [median(&mut seeds), *seeds.iter().max().unwrap()].map(|seeds| {
@@ -244,6 +252,7 @@ fn hunt_repeatedly(scenario: &Scenario) -> Hunts {
                 seeds.to_string()
             }
         });
+
     let caught_by: Vec<String> = catchers
         .iter()
         .map(|(name, times)| format!("{name} {times}"))
@@ -271,6 +280,7 @@ fn row(bug_hunt: &BugHunt, bug: &str) -> String {
         ..scenario
     });
     let guided = format!("{},{:.2}", guided.counts, guided.cpu_seconds);
+
     format!("{bug},{counts},{wall_seconds:.2},{caught_by},{name},{cpu_seconds:.2},{guided}\n")
 }
 
@@ -284,11 +294,13 @@ fn sound_row(name: &str) -> String {
             .violation()
             .is_some()
     };
+
     let failed = (0..HUNTS)
         .flat_map(|nth| nth * SEED_STEP..nth * SEED_STEP + SEEDS)
         .filter(fails)
         .count();
     let wall = start.elapsed().as_secs_f64() / HUNTS as f64;
+
     format!("sound,{HUNTS},{failed},over {SEEDS},over {SEEDS},{wall:.2},,{name},,,,,,\n")
 }
 
@@ -299,11 +311,13 @@ fn hunt_all(bug_hunt: &BugHunt) {
         guided_median_cpu_seconds\n"
             .to_owned();
     let hunt_bug = |index: u64| row(bug_hunt, bug_hunt.bugs[index as usize].name);
+
     let add_row = |_, row: String| {
         print!("{row}");
         table += &row;
         Ok::<_, std::io::Error>(())
     };
+
     in_order(
         bug_hunt.bugs.len() as u64,
         count_available_threads(),
@@ -311,6 +325,7 @@ fn hunt_all(bug_hunt: &BugHunt) {
         add_row,
     )
     .unwrap();
+
     let scenarios: BTreeSet<String> = bug_hunt
         .bugs
         .iter()

@@ -66,6 +66,7 @@ fn shards_move_split_and_merge_with_every_group_protocol() {
         );
         let counts =
             ["shards_moved", "shards_split", "shards_merged"].map(|name| count(&outcome, name));
+
         assert!(
             counts.iter().all(|count| *count >= 3),
             "{group}: {counts:?}"
@@ -138,6 +139,7 @@ fn endless_rollbacks_violate_convergence() {
         Seed(0),
         &mut (),
     );
+
     assert!(
         outcome
             .violation()
@@ -166,6 +168,7 @@ fn replicas_in_one_region_are_a_violation() {
         Seed(0),
         &mut (),
     );
+
     assert!(
         outcome
             .violation()
@@ -205,6 +208,7 @@ fn shared_heartbeats_depend_on_servers_instead_of_groups() {
         });
         (late - early) * 2.0
     });
+
     // Each of the 20 heartbeats a second has a response. The map is one more group.
     assert_near(shared, 9.0 * 8.0 * 20.0 * 2.0, 0.01);
     assert_near(separate, 1_001.0 * 2.0 * 20.0 * 2.0, 0.01);
@@ -228,6 +232,7 @@ fn calculate_mixed_latencies(rates: [f64; 2]) -> [f64; 3] {
             .find(|time| weigh(&|rate| libm::exp(-rate * time)) <= slower)
             .unwrap()
     };
+
     [
         weigh(&|rate| 1.0 / rate),
         find_percentile(0.5),
@@ -255,18 +260,21 @@ fn calculate_two_choices_mean() -> f64 {
         let mut next = [0.0; LENGTHS + 1];
         for (service, share) in SERVICE_RATES.into_iter().zip(SERVER_SHARES) {
             let mut weights = vec![1.0];
-            (0..LENGTHS).for_each(|k| {
+            for k in 0..LENGTHS {
                 weights
                     .push(weights[k] * ARRIVALS / 10.0 * (at_least[k] + at_least[k + 1]) / service);
-            });
+            }
             let total: f64 = weights.iter().sum();
-            (0..=LENGTHS).for_each(|k| next[k] += share * weights[k..].iter().sum::<f64>() / total);
+            for k in 0..=LENGTHS {
+                next[k] += share * weights[k..].iter().sum::<f64>() / total;
+            }
         }
-        at_least
-            .iter_mut()
-            .zip(next)
-            .for_each(|(old, new)| *old = (*old + new) / 2.0);
+
+        for (old, new) in at_least.iter_mut().zip(next) {
+            *old = (*old + new) / 2.0;
+        }
     }
+
     at_least[1..].iter().sum::<f64>() / (ARRIVALS / 10.0) * 1e3
 }
 
@@ -280,9 +288,11 @@ fn latencies_of_balancers_match_queueing_theory() {
         .iter()
         .map(measure)
         .collect();
+
     let [random, round_robin, hash, fewest, two_choices, peak_ewma] = all[..] else {
         panic!("{all:?}")
     };
+
     // With random choice, each server is an M/M/1 queue. The slow server makes the mean of one run
     // imprecise.
     let of_random =
@@ -293,8 +303,11 @@ fn latencies_of_balancers_match_queueing_theory() {
         (hash, of_random),
         (round_robin, of_round_robin),
     ] {
-        (0..3).for_each(|at| assert_near(found[at], expected[at], [0.2, 0.05, 0.1][at]));
+        for at in 0..3 {
+            assert_near(found[at], expected[at], [0.2, 0.05, 0.1][at]);
+        }
     }
+
     assert_near(two_choices[0], calculate_two_choices_mean(), 0.05);
     assert!(
         fewest[0] < two_choices[0] && fewest[0] < peak_ewma[0] && peak_ewma[0] < round_robin[0],
@@ -331,6 +344,7 @@ fn clients_of_other_protocols_avoid_a_slow_node() {
         .scenario;
         summarize_latencies(&run_valid(scenario, 0)).p90.unwrap()
     });
+
     assert!(
         round_robin > 15.0 && peak_ewma < 10.0,
         "{round_robin} ms and {peak_ewma} ms"
@@ -345,6 +359,7 @@ fn impossible_settings_are_explained() {
             "faults = [{{ kind = 'admin', command = '{command}', target = 'leader', at = '1s' }}]"
         )
     };
+
     for (text, expected) in [
         (
             "nodes = 3\nsharded.replicas = 4".to_owned(),
@@ -419,10 +434,12 @@ fn placement_command_prints_a_row_for_each_method() {
         .lines()
         .map(|line| serde_json::from_str(line).unwrap())
         .collect();
+
     for (row, expected) in rows.iter().zip([0.8, 0.2, 0.2, 0.2]) {
         assert_eq!(row["expected_join"], expected);
         assert_near(row["join"].as_f64().unwrap(), expected, 0.15);
     }
+
     let csv = folder
         .atropos("placement --servers 3,4 --trials 1 --methods ranges --csv")
         .with(0)

@@ -40,6 +40,7 @@ fn every_preset_parses_and_runs() {
             scenario.swarm.is_some(),
             ["flaky", "hell", "hunt"].contains(&preset.name)
         );
+
         for seed in 0..3 {
             let outcome = registry::run(&scenario, Seed(seed), &mut ());
             assert_eq!(
@@ -70,6 +71,7 @@ fn exported_swarm_scenario_has_same_digest() {
             parsed.swarm.is_none() && parsed.seed == Seed(seed),
             "{text}"
         );
+
         if seed < 6 {
             let runs =
                 [&swarm, &parsed].map(|scenario| registry::run(scenario, Seed(seed), &mut ()));
@@ -92,12 +94,14 @@ fn swarm_keeps_explicit_settings_and_faults() {
          for = \"1s\"\n"
     );
     let swarm = scenario(&text);
+
     for seed in 0..40 {
         let unfolded = unfold(&swarm, Seed(seed));
         assert!((unfolded.network.links.loss.as_f64() - 0.125).abs() < 1e-12);
         assert_eq!(unfolded.network.links.latency, swarm.network.links.latency);
         assert_eq!(unfolded.faults[0], swarm.faults[0]);
     }
+
     let plain = scenario("protocol = \"raft\"\n");
     assert_eq!(*unfold(&plain, Seed(1)), plain);
 }
@@ -112,6 +116,7 @@ fn swarm_seeds_draw_different_faults() {
     different.sort();
     different.dedup();
     assert!(different.len() > 95);
+
     let some = drawn
         .iter()
         .filter(|kinds| kinds.contains(&"pause"))
@@ -163,6 +168,7 @@ fn edge_values(key: &Key) -> Vec<String> {
         }
         _ => Vec::new(),
     };
+
     key.default
         .map(str::to_owned)
         .into_iter()
@@ -175,7 +181,8 @@ fn edge_values(key: &Key) -> Vec<String> {
 #[test]
 fn swarm_draws_never_conflict_with_explicit_keys() {
     let specs = registry::specs();
-    let (mut set, mut refused) = (0, 0);
+    let mut set = 0;
+    let mut refused = 0;
     for protocol in &specs {
         let all = list_sections(std::slice::from_ref(protocol));
         for entry in all
@@ -184,16 +191,19 @@ fn swarm_draws_never_conflict_with_explicit_keys() {
         {
             let section = &entry.section;
             let is_own = section.name == protocol.name;
+
             // Topologies need files. Sections common to all protocols are tested with the first
             // protocol only.
             if section.name == "topology" || !(is_own || protocol.name == specs[0].name) {
                 continue;
             }
+
             let header = if section.name.is_empty() {
                 String::new()
             } else {
                 format!("{}\n", entry.header())
             };
+
             for (key, value) in section
                 .keys
                 .iter()
@@ -207,6 +217,7 @@ fn swarm_draws_never_conflict_with_explicit_keys() {
                     refused += 1;
                     continue;
                 };
+
                 set += 1;
                 let is_default = key.default == Some(value.as_str());
                 for seed in 0..if is_own && is_default { 40 } else { 2 } {
@@ -217,6 +228,7 @@ fn swarm_draws_never_conflict_with_explicit_keys() {
                         "seed {seed}: {conflict:?}\n{text}\n{}",
                         to_toml(&unfolded)
                     );
+
                     if seed == 0 && is_own {
                         scenario(&to_toml(&unfolded));
                     }
@@ -224,6 +236,7 @@ fn swarm_draws_never_conflict_with_explicit_keys() {
             }
         }
     }
+
     assert!(set > 300 && refused < set / 3, "{set} {refused}");
 }
 
@@ -244,6 +257,7 @@ fn swarm_seeds_never_panic_with_explicit_defaults() {
             if section.name != protocol.name && protocol.name != specs[0].name {
                 continue;
             }
+
             for (key, default) in section
                 .keys
                 .iter()
@@ -261,6 +275,7 @@ fn swarm_seeds_never_panic_with_explicit_defaults() {
                 let Ok(scenario) = try_read(&text) else {
                     continue;
                 };
+
                 registry.sweep(&scenario, 0..100, |outcome| {
                     assert!(
                         !has_panicked(&outcome),
@@ -273,6 +288,7 @@ fn swarm_seeds_never_panic_with_explicit_defaults() {
             }
         }
     }
+
     assert!(runs >= 10_000, "{runs} runs");
 }
 
@@ -290,6 +306,7 @@ fn swarm_runs_in_small_and_large_clusters() {
                 protocol.name
             );
             let Ok(swarm) = try_read(&text) else { continue };
+
             for seed in 0..30 {
                 let outcome = registry::run(&swarm, Seed(seed), &mut ());
                 assert!(outcome.counters.events > 0, "{text}seed {seed}");
@@ -340,6 +357,7 @@ fn swarm_runs_with_settings_that_restrict_its_draws() {
              {setting}\n"
         );
         let swarm = scenario(&text);
+
         for seed in 0..12 {
             let outcome = registry::run(&swarm, Seed(seed), &mut ());
             assert!(outcome.counters.events > 0, "{setting} {seed}");
@@ -360,6 +378,7 @@ fn swarm_redraws_conflicting_settings() {
                 .as_ns()
         })
         .collect();
+
     timeouts.sort_unstable();
     assert_eq!((timeouts[0], timeouts[59]), (150_000_000, 200_000_000));
 }
@@ -376,7 +395,9 @@ fn swarm_draws_leases_only_with_bounded_clock_errors() {
             let swarm = scenario(&format!(
                 "protocol = {protocol:?}\npreset = \"hell\"\n[{protocol}]\n{setting}\n"
             ));
-            let (mut leases, mut drifts) = (0, 0);
+            let mut leases = 0;
+            let mut drifts = 0;
+
             for seed in 0..200 {
                 let unfolded = unfold(&swarm, Seed(seed));
                 let settings = &unfolded.protocol_settings;
@@ -386,16 +407,16 @@ fn swarm_draws_leases_only_with_bounded_clock_errors() {
                         .iter()
                         .any(|fault| fault.action.kind() == kind)
                 };
+
                 let is_lease = settings.text("reads").as_deref() == Some("lease");
                 let is_bounded =
                     !has("drift_clock") || settings.count("drift_bound") == Some(500_000);
                 let is_safe = !has("step_clock") && !has("stop_clock") && is_bounded;
                 assert!(!is_lease || is_safe, "{protocol} {setting} {seed}");
-                (leases, drifts) = (
-                    leases + u32::from(is_lease),
-                    drifts + u32::from(has("drift_clock")),
-                );
+                leases += u32::from(is_lease);
+                drifts += u32::from(has("drift_clock"));
             }
+
             assert!(leases > 10, "{protocol} {setting}: {leases}");
             assert_eq!(
                 drifts > 20,
@@ -421,6 +442,7 @@ fn preset_liveness_bound_adapts_to_longer_timeouts() {
             .within
             .map(|within| within.as_ns() / 1_000_000_000)
     };
+
     assert_eq!(within(""), Some(6));
     assert_eq!(
         within("[primary-secondary]\nheartbeat_interval = \"1s\"\n"),
@@ -484,10 +506,12 @@ fn preset_client_timeout_exceeds_the_latency_of_the_scenario() {
             format!("protocol = \"abd\"\npreset = \"hell\"\n[network]\nlatency = {latency:?}\n");
         unfold(&scenario(&text), Seed(1)).clients.timeout
     };
+
     assert_eq!(
         [timeout("500ms"), timeout("600ms")],
         [1, 2].map(SimDuration::from_secs)
     );
+
     let text = "protocol = \"abd\"\n[network]\nlatency = \"600ms\"\n[clients]\ntimeout = \"1s\"\n";
     assert!(
         try_read(text).is_err(),
@@ -518,6 +542,7 @@ fn supervisors_need_timeouts_that_fit_the_disks_and_nodes() {
             "{error}"
         );
     }
+
     let slow = "protocol = \"primary-secondary\"\nnodes = 6\n[network]\nlatency = \"3s\"\n";
     assert!(
         try_read(slow)
@@ -536,6 +561,7 @@ fn elections_take_forever_if_latency_varies_more_than_timeouts() {
         ));
         scenario.estimate_vote_time(SimDuration::from_ms(20)) > SimDuration::from_secs(86_400)
     };
+
     assert!(takes_forever(
         "{ lognormal = { median = \"12ms\", sigma = 0.5 } }"
     ));
@@ -579,6 +605,7 @@ fn job_queue_tolerates_random_faults() {
         text: text.as_bytes(),
     };
     let scenario = read(source, &registry.specs()).unwrap();
+
     for seed in 0..4 {
         let outcome = registry.run(&scenario, Seed(seed), &mut ());
         assert_ne!(
@@ -587,6 +614,7 @@ fn job_queue_tolerates_random_faults() {
             "{seed}: {:?}",
             outcome.checks
         );
+
         // Only the last request of each worker can lack a result.
         assert!(
             outcome.operations.info <= 3,

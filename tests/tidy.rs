@@ -84,6 +84,7 @@ fn folder_of(path: &Path) -> String {
         .as_os_str()
         .to_str()
         .unwrap();
+
     first.trim_end_matches(".rs").to_owned()
 }
 
@@ -115,6 +116,7 @@ fn imports(line: &str) -> Vec<&str> {
         text.find(|c: char| !c.is_alphanumeric() && c != '_')
             .unwrap_or(text.len())
     };
+
     after
         .map(|text| &text[..word(text)])
         .chain(grouped)
@@ -130,6 +132,7 @@ fn files_import_only_from_lower_layers() {
         if here == "main" || here == "lib" {
             continue;
         }
+
         let is_registration = path.ends_with("protocols/mod.rs") || path.ends_with("protocol.rs");
         let is_state_machine = here == "protocols" && !is_registration;
         let limit = if is_state_machine {
@@ -137,6 +140,7 @@ fn files_import_only_from_lower_layers() {
         } else {
             layer(&here)
         };
+
         for (line, code) in code(&text) {
             for there in imports(code) {
                 let known = LAYERS.iter().any(|(name, _)| *name == there);
@@ -149,6 +153,7 @@ fn files_import_only_from_lower_layers() {
             }
         }
     }
+
     assert!(
         wrong.is_empty(),
         "imports from the same or a higher layer:\n{}",
@@ -166,6 +171,7 @@ fn protocols_do_not_import_one_another() {
     let protocols: Vec<String> = entries
         .map(|entry| entry.file_name().into_string().unwrap())
         .collect();
+
     for protocol in &protocols {
         for (path, text) in sources(&format!("src/protocols/{protocol}")) {
             for (line, code) in code(&text) {
@@ -249,10 +255,12 @@ fn simulator_does_no_io() {
         "println!",
         "print!(",
     ];
+
     for (path, text) in sources("src") {
         if layer(&folder_of(&path)) >= 9 {
             continue;
         }
+
         for (line, code) in code(&text) {
             let found = IO.iter().find(|name| code.contains(**name));
             assert!(
@@ -272,6 +280,7 @@ fn protocol_names_appear_only_in_their_folders() {
         if here == "protocols" || path.to_str().unwrap().contains("tests") {
             continue;
         }
+
         let shipped = text.split("#[cfg(test)]").next().unwrap();
         for (line, code) in code(shipped) {
             for name in ["\"raft\"", "\"paxos\""] {
@@ -295,6 +304,7 @@ fn architecture_page_names_existing_files_and_items() {
         .iter()
         .flat_map(|text| text.split(|letter| !is_word(letter)))
         .collect();
+
     let mut names = 0;
     for quoted in page.split('`').skip(1).step_by(2) {
         if quoted.contains('/') && !quoted.contains([' ', '(']) {
@@ -319,6 +329,7 @@ fn architecture_page_names_existing_files_and_items() {
             }
         }
     }
+
     assert!(names > 50, "{names}");
 }
 
@@ -328,11 +339,12 @@ fn clippy_messages_name_existing_types() {
     let [messages, base] =
         ["clippy.toml", "src/base/mod.rs"].map(|path| fs::read_to_string(root.join(path)).unwrap());
     let exported: BTreeSet<&str> = base
-        .split(|letter: char| !letter.is_alphanumeric())
+        .split(|letter: char| !letter.is_alphanumeric() && letter != '_')
         .collect();
+
     for rest in messages.split("use base::").skip(1) {
         let name = rest
-            .split(|letter: char| !letter.is_alphanumeric())
+            .split(|letter: char| !letter.is_alphanumeric() && letter != '_')
             .next()
             .unwrap();
         assert!(
@@ -383,6 +395,7 @@ fn public_types_have_different_names() {
         if ["protocols", "deprecated"].contains(&folder_of(&path).as_str()) {
             continue;
         }
+
         for (_, line) in code(&text) {
             let mut words = line
                 .trim_start()
@@ -392,6 +405,7 @@ fn public_types_have_different_names() {
             let Some(name) = words.next().filter(|_| is_type) else {
                 continue;
             };
+
             let other = files.insert(name.to_owned(), path.clone());
             assert!(
                 other.is_none(),

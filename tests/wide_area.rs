@@ -24,6 +24,7 @@ fn expected_write_latency(trips: &Trips, regions: &[&str], leader: &str, client:
 fn write_latencies(scenario: &Scenario) -> Vec<u64> {
     let outcome = registry::run(scenario, Seed(0), &mut ());
     assert_eq!(outcome.leader_terms, 1, "one stable leader");
+
     let mut begun = None;
     let mut took = Vec::new();
     for event in &outcome.history.events {
@@ -33,6 +34,7 @@ fn write_latencies(scenario: &Scenario) -> Vec<u64> {
             Kind::Fail | Kind::Info => {}
         }
     }
+
     took.drain(..took.len().min(2));
     took
 }
@@ -50,6 +52,7 @@ fn compare_multi_paxos_placements(trips: &Trips, regions: &[&str], all_regions: 
             ];
             let took = write_latencies(&scenario("papers/multi-paxos-wan-latency", &set));
             assert!(took.len() >= 8, "{set:?}: {} writes", took.len());
+
             let expected = expected_write_latency(trips, regions, leader, client);
             assert!(
                 took.iter().all(|ns| *ns == expected),
@@ -66,6 +69,7 @@ fn compare_clusters(step: usize, compare: impl Fn(&Trips, &[&str], &[&str])) {
     let mut all_regions: Vec<&str> = trips.keys().map(|(from, _)| from.as_str()).collect();
     all_regions.dedup();
     assert_eq!(all_regions.len(), 20);
+
     for n in [3, 5, 7] {
         for start in (0..all_regions.len()).step_by(step) {
             let cluster: Vec<&str> = (0..n)
@@ -92,7 +96,8 @@ fn multi_paxos_write_latency_matches_in_all_clusters() {
 /// setup.
 fn abd_latencies(scenario: &Scenario) -> [Vec<u64>; 2] {
     let outcome = registry::run(scenario, Seed(0), &mut ());
-    let (mut begun, mut took) = (None, [Vec::new(), Vec::new()]);
+    let mut begun = None;
+    let mut took = [Vec::new(), Vec::new()];
     for event in &outcome.history.events {
         match event.kind {
             Kind::Invoke => begun = event.time,
@@ -102,6 +107,7 @@ fn abd_latencies(scenario: &Scenario) -> [Vec<u64>; 2] {
             }
         }
     }
+
     took[1].drain(..took[1].len().min(1));
     took
 }
@@ -110,7 +116,8 @@ fn abd_latencies(scenario: &Scenario) -> [Vec<u64>; 2] {
 /// the nanosecond. A read takes one round: a write quorum must hold the returned value. A write
 /// takes two: it queries the tags of a read quorum, then stores the value at a write quorum.
 fn compare_abd_placements(trips: &Trips, regions: &[&str], all_regions: &[&str]) {
-    let (n, majority) = (regions.len(), regions.len() / 2 + 1);
+    let n = regions.len();
+    let majority = regions.len() / 2 + 1;
     for (i, coordinator) in regions.iter().enumerate() {
         // The first client sends its requests to the first node.
         let nodes: Vec<&str> = regions.iter().cycle().skip(i).take(n).copied().collect();
@@ -134,9 +141,12 @@ fn compare_abd_placements(trips: &Trips, regions: &[&str], all_regions: &[&str])
                 reads.len() >= 3 && writes.len() >= 3,
                 "{set:?}: {reads:?} {writes:?}"
             );
+
             let client_rtt = rtt(trips, client, coordinator);
             let [query, store] = [read_quorum, *write_quorum].map(|quorum| others[quorum - 2]);
-            let (read, write) = (client_rtt + store, client_rtt + query + store);
+            let read = client_rtt + store;
+            let write = client_rtt + query + store;
+
             // A read of an unwritten register waits for a read quorum only.
             let unwritten_read = client_rtt + query;
             assert!(
@@ -180,6 +190,7 @@ fn abd_message_count_per_read_and_write() {
         .iter()
         .filter(|event| event.kind == Kind::Ok);
     let (reads, writes): (Vec<_>, Vec<_>) = events.partition(|event| event.f.is_read());
+
     // Session setup takes one more round.
     let rounds = (reads.len() + 2 * writes.len() + 1) as u64;
     assert_eq!(
@@ -201,6 +212,7 @@ impl Watcher for MessageCounter {
     fn traces(&self) -> bool {
         true
     }
+
     fn on_line(&mut self, line: TraceLine) {
         let settled = line.time.as_ns() > self.settled_at;
         self.between_nodes += u64::from(settled && line.kind == "message");
@@ -225,11 +237,13 @@ fn multi_paxos_write_takes_two_message_delays() {
             took.len() >= 50 && took.iter().all(|ns| *ns == 20_000_000),
             "{n} nodes: {took:?}"
         );
+
         let mut seen = MessageCounter {
             settled_at: 200_000_000,
             ..MessageCounter::default()
         };
         registry::run(&scenario, Seed(0), &mut seen);
+
         // Subtract the messages of the only heartbeat, at 58 s.
         assert_eq!(
             seen.between_nodes - 2 * (n - 1),
@@ -253,6 +267,7 @@ fn reads_from_the_nearest_node_avoid_wan_latency() {
              [[faults]]\nkind = \"crash\"\ntarget = 1\nat = \"3s\"\nfor = \"2s\""
         )
     };
+
     let slowest_ms = |ask: &str| {
         let text = text(ask);
         let source = Source {
@@ -263,7 +278,9 @@ fn reads_from_the_nearest_node_avoid_wan_latency() {
         let scenario = Reader::new(&registry::specs()).read(source);
         let scenario = scenario.unwrap_or_else(|found| panic!("{}", found.render(false)));
         let outcome = registry::run(&scenario, Seed(0), &mut ());
-        let (mut begun, mut slowest) = (BTreeMap::new(), 0.0);
+        let mut begun = BTreeMap::new();
+        let mut slowest = 0.0;
+
         for event in outcome
             .history
             .events
@@ -277,7 +294,9 @@ fn reads_from_the_nearest_node_avoid_wan_latency() {
                 slowest = at.since(*begun).as_ms_f64().max(slowest);
             }
         }
+
         slowest
     };
+
     assert_eq!([slowest_ms("nearest"), slowest_ms("by-turn")], [1.0, 100.0]);
 }

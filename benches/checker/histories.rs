@@ -57,6 +57,7 @@ pub(crate) fn history(shape: Shape) -> History {
             acted: false,
         })
         .collect();
+
     let mut left = shape.operations;
     loop {
         let next = |client: &&mut Client| {
@@ -66,12 +67,14 @@ pub(crate) fn history(shape: Shape) -> History {
                 client.effect
             }
         };
+
         let some = clients
             .iter_mut()
             .filter(|client| left > 0 || client.operation.is_some());
         let Some(client) = some.min_by_key(next) else {
             return History::new(world.events);
         };
+
         if client.operation.is_none() {
             left -= 1;
             world.invoke(client);
@@ -117,6 +120,7 @@ impl Clients {
             2 if few => (Function::Cas, Value::new_pair(self.value(), self.value())),
             _ => (Function::Write, self.value()),
         };
+
         let key =
             (self.shape.keys > 1).then(|| Value::Int(self.below(self.shape.keys as u64) as i64));
         let event = Event {
@@ -127,12 +131,15 @@ impl Clients {
             value,
             time: None,
         };
+
         self.events.push(event.clone());
+
         // The sum of two is a crude bell: long operations are rare.
         let length = 2 + self.below(1_000_000) + self.below(1_000_000);
         client.effect = client.end + 1 + self.below(length - 1);
         client.end += length;
-        (client.operation, client.acted) = (Some(event), false);
+        client.operation = Some(event);
+        client.acted = false;
     }
 
     fn act(&mut self, client: &mut Client) {
@@ -141,6 +148,7 @@ impl Clients {
         let Some(event) = &mut client.operation else {
             return;
         };
+
         let key = if let Some(Value::Int(key)) = event.key {
             key as usize
         } else {
@@ -149,6 +157,7 @@ impl Clients {
         let state = &mut self.state[key];
         let now = state[state.len() - 1].clone();
         event.kind = Kind::Ok;
+
         match (&event.f, event.value.as_pair()) {
             (Function::Read, _) => {
                 // Twice the clients back is certainly replaced: each has had a turn since, mostly.
@@ -168,6 +177,7 @@ impl Clients {
             _ if takes_effect => state.push(event.value.clone()),
             _ => {}
         }
+
         if crashes && event.f != Function::Read && event.kind == Kind::Ok {
             event.kind = Kind::Info;
         }

@@ -79,7 +79,9 @@ impl Process for Gossip {
             seen: 0,
             lost: 0,
         };
-        (0..crowd.rumours).for_each(|_| gossip.pass_on(ctx));
+        for _ in 0..crowd.rumours {
+            gossip.pass_on(ctx);
+        }
         gossip
     }
 
@@ -91,6 +93,7 @@ impl Process for Gossip {
     fn on_timer(&mut self, _: u64, ctx: &mut Context<Self>) {
         self.pass_on(ctx);
     }
+
     fn on_request(
         &mut self,
         _: ClientId,
@@ -100,9 +103,11 @@ impl Process for Gossip {
     ) {
         match request {}
     }
+
     fn on_admin(&mut self, command: Infallible, _: &mut Context<Self>) {
         match command {}
     }
+
     fn on_durable(&mut self, _: Ticket, _: Result<(), DiskError>, _: &mut Context<Self>) {}
 }
 
@@ -129,6 +134,7 @@ pub(crate) fn faulty(nodes: u32) -> World<Gossip> {
         buffer: Some(65_536),
         ..LinkConfig::default()
     };
+
     let disturb = |to, effect| {
         let node = |id| Some(Target::Nodes(vec![NodeId(id)]));
         let action = Action::Links {
@@ -136,6 +142,7 @@ pub(crate) fn faulty(nodes: u32) -> World<Gossip> {
             to: node(to),
             effect,
         };
+
         Fault {
             when: When::once(SimTime::ZERO),
             action,
@@ -143,6 +150,7 @@ pub(crate) fn faulty(nodes: u32) -> World<Gossip> {
             max_down: None,
         }
     };
+
     let slow = disturb(1, LinkEffect::Slow(SimDuration::from_ms(5)));
     let degraded = disturb(2, LinkEffect::Reorder(rare(0.5), SimDuration::from_ms(5)));
     world_on(links, vec![slow, degraded], nodes, 1)
@@ -153,11 +161,13 @@ fn world_on(mut links: LinkConfig, faults: Vec<Fault>, nodes: u32, rumours: u32)
         min: SimDuration::from_ms(1),
         max: SimDuration::from_ms(10),
     };
+
     let network = NetworkConfig {
         links,
         ..NetworkConfig::default()
     };
     let crowd = Crowd { nodes, rumours };
+
     World::new(
         WorldConfig {
             network,

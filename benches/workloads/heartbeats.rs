@@ -57,12 +57,15 @@ impl Process for Heartbeats {
         match timer {
             Timer::Beat => {
                 let now = ctx.now().as_ns();
-                (1..NODES).for_each(|node| ctx.send(NodeId(node), now));
+                for node in 1..NODES {
+                    ctx.send(NodeId(node), now);
+                }
                 ctx.set_timer(Timer::Beat, SimDuration::from_ms(50));
             }
             Timer::Election => self.elections += 1,
         }
     }
+
     fn on_request(
         &mut self,
         _: ClientId,
@@ -72,9 +75,11 @@ impl Process for Heartbeats {
     ) {
         match request {}
     }
+
     fn on_admin(&mut self, command: Infallible, _: &mut Context<Self>) {
         match command {}
     }
+
     fn on_durable(&mut self, _: Ticket, _: Result<(), DiskError>, _: &mut Context<Self>) {}
 }
 

@@ -38,5 +38,6 @@ pub(crate) fn world(nodes: u32) -> MultiPaxosWorld {
         u64::MAX,
         &mut (),
     );
+
     world
 }

@@ -32,6 +32,7 @@ impl Process for PingPong {
     }
 
     fn on_timer(&mut self, (): (), _: &mut Context<Self>) {}
+
     fn on_request(
         &mut self,
         _: ClientId,
@@ -41,9 +42,11 @@ impl Process for PingPong {
     ) {
         match request {}
     }
+
     fn on_admin(&mut self, command: Infallible, _: &mut Context<Self>) {
         match command {}
     }
+
     fn on_durable(&mut self, _: Ticket, _: Result<(), DiskError>, _: &mut Context<Self>) {}
 }
 

@@ -35,6 +35,7 @@ pub(crate) fn network() -> NetworkConfig {
         latency,
         ..LinkConfig::default()
     };
+
     NetworkConfig {
         links,
         fifo: true,
@@ -79,5 +80,6 @@ pub(crate) fn world(nodes: u32) -> RaftWorld {
         u64::MAX,
         &mut (),
     );
+
     world
 }

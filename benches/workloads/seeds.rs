@@ -62,6 +62,7 @@ pub(crate) fn idle(seed: u64) -> u64 {
         links,
         ..NetworkConfig::default()
     };
+
     let config = RaftConfig::with_node_count(5);
     let mut world: World<Raft> = World::new(
         WorldConfig {
@@ -71,10 +72,12 @@ pub(crate) fn idle(seed: u64) -> u64 {
         config,
         Vec::new(),
     );
+
     world.run_until(
         SimTime::ZERO + SimDuration::from_secs(SECONDS),
         u64::MAX,
         &mut (),
     );
+
     world.counters().events
 }

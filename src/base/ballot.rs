@@ -41,7 +41,8 @@ mod tests {
 
     #[test]
     fn ballots_are_ordered_by_round_then_by_owner() {
-        let (early, late) = (Ballot::new(3, NodeId(9)), Ballot::new(4, NodeId(0)));
+        let early = Ballot::new(3, NodeId(9));
+        let late = Ballot::new(4, NodeId(0));
         assert!(
             Ballot::NONE < Ballot::new(1, NodeId(0))
                 && early < late

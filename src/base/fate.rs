@@ -110,6 +110,7 @@ mod tests {
     fn each_message_has_its_own_random_numbers() {
         let base = create_message_rng(1, 2, 3, 4, 5).next_u64();
         assert_eq!(base, create_message_rng(1, 2, 3, 4, 5).next_u64());
+
         for other in [
             create_message_rng(0, 2, 3, 4, 5),
             create_message_rng(1, 3, 2, 4, 5),
@@ -123,19 +124,23 @@ mod tests {
     #[test]
     fn random_numbers_of_similar_messages_are_independent() {
         let tenth = Probability::new(0.1).unwrap();
-        let (mut hit_count, mut common_hit_count, mut total) = (0u64, 0u64, 0u64);
+        let mut hit_count = 0u64;
+        let mut common_hit_count = 0u64;
+        let mut total = 0u64;
         for from in 0..10 {
             for at in 0..2_000 {
                 for nth in 0..5 {
                     let mut message =
                         create_message_rng(7, from, (from + 1) % 10, at * 1_000_000, nth);
-                    let (first_hit, second_hit) = (message.chance(tenth), message.chance(tenth));
+                    let first_hit = message.chance(tenth);
+                    let second_hit = message.chance(tenth);
                     hit_count += u64::from(first_hit);
                     common_hit_count += u64::from(first_hit && second_hit);
                     total += 1;
                 }
             }
         }
+
         let within = |count: u64, p: f64| {
             let sigma = (total as f64 * p * (1.0 - p)).sqrt();
             (count as f64 - total as f64 * p).abs() < 4.0 * sigma

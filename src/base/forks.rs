@@ -67,6 +67,7 @@ impl FromStr for ForkedSeed {
         let Some((seed, forks)) = text.split_once('+').filter(|(seed, _)| !seed.is_empty()) else {
             return text.parse::<Seed>().map(ForkedSeed::from);
         };
+
         let mut forked = ForkedSeed::from(seed.parse::<Seed>()?);
         for fork in forks.split('+') {
             let expected =
@@ -78,17 +79,20 @@ impl FromStr for ForkedSeed {
             let at = SimTime::ZERO
                 + parse_duration(time).map_err(|why| format!("in `{fork}`: {why}"))?;
             let earlier = forked.forks.last().map_or(SimTime::ZERO, |fork| fork.at);
+
             if at <= earlier {
                 return Err(format!(
                     "the fork `{fork}` must be later than {}",
                     format_seconds(earlier)
                 ));
             }
+
             forked.forks.push(Fork {
                 at,
                 seed: seed.parse()?,
             });
         }
+
         match forked.forks.len() {
             count if count > Self::MAX_FORKS => Err(format!(
                 "a seed has at most {} forks, found {count}",
@@ -117,20 +121,26 @@ fn format_seconds(time: SimTime) -> String {
 
 #[cfg(test)]
 mod tests {
-    use quickcheck::quickcheck;
 
     use super::*;
+    use crate::base::check_property;
 
-    quickcheck! {
-        fn forked_seed_is_parsed_from_its_text(seed: u64, forks: Vec<(u32, u64)>) -> bool {
+    #[test]
+    fn forked_seed_is_parsed_from_its_text() {
+        fn property(seed: u64, forks: Vec<(u32, u64)>) -> bool {
             let mut forked = ForkedSeed::from(Seed(seed));
             let mut at = SimTime::ZERO;
             for (gap, seed) in forks.into_iter().take(ForkedSeed::MAX_FORKS) {
                 at += SimDuration::from_ns(u64::from(gap) * 1_000 + 1);
-                forked.forks.push(Fork { at, seed: Seed(seed) });
+                forked.forks.push(Fork {
+                    at,
+                    seed: Seed(seed),
+                });
             }
             forked.to_string().len() < 255 && forked.to_string().parse() == Ok(forked)
         }
+
+        check_property(100, property as fn(_, _) -> _);
     }
 
     #[test]

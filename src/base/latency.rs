@@ -124,6 +124,7 @@ impl Latency {
                 ns(min) * libm::pow(rng.random_fraction(), -1.0 / alpha)
             }
         };
+
         SimDuration::from_ns(libm::round(sample.clamp(0.0, LONGEST_NS)) as u64)
     }
 }
@@ -152,11 +153,14 @@ impl LatencySamples {
             let count = counts.entry(*value).or_default();
             *count = count.checked_add(*times)?;
         }
-        let (mut count, mut distinct) = (0u64, Vec::with_capacity(counts.len()));
+
+        let mut count = 0u64;
+        let mut distinct = Vec::with_capacity(counts.len());
         for (value, times) in counts {
             distinct.push((value, count));
             count = count.checked_add(times)?;
         }
+
         (count > 0).then(|| LatencySamples {
             source: source.into(),
             distinct,
@@ -187,7 +191,8 @@ impl LatencySamples {
     fn find_quantile(&self, share: u64) -> SimDuration {
         // The position in the sorted samples is a fixed-point number with 64 fractional bits.
         let place = u128::from(share) * u128::from(self.count - 1);
-        let (whole, part) = ((place >> 64) as u64, place as u64);
+        let whole = (place >> 64) as u64;
+        let part = place as u64;
         let at = self
             .distinct
             .partition_point(|(_, shorter)| *shorter <= whole)
@@ -198,13 +203,14 @@ impl LatencySamples {
             _ => below,
         };
         let step = u128::from(above - below) * u128::from(part) + (1 << 63);
+
         SimDuration::from_ns(below + (step >> 64) as u64)
     }
 }
 
 #[cfg(test)]
 mod samples_tests {
-    use quickcheck::quickcheck;
+    use crate::base::check_property;
 
     use super::super::{RandomStream, RandomStreamId, Seed};
     use super::*;
@@ -217,9 +223,11 @@ mod samples_tests {
         LatencySamples::new("a.csv", &measured).unwrap()
     }
 
-    quickcheck! {
-        fn random_sample_is_a_quantile_of_the_measured_samples(values: Vec<u16>, word: u64) -> bool {
-            let measured: Vec<(u64, u64)> = values.iter().map(|value| (u64::from(*value), 1)).collect();
+    #[test]
+    fn random_sample_is_a_quantile_of_the_measured_samples() {
+        fn property(values: Vec<u16>, word: u64) -> bool {
+            let measured: Vec<(u64, u64)> =
+                values.iter().map(|value| (u64::from(*value), 1)).collect();
             if measured.is_empty() {
                 return LatencySamples::new("a.csv", &[]).is_none();
             }
@@ -227,23 +235,38 @@ mod samples_tests {
             sorted.sort_unstable();
             let place = word as f64 / 18_446_744_073_709_551_616.0 * (sorted.len() - 1) as f64;
             let (whole, part) = (place as usize, place.fract());
-            let (below, above) = (f64::from(sorted[whole]), f64::from(sorted[(whole + 1).min(sorted.len() - 1)]));
+            let (below, above) = (
+                f64::from(sorted[whole]),
+                f64::from(sorted[(whole + 1).min(sorted.len() - 1)]),
+            );
             let expected = below + (above - below) * part;
-            let drawn = create_samples_from_ns(&measured).find_quantile(word).as_ns() as f64;
+            let drawn = create_samples_from_ns(&measured)
+                .find_quantile(word)
+                .as_ns() as f64;
             (drawn - expected).abs() <= 0.51
         }
 
-        fn repeated_samples_equal_a_sample_with_a_count(counted: Vec<(u8, u8)>, word: u64) -> bool {
+        check_property(100, property as fn(_, _) -> _);
+    }
+
+    #[test]
+    fn repeated_samples_equal_a_sample_with_a_count() {
+        #[expect(clippy::needless_pass_by_value, reason = "quickcheck passes values")]
+        fn property(counted: Vec<(u8, u8)>, word: u64) -> bool {
             let listed: Vec<(u64, u64)> = counted
                 .iter()
                 .flat_map(|(value, times)| vec![(u64::from(*value), 1); usize::from(*times)])
                 .collect();
-            let counted: Vec<(u64, u64)> =
-                counted.iter().map(|(value, times)| (u64::from(*value), u64::from(*times))).collect();
+            let counted: Vec<(u64, u64)> = counted
+                .iter()
+                .map(|(value, times)| (u64::from(*value), u64::from(*times)))
+                .collect();
             listed.is_empty()
                 || create_samples_from_ns(&listed).find_quantile(word)
                     == create_samples_from_ns(&counted).find_quantile(word)
         }
+
+        check_property(100, property as fn(_, _) -> _);
     }
 
     #[test]
@@ -283,6 +306,7 @@ mod samples_tests {
         let drawn: Vec<u64> = (0..1_000_000)
             .map(|_| samples.find_quantile(stream.next_u64()).as_ns())
             .collect();
+
         for (bound, share) in [
             (20_000, 0.125),
             (160_000, 0.5),

@@ -9,6 +9,8 @@ pub mod keys;
 mod latency;
 mod numbering;
 mod prefetch;
+#[cfg(test)]
+mod properties;
 mod sample;
 mod stream;
 mod table;
@@ -25,6 +27,8 @@ pub use ids::{Address, ClientId, Damaged, DiskError, JournalId, LinkId, NodeId, 
 pub use latency::{Latency, LatencySamples};
 pub(crate) use numbering::{GroupNames, name_nodes_of_group, name_nodes_of_role};
 pub(crate) use prefetch::prefetch_memory;
+#[cfg(test)]
+pub(crate) use properties::check_property;
 pub(crate) use sample::RandomSource;
 pub use sample::{Draw, Probability, SkipAhead};
 pub use stream::{RandomStream, RandomStreamId, Seed};

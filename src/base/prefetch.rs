@@ -15,6 +15,7 @@ pub(crate) fn prefetch_memory<T>(place: &T) {
             _mm_prefetch::<_MM_HINT_T0>(std::ptr::from_ref(place).cast());
         }
     }
+
     #[cfg(not(target_arch = "x86_64"))]
     let _ = place;
 }

@@ -67,6 +67,7 @@ impl RandomStreamId {
             RandomStreamId::Rot(node) => (13, node.0),
             RandomStreamId::RottenRecord(node) => (14, node.0),
         };
+
         purpose << 32 | index as u64
     }
 }
@@ -85,6 +86,7 @@ impl RandomStream {
             state = state.wrapping_add(GOLDEN);
             word.copy_from_slice(&mix_bits(state).to_le_bytes());
         }
+
         let mut rng = ChaCha8Rng::from_seed(key);
         rng.set_stream(name.random_stream_id());
         RandomStream {
@@ -120,6 +122,7 @@ impl FromStr for Seed {
     fn from_str(text: &str) -> Result<Self, String> {
         let hex = text.strip_prefix("0x").or_else(|| text.strip_prefix("0X"));
         let (digits, radix) = hex.map_or((text, 10), |hex| (hex, 16));
+
         // `from_str_radix` accepts a sign, but a seed has no sign.
         let seed = u64::from_str_radix(digits, radix)
             .ok()
@@ -193,7 +196,9 @@ mod tests {
             let mut stream = RandomStream::new(Seed(1), RandomStreamId::Node(NodeId(node)));
             (0..100).map(move |_| stream.chance(tenth))
         };
-        let (mut hit_count, mut common_hit_count) = (0u64, 0u64);
+        let mut hit_count = 0u64;
+        let mut common_hit_count = 0u64;
+
         for node in 0..2_000 {
             hit_count += hits(node).filter(|hit| *hit).count() as u64;
             common_hit_count += hits(node)
@@ -201,6 +206,7 @@ mod tests {
                 .filter(|(a, b)| *a && *b)
                 .count() as u64;
         }
+
         let within = |count: u64, p: f64| {
             let sigma = (200_000.0 * p * (1.0 - p)).sqrt();
             (count as f64 - 200_000.0 * p).abs() < 4.0 * sigma

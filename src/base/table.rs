@@ -44,6 +44,7 @@ impl<K: Hash + Eq, V> HashTable<K, V> {
             (capacity * 8).div_ceil(7).next_power_of_two()
         };
         let bytes = slots * (size_of::<(K, V)>() + 1);
+
         if self.0.len() + additional <= capacity {
             bytes
         } else {
@@ -101,6 +102,7 @@ mod tests {
     fn memory_of_a_growing_table_is_predicted() {
         let mut table: HashTable<u64, u32> = HashTable::new();
         assert_eq!(table.estimate_peak_bytes(0), 0);
+
         let mut before = 0;
         for key in 0..100_000 {
             let predicted = table.estimate_peak_bytes(1);

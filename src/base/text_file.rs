@@ -11,6 +11,7 @@ pub fn decode_text(bytes: &[u8]) -> Result<String, String> {
         [first, 0, ..] if *first != 0 => UTF_16LE,
         _ => UTF_8,
     };
+
     let (encoding, mark) = Encoding::for_bom(bytes).unwrap_or((guess, 0));
     let text = if encoding == UTF_8 {
         let text = std::str::from_utf8(&bytes[mark..]).map_err(|error| {
@@ -25,6 +26,7 @@ pub fn decode_text(bytes: &[u8]) -> Result<String, String> {
         text.ok_or("this file contains invalid UTF-16: save it as UTF-8")?
             .into_owned()
     };
+
     // Classic Mac OS ends each line with a carriage return, without a line feed.
     Ok(if text.contains('\n') {
         text
@@ -44,6 +46,7 @@ mod tests {
             text.encode_utf16().flat_map(bytes).collect::<Vec<u8>>()
         };
         let marked = format!("\u{feff}{text}");
+
         for bytes in [
             text.as_bytes().to_vec(),
             marked.as_bytes().to_vec(),
@@ -54,6 +57,7 @@ mod tests {
         ] {
             assert_eq!(decode_text(&bytes).as_deref(), Ok(text), "{bytes:x?}");
         }
+
         assert_eq!(decode_text(b"a\rb\r").as_deref(), Ok("a\nb\n"));
         assert_eq!(decode_text(b"").as_deref(), Ok(""));
     }

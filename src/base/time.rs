@@ -81,11 +81,10 @@ impl SimDuration {
             1_000_000..1_000_000_000 => (1_000_000, "ms"),
             _ => (1_000_000_000, "s"),
         };
-        let (whole, rest, digits) = (
-            self.0 / unit_ns,
-            self.0 % unit_ns,
-            unit_ns.ilog10() as usize,
-        );
+
+        let whole = self.0 / unit_ns;
+        let rest = self.0 % unit_ns;
+        let digits = unit_ns.ilog10() as usize;
         match format!("{rest:0digits$}")[..decimals.min(digits)].trim_end_matches('0') {
             "" => format!("{whole}{unit}"),
             fraction => format!("{whole}.{fraction}{unit}"),
@@ -95,6 +94,7 @@ impl SimDuration {
 
 impl Add<SimDuration> for SimTime {
     type Output = SimTime;
+
     fn add(self, rhs: SimDuration) -> SimTime {
         SimTime(self.0.saturating_add(rhs.0))
     }
@@ -108,6 +108,7 @@ impl AddAssign<SimDuration> for SimTime {
 
 impl Add for SimDuration {
     type Output = SimDuration;
+
     fn add(self, rhs: SimDuration) -> SimDuration {
         SimDuration(self.0.saturating_add(rhs.0))
     }
@@ -115,6 +116,7 @@ impl Add for SimDuration {
 
 impl Mul<u64> for SimDuration {
     type Output = SimDuration;
+
     fn mul(self, count: u64) -> SimDuration {
         SimDuration(self.0.saturating_mul(count))
     }
@@ -122,6 +124,7 @@ impl Mul<u64> for SimDuration {
 
 impl Sub for SimDuration {
     type Output = SimDuration;
+
     fn sub(self, rhs: SimDuration) -> SimDuration {
         SimDuration(self.0.saturating_sub(rhs.0))
     }

@@ -61,14 +61,11 @@ impl Automaton {
         let mut states = model.create_state_store(known);
         let mut numbering = IdAllocator::new(EXPECTED_STATES_MAX);
         states.add_initial_state(true, &mut numbering);
-        let (classes, assignments) = (
-            Vec::with_capacity(expected),
-            HashTable::with_capacity(expected),
-        );
-        let (computed, steps) = (
-            HashTable::with_capacity(expected),
-            HashTable::with_capacity(2 * expected),
-        );
+
+        let classes = Vec::with_capacity(expected);
+        let assignments = HashTable::with_capacity(expected);
+        let computed = HashTable::with_capacity(expected);
+        let steps = HashTable::with_capacity(2 * expected);
         Automaton {
             states,
             numbering,
@@ -90,6 +87,7 @@ impl Automaton {
         } else {
             Completion::Info
         };
+
         if operation.outcome != outcome || !(seen || operation.output.is_nil()) {
             let output = if seen {
                 operation.output.clone()
@@ -105,6 +103,7 @@ impl Automaton {
                 seen,
             );
         }
+
         let changes = match self.states.effect(operation, &mut self.numbering) {
             Ok(Effect::Assign { guard, leaves }) => {
                 return self
@@ -114,12 +113,14 @@ impl Automaton {
             Ok(Effect::Inspect) => false,
             Err(error) => unreachable!("`CheckInput` accepted this operation: {error}"),
         };
+
         let key = (
             operation.f.clone(),
             operation.input.clone(),
             operation.output.clone(),
             seen,
         );
+
         *self.computed.get_or_insert_with(key, || {
             self.classes.push(OperationEffect::Compute {
                 changes,
@@ -158,10 +159,12 @@ impl Automaton {
             OperationEffect::Assign { leaves, .. } => return *leaves,
             OperationEffect::Compute { operation, .. } => operation,
         };
+
         let key = u64::from(state) << 32 | u64::from(class);
         if let Some(&after) = self.steps.get(&key) {
             return after;
         }
+
         let after = self
             .states
             .next_state(state, operation, &mut self.numbering);
@@ -205,13 +208,16 @@ impl Automaton {
         let mut kept: Vec<StateId> = kept.filter(|&state| state != NONE).collect();
         kept.sort_unstable();
         kept.dedup();
+
         let renumber = |state: &mut StateId| {
             *state = kept
                 .binary_search(state)
                 .map_or(NONE, |number| number as StateId);
         };
+
         states.iter_mut().for_each(renumber);
         self.assignments.clear();
+
         for (number, class) in self.classes.iter_mut().enumerate() {
             if let OperationEffect::Assign { guard, leaves } = class {
                 renumber(guard);
@@ -220,13 +226,16 @@ impl Automaton {
                     .insert([*guard, *leaves], number as EffectId);
             }
         }
-        (self.numbering, self.steps) = (IdAllocator::new(EXPECTED_STATES_MAX), HashTable::new());
+
+        self.numbering = IdAllocator::new(EXPECTED_STATES_MAX);
+        self.steps = HashTable::new();
         self.states.retain_states(&kept, &mut self.numbering);
     }
 
     /// Discards all states, except for the initial state and `states`, which get new IDs.
     pub(super) fn keep_only_given_states(&mut self, states: &mut [StateId]) {
-        (self.classes, self.computed) = (Vec::new(), HashTable::new());
+        self.classes = Vec::new();
+        self.computed = HashTable::new();
         self.discard_computed_states(states);
     }
 }
@@ -271,10 +280,12 @@ impl IdAllocator {
         if place >= self.small_end {
             return None;
         }
+
         if place >= self.small.len() {
             self.small
                 .resize((2 * place + 16).min(self.small_end), NONE);
         }
+
         Some(assign_id_to_new_state(
             &mut self.small[place],
             &mut self.count,
@@ -298,7 +309,8 @@ mod tests {
 
     #[test]
     fn states_are_numbered_in_order_of_appearance() {
-        let (mut numbering, mut others) = (IdAllocator::new(10), HashTable::new());
+        let mut numbering = IdAllocator::new(10);
+        let mut others = HashTable::new();
         let mut of = |i: i64| numbering.assign_state_id(&mut others, i, Some(i));
         assert_eq!(of(7), (0, true));
         assert_eq!(of(-1), (1, true));
@@ -309,6 +321,7 @@ mod tests {
         assert_eq!(of(296), (4, true));
         assert_eq!(of(295), (3, false));
         assert_eq!(numbering.count, 5);
+
         let small = [8, 7, 8, 296, -1].map(|integer| numbering.assign_id_to_integer_state(integer));
         assert_eq!(
             small,

@@ -53,7 +53,8 @@ impl Budget {
         let Some(rest) = self.bytes.saturating_add(*reserved).checked_sub(used) else {
             return false;
         };
-        (self.bytes, *reserved) = (rest, used);
+        self.bytes = rest;
+        *reserved = used;
         true
     }
 

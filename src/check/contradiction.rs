@@ -41,12 +41,14 @@ impl CheckInput {
                 && operation.outcome != Completion::Fail
                 && self.model.key_of_operation(operation) == object
         };
+
         let sources: Vec<usize> = (0..self.operations.len()).filter(is_relevant).collect();
         let mut search = ContradictionSearch::new(self, history, &sources, last.returned);
         let has_result = |&index: &usize| search.operations[index].outcome == Completion::Ok;
         let (fixed, mut kept): (Vec<usize>, Vec<usize>) = (0..sources.len())
             .filter(has_result)
             .partition(|&index| sources[index] == impossible);
+
         // The search removes from the end. It prefers writes to reads, and early operations to
         // later ones.
         kept.sort_by_key(|&index| search.operations[index].f.is_read());
@@ -57,6 +59,7 @@ impl CheckInput {
             .map(|&index| sources[index])
             .collect();
         operations.sort_unstable();
+
         Contradiction {
             operations,
             is_minimal,
@@ -74,11 +77,13 @@ impl<'a> ContradictionSearch<'a> {
             .iter_mut()
             .filter(|operation| operation.returned > end)
             .for_each(remove_result);
+
         let events = operations
             .iter()
             .flat_map(|operation| [Some(operation.invoked), operation.returned]);
         let mut events: Vec<usize> = events.flatten().collect();
         events.sort_unstable();
+
         let renumber = |event: usize| events.partition_point(|&other| other < event);
         for operation in &mut operations {
             (operation.invoked, operation.returned) = (
@@ -86,6 +91,7 @@ impl<'a> ContradictionSearch<'a> {
                 operation.returned.map(renumber),
             );
         }
+
         let history = history.copy_selected_events(&events);
         ContradictionSearch {
             case,
@@ -98,31 +104,39 @@ impl<'a> ContradictionSearch<'a> {
     /// Tries to remove ever shorter ranges of `kept`. Returns true if each remaining result is
     /// needed.
     fn remove_needless_results(&mut self, fixed: &[usize], kept: &mut Vec<usize>) -> bool {
-        let (mut length, mut is_minimal) = (kept.len(), true);
+        let mut length = kept.len();
+        let mut is_minimal = true;
         while length > 0 {
             let mut end = kept.len();
             while end > 0 {
                 if self.steps_left == 0 {
                     return false;
                 }
+
                 let start = end.saturating_sub(length);
                 match self.check_with_results(&[fixed, &kept[..start], &kept[end..]].concat()) {
                     Verdict::Invalid => drop(kept.drain(start..end)),
                     Verdict::Unknown => is_minimal &= length > 1,
                     Verdict::Valid => {}
                 }
+
                 end = start;
             }
+
             length = if length == 1 { 0 } else { length.div_ceil(2) };
         }
+
         is_minimal
     }
 
     fn check_with_results(&mut self, kept: &[usize]) -> Verdict {
         let mut operations = self.operations.clone();
         operations.iter_mut().for_each(remove_result);
-        kept.iter()
-            .for_each(|&index| operations[index] = self.operations[index].clone());
+
+        for &index in kept.iter() {
+            operations[index] = self.operations[index].clone();
+        }
+
         let count = operations.len() as u64;
         let steps = CHECK_STEPS[0] * count + CHECK_STEPS[1];
         let mut budget = Budget::new(steps, MAX_BYTES);
@@ -135,6 +149,7 @@ impl<'a> ContradictionSearch<'a> {
         let verdict = case.map_or(Verdict::Unknown, |case| {
             find_history_verdict(&case, &mut budget).verdict
         });
+
         self.steps_left = self
             .steps_left
             .saturating_sub(count + steps - budget.count_remaining_steps());
@@ -143,8 +158,9 @@ impl<'a> ContradictionSearch<'a> {
 }
 
 fn remove_result(operation: &mut HistoryOperation) {
-    (operation.outcome, operation.output, operation.returned) =
-        (Completion::Info, Value::Nil, None);
+    operation.outcome = Completion::Info;
+    operation.output = Value::Nil;
+    operation.returned = None;
 }
 
 #[cfg(test)]
@@ -170,13 +186,15 @@ mod tests {
             .unwrap();
         let found = case.find_contradiction(&history, impossible.index / 2);
         assert!(found.is_minimal);
+
         found.operations
     }
 
     #[test]
     fn stale_read_needs_its_write_and_the_next_write() {
         let ok = |f, value| (f, value, "ok");
-        let (write, read) = (|value| ok("write", value), |value| ok("read", value));
+        let write = |value| ok("write", value);
+        let read = |value| ok("read", value);
         let history = [
             write("1"),
             write("2"),
@@ -187,6 +205,7 @@ mod tests {
             read("2"),
             read("9"),
         ];
+
         assert_eq!(find_contradiction(&history), [1, 3, 6]);
     }
 

@@ -43,6 +43,7 @@ pub(super) trait StateStore: Send {
         operation: &HistoryOperation,
         ids: &mut IdAllocator,
     ) -> Result<Effect<StateId>, String>;
+
     fn next_state(
         &mut self,
         state: StateId,
@@ -82,15 +83,18 @@ impl<M: Model> ErasedModel for M {
         if origin == NONE {
             return self.initial().to_string();
         }
+
         let Ok(Effect::Assign { guard, leaves }) = self.effect(&operations[origin as usize / 2])
         else {
             unreachable!("only assignments have numbered states")
         };
+
         let state = if origin.is_multiple_of(2) {
             guard
         } else {
             leaves
         };
+
         state.map_or(String::new(), |state| state.to_string())
     }
 
@@ -125,11 +129,13 @@ impl<M: Model> ModelStateStore<M> {
         let Some(stored) = &mut self.stored else {
             return ids.assign_state_id(&mut self.numbers, state, integer).0;
         };
+
         let (number, is_new) = ids.assign_state_id(&mut self.numbers, state.clone(), integer);
         if is_new {
             self.bytes += M::bytes(&state);
             stored.push(state);
         }
+
         number
     }
 }
@@ -176,7 +182,8 @@ impl<M: Model> StateStore for ModelStateStore<M> {
 
     fn retain_states(&mut self, states: &[StateId], ids: &mut IdAllocator) {
         let before = self.stored.replace(Vec::new()).unwrap_or_default();
-        (self.numbers, self.bytes) = (HashTable::new(), 0);
+        self.numbers = HashTable::new();
+        self.bytes = 0;
         for &state in states {
             self.assign_state_id(before[state as usize].clone(), ids);
         }

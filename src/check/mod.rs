@@ -88,6 +88,7 @@ pub fn judge(case: &CheckInput, budget: &mut Budget) -> Report {
             .min();
         result
     };
+
     case.merge_object_results((0..case.partitions.len()).map(check).collect())
 }
 

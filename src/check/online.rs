@@ -62,8 +62,13 @@ impl Online {
         model: Arc<dyn ErasedModel>,
         configurations_max: usize,
     ) -> Self {
-        let (open, places, objects) = (HashTable::new(), HashTable::new(), Vec::new());
-        let (found, is_over, gave_up) = (None, false, false);
+        let open = HashTable::new();
+        let places = HashTable::new();
+        let objects = Vec::new();
+        let found = None;
+        let is_over = false;
+        let gave_up = false;
+
         Online {
             model,
             events: 0,
@@ -89,6 +94,7 @@ impl Online {
         if self.is_over || self.gave_up {
             return Ok(None);
         }
+
         let place = match event.kind {
             Kind::Invoke => self.add_operation_call(event, index),
             _ => self.complete_open_operation(event, index),
@@ -98,11 +104,13 @@ impl Online {
             column: None,
             message,
         })?;
+
         self.check_events_with_known_outcome(place);
         self.is_over = self
             .found
             .as_ref()
             .is_some_and(|first| self.has_checked_events_before(first.index));
+
         Ok(self.found.clone().filter(|_| self.is_over))
     }
 
@@ -112,10 +120,14 @@ impl Online {
         if std::mem::replace(&mut self.is_over, true) {
             return None;
         }
+
         // After the check gives up, the search configurations of an object may be incomplete.
         if !self.gave_up {
-            (0..self.objects.len()).for_each(|place| self.check_events_with_known_outcome(place));
+            for place in 0..self.objects.len() {
+                self.check_events_with_known_outcome(place);
+            }
         }
+
         self.found.clone()
     }
 
@@ -129,14 +141,13 @@ impl Online {
 
     fn add_operation_call(&mut self, event: &Event, index: usize) -> Result<usize, String> {
         let operation = HistoryOperation::from_invocation(event, index);
-        let (key, next) = (
-            self.model.key_of_operation(&operation).cloned(),
-            self.objects.len(),
-        );
+        let key = self.model.key_of_operation(&operation).cloned();
+        let next = self.objects.len();
         let place = *self.places.get_or_insert_with(key, || next);
         if place == next {
             let configurations = SearchConfigurations::new(&*self.model, self.configurations_max);
-            let (waiting, operations) = (VecDeque::new(), HashTable::new());
+            let waiting = VecDeque::new();
+            let operations = HashTable::new();
             self.objects.push(ObjectChecker {
                 configurations,
                 waiting,
@@ -144,15 +155,18 @@ impl Online {
                 is_violated: false,
             });
         }
+
         let object = &mut self.objects[place];
         object.waiting.push_back((index, None));
         object.operations.insert(index, (operation, None));
+
         if self.open.insert(event.process, (place, index)).is_some() {
             return Err(format!(
                 "process {} invokes an operation while another one is open",
                 event.process
             ));
         }
+
         Ok(place)
     }
 
@@ -163,6 +177,7 @@ impl Online {
                 event.process
             )
         };
+
         let (place, call) = self.open.remove(&event.process).ok_or_else(error)?;
         let object = &mut self.objects[place];
         let (operation, _) = object
@@ -171,6 +186,7 @@ impl Online {
             .expect("a call waits for its operation");
         operation.set_completion(event, index)?;
         self.model.classify_effect(operation)?;
+
         if event.kind == Kind::Ok {
             object.waiting.push_back((call, Some(index)));
         }
@@ -190,6 +206,7 @@ impl Online {
                 self.gave_up = true;
                 return;
             };
+
             object.is_violated = impossible.is_some();
             self.found = self
                 .found
@@ -230,6 +247,7 @@ impl ObjectChecker {
                 Completion::Fail => {}
             }
         }
+
         if returned.is_some() || operation.outcome != Completion::Ok {
             self.operations.remove(&call);
         }
@@ -267,14 +285,18 @@ struct SearchConfigurations {
 
 impl SearchConfigurations {
     fn new(model: &dyn ErasedModel, count_max: usize) -> Self {
-        let (automaton, cache) = (Automaton::new(model, None), SearchCache::new());
+        let automaton = Automaton::new(model, None);
+        let cache = SearchCache::new();
         let start = SearchConfiguration {
             state: 0,
             linearized: 0,
             crashed: SearchCache::NO_PENDING,
         };
-        let (configurations, bytes_max) = (vec![start], STATES_BYTES_MIN);
-        let (open, crashed) = (Vec::new(), Vec::new());
+        let configurations = vec![start];
+        let bytes_max = STATES_BYTES_MIN;
+        let open = Vec::new();
+        let crashed = Vec::new();
+
         SearchConfigurations {
             automaton,
             configurations,
@@ -297,12 +319,15 @@ impl SearchConfigurations {
         if slot == OPEN_OPERATIONS_MAX {
             return None;
         }
+
         self.open.resize(self.open.len().max(slot + 1), None);
         self.open[slot] = Some((class, operation.clone()));
+
         for configuration in &mut self.configurations {
             let is_legal = self.automaton.is_legal_read(configuration.state, class);
             configuration.linearized |= u128::from(is_legal) << slot;
         }
+
         Some(slot)
     }
 
@@ -326,15 +351,18 @@ impl SearchConfigurations {
     /// Returns false if the operation is impossible, and `None` if there are too many search
     /// configurations.
     fn handle_return_event(&mut self, slot: usize) -> Option<bool> {
-        let (bit, useful) = (1 << slot, self.find_crashed_operations_to_try());
+        let bit = 1 << slot;
+        let useful = self.find_crashed_operations_to_try();
         let mut new = std::mem::take(&mut self.configurations);
         let crashed = new
             .iter_mut()
             .map(|configuration| &mut configuration.crashed);
         self.cache.clear(crashed, &mut Budget::UNLIMITED.clone());
+
         // `before` contains the search configurations in which the returning operation is not
         // linearized yet.
-        let (mut before, mut next) = (Vec::new(), 0);
+        let mut before = Vec::new();
+        let mut next = 0;
         loop {
             for mut configuration in new {
                 let is_after = configuration.linearized & bit != 0;
@@ -352,6 +380,7 @@ impl SearchConfigurations {
                     enabled,
                     pending: crashed,
                 };
+
                 if self
                     .cache
                     .mark_as_visited(entry, &mut Budget::UNLIMITED.clone())
@@ -365,15 +394,19 @@ impl SearchConfigurations {
                     side.push(configuration);
                 }
             }
+
             if before.len() + self.configurations.len() > self.count_max {
                 return None;
             }
+
             let Some(&configuration) = before.get(next) else {
                 break;
             };
+
             next += 1;
             new = self.find_successors(configuration, &useful);
         }
+
         self.open[slot] = None;
         if self.automaton.memory_bytes() > self.bytes_max {
             self.discard_unused_states();
@@ -391,6 +424,7 @@ impl SearchConfigurations {
                     .can_produce_required_state(crashed.class, later)
             })
         };
+
         (0..)
             .zip(&self.crashed)
             .filter(is_useful)
@@ -415,6 +449,7 @@ impl SearchConfigurations {
                 successors.push(next);
             }
         }
+
         for &index in useful {
             let CrashedOperations { class, count, .. } = self.crashed[index as usize];
             if self.cache.count_pending_operations(from.crashed, index) < count
@@ -425,6 +460,7 @@ impl SearchConfigurations {
                 successors.push(next);
             }
         }
+
         successors
     }
 
@@ -446,18 +482,21 @@ impl SearchConfigurations {
     fn discard_unused_states(&mut self) {
         let mut states: Vec<StateId> = self.configurations.iter().map(|c| c.state).collect();
         self.automaton.keep_only_given_states(&mut states);
-        self.configurations
-            .iter_mut()
-            .zip(states)
-            .for_each(|(configuration, new)| configuration.state = new);
+
+        for (configuration, new) in self.configurations.iter_mut().zip(states) {
+            configuration.state = new;
+        }
+
         for (class, operation) in self.open.iter_mut().flatten() {
             *class = self.automaton.effect_of_operation(operation, true);
         }
+
         for crashed in &mut self.crashed {
             crashed.class = self
                 .automaton
                 .effect_of_operation(&crashed.operation, false);
         }
+
         self.bytes_max = STATES_BYTES_MIN.max(2 * self.automaton.memory_bytes());
     }
 }

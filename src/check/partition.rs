@@ -89,8 +89,9 @@ impl CheckInput {
                 "a history can have at most 2 billion events".into(),
             ));
         }
-        let (mut splitter, mut is_interrupted) =
-            (HistorySplitter::new(&*model, operations.len()), false);
+
+        let mut splitter = HistorySplitter::new(&*model, operations.len());
+        let mut is_interrupted = false;
         for (index, operation) in operations.iter().enumerate() {
             is_interrupted =
                 index > 0 && index.is_multiple_of(OPERATIONS_PER_TIME_CHECK) && !may_continue();
@@ -101,12 +102,15 @@ impl CheckInput {
                 .add_operation(index as u32, operation)
                 .map_err(|message| error(operation, message))?;
         }
+
         let (partitions, counts, has_constraints) = if is_interrupted {
             (Vec::new(), Completion::count_by_outcome(&operations), true)
         } else {
             splitter.finish_history_partitions(history.events.len())
         };
-        let (origin, refutations) = (history.file_positions().clone(), OnceLock::new());
+        let origin = history.file_positions().clone();
+        let refutations = OnceLock::new();
+
         Ok(CheckInput {
             partitions,
             counts,
@@ -141,6 +145,7 @@ impl CheckInput {
             self.partitions.len(),
             "one result for each partition"
         );
+
         let mut report = self.create_empty_report();
         if self.partitions.is_empty() && !self.operations.is_empty() {
             let note =
@@ -153,9 +158,11 @@ impl CheckInput {
                 },
             );
         }
+
         for (partition, result) in self.partitions.iter().zip(&results) {
             report.add_result_of_key(partition.key.as_ref(), result);
         }
+
         let results = self.partitions.iter().zip(results);
         let impossible =
             results.filter_map(|(partition, result)| Some((partition, result.impossible?)));
@@ -166,6 +173,7 @@ impl CheckInput {
             report.first_impossible = self.create_reported_operation(impossible.operation);
             report.explanation = Some(self.explain_impossible_operation(partition, impossible));
         }
+
         report
     }
 
@@ -185,6 +193,7 @@ impl CheckInput {
         let cause = cause
             .flatten()
             .map(|operation| &self.operations[operation as usize]);
+
         let operation = &self.operations[operation];
         let earlier = self
             .operations
@@ -198,6 +207,7 @@ impl CheckInput {
             .iter()
             .map(|&state| shorten_text(self.format_state(partition, state)))
             .collect();
+
         ViolationExplanation {
             is_first,
             possible_before,
@@ -241,6 +251,7 @@ impl CheckInput {
         let state = self
             .model
             .format_state(partition.states[number as usize], &self.operations);
+
         // If the history file has process names, the report shows the name of the lock owner.
         let owner = state
             .strip_prefix("held by process ")
@@ -291,8 +302,8 @@ fn compute_cache_slot_of_key(key: Option<&Value>) -> usize {
 
 impl<'m> HistorySplitter<'m> {
     fn new(model: &'m dyn ErasedModel, expected: usize) -> Self {
-        let (mut numbering, mut states) =
-            (IdAllocator::new(expected), model.create_state_store(None));
+        let mut numbering = IdAllocator::new(expected);
+        let mut states = model.create_state_store(None);
         states.add_initial_state(false, &mut numbering);
         HistorySplitter {
             model,
@@ -318,6 +329,7 @@ impl<'m> HistorySplitter<'m> {
             self.model.key_of_operation(operation)
         };
         let place = self.find_partition_index(key);
+
         match operation.outcome {
             Completion::Ok => self.counts.ok += 1,
             Completion::Info => self.counts.info += 1,
@@ -326,14 +338,14 @@ impl<'m> HistorySplitter<'m> {
                 return self.model.classify_effect(operation).map(drop);
             }
         }
+
         let create_entry = |guard, leaves| {
             let returned = operation
                 .returned
                 .filter(|_| operation.outcome == Completion::Ok);
-            let (call, ret) = (
-                operation.invoked as u32,
-                returned.map_or(NEVER, |at| at as u32),
-            );
+            let call = operation.invoked as u32;
+            let ret = returned.map_or(NEVER, |at| at as u32);
+
             OperationEntry {
                 call,
                 ret,
@@ -342,6 +354,7 @@ impl<'m> HistorySplitter<'m> {
                 source: index,
             }
         };
+
         if self.is_register
             && let Some((integer, is_write)) = parse_register_access(operation)
             && let Some((state, is_new)) = self.numbering.assign_id_to_integer_state(integer)
@@ -349,6 +362,7 @@ impl<'m> HistorySplitter<'m> {
             if is_new {
                 self.origins.push(2 * index + u32::from(is_write));
             }
+
             let (guard, leaves) = if is_write {
                 (NONE, state)
             } else {
@@ -357,6 +371,7 @@ impl<'m> HistorySplitter<'m> {
             self.add_operation_if_relevant(place, create_entry(guard, leaves), !is_write, is_write);
             return Ok(());
         }
+
         let computed = create_entry(COMPUTED_GUARD, NONE);
         if self.ignores_states && self.partitions[place].computes {
             let shape = self.model.classify_effect(operation)?;
@@ -364,6 +379,7 @@ impl<'m> HistorySplitter<'m> {
             self.add_operation_if_relevant(place, computed, requires_state, shape.changes_state());
             return Ok(());
         }
+
         let before = self.numbering.count;
         match self.states.effect(operation, &mut self.numbering)? {
             Effect::Assign { guard, leaves } => {
@@ -371,6 +387,7 @@ impl<'m> HistorySplitter<'m> {
                     self.origins
                         .push(2 * index + u32::from(Some(state) != guard));
                 }
+
                 let guard = guard.unwrap_or(NONE);
                 // A `cas` from a value to the same value is a read.
                 let leaves = leaves.filter(|&state| state != guard).unwrap_or(NONE);
@@ -383,6 +400,7 @@ impl<'m> HistorySplitter<'m> {
             }
             effect => self.add_operation_if_relevant(place, computed, true, effect.changes_state()),
         }
+
         Ok(())
     }
 
@@ -414,6 +432,7 @@ impl<'m> HistorySplitter<'m> {
         {
             return place;
         }
+
         let place = self.find_or_add_history_partition(key.cloned());
         self.recent[slot] = place;
         place as usize
@@ -428,6 +447,7 @@ impl<'m> HistorySplitter<'m> {
         let (place, is_new) = self
             .keys
             .assign_state_id(&mut self.other_keys, key.clone(), integer);
+
         if is_new {
             // Many histories have only one key, so the first key reserves memory for all
             // operations.
@@ -438,6 +458,7 @@ impl<'m> HistorySplitter<'m> {
                 ..HistoryPartition::default()
             });
         }
+
         place
     }
 
@@ -453,14 +474,17 @@ impl<'m> HistorySplitter<'m> {
             ignores_states,
             ..
         } = self;
+
         if let [only] = &mut partitions[..] {
-            (only.states, only.end) = (origins, events as u32);
+            only.states = origins;
+            only.end = events as u32;
         } else {
             renumber_event_times(&mut partitions, events);
             let with_states =
                 |partition: &&mut HistoryPartition| !(ignores_states && partition.computes);
             renumber_model_states(partitions.iter_mut().filter(with_states), &origins);
         }
+
         (partitions, counts, has_constraints)
     }
 }
@@ -485,16 +509,18 @@ fn renumber_event_times(partitions: &mut [HistoryPartition], events: usize) {
             .entries
             .iter()
             .flat_map(|entry| [entry.call, entry.ret]);
-        events
-            .filter(|&event| event != NEVER)
-            .for_each(|event| times[event as usize] = number as u32);
+        for event in events.filter(|&event| event != NEVER) {
+            times[event as usize] = number as u32;
+        }
     }
+
     // In each history partition, the new times start at 0.
     for time in times.iter_mut().filter(|time| **time != NONE) {
         let end = &mut partitions[*time as usize].end;
         *time = *end;
         *end += 1;
     }
+
     for entry in partitions
         .iter_mut()
         .flat_map(|partition| &mut partition.entries)
@@ -524,11 +550,13 @@ fn renumber_model_states<'p>(
             }
             *state = *number;
         };
+
         renumber(&mut 0);
         for entry in entries.iter_mut() {
             renumber(&mut entry.guard);
             renumber(&mut entry.leaves);
         }
+
         for state in states {
             numbers[*state as usize] = NONE;
             *state = origins[*state as usize];
@@ -555,6 +583,7 @@ mod tests {
             value: Value::Int(1),
             time: None,
         };
+
         let events = (0..operations).flat_map(|_| [event(Kind::Invoke), event(Kind::Ok)]);
         let history = History::new(events.collect());
         let model = SelectedModel::from(ModelName::Register);
@@ -567,7 +596,9 @@ mod tests {
                 .unwrap();
             judge(&case, &mut Budget::UNLIMITED.clone())
         };
-        let (interrupted, whole) = (report(1), report(2));
+
+        let interrupted = report(1);
+        let whole = report(2);
         assert_eq!(
             (interrupted.verdict, whole.verdict),
             (Verdict::Unknown, Verdict::Valid)

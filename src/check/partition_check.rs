@@ -108,7 +108,8 @@ pub(super) const MAYBE_NOT_FIRST: &str =
 impl<'c> PerObjectCheck<'c> {
     /// `place` is an index into [`CheckInput::partitions`].
     pub fn new(case: &'c CheckInput, place: usize) -> Self {
-        let (question, steps_left) = (Verbosity::Explanation, u64::MAX);
+        let question = Verbosity::Explanation;
+        let steps_left = u64::MAX;
         PerObjectCheck {
             case,
             place,
@@ -136,15 +137,18 @@ impl<'c> PerObjectCheck<'c> {
         {
             return Progress::Done(result);
         }
+
         loop {
             let Some(search) = &mut self.search else {
                 unreachable!("the search has started")
             };
+
             let progress =
                 budget.run_with_step_limit(&mut self.steps_left, |budget| search.run(budget));
             if self.steps_left > 0 || progress != Progress::Exhausted {
                 return progress;
             }
+
             if self.is_locating {
                 search.release_memory(budget);
                 let mut result = search.create_interim_result(MAYBE_NOT_FIRST);
@@ -153,11 +157,13 @@ impl<'c> PerObjectCheck<'c> {
                 }
                 return Progress::Done(result);
             }
+
             self.steps_left = u64::MAX;
             if let Some(result) = self.refute_linearizability() {
                 self.release_memory(budget);
                 return Progress::Done(result);
             }
+
             if self.horizon.is_some() {
                 self.release_memory(budget);
                 self.set_violation_search_budget();
@@ -167,9 +173,9 @@ impl<'c> PerObjectCheck<'c> {
     }
 
     fn release_memory(&self, budget: &mut Budget) {
-        self.search
-            .iter()
-            .for_each(|search| search.release_memory(budget));
+        if let Some(search) = &self.search {
+            search.release_memory(budget);
+        }
     }
 
     pub fn stop_check_early(self, budget: &mut Budget) -> PerObjectResult {
@@ -204,6 +210,7 @@ impl<'c> PerObjectCheck<'c> {
             Between { .. } => true,
             NotApplicable => self.horizon.is_some(),
         };
+
         if !is_impossible {
             self.steps_left = TRIAL_STEPS[0] * partition.entries.len() as u64 + TRIAL_STEPS[1];
         } else if let Some(refuted) = self.refute_linearizability() {
@@ -211,6 +218,7 @@ impl<'c> PerObjectCheck<'c> {
         } else {
             self.set_violation_search_budget();
         }
+
         match found {
             Between { .. } if self.question == Verbosity::Verdict => {
                 return Some(result(Verdict::Invalid));
@@ -226,6 +234,7 @@ impl<'c> PerObjectCheck<'c> {
             }
             _ => self.start_search(),
         }
+
         None
     }
 
@@ -239,6 +248,7 @@ impl<'c> PerObjectCheck<'c> {
         } else {
             LOCATING_STEPS
         };
+
         self.steps_left = each * entries.len() as u64 + shared / partitions.len() as u64;
         self.is_locating = true;
     }
@@ -255,6 +265,7 @@ impl<'c> PerObjectCheck<'c> {
             };
             return Some(PerObjectResult::new(verdict, refutation::ALGORITHM));
         }
+
         self.horizon = self.horizon.into_iter().chain(refutations.first).min();
         None
     }

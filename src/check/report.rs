@@ -70,12 +70,14 @@ impl Report {
             (_, true) => None,
             (_, false) => Some("no completed operation constrains the order: every order is legal"),
         };
+
         let verdict = if operations.total() == 0 {
             Verdict::Unknown
         } else {
             Verdict::Valid
         };
         let note = note.map(str::to_owned);
+
         Report {
             verdict,
             operations,
@@ -90,6 +92,7 @@ impl Report {
         if self.verdict == Verdict::Valid || result.verdict == Verdict::Invalid {
             self.verdict = result.verdict;
         }
+
         let algorithm = result.algorithm;
         // If `self.algorithm` contains only one name, `==` is sufficient and faster than `split`.
         let is_known =
@@ -98,6 +101,7 @@ impl Report {
             let and = if self.algorithm.is_empty() { "" } else { " + " };
             self.algorithm += &format!("{and}{algorithm}");
         }
+
         if let Some(note) = &result.note {
             let earlier = self
                 .note
@@ -109,7 +113,8 @@ impl Report {
     }
 
     pub(crate) fn describe_operation_counts(counts: OutcomeCounts, keys: usize) -> String {
-        let (total, OutcomeCounts { ok, fail, info }) = (counts.total(), counts);
+        let total = counts.total();
+        let OutcomeCounts { ok, fail, info } = counts;
         let operations = if total == 1 {
             "operation"
         } else {
@@ -122,9 +127,11 @@ impl Report {
         let counts = Report::describe_operation_counts(self.operations, self.partitions);
         let mut lines = vec![format!("{}: {counts}", self.verdict)];
         lines.extend(self.note.iter().map(|note| format!("note: {note}")));
+
         let (Some(first), Some(why)) = (&self.first_impossible, &self.explanation) else {
             return lines.join("\n") + "\n";
         };
+
         let which = if why.is_first {
             "The first impossible"
         } else {
@@ -132,7 +139,9 @@ impl Report {
         };
         lines.push(format!("{which} operation: {first}."));
         lines.extend(why.reason.iter().map(|reason| format!("Reason: {reason}.")));
-        let (count, on_key) = (why.possible_before, first.describe_key_of_operation());
+
+        let count = why.possible_before;
+        let on_key = first.describe_key_of_operation();
         if why.is_first && count > 0 {
             let [operations, have] = if count == 1 {
                 ["operation", "has"]
@@ -144,12 +153,14 @@ impl Report {
                 "Without this operation, {earlier} {have} a legal order."
             ));
         }
+
         if !why.states.is_empty() {
             lines.push(format!(
                 "Possible states at that point: {}.",
                 why.states.join(", ")
             ));
         }
+
         lines.join("\n") + "\n\n" + &why.picture
     }
 }
@@ -168,12 +179,15 @@ impl ReportedOperation {
             returned,
             ..
         } = operation.clone();
+
         let value = match f.name() {
             "read" | "get" | "txn" | "propose" if !output.is_nil() => output,
             _ if input.is_nil() => output,
             _ => input,
         };
-        let (index, name) = (returned?, origin.find_process_name(process).map(Text::from));
+
+        let index = returned?;
+        let name = origin.find_process_name(process).map(Text::from);
         Some(ReportedOperation {
             index,
             process,
@@ -194,12 +208,15 @@ impl ReportedOperation {
 
 impl fmt::Display for ReportedOperation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (function, value) = (shorten_text(self.f.name()), self.value.to_short_text());
+        let function = shorten_text(self.f.name());
+        let value = self.value.to_short_text();
         let process = self
             .name
             .as_ref()
             .map_or_else(|| self.process.to_string(), shorten_text);
-        let (key, place) = (self.describe_key_of_operation(), &self.place);
+        let key = self.describe_key_of_operation();
+        let place = &self.place;
+
         write!(
             f,
             "{function} {value} by process {process}{key}, completed in {place}"
@@ -230,6 +247,7 @@ pub(super) fn draw_operation_timeline<'o>(
             .flat_map(|row| [Some(row.invoked), find_return_event(row)])
             .flatten()
     };
+
     let column = |event: usize| events().filter(|&earlier| earlier < event).count() * STEP;
     let labels: Vec<String> = rows
         .iter()
@@ -244,19 +262,21 @@ pub(super) fn draw_operation_timeline<'o>(
 
     let mut text = String::new();
     for (row, label) in rows.iter().zip(&labels) {
-        let (start, returned) = (column(row.invoked), find_return_event(row));
-        let (end, tip) = (
-            column(returned.unwrap_or(usize::MAX)),
-            if returned.is_some() { '|' } else { '>' },
-        );
-        let (before, bar) = (" ".repeat(start), "-".repeat(end - start - 1));
+        let start = column(row.invoked);
+        let returned = find_return_event(row);
+        let end = column(returned.unwrap_or(usize::MAX));
+        let tip = if returned.is_some() { '|' } else { '>' };
+        let before = " ".repeat(start);
+        let bar = "-".repeat(end - start - 1);
         let mark = if row.invoked == impossible.invoked {
             "  <- impossible"
         } else {
             ""
         };
+
         text += &format!("{label:margin$}{before}|{bar}{tip}{mark}\n");
     }
+
     text
 }
 
@@ -276,6 +296,7 @@ fn choose_timeline_operations<'o>(
     let end = find_return_event(impossible).unwrap_or(usize::MAX);
     let time =
         |row: &HistoryOperation| (find_return_event(row).unwrap_or(row.invoked), row.invoked);
+
     // Contains the latest operations, sorted by time.
     let mut latest: Vec<&HistoryOperation> = Vec::new();
     let mut writer = None;
@@ -286,17 +307,20 @@ fn choose_timeline_operations<'o>(
         if is_omitted || row.invoked >= end || row.invoked == impossible.invoked {
             continue;
         }
+
         if !is_read && row.input == impossible.output {
             writer = writer
                 .into_iter()
                 .chain([row])
                 .max_by_key(|writer| time(writer));
         }
+
         latest.insert(latest.partition_point(|other| time(other) < time(row)), row);
         if latest.len() > ROWS_MAX {
             latest.remove(0);
         }
     }
+
     let mut rows = vec![impossible];
     for operation in cause
         .into_iter()
@@ -307,6 +331,7 @@ fn choose_timeline_operations<'o>(
             rows.push(operation);
         }
     }
+
     rows.sort_unstable_by_key(|row| row.invoked);
     rows
 }
@@ -319,7 +344,9 @@ fn format_timeline_label(operation: &HistoryOperation, origin: &SourceMap) -> St
         outcome,
         ..
     } = operation;
-    let (process, f) = (origin.describe_process(operation.process), shorten_text(f));
+    let process = origin.describe_process(operation.process);
+    let f = shorten_text(f);
+
     let value = match outcome {
         Completion::Info => format!("{} ?", input.to_short_text()),
         _ if operation.f == Function::Read || input.is_nil() => {
@@ -327,6 +354,7 @@ fn format_timeline_label(operation: &HistoryOperation, origin: &SourceMap) -> St
         }
         _ => input.to_short_text(),
     };
+
     format!("{process}  {f} {value}")
 }
 
@@ -352,6 +380,7 @@ mod tests {
         let operations = history.operations().unwrap();
         let picture =
             draw_operation_timeline(operations.iter(), &operations[4], None, SourceMap::EMPTY);
+
         let expected = "\
 process 0  write 1      |-----|
 process 5  cas [7,8] ?     |----------------->

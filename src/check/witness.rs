@@ -65,6 +65,7 @@ impl<'a> WitnessSearch<'a> {
             .create_state_store(Some(&mut entries.iter().map(|e| source(e.source).1)));
         let mut ids = IdAllocator::new(EXPECTED_STATES_MAX);
         states.add_initial_state(true, &mut ids);
+
         let operations =
             entries
                 .iter()
@@ -84,6 +85,7 @@ impl<'a> WitnessSearch<'a> {
         let returns = completed.filter_map(|index| Some((operations[index].1.returned?, index)));
         let mut returns: Vec<(usize, usize)> = returns.filter(|(event, _)| *event <= end).collect();
         returns.sort_unstable();
+
         WitnessSearch {
             operations,
             returns,
@@ -96,23 +98,28 @@ impl<'a> WitnessSearch<'a> {
 
     fn run(mut self) -> Vec<usize> {
         let mut longest = (0, None);
-        let (mut stack, mut visited) = (vec![(Prefix::default(), 0)], HashTable::new());
+        let mut stack = vec![(Prefix::default(), 0)];
+        let mut visited = HashTable::new();
         for _ in 0..MAX_STEPS[0] * self.operations.len() + MAX_STEPS[1] {
             let Some((mut prefix, attempt)) = stack.pop() else {
                 break;
             };
+
             let due = self.advance_to_next_choice(&mut prefix);
             if prefix.returns > longest.0 {
                 longest = (prefix.returns, prefix.last_link);
             }
+
             let is_affordable =
                 prefix.open.len() <= MAX_OPEN && self.states.memory_bytes() <= MAX_BYTES;
             let Some(due) = due.filter(|_| is_affordable) else {
                 break;
             };
+
             if attempt == 0 && visited.insert(hash_prefix(&prefix), ()).is_some() {
                 continue;
             }
+
             let with_result = prefix
                 .open
                 .iter()
@@ -122,6 +129,7 @@ impl<'a> WitnessSearch<'a> {
                 .iter()
                 .rev()
                 .filter(|&&index| self.is_useful(index, &prefix));
+
             let Some(&next) = [due]
                 .iter()
                 .chain(with_result)
@@ -130,6 +138,7 @@ impl<'a> WitnessSearch<'a> {
             else {
                 continue;
             };
+
             let longer = self.apply(next, prefix.state).map(|state| {
                 let mut longer = Prefix {
                     state,
@@ -141,11 +150,13 @@ impl<'a> WitnessSearch<'a> {
             stack.push((prefix, attempt + 1));
             stack.extend(longer);
         }
+
         let links = std::iter::successors(longest.1, |&link| self.links[link].1);
         let mut order: Vec<usize> = links
             .map(|link| self.operations[self.links[link].0].0)
             .collect();
         order.reverse();
+
         order
     }
 
@@ -162,6 +173,7 @@ impl<'a> WitnessSearch<'a> {
                 prefix.open.push(prefix.calls);
                 prefix.calls += 1;
             }
+
             for position in (0..prefix.open.len()).rev() {
                 let index = prefix.open[position];
                 if !self.operations[index].2.changes_state()
@@ -170,9 +182,11 @@ impl<'a> WitnessSearch<'a> {
                     self.linearize(index, prefix);
                 }
             }
+
             if prefix.open.binary_search(&due).is_ok() {
                 return Some(due);
             }
+
             prefix.returns += 1;
         }
     }
@@ -219,9 +233,8 @@ impl<'a> WitnessSearch<'a> {
 fn hash_prefix(prefix: &Prefix) -> u64 {
     let mut digest = Digest::new();
     digest.hash_u64_pair(u64::from(prefix.state), prefix.returns as u64);
-    prefix
-        .open
-        .iter()
-        .for_each(|&index| digest.hash_u64(index as u64));
+    for &index in &prefix.open {
+        digest.hash_u64(index as u64);
+    }
     digest.value()
 }

@@ -102,6 +102,7 @@ fn parse_memory_size(text: &str) -> Result<u64, String> {
         "G" | "GB" | "GIB" => Some(1 << 30),
         _ => None,
     };
+
     let number = text[..digits].parse::<u64>().ok();
     let bytes = number
         .zip(factor)
@@ -122,10 +123,12 @@ fn select_model(args: &CheckArguments, own: &[NamedModel]) -> Result<NamedModel>
             Ok(model.clone())
         };
     }
+
     let name = ModelName::parse(&args.model)
         .map_err(|why| format!("--model: {why}{}", describe_custom_models(own)))?;
     let mut specification = Specification::new(name, args.initial.clone());
     specification.nil_reads = args.nil_reads.unwrap_or(specification.nil_reads);
+
     let model = SelectedModel::from_specification(specification)
         .map_err(|why| format!("--initial: {why}"))?;
     Ok(NamedModel {
@@ -156,6 +159,7 @@ pub(super) fn check_history_file(
             reject_reads_with_steps(model, &history, &operations)
         })
         .map_err(invalid)?;
+
     let mut remarks = args.source.list_parser_assumptions(&history);
     let load_seconds = watch.elapsed_seconds();
     session.interrupt.listen_for_signals()?;
@@ -166,7 +170,8 @@ pub(super) fn check_history_file(
         bytes: args.memory,
         ..CheckLimits::default()
     };
-    let (threads, interrupt) = (sweep::count_available_threads(), &session.interrupt);
+    let threads = sweep::count_available_threads();
+    let interrupt = &session.interrupt;
     let case = model
         .split_history_unless_interrupted(&history, operations, &|| {
             !limits.is_check_cancelled(interrupt)
@@ -178,6 +183,7 @@ pub(super) fn check_history_file(
             }
             invalid(error)
         })?;
+
     let question = args.choose_question();
     let check = |asked| -> Result<_> {
         let mut levels =
@@ -185,6 +191,7 @@ pub(super) fn check_history_file(
         require_evidence_for_levels(&mut levels.ladder, &case);
         Ok(levels)
     };
+
     let levels = question.map(check).transpose()?;
     let mut report = None;
     if question.is_none() && !args.has_analysis() {
@@ -197,14 +204,18 @@ pub(super) fn check_history_file(
         let report = report.insert(case.require_evidence(found));
         let suggest =
             |first| suggest_initial_value(first, case.operations(), specification().ok()?);
+
         remarks.extend(report.first_impossible.as_ref().and_then(suggest));
     } else if question.is_none() {
         remarks.push("linearizability was not checked; add --level linearizable".to_owned());
     }
+
     if session.interrupt.is_interrupted() {
         return Err(CommandError::Interrupted);
     }
-    let (wall_seconds, peak_memory_bytes) = (limits.start.elapsed_seconds(), read_peak_memory());
+
+    let wall_seconds = limits.start.elapsed_seconds();
+    let peak_memory_bytes = read_peak_memory();
     let staleness = args
         .staleness
         .then(|| Staleness::of(&history, case.operations(), specification()?));
@@ -217,6 +228,7 @@ pub(super) fn check_history_file(
     let nil_reads_note = specification()
         .ok()
         .and_then(|model| describe_nil_reads(unchecked_nil_reads, model));
+
     remarks.extend(nil_reads_note.clone());
     let ladder = levels.as_ref().map(|levels| &levels.ladder);
     let results = HistoryCheckResults {
@@ -242,6 +254,7 @@ pub(super) fn check_history_file(
             .transpose()
             .map_err(|why| format!("--durability: {why}"))?,
     };
+
     args.html
         .iter()
         .try_for_each(|path| write_page(path, &history, &results, session))?;
@@ -299,6 +312,7 @@ fn write_page(
         .filter(|_| !path.is_dir());
     let name =
         name.ok_or_else(|| format!("--html: `{}` is not the name of a file", path.display()))?;
+
     if path.canonicalize().is_ok_and(|page| {
         Path::new(file)
             .canonicalize()
@@ -309,6 +323,7 @@ fn write_page(
         )
         .into());
     }
+
     let weaker = results
         .level
         .map(|(result, _)| result)
@@ -319,10 +334,8 @@ fn write_page(
         .as_ref()
         .filter(|found| found.verdict == Verdict::Invalid);
     let violation = of_level.or_else(|| Some(("durability", lost?.examples.first()?)));
-    let (verdict, report) = (
-        results.summarize_history_check().0,
-        report.filter(|_| weaker.is_none()),
-    );
+    let verdict = results.summarize_history_check().0;
+    let report = report.filter(|_| weaker.is_none());
     let page = render_history_page(&CheckedHistory {
         file,
         model,
@@ -332,12 +345,14 @@ fn write_page(
         report,
         violation,
     });
+
     let folder = path
         .parent()
         .filter(|folder| !folder.as_os_str().is_empty());
     let mut draft = FileBatch::new(folder.unwrap_or(Path::new(".")))?;
     draft.write(name, |file| file.write_all(page.as_bytes()))?;
     draft.save_files()?;
+
     if !session.quiet {
         writeln!(
             session.choose_output_stream(),
@@ -345,6 +360,7 @@ fn write_page(
             path.display()
         )?;
     }
+
     Ok(())
 }
 
@@ -356,9 +372,11 @@ fn write_results(
 ) -> Result<()> {
     let (verdict, line) = results.summarize_history_check();
     session.exit_code = ExitCode::from_verdict(verdict, None);
+
     if json {
         session.write_json(&results.to_json())?;
     }
+
     if !session.quiet {
         session
             .choose_output_stream()
@@ -369,8 +387,10 @@ fn write_results(
     {
         writeln!(session.choose_output_stream(), "{violation}")?;
     }
+
     let is_unchecked = results.level.is_none() && results.report.is_none();
     let unchecked = is_unchecked.then(|| "linearizability not checked".to_owned());
+
     // A valid history can have stale reads, so their number is printed next to the verdict.
     let staleness = results.staleness.as_ref().filter(|found| found.reads > 0);
     let stale =
@@ -394,6 +414,7 @@ fn write_results(
     } else {
         format!("{verdict} ({notes})")
     };
+
     Ok(session.write_verdict_and_paths(&line, (session.exit_code, &verdict), None, None)?)
 }
 

@@ -44,7 +44,8 @@ impl FinishedRun {
         interrupt: &Interrupt,
     ) -> Result<Self, Interrupted> {
         let watch = Stopwatch::start();
-        let (scenario, seed) = (&*scenario.with_forks(seed), seed.seed);
+        let scenario = &*scenario.with_forks(seed);
+        let seed = seed.seed;
         let mut recorder = EventDigestRecorder::default();
         let (outcome, mismatch, trail) = match check_determinism {
             true => run_twice_and_record_digests(runner, scenario, seed, interrupt)?,
@@ -54,6 +55,7 @@ impl FinishedRun {
                 recorder.trail,
             ),
         };
+
         let mut run = FinishedRun::new(scenario, outcome, watch);
         run.results.deterministic = check_determinism.then_some(mismatch.is_none());
         let code = if mismatch.is_some() {
@@ -61,6 +63,7 @@ impl FinishedRun {
         } else {
             run.code
         };
+
         Ok(FinishedRun {
             trail,
             mismatch,
@@ -75,6 +78,7 @@ impl FinishedRun {
         let mut results = RunResults::new(scenario, &outcome, &operations);
         results.wall_seconds = Some(watch.elapsed_seconds());
         results.memory_exhausted = has_exhausted_memory(&outcome);
+
         let code = ExitCode::from_verdict(outcome.verdict, results.expected);
         let (trail, explanation) = Default::default();
         FinishedRun {
@@ -102,6 +106,7 @@ impl FinishedRun {
             self.explanation = timeline.explain_failure(&self.outcome);
             self.page = Some(timeline.render_page(&self.outcome, &PageNotes::default()));
         }
+
         if may_continue() {
             Ok(())
         } else {
@@ -125,6 +130,7 @@ impl FinishedRun {
             text += &format!("\n{}\n", style_text(HEADING, "explanation"));
             text.extend(self.explanation.iter().map(|line| format!("  {line}\n")));
         }
+
         match results.map(|folder| folder.join(TIMELINE)) {
             Some(page) if self.page.is_some() => {
                 text + &format!("\nTo see the run, open {}\n", page.display())
@@ -170,6 +176,7 @@ impl FinishedRun {
             first.map(|(at, _)| at),
             out,
         );
+
         // The replay ends at the violation. After a liveness violation, it continues while clients
         // wait.
         if let Some((at, _)) =
@@ -180,6 +187,7 @@ impl FinishedRun {
                 at.since(SimTime::ZERO) + SimDuration::from_ms(1)
             );
         }
+
         text
     }
 
@@ -195,6 +203,7 @@ impl FinishedRun {
         if session.is_for_program {
             session.write_json(&self.results)?;
         }
+
         self.write_text_report(
             scenario,
             replay_command,
@@ -227,6 +236,7 @@ impl FinishedRun {
                 session.verbose,
             ),
         };
+
         let note = earlier
             .note
             .as_ref()
@@ -238,11 +248,14 @@ impl FinishedRun {
         } else {
             text + &explanation
         };
+
         let out = session.choose_output_stream();
         out.write_all(text.as_bytes())?;
+
         if let Some(mismatch) = &self.mismatch {
             report_nondeterminism(mismatch, out)?;
         }
+
         write!(out, "{note}{}", difference.text)?;
         let expected = scenario.expect.as_ref().zip(self.results.expected);
         let verdict = format_verdict(self.outcome.verdict, expected);
@@ -252,6 +265,7 @@ impl FinishedRun {
             Some(false) => format!("not deterministic ({verdict})"),
             None => verdict,
         };
+
         let verdict = (session.exit_code, verdict.as_str());
         session.write_verdict_and_paths(
             &self.format_summary_line(),
@@ -278,15 +292,18 @@ pub(super) fn report_nondeterminism(
                 "  (the run has no such event, or the trace does not show it)"
             )?;
         }
+
         lines
             .iter()
             .try_for_each(|line| writeln!(out, "  {}", format_trace_line(line)))?;
     }
+
     if mismatch.event.is_some() && mismatch.traced[0] == mismatch.traced[1] {
         let cause = "the difference is in state that the trace does not show, or the protocol \
              uses an unseeded source of randomness";
         writeln!(out, "The traces agree: {cause}.")?;
     }
+
     Ok(())
 }
 
@@ -298,6 +315,7 @@ pub(super) fn format_trace_line(line: &TraceLine) -> String {
         place,
         text,
     } = line;
+
     // `SimTime` ignores the width in a format string.
     let time = time.to_string();
     format!("{event:>8}  {time:>14}  {kind:<12}  {place:<12}  {text}")

@@ -99,6 +99,7 @@ impl CommandError {
                 )
             }
         };
+
         // If stderr is closed, the exit code still reports the failure.
         let _ = err.write_all(text.as_bytes());
         if matches!(self, CommandError::Interrupted) {

@@ -63,25 +63,31 @@ pub(super) fn export_history(args: &ExportArguments, session: &mut CommandContex
              EDN. Knossos then takes it for another client, which cannot release the lock";
         writeln!(session.err, "note: {note}")?;
     }
+
     if args.writes_to_stdout() {
         return Ok(write_history(&history, args.to, &mut session.out)?);
     }
+
     session.interrupt.listen_for_signals()?;
-    let (events, is_split) = (history.events.len(), args.has_output_file_per_key());
+    let events = history.events.len();
+    let is_split = args.has_output_file_per_key();
     let files = write_history_files(history, args, &session.interrupt)?;
     if !session.quiet {
-        let (file, shown) = (&args.history.file, args.output.display());
+        let file = &args.history.file;
+        let shown = args.output.display();
         let count = match files {
             _ if !is_split => String::new(),
             1 => " in 1 file".to_owned(),
             count => format!(" in {count} files, one for each key"),
         };
+
         writeln!(
             session.out,
             "{shown} is written: {events} events of {file} as {}{count}",
             args.to
         )?;
     }
+
     Ok(())
 }
 
@@ -93,6 +99,7 @@ fn write_history_files(
 ) -> Result<usize> {
     let describe =
         |error| CommandError::Input(format!("cannot write `{}`: {error}", args.output.display()));
+
     // The new file replaces the target of a symbolic link, not the link itself.
     let path = fs::canonicalize(&args.output).or_else(|_| std::path::absolute(&args.output));
     let mut folder = path.map_err(describe)?;
@@ -114,16 +121,19 @@ fn write_history_files(
             .and_then(OsStr::to_str)
             .map(str::to_owned);
         let is_device = fs::metadata(&folder).is_ok_and(|metadata| !metadata.is_file());
+
         let Some(name) = name.filter(|_| !is_device) else {
             // A temporary file cannot replace a device or a pipe.
             let saved = File::create(&folder)
                 .and_then(|mut out| write_history(&history, args.to, &mut out));
             return saved.map(|()| 1).map_err(describe);
         };
+
         folder.pop();
         fs::metadata(&folder).map_err(describe)?;
         vec![(name, history)]
     };
+
     let describe = |error: FileError| describe(error.error);
     let mut draft = FileBatch::new(&folder).map_err(describe)?;
     for (name, history) in &files {
@@ -134,6 +144,7 @@ fn write_history_files(
             return Err(CommandError::Interrupted);
         }
     }
+
     draft.save_files().map_err(describe)?;
     Ok(files.len())
 }
@@ -155,12 +166,15 @@ impl ExportArguments {
         } else {
             KeyDetection::Plain
         };
-        let (history, file) = (self.history.read(keys)?, &self.history.file);
+        let history = self.history.read(keys)?;
+        let file = &self.history.file;
+
         if let Some(wanted) = &self.key {
             let parts = split_history_by_key(&history);
             if let Some((_, events)) = parts.iter().find(|(name, _)| name == wanted) {
                 return Ok(history.copy_selected_events(events));
             }
+
             let names: Vec<&str> = parts.iter().map(|(name, _)| name.as_str()).collect();
             let guess = format_name_suggestion(find_similar_name(wanted, &names));
             let (listed, others) = names.split_at(names.len().min(10));
@@ -173,10 +187,12 @@ impl ExportArguments {
                 [] => "it has no events".to_owned(),
                 _ => format!("expected one of {}{more}", listed.join(", ")),
             };
+
             return Err(CommandError::Input(format!(
                 "{file} has no key `{wanted}`: {expected}{guess}"
             )));
         }
+
         // A history of Porcupine's key-value store is exported to a single file with all keys.
         let is_store =
             |event: &Event| matches!(event.f, Function::Get | Function::Put | Function::Append);
@@ -186,6 +202,7 @@ impl ExportArguments {
         {
             return Ok(history);
         }
+
         match &split_history_by_key(&history)[..] {
             parts @ [(first, _), _, ..] => Err(CommandError::Input(format!(
                 "{file} has operations on {} keys, but Knossos takes an EDN file for the history \
@@ -200,7 +217,8 @@ impl ExportArguments {
 
 fn split_history_by_key(history: &History) -> Vec<(String, Vec<usize>)> {
     let mut parts: Vec<(String, Vec<usize>)> = Vec::new();
-    let (mut places, mut pending) = (HashTable::new(), HashTable::new());
+    let mut places = HashTable::new();
+    let mut pending = HashTable::new();
     for (index, event) in history.events.iter().enumerate() {
         // A completion may omit the key of its invocation.
         let invoked = if event.kind == Kind::Invoke {
@@ -218,11 +236,13 @@ fn split_history_by_key(history: &History) -> Vec<(String, Vec<usize>)> {
                 parts.len() - 1
             })
         });
+
         if event.kind == Kind::Invoke {
             pending.insert(event.process, place);
         }
         parts[place].1.push(index);
     }
+
     parts
 }
 
@@ -232,6 +252,7 @@ fn has_ambiguous_lock_owner(history: &History) -> bool {
         Kind::Info => !unanswered.insert(event.process),
         _ => unanswered.contains(&event.process),
     });
+
     continues
         && history
             .events
@@ -249,11 +270,12 @@ fn create_file_names_of_keys(keys: &[String]) -> Vec<String> {
             let is_plain =
                 c.is_alphanumeric() || "-_".contains(c) || (c == '.' && !base.is_empty());
             if is_plain {
-                base.push(c)
+                base.push(c);
             } else {
-                base += &format!("%{:02X}", u32::from(c))
+                base += &format!("%{:02X}", u32::from(c));
             }
         }
+
         let base = if base.is_empty() {
             "empty".to_owned()
         } else {
@@ -262,10 +284,12 @@ fn create_file_names_of_keys(keys: &[String]) -> Vec<String> {
         let mut names = [base.clone()]
             .into_iter()
             .chain((2..).map(|number| format!("{base}-{number}")));
+
         names
             .find(|name| taken.insert(name.to_lowercase(), ()).is_none())
             .expect("one of the names is free")
     };
+
     keys.iter().map(file_name).collect()
 }
 
@@ -288,6 +312,7 @@ mod tests {
             "x", "X-2", "x-2-2", "%2E.%2Fx", "%2E", "empty", "a%2Fb", "é", "%227%22",
         ];
         assert_eq!(create_file_names_of_keys(&keys), names);
+
         let long = "a".repeat(1_000);
         assert_eq!(
             create_file_names_of_keys(&[long.clone() + "b", long])[1].len(),

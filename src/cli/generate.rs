@@ -28,11 +28,13 @@ pub(super) fn explain_name(args: &ExplainArguments, session: &mut CommandContext
             reference.format_overview_of_keys()
         )?);
     };
+
     let topics = reference.find_topics(name);
     let own_models = session.models.iter().filter(|model| model.name == name);
     let mut texts: Vec<String> = own_models
         .map(|model| format!("{name}: a model for `atropos check`\n\n  {}\n", model.doc))
         .collect();
+
     if topics.is_empty() && texts.is_empty() {
         if let Some(description) = list::find_scenario_description(session.protocols, name) {
             let doc = align_columns(&[vec![description]], 2, 100);
@@ -45,10 +47,12 @@ pub(super) fn explain_name(args: &ExplainArguments, session: &mut CommandContext
             )?;
             return Ok(());
         }
+
         let guess = format_name_suggestion(reference.find_similar_name(name));
         let help = "`atropos explain` shows every key, `atropos list` the other names";
         return Err(format!("unknown name `{name}`{guess}\n{help}").into());
     }
+
     texts.extend((!topics.is_empty()).then(|| reference.explain_topics(&topics)));
     Ok(write!(session.out, "{}", texts.join("\n"))?)
 }
@@ -79,6 +83,7 @@ pub(super) fn print_shell_completion(
         PossibleValuesParser::new(session.protocols.iter().map(|protocol| protocol.name));
     let own_models = session.models.iter().map(|model| model.name);
     let models = PossibleValuesParser::new(ModelName::NAMES.into_iter().chain(own_models));
+
     // The lists of names are only for shell completions, because each command reports unknown names
     // itself.
     let mut command = super::CommandLineArguments::command()
@@ -88,6 +93,7 @@ pub(super) fn print_shell_completion(
         .mut_subcommand("check", |check| {
             check.mut_arg("model", |arg| arg.value_parser(models))
         });
+
     // `clap_complete` panics if it writes to a closed pipe.
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut command, "atropos", &mut script);
@@ -113,6 +119,7 @@ pub(super) fn print_manual_page(
     let mut page = super::CommandLineArguments::command();
     // `Command::build` gives subcommands their full names, such as `atropos run`.
     page.build();
+
     if let Some(name) = &args.command {
         let Some(command) = page.find_subcommand(name) else {
             let names: Vec<&str> = page
@@ -123,22 +130,26 @@ pub(super) fn print_manual_page(
                 "command", name, &names,
             ));
         };
+
         let own_help = command
             .get_after_help()
             .map_or(String::new(), |help| format!("{help}\n\n"));
         page = command.clone().after_help(own_help + EXIT_CODES);
     }
+
     let title = page
         .get_display_name()
         .unwrap_or(page.get_name())
         .replace(' ', "-");
     let source = format!("atropos {}", env!("CARGO_PKG_VERSION"));
     let mut roff = Vec::new();
+
     // The date is constant, so that two builds of the same source are identical.
     clap_mangen::Man::new(page)
         .title(title)
         .date("2026-12-21")
         .source(source)
         .render(&mut roff)?;
+
     Ok(session.out.write_all(&roff)?)
 }

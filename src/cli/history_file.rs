@@ -49,6 +49,7 @@ impl HistoryFile {
             (_, true) => KeyDetection::Plain,
             _ => keys,
         };
+
         let reading = ReaderConfig {
             keys,
             by_time: self.by_time,
@@ -59,12 +60,14 @@ impl HistoryFile {
             "-" => Box::new(io::stdin().lock()),
             file => Box::new(File::open(file).map_err(unreadable)?),
         };
+
         let mut bytes = Vec::with_capacity(BLOCK_BYTES);
         source
             .by_ref()
             .take(BLOCK_BYTES as u64)
             .read_to_end(&mut bytes)
             .map_err(unreadable)?;
+
         let has_old_line_ends = bytes.contains(&b'\r') && !bytes.contains(&b'\n');
         if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") || has_old_line_ends {
             source.read_to_end(&mut bytes).map_err(unreadable)?;
@@ -74,6 +77,7 @@ impl HistoryFile {
                 .map_err(|why| format!("{}: {why}", self.file))?
                 .into_bytes();
         }
+
         let extension = || Path::new(&self.file).extension()?.to_str();
         let by_extension = || extension().and_then(Format::from_file_extension);
         let format = self
@@ -85,6 +89,7 @@ impl HistoryFile {
             source.read_to_end(&mut bytes).map_err(unreadable)?;
             return read_history_with_config(&bytes, Some(format), reading).map_err(invalid);
         }
+
         // A history can be very large, so the file is read in blocks.
         let mut lines = JsonLines::with_reader_config(reading);
         while !bytes.is_empty() {
@@ -96,6 +101,7 @@ impl HistoryFile {
                 .read_to_end(&mut bytes)
                 .map_err(unreadable)?;
         }
+
         lines.finish().map_err(invalid)
     }
 
@@ -111,6 +117,7 @@ impl HistoryFile {
         let message = end.map_or(error.message.clone(), |end| {
             format!("{}…", &error.message[..end])
         });
+
         CommandError::Input(format!("{}:{}{column}: {message}", self.file, error.line))
     }
 
@@ -126,6 +133,7 @@ impl HistoryFile {
         let unit = remarks
             .time_unit
             .map(|unit| format!("times have fractions and are read as {unit}"));
+
         let decreasing_times = history
             .find_decreasing_times()
             .filter(|_| !self.by_time)
@@ -137,6 +145,7 @@ impl HistoryFile {
                 } else {
                     format!("{} times", found.count)
                 };
+
                 format!(
                     "times go backwards {times}, first in {place}, by up to {max}: events are \
                  checked in file order; --by-time sorts them"
@@ -155,6 +164,7 @@ impl HistoryFile {
         ]
         .into_iter()
         .chain(fields);
+
         all.flatten().collect()
     }
 }
@@ -169,6 +179,7 @@ fn describe_ignored_fields(remarks: &FormatAssumptions) -> Option<String> {
     } else {
         "fields"
     };
+
     join_first_items(names.collect(), ", ").map(|names| format!("ignored the {noun} {names}"))
 }
 
@@ -184,6 +195,7 @@ fn describe_error_fields(remarks: &FormatAssumptions) -> Option<String> {
             pluralize(*count, "operation", "operations")
         )
     });
+
     join_first_items(errors.collect(), "; ")
 }
 
@@ -210,10 +222,9 @@ fn describe_ignored_events(history: &History) -> Option<String> {
     } else {
         String::new()
     };
-    let (names, events) = (
-        names.join(", ") + &more,
-        pluralize(events as u64, "event", "events"),
-    );
+    let names = names.join(", ") + &more;
+    let events = pluralize(events as u64, "event", "events");
+
     match ignored.len() {
         0 => None,
         1 => Some(format!(
@@ -249,6 +260,7 @@ pub(super) fn suggest_models(
             .clone()
             .all(|f| model.list_operation_names().contains(&f))
     };
+
     let models = ModelName::ALL.iter().filter(|model| supports_all(model));
     let options: Vec<String> = models.map(|model| format!("--model {model}")).collect();
     if !supports_all(&model) && !options.is_empty() {
@@ -257,6 +269,7 @@ pub(super) fn suggest_models(
             options.join(" or ")
         );
     }
+
     error
 }
 
@@ -273,6 +286,7 @@ pub(super) fn suggest_initial_value(
     if !has_values || !initial.is_nil() {
         return None;
     }
+
     let impossible = operations
         .iter()
         .find(|operation| operation.returned == Some(first.index))?;
@@ -281,11 +295,13 @@ pub(super) fn suggest_initial_value(
         "cas" => impossible.input.as_pair()?.0,
         _ => return None,
     };
+
     let earlier = operations
         .iter()
         .take_while(|operation| Some(operation.invoked) < impossible.returned);
     let mut earlier =
         earlier.filter(|one| one.key == impossible.key && one.invoked != impossible.invoked);
+
     let is_contradiction = |operation: &HistoryOperation| {
         let is_ok = operation.outcome == Completion::Ok;
         if operation.f.is_read() {
@@ -297,9 +313,11 @@ pub(super) fn suggest_initial_value(
         };
         (is_ok && operation.returned < Some(impossible.invoked)) || new_value == Some(value)
     };
+
     if value.is_nil() || earlier.any(is_contradiction) {
         return None;
     }
+
     let shown = value.to_short_text();
     let quoted = quote_for_shell(&shown);
     Some(format!(

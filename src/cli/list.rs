@@ -46,6 +46,7 @@ pub(super) fn print_available_names(
         .what
         .map_or(NameCategory::ALL.to_vec(), |what| vec![what]);
     let mut object = Map::new();
+
     for (i, what) in requested.into_iter().enumerate() {
         let (objects, rows): (Vec<Value>, Vec<Vec<String>>) = if what == NameCategory::Scenarios {
             let describe = |(name, path)| describe_scenario(session.protocols, name, path);
@@ -59,6 +60,7 @@ pub(super) fn print_available_names(
                 .iter()
                 .filter(|_| what == NameCategory::Models);
             let own = own.map(|model| (model.name.to_owned(), model.doc.to_owned()));
+
             reference
                 .list_names_in_category(what)
                 .into_iter()
@@ -70,6 +72,7 @@ pub(super) fn print_available_names(
             object.insert(what.name().to_owned(), objects.into());
             continue;
         }
+
         let gap = if i > 0 { "\n" } else { "" };
         let table = if rows.is_empty() {
             "  none here\n".to_owned()
@@ -78,6 +81,7 @@ pub(super) fn print_available_names(
         };
         write!(session.out, "{gap}{}\n{table}", what.heading())?;
     }
+
     if args.json {
         session.write_json(&object)?;
     }
@@ -112,7 +116,8 @@ fn describe_scenario(
             )
         }
         Err(failure) => {
-            let (file, problem) = (file.unwrap_or_default(), summarize_scenario_errors(failure));
+            let file = file.unwrap_or_default();
+            let problem = summarize_scenario_errors(failure);
             let json = json!({ "name": name, "file": file, "valid": false, "problem": problem });
             (json, vec![name, format!("invalid: {problem}")])
         }
@@ -126,11 +131,13 @@ fn summarize_scenario_errors(failure: CommandError) -> String {
             let Some((first, others)) = problems.split_first() else {
                 return String::new();
             };
+
             let more = if others.is_empty() {
                 String::new()
             } else {
                 format!(", and {} more", others.len())
             };
+
             format!("line {}: {}{more}", first.line, first.message)
         }
         CommandError::Input(message) => message,

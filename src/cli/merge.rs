@@ -45,9 +45,11 @@ pub(super) fn merge_shards(args: &MergeArguments, session: &mut CommandContext) 
         )
         .into());
     }
+
     session.exit_code = ExitCode::Success;
     let mut result = Ok(());
     let sweeps = read_shard_files(&paths)?;
+
     // From here on there are `.partial` files, which the default effect of a signal would leave
     // behind.
     session.interrupt.listen_for_signals()?;
@@ -67,6 +69,7 @@ pub(super) fn merge_shards(args: &MergeArguments, session: &mut CommandContext) 
             other => other?,
         }
     }
+
     result
 }
 
@@ -83,6 +86,7 @@ fn read_shard_files(paths: &BTreeSet<PathBuf>) -> Result<Vec<Vec<ShardFile>>> {
             sweeps.push(vec![shard]);
             continue;
         };
+
         if let Some(what) = sweep[0].header.find_different_header_field(&shard.header) {
             let files = format!("`{}` and `{}`", sweep[0].path, shard.path);
             return Err(CommandError::Input(match is_beside(&sweep[0]) {
@@ -94,6 +98,7 @@ fn read_shard_files(paths: &BTreeSet<PathBuf>) -> Result<Vec<Vec<ShardFile>>> {
                 ),
             }));
         }
+
         match sweep
             .binary_search_by_key(&shard.header.shard.index, |other| other.header.shard.index)
         {
@@ -103,6 +108,7 @@ fn read_shard_files(paths: &BTreeSet<PathBuf>) -> Result<Vec<Vec<ShardFile>>> {
             Err(place) => sweep.insert(place, shard),
         }
     }
+
     Ok(sweeps)
 }
 
@@ -123,11 +129,10 @@ fn merge_shards_of_sweep(
         regressions: None,
         why_no_regressions: None,
     };
-    let (set, out, check_determinism) = (
-        header.set.clone(),
-        args.out.clone(),
-        header.check_determinism,
-    );
+
+    let set = header.set.clone();
+    let out = args.out.clone();
+    let check_determinism = header.check_determinism;
     let options = RunOptions {
         set,
         json: args.json,
@@ -136,15 +141,19 @@ fn merge_shards_of_sweep(
         threads: None,
     };
     let mut plan = SweepPlan::new(&options, vec![subject], header.seeds, args.require_coverage);
-    (plan.has_several_scenarios, plan.is_guided) = (has_several_scenarios, header.is_guided);
+    plan.has_several_scenarios = has_several_scenarios;
+    plan.is_guided = header.is_guided;
+
     let subject = &plan.scenarios[0];
     let current = ShardHeader::new(&plan, subject, header.shard, header.seeds);
     if header.find_different_header_field(&current).is_some() {
-        let (scenario, shard) = (&header.named, &shards[0].path);
+        let scenario = &header.named;
+        let shard = &shards[0].path;
         let change =
             format!("the scenario `{scenario}` has changed since the shard `{shard}` was written");
         return Err(format!("{change}: run the shards again").into());
     }
+
     let missing = describe_missing_shards(shards);
     let is_complete = missing.is_empty();
     let mut sweep = ScenarioSweep::new(&plan, subject, session.verbose);
@@ -161,10 +170,12 @@ fn merge_shards_of_sweep(
         .flat_map(|shard| &shard.records)
         .map(|record| (record, false));
     let mut runs = Vec::new();
+
     for (record, is_regression) in regressions.chain(rows) {
         if session.interrupt.is_interrupted() {
             return Err(CommandError::Interrupted);
         }
+
         let similar = if is_regression {
             sweep.add_regression_run(record, false)
         } else {
@@ -184,10 +195,13 @@ fn merge_shards_of_sweep(
         printed = printed
             .and_then(|()| sweep.print_run_result(record, None, is_regression, similar, session));
     }
+
     if args.json {
         printed = printed.and_then(|()| session.write_json(&sweep.summary()));
     }
+
     printed = printed.and_then(|()| session.choose_output_stream().write_all(missing.as_bytes()));
+
     // `print_report` sets the exit code, so the command calls `print_report` even after a write
     // error.
     Ok(sweep.print_report(None, session).and(printed)?)
@@ -224,6 +238,7 @@ fn describe_missing_shards(shards: &[ShardFile]) -> String {
             ))
         }
     };
+
     (0..of)
         .filter_map(describe)
         .map(|line| style_text(WARNING, line) + "\n")

@@ -120,6 +120,7 @@ pub fn run(registry: &Registry) -> ExitCode {
     };
     let is_for_program = args.command.has_machine_readable_output();
     let mut out = BufWriter::new(output::open_stdout(is_for_program));
+
     // A thread that panics must be able to print to stderr, so stderr is not locked.
     let mut err = EscapingWriter::for_terminal(anstream::stderr());
     let mut session = CommandContext {
@@ -134,12 +135,14 @@ pub fn run(registry: &Registry) -> ExitCode {
         verbose: args.appearance.verbose && !args.appearance.quiet,
         interrupt: Interrupt::create_interrupt_for_signals(),
     };
+
     let code = match execute_command(&args.command, &mut session)
         .and_then(|()| Ok(session.out.flush()?))
     {
         Ok(()) => session.exit_code,
         Err(failure) => failure.write_error_message(session.err, session.exit_code),
     };
+
     let interrupt = session.interrupt;
     drop(out);
     interrupt.end_process_by_signal();
@@ -213,6 +216,7 @@ fn execute_command(command: &Command, session: &mut CommandContext) -> Result<()
         Command::Completions(args) => generate::print_shell_completion(args, session),
         Command::Man(args) => generate::print_manual_page(args, session),
     };
+
     // A command without a verdict succeeds even if the reader of stdout closes the pipe.
     session.exit_code = ExitCode::Success;
     result

@@ -45,12 +45,15 @@ pub(super) fn create_scenario_or_package(
     if let Some(name) = &args.new_protocol {
         return create_protocol_package(name, args, session);
     }
-    let (mut command, program) = ("run", find_program_name());
+
+    let mut command = "run";
+    let program = find_program_name();
     let output = |name: &str| {
         args.output
             .clone()
             .unwrap_or_else(|| PathBuf::from(format!("{name}.toml")))
     };
+
     let (path, text) = if let Some(from) = &args.from {
         let name = from.rsplit(['/', '\\']).next().unwrap_or(from);
         let path = output(name.strip_suffix(".toml").unwrap_or(name));
@@ -70,6 +73,7 @@ pub(super) fn create_scenario_or_package(
     if path.as_os_str() == "-" {
         return Ok(write!(session.out, "{text}")?);
     }
+
     let created = File::create_new(&path).and_then(|mut file| {
         // If the disk is full, the incomplete file is removed.
         file.write_all(text.as_bytes())
@@ -86,6 +90,7 @@ pub(super) fn create_scenario_or_package(
         }
         _ => format!("cannot write `{shown}`: {error}"),
     })?;
+
     Ok(writeln!(
         session.out,
         "{shown} is written; run it with\n  {program} {command} {argument}"
@@ -110,6 +115,7 @@ fn format_scenario(
             ));
         }
     };
+
     Ok(text.replace("`atropos ", &format!("`{program} ")))
 }
 
@@ -163,12 +169,14 @@ fn create_protocol_package(
         };
         return Err(format!("invalid name of a protocol {}: {why}", quote_input(name)).into());
     }
+
     let folder = args.output.clone().unwrap_or_else(|| PathBuf::from(name));
     if folder.as_os_str() == "-" {
         return Err("a package needs a folder, so `--output -` is not possible"
             .to_owned()
             .into());
     }
+
     let library = format_dependency(
         args.library.as_deref(),
         env!("CARGO_MANIFEST_DIR"),
@@ -181,6 +189,7 @@ fn create_protocol_package(
         .replace("\"register", "\"NAME")
         .replace("pub(crate) ", "")
         .replace("REGISTER", "PROTOCOL");
+
     let about = "The protocol `NAME`. It begins as a register on a primary and its backups: \
          replace `Node` by your protocol.";
     let files = [
@@ -201,14 +210,14 @@ fn create_protocol_package(
             include_str!("new_package/swarm.toml").to_owned(),
         ),
     ];
+
     let shown = escape_for_terminal(&folder.to_string_lossy());
     fs::create_dir(&folder)
         .map_err(|error| format!("cannot create the folder `{shown}`: {error}"))?;
+
     for (file, text) in files {
-        let (path, text) = (
-            folder.join(file.replace("NAME", name)),
-            text.replace("NAME", name),
-        );
+        let path = folder.join(file.replace("NAME", name));
+        let text = text.replace("NAME", name);
         let text = text.replace("LIBRARY", &library);
         let saved = fs::create_dir_all(path.parent().unwrap_or(&folder))
             .and_then(|_| fs::write(&path, text));
@@ -218,6 +227,7 @@ fn create_protocol_package(
             format!("cannot write `{}`: {error}", path.display())
         })?;
     }
+
     let argument = escape_for_terminal(&quote_file_name(&folder.to_string_lossy()));
     let run = format!("cargo run -- run scenarios/{name}.toml");
     Ok(writeln!(
@@ -235,6 +245,7 @@ fn format_dependency(library: Option<&str>, source: &str, has_own_folder: bool) 
         manifest.lines().any(|other| other.replace(' ', "") == line)
     };
     let version = format!("{:?}", env!("CARGO_PKG_VERSION"));
+
     // Cargo may delete downloaded sources, so `Cargo.toml` must not contain the path of a
     // downloaded folder.
     let git = find_git_dependency(source);
@@ -247,6 +258,7 @@ fn format_dependency(library: Option<&str>, source: &str, has_own_folder: bool) 
     let Some(library) = library.or(is_usable.then_some(source)) else {
         return Ok(git.unwrap_or(version));
     };
+
     let address = match library.split_once(':') {
         // Cargo does not accept the address `git@host:owner/name.git`. `C:\atropos` is a path.
         Some((host, path)) if host.len() > 1 && !host.contains('/') && !path.starts_with("//") => {
@@ -254,19 +266,23 @@ fn format_dependency(library: Option<&str>, source: &str, has_own_folder: bool) 
         }
         _ => library.to_owned(),
     };
+
     if address.contains("://") {
         return Ok(format!("{{ git = {address:?} }}"));
     }
+
     if !has_manifest_line(library, "name=\"atropos\"") {
         let expected =
             "a folder with the source of atropos nor a git address such as `https://host/atropos`";
         return Err(format!("`{}` is neither {expected}", escape_for_terminal(library)).into());
     }
+
     let path = if Path::new(library).is_relative() && !has_own_folder {
         Path::new("..").join(library)
     } else {
         std::path::absolute(library)?
     };
+
     Ok(format!("{{ path = {:?} }}", path.to_string_lossy()))
 }
 
@@ -280,6 +296,7 @@ fn find_git_dependency(source: &str) -> Option<String> {
     let address = fetched
         .split_whitespace()
         .find(|word| word.contains("://"))?;
+
     Some(format!(
         "{{ git = {address:?}, rev = {:?} }}",
         revision.split('/').next()?
@@ -306,15 +323,18 @@ mod tests {
             let library = format_dependency(None, source.to_str().unwrap(), false).unwrap();
             assert_eq!(library.starts_with("{ path = "), is_path, "{library}");
         }
+
         // Cargo may delete the source of a program that was installed from a git address.
         let source = root.join("git/checkouts/atropos-1f/62522aa");
         let database = root.join("git/db/atropos-1f");
-        [&source, &database]
-            .into_iter()
-            .for_each(|folder| fs::create_dir_all(folder).unwrap());
+        for folder in [&source, &database] {
+            fs::create_dir_all(folder).unwrap();
+        }
+
         fs::copy(root.join("clone/Cargo.toml"), source.join("Cargo.toml")).unwrap();
         let fetched = "62522aaf17201083\t\tbranch 'main' of https://host/owner/atropos.git\n";
         fs::write(database.join("FETCH_HEAD"), fetched).unwrap();
+
         let format = |library| format_dependency(library, source.to_str().unwrap(), false).unwrap();
         assert_eq!(
             format(None),
@@ -325,6 +345,7 @@ mod tests {
             r#"{ git = "https://host/fork" }"#
         );
         fs::remove_dir_all(&root).unwrap();
+
         let library = format_dependency(None, root.to_str().unwrap(), false).unwrap();
         assert_eq!(library, format!("\"{version}\""));
     }

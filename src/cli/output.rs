@@ -44,6 +44,7 @@ pub(super) fn apply_color_option(words: impl Iterator<Item = String>) {
                 "" => words.get(i + 1).map(String::as_str),
                 rest => rest.strip_prefix('='),
             });
+
     match values.next_back() {
         Some("always") => ColorChoice::Always.write_global(),
         Some("never") => ColorChoice::Never.write_global(),
@@ -130,12 +131,14 @@ pub(super) fn print_help_or_usage_error(message: &clap::Error) -> ExitCode {
         ),
         false => message.print().and_then(|()| io::stdout().flush()),
     };
+
     let failure = printed
         .err()
         .filter(|error| is_error || error.kind() != io::ErrorKind::BrokenPipe);
     if let Some(error) = &failure {
         let _ = writeln!(io::stderr(), "error: {}", describe_stdout_error(error));
     }
+
     if is_error || failure.is_some() {
         ExitCode::Usage
     } else {
@@ -156,8 +159,10 @@ impl CommandContext<'_> {
         if !is_quiet {
             writeln!(out, "\n{}\n", style_text(HEADING, summary_line))?;
         }
+
         let verdict = style_text(code.choose_verdict_color(), verdict);
         writeln!(out, "{}{verdict}", style_text(FAINT, "verdict  "))?;
+
         if let Some(results) = results.filter(|_| !is_quiet) {
             writeln!(
                 out,
@@ -166,6 +171,7 @@ impl CommandContext<'_> {
                 results.display()
             )?;
         }
+
         if let Some(replay) = replay.filter(|_| !is_quiet || code != ExitCode::Success) {
             writeln!(out, "{}{replay}", style_text(FAINT, "replay   "))?;
         }
@@ -215,10 +221,12 @@ pub(super) fn format_replay_command(
             .map(|text| format_command_line_option("--set", text)),
     );
     command += &format!(" --seed {seed}");
+
     if let Some(violation) = violation.filter(|violation| *violation > REPLAY_BEFORE_VIOLATION) {
         // `Display` rounds the time down, so the replay never starts too late.
         command += &format!(" --from {}", violation.since(REPLAY_BEFORE_VIOLATION));
     }
+
     if out != Path::new(results_folder::DEFAULT) {
         command += &format_command_line_option("--out", &out.to_string_lossy());
     }
@@ -232,6 +240,7 @@ pub(super) fn find_program_name() -> String {
         .file_stem()
         .unwrap_or("atropos".as_ref())
         .to_string_lossy();
+
     // Cargo adds a hash to the names of test programs.
     let is_hash =
         |rest: &str| rest.len() == 16 && rest.bytes().all(|byte| byte.is_ascii_hexdigit());
@@ -296,6 +305,7 @@ mod tests {
             command("-x.toml", "-out"),
             "atropos replay ./-x.toml --seed 0x2a --out=-out"
         );
+
         let set = [
             "network.loss=0.05",
             "network.latency={ uniform = [\"1ms\", \"2ms\"] }",
@@ -317,6 +327,7 @@ mod tests {
                 .unwrap()
                 .to_owned()
         };
+
         assert_eq!(options(17_696_118_753), " --from 17.596s");
         assert_eq!(options(696_118_753), " --from 596.118ms");
         assert_eq!(options(99_000_000), "");

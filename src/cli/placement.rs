@@ -104,6 +104,7 @@ impl PlacementArguments {
         };
         let max_weight = self.weights.iter().copied().max().unwrap_or(1);
         let mut experiments = Vec::new();
+
         for (servers, method) in self
             .servers
             .iter()
@@ -118,6 +119,7 @@ impl PlacementArguments {
                     format!("{problem}: set `--servers` to {} or more", replicas + 1).into(),
                 );
             }
+
             let points = u64::from(servers) * u64::from(max_weight) * u64::from(self.virtual_nodes);
             if method == PlacementMethod::ConsistentHashing && points > MAX_RING_POINTS {
                 let problem = format!(
@@ -126,10 +128,13 @@ impl PlacementArguments {
                 );
                 return Err(format!("{problem}: reduce `--virtual-nodes` or `--weights`").into());
             }
+
             let mut settings =
                 PlacementSettings::new(method, self.keys.unwrap_or(1_000 * u64::from(servers)));
             settings.virtual_nodes = self.virtual_nodes;
-            let (zones, weights) = (self.zones, self.weights.clone());
+
+            let zones = self.zones;
+            let weights = self.weights.clone();
             let trials = self.trials.unwrap_or((300 / servers).max(1));
             experiments.push(PlacementExperiment {
                 settings,
@@ -140,6 +145,7 @@ impl PlacementArguments {
                 trials,
             });
         }
+
         Ok(experiments)
     }
 }
@@ -153,6 +159,7 @@ pub(super) fn print_measurements(
     if !args.has_machine_readable_output() {
         writeln!(session.out, "{}", style_text(FAINT, HEADING))?;
     }
+
     for (number, experiment) in experiments.iter().enumerate() {
         session.out.flush()?;
         let row = measure_row(experiment);
@@ -171,6 +178,7 @@ pub(super) fn print_measurements(
             writeln!(session.out, "{}", format_row(&row))?;
         }
     }
+
     Ok(())
 }
 
@@ -205,6 +213,7 @@ fn format_row(row: &Row) -> String {
             .map(|share| format!("{:>8}", format(share)))
             .collect()
     };
+
     let join = format_shares(&[Some(row.join), row.expected_join, Some(row.needed_join)]);
     let leave = format_shares(&[Some(row.leave), row.expected_leave, Some(row.needed_leave)]);
     let deviation = format_shares(&[Some(row.deviation), row.expected_deviation]);

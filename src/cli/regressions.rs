@@ -38,6 +38,7 @@ fn expects_failure(scenario: &Scenario) -> bool {
             .sometimes
             .iter()
             .any(|event| event.sight == Verdict::Invalid.name());
+
     is_failure_expected
         || ["canary/", "bugs/"]
             .iter()
@@ -59,6 +60,7 @@ pub(super) fn read(path: &Path) -> Result<RegressionsFile> {
             decode_text(bytes).map_err(|why| CommandError::Input(format!("{name}: {why}")))?;
         RegressionsFile::parse(&name, &text).map_err(CommandError::Input)
     };
+
     match fs::read(path) {
         Ok(bytes) => parse(&bytes),
         Err(error)
@@ -82,6 +84,7 @@ pub(super) fn add(path: &Path, record: &Record, scenario: &Scenario) -> Result<b
     let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else {
         return Ok(false);
     };
+
     let mut draft = FileBatch::new(folder)?;
     let _lock = lock_folder(folder);
     let mut known = read(path)?;
@@ -92,9 +95,11 @@ pub(super) fn add(path: &Path, record: &Record, scenario: &Scenario) -> Result<b
         &record.digest,
         &settings,
     );
+
     if !known.add(regression, &record.reason) {
         return Ok(false);
     }
+
     draft.write(&name.to_string_lossy(), |file| {
         io::Write::write_fmt(file, format_args!("{known}"))
     })?;
@@ -123,10 +128,12 @@ mod tests {
                 .collect();
             assert_eq!(seeds, [7, 42]);
         }
+
         fs::write(&path, b"7\nZ\xfcrich").unwrap();
         let Err(CommandError::Input(why)) = read(&path) else {
             panic!("text in a legacy encoding was accepted")
         };
+
         assert!(why.contains("the byte 0xfc in line 2"), "{why}");
         fs::remove_file(path).unwrap();
     }

@@ -99,12 +99,14 @@ impl ReplayArguments {
                 "there is no node {node}: the last node is {last}"
             )));
         }
+
         if self.find_viewer_format().is_some() && !(self.node.is_empty() && self.kind.is_empty()) {
             let why = "--trace chrome and --trace shiviz need both ends of each message";
             return Err(CommandError::Input(format!(
                 "{why}: use --from and --until instead of --node and --kind"
             )));
         }
+
         Ok(())
     }
 
@@ -120,7 +122,9 @@ impl ReplayArguments {
                 .split(|c: char| !c.is_alphanumeric())
                 .any(|word| word == name)
         };
+
         let is_selected = |name: &String| name == kind || (name == "clear" && *kind == "settle");
+
         // `--node` also selects events that name no node, such as link faults.
         let has_place = place.contains(char::is_alphanumeric);
         self.from.is_none_or(|from| *time >= from)
@@ -134,6 +138,7 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
     let scenario = scenario_file::load_scenario(session.protocols, &args.scenario, &args.set)?;
     args.check_filters(&scenario)?;
     session.interrupt.listen_for_signals()?;
+
     let seed = args.seed.clone().unwrap_or_else(|| scenario.forked_seed());
     let scenario = scenario.with_forks(&seed);
     let folder = results_folder::prepare_results_folder(&args.out, &scenario, session);
@@ -150,6 +155,7 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
             .iter()
             .find(|regression| regression.forked_seed() == seed),
     );
+
     let earlier_trail = fs::read(folder.join(results_folder::TRAIL));
     let prints_lines = args.trace.map_or(!args.json && !session.quiet, |format| {
         format == TraceFormat::Jsonl
@@ -167,6 +173,7 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
         similar: Vec::new(),
         print_error: None,
     };
+
     let watch = Stopwatch::start();
     let outcome = run_guarded(
         session.runner,
@@ -177,6 +184,7 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
     );
     tracer.write_to_trace_file(Write::flush);
     tracer.flush_similar_lines();
+
     let TraceWriter {
         file,
         bytes_left,
@@ -190,6 +198,7 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
         trail: recorder.trail,
         ..FinishedRun::new(&scenario, outcome?, watch)
     };
+
     run.add_timeline(&scenario, session)?;
     let print_error =
         print_error.or(print_trace_for_viewer(args, &scenario, &run.outcome, session)?.err());
@@ -200,11 +209,13 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
         true => ReplayDifference::default(),
         false => compare_earlier_run_with_replay(&old, &earlier, regression, current, event, line),
     };
+
     session.exit_code = if difference.is_by_program {
         ExitCode::Mismatch
     } else {
         run.code
     };
+
     // A replay does not replace the results of an earlier program version.
     let saved = match difference.keeps_results {
         true => Ok(()),
@@ -212,6 +223,7 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
             file.and_then(|(_, draft)| results_folder::write_run_files(draft, &scenario, &run))
         }
     };
+
     let results = saved.is_ok().then_some(&*folder);
     let command = run.format_replay_command(&args.scenario, &args.set, &args.out);
     let gap = match args
@@ -222,6 +234,7 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
         None if session.quiet => String::new(),
         None => "\n".to_owned(),
     };
+
     let written = match print_error {
         // The trace could not be printed, so the report on the same stream would fail, too.
         Some(error) => Err(error),
@@ -234,6 +247,7 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
                 } else {
                     FinishedRun::write_text_report
                 };
+
                 write(
                     &run,
                     &scenario,
@@ -245,12 +259,14 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
                 )
             }),
     };
+
     if bytes_left.is_none() && !session.quiet {
         let _ = writeln!(
             session.err,
             "note: trace.jsonl has reached 1 GiB, and omits the later events"
         );
     }
+
     // The command prints the report even if the results could not be saved.
     saved?;
     Ok(written?)
@@ -266,6 +282,7 @@ fn print_trace_for_viewer(
     let Some(format) = args.find_viewer_format() else {
         return Ok(Ok(()));
     };
+
     let period = args.from.unwrap_or(SimTime::ZERO)..args.until.unwrap_or(SimTime::MAX);
     let may_continue = || !session.interrupt.is_interrupted();
     let timeline =
@@ -273,6 +290,7 @@ fn print_trace_for_viewer(
     if !may_continue() {
         return Err(CommandError::Interrupted);
     }
+
     if let Some(end) = timeline.find_truncation_time() {
         let rest = format!("--from {end} prints the next part");
         let _ = writeln!(
@@ -280,6 +298,7 @@ fn print_trace_for_viewer(
             "note: the trace is limited to {MAX_EVENTS} events; {rest}"
         );
     }
+
     Ok(match format {
         TraceFormat::Chrome => timeline.write_chrome_trace(session.out),
         _ => timeline.write_shiviz_log(session.out),
@@ -339,11 +358,13 @@ impl TraceWriter<'_> {
         if self.out.is_none() || !self.args.selects_event(line) {
             return;
         }
+
         let is_different = |last: &TraceLine| {
             let [name, last_name] = [line, last].map(|line| line.text.split(' ').next());
             (line.event, line.kind, &line.place, name)
                 != (last.event, last.kind, &last.place, last_name)
         };
+
         if self.similar.last().is_none_or(is_different) {
             self.flush_similar_lines();
         }
@@ -357,17 +378,20 @@ impl TraceWriter<'_> {
             lines.drain(..count - 1);
             lines[0].text += &format!(" (last of {count} similar lines)");
         }
+
         let Some(out) = &mut self.out else { return };
         let format = if self.args.trace.is_some() {
             format_trace_json
         } else {
             format_trace_line
         };
+
         if let Err(error) = lines
             .iter()
             .try_for_each(|line| writeln!(out, "{}", format(line)))
         {
-            (self.out, self.print_error) = (None, Some(error));
+            self.out = None;
+            self.print_error = Some(error);
         }
     }
 }
@@ -386,6 +410,7 @@ fn format_next_trace_line(line: &TraceLine, bytes_left: &mut Option<usize>) -> O
     if bytes_left.is_some() {
         return Some(text);
     }
+
     let text = format!(
         "the file has 1 GiB; `atropos replay --from {}` prints the rest",
         line.time
@@ -407,6 +432,7 @@ fn format_trace_json(line: &TraceLine) -> String {
         text,
     } = line;
     let [place, text] = [place, text].map(|text| Value::from(text.as_str()));
+
     format!(
         r#"{{"event":{event},"time":{},"kind":"{kind}","place":{place},"text":{text}}}"#,
         time.as_ns()
@@ -430,10 +456,12 @@ fn compare_earlier_run_with_replay(
     event: Option<u64>,
     line: Option<TraceLine>,
 ) -> ReplayDifference {
-    let (mut text, mut is_by_program) = (String::new(), false);
+    let mut text = String::new();
+    let mut is_by_program = false;
     let file = file.display();
     let different = earlier.digest.as_ref().filter(|before| *before != digest);
     let keeps_results = different.is_some() && earlier.note.is_none();
+
     if let Some(before) = different.filter(|_| keeps_results) {
         text += &format!(
             "\n\
@@ -443,6 +471,7 @@ fn compare_earlier_run_with_replay(
              unchanged.\n"
         );
     }
+
     if let Some((path, regression)) = regression.filter(|(_, known)| !known.has_same_digest(digest))
     {
         is_by_program = settings.contains(&regression.settings);
@@ -463,6 +492,7 @@ fn compare_earlier_run_with_replay(
         } else {
             "The scenario has changed since"
         };
+
         text += &format!(
             "\nThe replay differs from the run recorded in {}:\n\
              the recorded digest is {recorded}, that of the replay {digest}.\n\
@@ -470,10 +500,12 @@ fn compare_earlier_run_with_replay(
             path.display()
         );
     }
+
     if let Some(event) = event.filter(|_| different.is_some()) {
         if text.is_empty() {
             text += "\nThe settings have changed since the recorded run.";
         }
+
         let now = line.map_or(
             String::new(),
             |TraceLine {
@@ -492,6 +524,7 @@ fn compare_earlier_run_with_replay(
              The first event that differs is unknown: there is no trail.bin of the recorded \
              run.\n";
     }
+
     ReplayDifference {
         text,
         is_by_program: is_by_program || keeps_results,
@@ -507,7 +540,8 @@ mod tests {
     fn trace_file_ends_with_a_line_about_its_limit() {
         let text = "Role { role: Leader, term: 2 }".to_owned();
         let line = |event| {
-            let (place, text) = ("n0".to_owned(), text.clone());
+            let place = "n0".to_owned();
+            let text = text.clone();
             TraceLine {
                 event,
                 time: SimTime::from_ns(event),
@@ -516,6 +550,7 @@ mod tests {
                 text,
             }
         };
+
         let mut left = Some(2 * format_trace_json(&line(1)).len());
         let lines = (1..9).filter_map(|event| format_next_trace_line(&line(event), &mut left));
         let lines: Vec<String> = lines.collect();
@@ -524,6 +559,7 @@ mod tests {
             lines[..2],
             [1, 2].map(|event| format_trace_json(&line(event)))
         );
+
         let last: Value = serde_json::from_str(&lines[2]).unwrap();
         assert_eq!(
             (&last["kind"], &last["event"]),

@@ -51,6 +51,7 @@ pub(super) fn prepare_results_folder(
                 .to_owned(),
         )
     };
+
     let earlier = [folder.join("sweep.json")]
         .into_iter()
         .chain(runs)
@@ -61,6 +62,7 @@ pub(super) fn prepare_results_folder(
             .iter()
             .any(|protocol| protocol.name == earlier)
     };
+
     if let Some(earlier) = earlier.filter(|earlier| !is_known(earlier)) {
         let before = folder.display().to_string();
         folder.push(&scenario.protocol);
@@ -71,9 +73,13 @@ pub(super) fn prepare_results_folder(
             let _ = writeln!(session.err, "{why}: new results go to {}", folder.display());
         }
     }
+
     report::remove_abandoned_files(&folder);
     report::remove_abandoned_files(&folder.join(SHARDS));
-    list_run_folders(&folder).for_each(|(_, run)| report::remove_abandoned_files(&run));
+
+    for (_, run) in list_run_folders(&folder) {
+        report::remove_abandoned_files(&run);
+    }
     folder
 }
 
@@ -120,7 +126,9 @@ pub(super) fn publish_results(
     let path = |name: &str, part| folder.join(add_incomplete_results_suffix(name, part));
     let read_summary = |part| read_json_file::<Value>(&path(summary, part)).unwrap_or_default();
     let replaces_all = new["complete"] != false || is_outdated(&read_summary(0), new);
-    let (mut part, mut reason) = (0, None);
+    let mut part = 0;
+    let mut reason = None;
+
     while !replaces_all
         && path(table, part).is_file()
         && let Some(why) = explain_why_table_is_kept(&read_summary(part), new)
@@ -128,6 +136,7 @@ pub(super) fn publish_results(
         reason = reason.or(Some(why));
         part += 1;
     }
+
     let replaced = (0..)
         .take_while(|part| replaces_all && path(table, *part).exists())
         .count() as u32;
@@ -136,23 +145,29 @@ pub(super) fn publish_results(
     let lost: Vec<String> = lost.map(|count| count.to_string()).collect();
     let names = draft.rename_unsaved_files(|name| add_incomplete_results_suffix(name, part));
     draft.save_files()?;
+
     let old: Vec<String> = outdated
         .iter()
         .map(|name| add_incomplete_results_suffix(name, part))
         .collect();
     report::remove_old_files(folder, &old, &[summary])?;
+
     for part in 1..replaced {
         let names = names
             .iter()
             .map(String::as_str)
             .chain(outdated.iter().copied());
-        names.for_each(|name| drop(fs::remove_file(path(name, part))));
+        for name in names {
+            drop(fs::remove_file(path(name, part)));
+        }
     }
+
     let [kept, saved] = [0, part].map(|part| path(table, part).display().to_string());
     let lost =
         (!lost.is_empty()).then(|| format!("replaced the results of {} seeds", lost.join(" and ")));
     let kept =
         reason.map(|why| format!("{kept} {why} and is kept; the finished seeds are in {saved}"));
+
     Ok((part == 0, kept.or(lost)))
 }
 
@@ -169,6 +184,7 @@ fn is_outdated(earlier: &Value, new: &Value) -> bool {
         .as_array()
         .filter(|kinds| all_passed && !kinds.is_empty());
     let are_fixed = kinds.is_some_and(|kinds| kinds.iter().all(is_fixed));
+
     earlier["set"] == new["set"] && (are_fixed || earlier["settings"] != new["settings"])
 }
 
@@ -207,30 +223,36 @@ pub(super) fn remove_old_failures(
     subject: &SweepScenario,
     seeds: &BTreeMap<ForkedSeed, bool>,
 ) -> (u64, Vec<ForkedSeed>) {
-    let (mut removed, mut remaining, known) = (0, Vec::new(), subject.scenario.list_fingerprints());
+    let mut removed = 0;
+    let mut remaining = Vec::new();
+    let known = subject.scenario.list_fingerprints();
     for (seed, run) in list_run_folders(&subject.folder) {
         let is_failure =
             |found: &EarlierRunResults| !found.expected.unwrap_or(found.verdict != "invalid");
         let Some(found) = read_json_file(&run.join(RESULTS)).filter(is_failure) else {
             continue;
         };
+
         let has_same_options = found.set.unwrap_or_default() == subject.scenario.overrides;
         let has_changed = has_same_options && !known.contains(&found.settings);
         if !has_changed && seeds.get(&seed) != Some(&true) {
             remaining.push(seed);
             continue;
         }
+
         // The file `results.json` is removed last, so that the next sweep can finish an interrupted
         // removal.
         let names = [
             HISTORY, OPERATIONS, TRAIL, SCENARIO, TRACE, TIMELINE, RESULTS,
         ];
-        names
-            .iter()
-            .for_each(|name| drop(fs::remove_file(run.join(name))));
+        for name in names.iter() {
+            drop(fs::remove_file(run.join(name)));
+        }
+
         let _ = fs::remove_dir(&run);
         removed += u64::from(!run.join(RESULTS).exists());
     }
+
     (removed, remaining)
 }
 
@@ -278,6 +300,7 @@ pub(super) fn read_earlier_run(folder: &Path, scenario: &Scenario) -> EarlierRun
         Some(_) => Some("is from a run with other settings"),
         None => Some("is not a result of a run"),
     };
+
     let note = what.map(|what| format!("{} {what} and is replaced.", path.display()));
     let results = results.filter(|results| !results.has_exhausted_memory());
     EarlierRun {
@@ -319,6 +342,7 @@ pub(super) fn write_run_files(
         new_states: None,
         ..results.clone()
     };
+
     draft.write(RESULTS, |file| {
         writeln!(file, "{}", serde_json::to_string_pretty(&results)?)
     })?;
@@ -326,6 +350,7 @@ pub(super) fn write_run_files(
     draft.write(OPERATIONS, |file| {
         write_operations_with_shards(&outcome.history, operations, &outcome.shards, file)
     })?;
+
     if scenario.swarm.is_some() {
         let text = to_toml(&create_scenario_for_seed(
             &scenario.with_forks(&outcome.forked_seed()),
@@ -333,9 +358,11 @@ pub(super) fn write_run_files(
         ));
         draft.write(SCENARIO, |file| file.write_all(text.as_bytes()))?;
     }
+
     if let Some(page) = page {
         draft.write(TIMELINE, |file| file.write_all(page.as_bytes()))?;
     }
+
     draft.write(TRAIL, |file| file.write_all(trail))?;
     draft.save_files()
 }

@@ -38,9 +38,11 @@ pub(super) fn run_scenario(args: &RunArguments, session: &mut CommandContext) ->
     let scenario =
         scenario_file::load_scenario(session.protocols, &args.scenario, &args.options.set)?;
     session.interrupt.listen_for_signals()?;
+
     let Some(seeds) = args.seeds else {
         return run_one_seed(args, &scenario, session);
     };
+
     let named = args.scenario.clone();
     let folder = results_folder::prepare_results_folder(&args.options.out, &scenario, session);
     let subject = SweepScenario {
@@ -50,6 +52,7 @@ pub(super) fn run_scenario(args: &RunArguments, session: &mut CommandContext) ->
         regressions: None,
         why_no_regressions: None,
     };
+
     run_sweep(
         &SweepPlan::new(&args.options, vec![subject], seeds, args.require_coverage),
         session,
@@ -69,7 +72,8 @@ fn run_one_seed(
     } = args;
     let seed = seed.clone().unwrap_or_else(|| scenario.forked_seed());
     let scenario = &*scenario.with_forks(&seed);
-    let (runner, interrupt) = (session.runner, &session.interrupt);
+    let runner = session.runner;
+    let interrupt = &session.interrupt;
     let mut run = FinishedRun::run_seed(
         runner,
         scenario,
@@ -77,9 +81,11 @@ fn run_one_seed(
         options.check_determinism,
         interrupt,
     )?;
+
     if run.mismatch.is_none() && (args.timeline || run.outcome.verdict == Verdict::Invalid) {
         run.add_timeline(scenario, session)?;
     }
+
     session.exit_code = run.code;
     let folder = results_folder::prepare_results_folder(&options.out, scenario, session);
     let folder = folder.join(seed.to_string());
@@ -98,6 +104,7 @@ fn run_one_seed(
         &Default::default(),
         session,
     );
+
     // The command prints the report even if the results could not be saved.
     saved.transpose()?;
     Ok(written?)

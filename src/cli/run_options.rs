@@ -64,6 +64,7 @@ impl SeedRange {
                 .saturating_mul(batch)
                 .min(self.count)
         };
+
         SeedRange {
             first: self.first + start(index),
             count: start(index + 1) - start(index),
@@ -86,6 +87,7 @@ impl FromStr for SeedRange {
             .checked_sub(first)
             .ok_or("the end of the range is below its start")?;
         let count = u128::from(distance) + u128::from(is_inclusive);
+
         match u64::try_from(count) {
             Ok(0) => Err(format!(
                 "the range contains no seed; `{first}..={last}` contains one"
@@ -116,6 +118,7 @@ impl FromStr for Shard {
             .and_then(|(index, of)| Some((index.parse().ok()?, of.parse().ok()?)));
         let (index, of): (u64, u64) =
             pair.ok_or("expected a shard K/N such as 0/7, the first of seven")?;
+
         match index < of {
             _ if of == 0 || of > MAX_SHARDS => {
                 Err(format!("expected 1 to {MAX_SHARDS} shards, found {of}"))
@@ -137,19 +140,24 @@ impl fmt::Display for Shard {
 
 #[cfg(test)]
 mod tests {
-    use quickcheck::quickcheck;
 
     use super::*;
+    use crate::base::check_property;
 
-    quickcheck! {
-        fn shards_partition_the_seeds_evenly(count: u16, of: u8) -> bool {
+    #[test]
+    fn shards_partition_the_seeds_evenly() {
+        fn property(count: u16, of: u8) -> bool {
             let (count, of) = (u64::from(count), u64::from(of).max(1));
             let all = SeedRange { first: 5, count };
             let shards = (0..of).map(|index| all.select_seeds_of_shard(Shard { index, of }, false));
             let sizes = shards.clone().map(|seeds| seeds.count);
             let even = sizes.clone().max().unwrap() - sizes.min().unwrap() <= 1;
-            even && shards.flat_map(|seeds| seeds.first..seeds.first + seeds.count).eq(5..5 + count)
+            even && shards
+                .flat_map(|seeds| seeds.first..seeds.first + seeds.count)
+                .eq(5..5 + count)
         }
+
+        check_property(100, property as fn(_, _) -> _);
     }
 
     #[test]
@@ -165,6 +173,7 @@ mod tests {
             },
             false,
         );
+
         assert_eq!(last.first + last.count, u64::MAX);
     }
 
@@ -199,8 +208,10 @@ mod tests {
                 count: 16
             })
         );
+
         let last = range("0xffffffffffffffff..=0xffffffffffffffff").unwrap();
         assert_eq!((last.count, last.seed(0)), (1, Seed(u64::MAX)));
+
         for (text, problem) in [
             ("5", "expected a range"),
             ("5..5", "contains no seed"),

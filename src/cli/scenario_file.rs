@@ -54,6 +54,7 @@ fn read_scenario_and_files(
             .inspect(|file| drop(files.borrow_mut().insert(name.to_owned(), file.clone())))
     };
     let reader = Reader::new(protocols).set(set).opener(&open);
+
     let scenario = match argument
         .rsplit_once('#')
         .filter(|_| !find_scenario_path(argument).is_file())
@@ -65,6 +66,7 @@ fn read_scenario_and_files(
             read_scenario(file, read)?.swap_remove(0).scenario
         }
     };
+
     Ok((scenario, files.into_inner()))
 }
 
@@ -118,6 +120,7 @@ pub(super) fn read_scenarios_of_argument(
             read_scenario_and_files(protocols, argument, set)?.0,
         )]);
     }
+
     let all = read_selected_contestants(protocols, argument, set, ContestantSelection::All)?;
     let named = |name: Option<String>| {
         name.map_or(argument.to_owned(), |name| format!("{argument}#{name}"))
@@ -164,7 +167,9 @@ fn read_scenario<T>(
     let describe = |why| format!("cannot read the scenario `{argument}`: {why}");
     let text =
         read_scenario_file(&path, || describe_missing_scenario_file(&path)).map_err(describe)?;
-    let (shown, name) = (path.to_string_lossy(), derive_scenario_name(&path)?);
+    let shown = path.to_string_lossy();
+    let name = derive_scenario_name(&path)?;
+
     reader(Source {
         path: &shown,
         name,
@@ -191,6 +196,7 @@ pub(super) fn rewrite_relative_paths(
         }
         Ok(opened)
     };
+
     let text = read_scenario(named, |source| {
         let text = String::from_utf8_lossy(source.text).into_owned();
         Reader::new(protocols)
@@ -198,6 +204,7 @@ pub(super) fn rewrite_relative_paths(
             .read_all(source, ContestantSelection::All)
             .map(|_| text)
     })?;
+
     // In another folder, the relative path to the schema would be wrong.
     let mut copy = match text.split_once('\n') {
         Some((first, rest)) if first.starts_with("#:schema") => rest.to_owned(),
@@ -214,6 +221,7 @@ pub(super) fn rewrite_relative_paths(
             );
         }
     }
+
     Ok(copy)
 }
 
@@ -250,6 +258,7 @@ pub(super) fn expand_scenario_argument(argument: &str) -> Result<Vec<String>> {
     if argument.is_empty() || find_scenario_path(argument).is_file() {
         return Ok(vec![argument.to_owned()]);
     }
+
     let list_files = |folder: &Path| match folder.is_dir() {
         true => find_files_by_extension(folder, "toml"),
         false => Ok(BTreeSet::new()),
@@ -259,6 +268,7 @@ pub(super) fn expand_scenario_argument(argument: &str) -> Result<Vec<String>> {
     if !files.is_empty() {
         return Ok(files.into_iter().map(show).collect());
     }
+
     let folder = strip_scenarios_folder(path).unwrap_or(argument.trim_matches('/').to_owned());
     let own = Path::new(SCENARIOS_FOLDER).join(&folder);
     let scenarios = list_scenarios(&folder, list_files(&own)?);
@@ -283,6 +293,7 @@ pub(super) fn list_scenarios(
             .unwrap_or(path)
             .with_extension("")
     };
+
     let mut all =
         BTreeMap::from_iter(list_shipped_scenarios(folder).map(|name| (name.to_owned(), None)));
     all.extend(
@@ -290,6 +301,7 @@ pub(super) fn list_scenarios(
             .into_iter()
             .map(|path| (name(&path).to_string_lossy().into_owned(), Some(path))),
     );
+
     all
 }
 
@@ -306,6 +318,7 @@ pub(super) fn find_files_by_extension(folder: &Path, extension: &str) -> Result<
             files.insert(path);
         }
     }
+
     Ok(files)
 }
 
@@ -321,6 +334,7 @@ pub(super) fn find_scenarios_folder(argument: &str) -> Option<PathBuf> {
             .find(|folder| folder.ends_with(SCENARIOS_FOLDER))
             .map(Path::to_owned)
     };
+
     // A scenario from a pipe or a device has no folder.
     let is_device = ["/dev", "/proc"]
         .iter()
@@ -330,6 +344,7 @@ pub(super) fn find_scenarios_folder(argument: &str) -> Option<PathBuf> {
             .filter(|_| path.is_file() && !is_device)
             .map(Path::to_owned)
     };
+
     let found = scenarios_above(&path).or_else(|| scenarios_above(&fs::canonicalize(&path).ok()?));
     found.or_else(own_folder)
 }
@@ -337,10 +352,12 @@ pub(super) fn find_scenarios_folder(argument: &str) -> Option<PathBuf> {
 fn open_referenced_file(base: &str, from: &str) -> Result<Opened, String> {
     let folder = Path::new(from).parent().unwrap_or(Path::new(""));
     let path = normalize_path(&folder.join(base));
+
     // A read from a pipe could block forever.
     if fs::metadata(&path).is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir()) {
         return Err("it is neither a file nor a folder; expected a file".to_owned());
     }
+
     // Shipped scenarios read shipped files, even if the folder `scenarios` has files with the same
     // names.
     let shipped = find_shipped_file_content(&path).filter(|_| is_shipped_file(Path::new(from)));
@@ -355,6 +372,7 @@ fn open_referenced_file(base: &str, from: &str) -> Result<Opened, String> {
             )
         })?,
     };
+
     Ok(Opened {
         text,
         path: path.to_string_lossy().into_owned(),
@@ -389,20 +407,24 @@ fn read_scenario_file(
         }
         file => file.map_err(|error| error.to_string())?,
     };
+
     let metadata = file.metadata().map_err(|error| error.to_string())?;
     if metadata.is_dir() {
         return Err("it is a folder; expected a file such as `leader-partition.toml`".to_owned());
     }
+
     if metadata.len() > MAX_BYTES {
         return Err(format!(
             "{} bytes are too large for a scenario",
             metadata.len()
         ));
     }
+
     let mut text = Vec::new();
     file.take(MAX_BYTES)
         .read_to_end(&mut text)
         .map_err(|error| error.to_string())?;
+
     // Device files report a size of 0, so the length of the text is checked, too.
     match text.len() as u64 {
         MAX_BYTES => Err(format!(
@@ -420,12 +442,14 @@ fn describe_missing_scenario_file(path: &Path) -> String {
         .filter(is_same)
         .map(|name| format!("`{name}`"))
         .collect();
+
     if !found.is_empty() {
         return format!(
             "there is no such file; did you mean {}?",
             found.join(" or ")
         );
     }
+
     let named = Path::new(SCENARIOS_FOLDER)
         .join(path)
         .with_extension("toml");
@@ -434,6 +458,7 @@ fn describe_missing_scenario_file(path: &Path) -> String {
     let guess = in_folder(path).or_else(|| in_folder(&named));
     let name = guess.as_ref().filter(|guess| is_shipped_file(guess));
     let name = name.and_then(|guess| strip_scenarios_folder(&guess.with_extension("")));
+
     format_missing_file_error(name.map(PathBuf::from).or(guess).as_deref())
 }
 
@@ -456,6 +481,7 @@ fn find_similar_file(path: &Path, excluded: Option<&Path>) -> Option<String> {
         .flatten()
         .filter_map(Result::ok)
         .map(|entry| entry.path());
+
     let below = strip_scenarios_folder(folder);
     let shipped = SHIPPED_FILES.keys().map(PathBuf::from);
     let shipped = shipped.filter(|path| path.parent() == below.as_deref().map(Path::new));
@@ -467,6 +493,7 @@ fn find_similar_file(path: &Path, excluded: Option<&Path>) -> Option<String> {
     let files = entries
         .chain(shipped)
         .filter(|path| path.extension().is_some_and(|own| own == wanted));
+
     let excluded = excluded.map(normalize_path);
     let others = files.filter(|path| excluded.as_ref() != Some(&normalize_path(path)));
     let names: BTreeSet<_> = others
@@ -475,6 +502,7 @@ fn find_similar_file(path: &Path, excluded: Option<&Path>) -> Option<String> {
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let name = path.file_name()?.to_str()?;
     let dotted = format!(".{wanted}");
+
     Some(
         find_name_within_two_edits(name.strip_suffix(&dotted).unwrap_or(name), &names)?.to_owned()
             + &dotted,
@@ -486,9 +514,11 @@ fn derive_scenario_name(path: &Path) -> Result<String> {
     if is_shipped_file(path) {
         return Ok(strip_scenarios_folder(&path.with_extension("")).unwrap_or_default());
     }
+
     let folder = path
         .parent()
         .filter(|folder| !folder.as_os_str().is_empty());
+
     // The canonical path has no `..`, so all results stay inside the `--out` folder.
     let folder = fs::canonicalize(folder.unwrap_or(Path::new("."))).unwrap_or_default();
     let below = strip_scenarios_folder(&folder).filter(|below| !below.is_empty());
@@ -496,6 +526,7 @@ fn derive_scenario_name(path: &Path) -> Result<String> {
         .file_stem()
         .unwrap_or(path.as_os_str())
         .to_string_lossy();
+
     if matches!(&*stem, "" | "." | "..") {
         let help = "which is invalid for a results folder: rename the file";
         return Err(format!(
@@ -504,6 +535,7 @@ fn derive_scenario_name(path: &Path) -> Result<String> {
         )
         .into());
     }
+
     Ok(below.map_or(stem.to_string(), |below| format!("{below}/{stem}")))
 }
 
@@ -514,6 +546,7 @@ static SHIPPED_FILES: LazyLock<BTreeMap<String, Vec<u8>>> = LazyLock::new(|| {
         miniz_oxide::inflate::decompress_to_vec(packed).expect("the build script packed it");
     let mut files = BTreeMap::new();
     let mut rest = &archive[..];
+
     while let Some(end) = rest.iter().position(|byte| *byte == b'\n') {
         let line = String::from_utf8_lossy(&rest[..end]);
         let (length, name) = line.split_once(' ').expect("a length and a name");
@@ -521,6 +554,7 @@ static SHIPPED_FILES: LazyLock<BTreeMap<String, Vec<u8>>> = LazyLock::new(|| {
         files.insert(name.to_owned(), rest[content.clone()].to_vec());
         rest = &rest[content.end..];
     }
+
     files
 });
 
@@ -567,6 +601,7 @@ mod tests {
                 .to_string_lossy()
                 .into_owned()
         };
+
         assert_eq!(normalized("a/../b.toml"), "b.toml");
         assert_eq!(normalized("./a/./b/../../c.toml"), "c.toml");
         assert_eq!(normalized("../a.toml"), "../a.toml");
@@ -593,6 +628,7 @@ mod tests {
                 "the path lacks the folder"
             );
         }
+
         assert!(
             list_shipped_scenarios("raft").count() > 5
                 && list_shipped_scenarios("raft").all(|name| name.starts_with("raft/"))

@@ -83,11 +83,13 @@ impl ScenarioTest<'_> {
             set,
             seeds,
         } = self;
+
         let describe = |failure: CommandError| {
             let mut text = Vec::new();
             failure.write_error_message(&mut text, ExitCode::Usage);
             anstream::adapter::strip_str(&String::from_utf8_lossy(&text)).to_string()
         };
+
         let scenario =
             scenario_file::load_scenario(&registry.specs(), named, set).map_err(describe)?;
         let file = regressions::find_regressions_file(None, named, &scenario);
@@ -97,6 +99,7 @@ impl ScenarioTest<'_> {
             .transpose()
             .map_err(describe)?
             .unwrap_or_default();
+
         let selected = read_seed_from_environment()?;
         let saved = known.iter().map(RegressionSeed::forked_seed);
         let seeds: Vec<ForkedSeed> = match selected.clone() {
@@ -118,9 +121,12 @@ impl ScenarioTest<'_> {
             )
             .expect("nothing interrupts the run")
         };
+
         let mut observations: Vec<_> = scenario.sometimes.iter().map(EventCoverage::new).collect();
-        let (mut unknown, mut first_unknown, mut has_expected_violation, mut failed) =
-            (0, None, false, None);
+        let mut unknown = 0;
+        let mut first_unknown = None;
+        let mut has_expected_violation = false;
+        let mut failed = None;
         let result = in_order(
             seeds.len() as u64,
             count_available_threads(),
@@ -132,22 +138,28 @@ impl ScenarioTest<'_> {
                         (run.outcome.forked_seed(), run.format_summary_line())
                     });
                 }
+
                 let events = observations.iter_mut().zip(&run.results.sometimes);
-                events
-                    .filter(|(_, event)| event.seen)
-                    .for_each(|(count, _)| count.add(run.outcome.forked_seed()));
+                for (count, _) in events.filter(|(_, event)| event.seen) {
+                    count.add(run.outcome.forked_seed());
+                }
+
                 let record = create_run_record(&run);
                 has_expected_violation |= record.ending == Ending::Wanted;
                 if !record.ending.is_failure() {
                     return Ok(());
                 }
+
                 failed = Some((run, record));
+
                 // After this error, `in_order` starts no further runs.
                 Err(io::Error::other("a seed failed"))
             },
         );
+
         let Some((run, record)) = failed else {
             result.map_err(|error| error.to_string())?;
+
             // A single seed from `ATROPOS_SEED` need not contain every expected event.
             let missing = observations
                 .iter()
@@ -169,7 +181,9 @@ impl ScenarioTest<'_> {
                 )),
             };
         };
-        let (seed, reason) = (run.outcome.forked_seed(), run.format_summary_line());
+
+        let seed = run.outcome.forked_seed();
+        let reason = run.format_summary_line();
         let why = match file {
             Some(file) => regressions::add(&file, &record, &scenario)
                 .err()
@@ -177,6 +191,7 @@ impl ScenarioTest<'_> {
             None => regressions::explain_missing_regressions_file(&scenario)
                 .and_then(|_| (!set.is_empty()).then(|| "the test uses `add_setting`".to_owned())),
         };
+
         let note = why.map_or(String::new(), |why| {
             format!("\n  not added to the regressions file: {why}")
         });
@@ -185,6 +200,7 @@ impl ScenarioTest<'_> {
             .iter()
             .map(|set| format!(" --set {}", quote_for_shell(set)))
             .collect();
+
         Err(format!(
             "{named}: seed {seed} fails. {reason}\n  run this seed again: {SEED_VARIABLE}={seed} \
              cargo test\n  show its events:     cargo run -- replay {path}{set} --seed \
@@ -218,9 +234,11 @@ mod tests {
         let folder =
             std::env::temp_dir().join(format!("atropos-{}-scenario-test", std::process::id()));
         std::fs::create_dir_all(&folder).unwrap();
+
         let file = folder.join("forgets.toml");
         let text = "protocol = \"raft\"\nnodes = 3\nduration = \"20s\"\npreset = \"hell\"\n";
         std::fs::write(&file, text).unwrap();
+
         let registry = Registry::builtin();
         let test = || registry.test(file.to_str().unwrap());
         assert_eq!(
@@ -230,6 +248,7 @@ mod tests {
                 .run_until_first_failure(),
             Ok(())
         );
+
         let message = test()
             .add_setting("bugs=[\"raft/repeats-commands\"]")
             .seeds(0..50)
@@ -258,6 +277,7 @@ mod tests {
         let file =
             std::env::temp_dir().join(format!("atropos-{}-limited.toml", std::process::id()));
         std::fs::write(&file, "protocol = 'limited'").unwrap();
+
         let limited = Protocol::new("limited", "Six seeds reach a limit.", |_, seed, _| {
             let verdict = if seed.0 < 6 {
                 Verdict::Unknown
@@ -270,6 +290,7 @@ mod tests {
                 detail: Some("cut short".to_owned()),
                 at: None,
             };
+
             Outcome {
                 seed,
                 verdict,
@@ -278,13 +299,16 @@ mod tests {
             }
         });
         let registry = Registry::builtin().with(limited);
+
         let test = |seeds| {
             registry
                 .test(file.to_str().unwrap())
                 .seeds(seeds)
                 .run_until_first_failure()
         };
+
         assert_eq!(test(1..101), Ok(()), "95 % of the runs are valid");
+
         let message = test(0..100).unwrap_err();
         let expected = "inconclusive runs: 6 of 100, and a test needs 95 % valid runs. \
             Seed 0x0: Stopped early: cut short.";
@@ -300,6 +324,7 @@ mod tests {
             panic!("always")
         });
         let registry = Registry::builtin().with(panics);
+
         let test = |protocol: &str, event: &str, more: &str| {
             let text = format!(
                 "protocol = '{protocol}'\n\
@@ -308,16 +333,19 @@ mod tests {
                  {more}"
             );
             std::fs::write(&file, text).unwrap();
+
             registry
                 .test(file.to_str().unwrap())
                 .seeds(0..3)
                 .run_until_first_failure()
         };
+
         let message = test("raft", "crashes", "").unwrap_err();
         assert!(
             message.ends_with("no seed fails, but never observed: `crashes`"),
             "{message}"
         );
+
         let crash = "faults = [{ kind = 'crash', target = 0, at = '1s' }]";
         assert_eq!(test("raft", "crashes", crash), Ok(()));
         assert_eq!(test("panics", "invalid", ""), Ok(()));

@@ -70,6 +70,7 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     let (scenario, files) =
         scenario_file::load_scenario_and_files(session.protocols, &args.scenario, &args.set)?;
     session.interrupt.listen_for_signals()?;
+
     let seed = args.seed.clone().unwrap_or_else(|| scenario.forked_seed());
     let scenario = scenario.with_forks(&seed);
     let results = results_folder::prepare_results_folder(&args.out, &scenario, session);
@@ -79,6 +80,7 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
         session.exit_code = ExitCode::Mismatch;
         return Ok(());
     };
+
     // A folder that cannot be written must not waste the search.
     let mut batch = FileBatch::new(&folder)?;
     let mut scenario_file = batch.open(SCENARIO)?;
@@ -89,6 +91,7 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
         let error = io::Error::new(ErrorKind::IsADirectory, "there is a folder of that name");
         return Err(batch.create_file_error(name, error).into());
     }
+
     let saved = read_saved_result(&folder, &scenario, &outcome, session)?;
 
     let shrunk = search_with_progress(args, (&scenario, &files), &outcome, watch, session)?;
@@ -102,6 +105,7 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
         &Interrupt::default(),
     )?;
     let (size, cost) = shrink::measure_run(&small, &run);
+
     if let Some(saved) = saved.filter(|saved| saved.cost < cost) {
         let note = format!(
             "The saved scenario ({}) is smaller than the result of this search ({size}), and \
@@ -128,6 +132,7 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
         .write_all(text.as_bytes())
         .and_then(|()| scenario_file.flush());
     written.map_err(|error| batch.create_file_error(SCENARIO, error))?;
+
     let timeline = Timeline::record_again(session.runner, &small, &run, &|| true);
     let explanation = timeline.explain_failure(&run);
     let notes = PageNotes {
@@ -137,6 +142,7 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     batch.write(results_folder::TIMELINE, |file| {
         file.write_all(timeline.render_page(&run, &notes).as_bytes())
     })?;
+
     let report = json!({
         "scenario": scenario.name,
         "seed": seed.to_string(),
@@ -162,6 +168,7 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     } else {
         shrunk.format_report(&explanation, seconds)
     };
+
     print_result(args, &folder, report, &details, seconds, session)
 }
 
@@ -187,6 +194,7 @@ fn read_saved_result(
     else {
         return Ok(None);
     };
+
     let report = fs::read(folder.join(REPORT))
         .ok()
         .and_then(|text| serde_json::from_slice(&text).ok());
@@ -203,6 +211,7 @@ fn read_saved_result(
                 && saved.bugs.iter().all(|bug| original.bugs.contains(bug))
         }
     };
+
     if !has_same_origin {
         return Ok(None);
     }
@@ -216,6 +225,7 @@ fn read_saved_result(
     )?;
     let (size, cost) = shrink::measure_run(&saved, &run);
     let has_same_reason = shrink::find_reason(&run) == shrink::find_reason(outcome);
+
     Ok(has_same_reason.then_some(SavedResult { report, size, cost }))
 }
 
@@ -243,6 +253,7 @@ fn print_result(
     let page = folder.join(results_folder::TIMELINE).display().to_string();
     let out = session.choose_output_stream();
     out.write_all(details.as_bytes())?;
+
     for (label, text) in [
         ("scenario  ", path.display().to_string()),
         ("timeline  ", page),
@@ -250,6 +261,7 @@ fn print_result(
     ] {
         writeln!(out, "{}{text}", style_text(FAINT, label))?;
     }
+
     Ok(())
 }
 
@@ -260,7 +272,8 @@ fn search_with_progress(
     watch: Stopwatch,
     session: &CommandContext,
 ) -> Result<ShrunkScenario> {
-    let (protocols, max_work) = (session.protocols, args.effort * MILLION);
+    let protocols = session.protocols;
+    let max_work = args.effort * MILLION;
     let bar = if session.quiet {
         ProgressBar::hidden()
     } else {
@@ -270,6 +283,7 @@ fn search_with_progress(
         ProgressStyle::with_template("{wide_bar} {msg}")
             .unwrap_or_else(|_| ProgressStyle::default_bar()),
     );
+
     let environment = Environment {
         runner: session.runner,
         read: &|text| read_variant(protocols, &scenario.name, files, text).ok(),
@@ -292,6 +306,7 @@ fn search_with_progress(
     };
     let shrunk = shrink::shrink(scenario, outcome, &environment);
     bar.finish_and_clear();
+
     shrunk.ok_or_else(|| match session.interrupt.is_interrupted() {
         true => CommandError::Interrupted,
         false => {
@@ -314,11 +329,13 @@ fn read_variant(
             .cloned()
             .ok_or_else(|| "there is no such file".to_owned())
     };
+
     let source = Source {
         path: SCENARIO,
         name: name.to_owned(),
         text: text.as_bytes(),
     };
+
     Reader::new(protocols).opener(&open).read(source)
 }
 
@@ -341,6 +358,7 @@ fn copy_referenced_files(
             text = text.replace(&quoted, &format!("{copy:?}"));
         }
     }
+
     Ok(text)
 }
 
@@ -361,15 +379,18 @@ fn reproduce_failure(
         report_nondeterminism(&difference, session.err)?;
         return Ok(None);
     }
+
     if outcome.violation().is_some() {
         return Ok(Some(outcome));
     }
+
     let folder = results.join(seed.to_string());
     let earlier = results_folder::read_earlier_run(&folder, scenario);
     let verdict = format!(
         "seed {seed} does not fail: its verdict is `{}`",
         outcome.verdict
     );
+
     if earlier.note.is_some() {
         let hint = format!(
             "the run in {} had other settings; repeat its `--set` options",
@@ -377,12 +398,14 @@ fn reproduce_failure(
         );
         return Err(format!("{verdict}\n{hint}").into());
     }
+
     if earlier
         .digest
         .is_none_or(|digest| digest == outcome.digest.to_string())
     {
         return Err(format!("{verdict}\n`atropos sweep` finds failing seeds").into());
     }
+
     let trail = fs::read(folder.join(results_folder::TRAIL)).unwrap_or_default();
     let mut finder = DifferenceFinder {
         recorder: EventDigestRecorder::new(trail),
@@ -400,6 +423,7 @@ fn reproduce_failure(
         "The {verdict}. The program has changed since the run in {}.",
         folder.display()
     )?;
+
     if let Some(event) = finder.recorder.find_first_different_event() {
         writeln!(
             session.err,
@@ -408,6 +432,7 @@ fn reproduce_failure(
         let mut lines = finder.lines.iter().filter(|line| line.event == event);
         lines.try_for_each(|line| writeln!(session.err, "{}", format_trace_line(line)))?;
     }
+
     Ok(None)
 }
 

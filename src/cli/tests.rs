@@ -63,6 +63,7 @@ fn execute_command_in_folder(
         folder.to_str().unwrap(),
     ];
     words.extend(&args[1..]);
+
     execute_command_line(&words, &[], runner, interrupt).unwrap()
 }
 
@@ -72,7 +73,8 @@ fn execute_command_line(
     runner: RunFunction<'_>,
     interrupt: &Interrupt,
 ) -> Result<(ExitCode, String)> {
-    let (mut out, mut err) = (Vec::new(), Vec::new());
+    let mut out = Vec::new();
+    let mut err = Vec::new();
     let parsed = CommandLineArguments::parse_from(words.iter().copied());
     let mut session = CommandContext {
         protocols: &registry::specs(),
@@ -86,6 +88,7 @@ fn execute_command_line(
         verbose: parsed.appearance.verbose,
         interrupt: interrupt.clone(),
     };
+
     execute_command(&parsed.command, &mut session)?;
     let code = session.exit_code;
     Ok((
@@ -130,6 +133,7 @@ fn commands_accept_registered_models() {
         ("invoke", "read", "null"),
         ("ok", "read", "2"),
     ];
+
     let path = folder.join("history.jsonl");
     std::fs::write(
         &path,
@@ -138,6 +142,7 @@ fn commands_accept_registered_models() {
             .concat(),
     )
     .unwrap();
+
     let own = Registry::builtin().with_model("maximum", "The largest number offered.", Maximum);
     let file = path.to_str().unwrap();
     for (words, expected) in [
@@ -176,8 +181,10 @@ fn commands_accept_registered_models() {
             Ok((code, text)) => format!("{code:?} {text}"),
             Err(failure) => format!("{failure:?}"),
         };
+
         assert!(text.contains(expected), "{words:?}: {text}");
     }
+
     std::fs::remove_dir_all(folder).unwrap();
 }
 
@@ -205,10 +212,12 @@ fn names_declared_by_a_protocol_are_checked() {
         Key::new("a", KeyKind::Bool, ""),
         Key::new("a", KeyKind::Text, ""),
     ];
+
     const BUG: BugSwitch = BugSwitch {
         name: "other/a",
         doc: "",
     };
+
     let create = |name| Protocol::new(name, "", |_, _, _| unreachable!("nothing runs"));
     let _ = Registry::builtin().with(create("other").with_bugs(&[BUG]));
     for (protocol, expected) in [
@@ -251,15 +260,18 @@ fn interrupted_comparison_does_not_replace_complete_results() {
     let folder = create_test_folder("compare-part");
     let args = ["compare", "--protocols", "raft,abd", "--seeds", "0..20"];
     execute_command_in_folder(&folder, &registry::run, &Interrupt::default(), &args);
+
     let read = |name: &str| std::fs::read_to_string(folder.join("calm").join(name)).unwrap();
     let complete = ["runs.csv", "compare.json"].map(read);
-    let (interrupt, runs) = (Interrupt::default(), AtomicU64::new(0));
+    let interrupt = Interrupt::default();
+    let runs = AtomicU64::new(0);
     let interrupted = |scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher| {
         if runs.fetch_add(1, Ordering::Relaxed) == 20 {
             interrupt.stop_tasks();
         }
         registry::run(scenario, seed, watcher)
     };
+
     let (_, text) = execute_command_in_folder(&folder, &interrupted, &interrupt, &args);
     assert!(
         text.contains("runs.csv is complete and is kept; the finished seeds are in "),
@@ -272,6 +284,7 @@ fn interrupted_comparison_does_not_replace_complete_results() {
             .replace(char::is_whitespace, "")
             .contains("\"complete\":false")
     );
+
     // A complete comparison removes the results of an earlier interrupted comparison.
     execute_command_in_folder(&folder, &registry::run, &Interrupt::default(), &args);
     assert!(!folder.join("calm/runs-part.csv").exists());
@@ -293,6 +306,7 @@ fn check_determinism_reports_the_first_different_event() {
         assert!(text.contains("two runs differ first in event "), "{text}");
         assert!(text.contains("verdict  not deterministic"), "{text}");
     }
+
     let (code, text) =
         execute_command_with_runner("same", &registry::run, &["run", "--check-determinism"]);
     assert_eq!(code, ExitCode::Success);
@@ -319,9 +333,11 @@ fn sweep_continues_after_a_panic() {
             && !text.contains("crashes"),
         "{text}"
     );
+
     let (code, text) =
         execute_command_with_runner("panic1", &run_with_panic, &["run", "--seed", "9"]);
     assert_eq!(code, ExitCode::Violation);
+
     let indent = " ".repeat("  panic  invalid  ".len());
     let message = format!(
         "panic  invalid  after 0 events: a leader\n{indent}without a term (at src/cli/tests.rs:"

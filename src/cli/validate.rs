@@ -35,11 +35,13 @@ pub(super) fn validate_scenarios(
         if failure.is_some() {
             session.exit_code = ExitCode::Usage;
         }
+
         for warning in &warnings {
             // The flush keeps the messages of stdout and stderr in order.
             session.out.flush()?;
             writeln!(session.err, "{}", scenario_file::format_warning(warning))?;
         }
+
         if args.json {
             let problems = failure
                 .as_ref()
@@ -62,11 +64,13 @@ pub(super) fn validate_scenarios(
             };
             writeln!(session.out, "{file}: {}{count}", style_text(GOOD, "valid"))?;
         }
+
         if let Some(failure) = failure {
             session.out.flush()?;
             failure.write_error_message(session.err, session.exit_code);
         }
     }
+
     Ok(())
 }
 
@@ -81,6 +85,7 @@ fn list_warnings(scenarios: &[(String, Scenario)]) -> Vec<LocatedError> {
             warnings.push(warning.clone());
         }
     }
+
     warnings
 }
 

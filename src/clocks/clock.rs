@@ -103,10 +103,11 @@ impl Clock {
     pub(crate) fn apply_clock_change(&mut self, now: SimTime, change: ClockChange) -> Option<u64> {
         self.save_clock_reading(now);
         self.has_lost_time |= matches!(change, ClockChange::Back(_) | ClockChange::Stop);
+
         match change {
             ClockChange::Ahead(by) => self.reading += by,
             ClockChange::Back(by) => {
-                self.reading = SimTime::ZERO + (self.reading.since(SimTime::ZERO) - by)
+                self.reading = SimTime::ZERO + (self.reading.since(SimTime::ZERO) - by);
             }
             ClockChange::Drift(_) | ClockChange::Stop => {
                 self.latest_number += 1;
@@ -114,6 +115,7 @@ impl Clock {
                 return Some(self.latest_number);
             }
         }
+
         None
     }
 
@@ -147,9 +149,11 @@ impl Clock {
         if self.is_stopped() {
             return;
         }
+
         let off = i128::from(self.calculate_clock_reading(now).as_ns()) - i128::from(now.as_ns())
             + i128::from(error);
         self.save_clock_reading(now);
+
         if off.abs() <= MAX_SLEWED_NS {
             let slew = -off * i128::from(BILLION) / i128::from(interval.as_ns().max(1));
             self.correction = DriftRate(slew.clamp(-FASTEST_SLEW, FASTEST_SLEW) as i64);
@@ -166,7 +170,8 @@ impl Clock {
     }
 
     fn save_clock_reading(&mut self, now: SimTime) {
-        (self.reading, self.since) = (self.calculate_clock_reading(now), now);
+        self.reading = self.calculate_clock_reading(now);
+        self.since = now;
     }
 
     /// Returns how many nanoseconds the clock advances in one second of simulated time.
@@ -174,6 +179,7 @@ impl Clock {
         if self.is_stopped() {
             return 0;
         }
+
         let drifts = self.active_faults.iter().map(|(_, change)| match change {
             ClockChange::Drift(rate) => rate.0,
             _ => 0,
@@ -182,6 +188,7 @@ impl Clock {
             .chain([self.oscillator.0, self.correction.0])
             .fold(BILLION, i64::saturating_add);
         let max_error = self.max_drift.map_or(FASTEST, |ppm| ppm as i64 * 1_000);
+
         rate.clamp(
             (BILLION - max_error).max(SLOWEST),
             (BILLION + max_error).min(FASTEST),
@@ -196,6 +203,7 @@ fn convert_ns_to_duration(ns: u128) -> SimDuration {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::check_property;
     use crate::base::{NodeId, RandomStream, RandomStreamId, Seed};
     use crate::clocks::ClockConfig;
 
@@ -230,8 +238,10 @@ mod tests {
                 time_from_ms(0),
                 ClockChange::Drift(DriftRate(-300_000 * PPM)),
             );
+
             clock.calculate_clock_reading(time_from_ms(1_000))
         };
+
         assert_eq!(
             (shown(None), shown(Some(500_000))),
             (time_from_ms(400), time_from_ms(500))
@@ -247,6 +257,7 @@ mod tests {
                 None,
             );
             let mut now = SimTime::ZERO;
+
             for (change, after, amount) in changes {
                 now += SimDuration::from_us(u64::from(after));
                 let by = SimDuration::from_us(u64::from(amount.unsigned_abs()));
@@ -260,8 +271,10 @@ mod tests {
                         continue;
                     }
                 };
+
                 clock.apply_clock_change(now, change);
             }
+
             let reading =
                 clock.calculate_clock_reading(now) + SimDuration::from_ns(u64::from(wait));
             let then = clock.find_time_of_clock_reading(reading);
@@ -270,9 +283,8 @@ mod tests {
                 && clock.calculate_clock_reading(then) >= reading
                 && (then == now || before < now || clock.calculate_clock_reading(before) < reading)
         };
-        quickcheck::QuickCheck::new()
-            .tests(20_000)
-            .quickcheck(inverse as fn(i16, Vec<(u8, u16, i16)>, u32) -> bool);
+
+        check_property(20_000, inverse as fn(i16, Vec<(u8, u16, i16)>, u32) -> bool);
     }
 
     #[test]
@@ -325,6 +337,7 @@ mod tests {
             ..ClockConfig::default()
         };
         let interval = SimDuration::from_secs(16);
+
         for seed in 0..20 {
             let mut draws = RandomStream::new(Seed(seed), RandomStreamId::Clock(NodeId(0)));
             let mut clock = Clock::new(SimDuration::from_secs(3), DriftRate(100_000), None);
@@ -339,12 +352,14 @@ mod tests {
                             .abs_diff(now.as_ns()),
                     );
                 }
+
                 clock.start_ntp_correction(
                     now,
                     interval,
                     config.draw_clock_measurement_error(&mut draws),
                 );
             }
+
             // A drift of 100 ppm adds an error of 1.6 ms in 16 s.
             assert!(worst <= 2_000_000 + 1_600_000 + 1_000, "{worst} ns");
             assert!(worst > 2_000_000, "the oscillator has an effect");

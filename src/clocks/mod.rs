@@ -103,8 +103,10 @@ mod tests {
             ..ClockConfig::default()
         };
         let second = SimTime::ZERO + SimDuration::from_secs(1);
-        let (mut ahead, mut gained) = (0.0, 0.0);
+        let mut ahead = 0.0;
+        let mut gained = 0.0;
         const CLOCKS: u32 = 100_000;
+
         for node in 0..CLOCKS {
             let clock = config.create_clock_with_random_error(&mut RandomStream::new(
                 Seed(1),
@@ -118,6 +120,7 @@ mod tests {
             ahead += offset as f64;
             gained += gain as f64;
         }
+
         let of = f64::from(CLOCKS);
         let sigma = |width: f64| width / (12.0 * of).sqrt();
         assert!(

@@ -71,6 +71,7 @@ impl Comparison {
             .map(|(_, scenario)| (scenario.duration, scenario.warmup));
         let (duration, warmup) = first.unwrap_or_default();
         let mut warnings = Vec::new();
+
         for warning in contestants
             .iter()
             .flat_map(|(_, scenario)| &scenario.warnings)
@@ -106,10 +107,11 @@ impl Comparison {
         for (contestant, observation) in self.contestants.iter_mut().zip(observations) {
             contestant.add_sample(observation, is_complete, self.slot_length);
         }
+
         if is_complete {
-            observations
-                .iter()
-                .for_each(|run| self.count_faults_over_time(&run.fault_occurrences));
+            for run in observations.iter() {
+                self.count_faults_over_time(&run.fault_occurrences);
+            }
             self.seeds.extend(observations.first().map(|run| run.seed));
         }
     }
@@ -123,15 +125,15 @@ impl Comparison {
                 slots.fill(true);
             }
         }
+
         for (kind, slots) in active {
             let counts = self
                 .active_faults
                 .entry(kind)
                 .or_insert([0; TIME_SLOTS + 1]);
-            counts
-                .iter_mut()
-                .zip(slots)
-                .for_each(|(count, is_active)| *count += usize::from(is_active));
+            for (count, is_active) in counts.iter_mut().zip(slots) {
+                *count += usize::from(is_active);
+            }
         }
     }
 
@@ -154,6 +156,7 @@ impl Comparison {
                 }
             }
         }
+
         bands
     }
 
@@ -166,6 +169,7 @@ impl Comparison {
                 *sum as f64 / *count as f64 / 1e6,
             )
         };
+
         contestant
             .time_slots
             .iter()
@@ -187,16 +191,19 @@ impl Comparison {
                 names.push(name);
             }
         }
+
         names
     }
 
     pub fn contrast(&self, a: usize, b: usize, measure: usize) -> Option<(MeanDifference, usize)> {
-        let (a, b) = (&self.contestants[a].values, &self.contestants[b].values);
+        let a = &self.contestants[a].values;
+        let b = &self.contestants[b].values;
         let both = a
             .iter()
             .zip(b)
             .filter_map(|(a, b)| Some((a[measure]?, b[measure]?)));
         let (a, b): (Vec<f64>, Vec<f64>) = both.unzip();
+
         Some((
             MeanDifference::from_samples(&a, &b, Pairing::Paired)?,
             a.len(),
@@ -214,6 +221,7 @@ pub fn list_available_measures(
             .flat_map(|contestant| &contestant.values);
         values.any(|values| values[measure].is_some())
     };
+
     MEASURES
         .iter()
         .enumerate()
@@ -244,6 +252,7 @@ impl ContestantResults {
     ) {
         self.verdicts[observation.verdict as usize] += 1;
         self.cut += u64::from(observation.cut.is_some());
+
         if let Some(failure) = &observation.failure {
             self.failed += 1;
             if self.failures.len() < MAX_FAILURES {
@@ -251,9 +260,11 @@ impl ContestantResults {
                 self.violation_times.push(observation.violation_time);
             }
         }
+
         if !is_included {
             return;
         }
+
         let Observation {
             kinds,
             regions,
@@ -267,6 +278,7 @@ impl ContestantResults {
         self.events_by_seed.push(observation.protocol_events);
         self.stalled.add_run(&observation.stalled);
         self.runs_with_skipped_faults += u64::from(observation.skipped_faults > 0);
+
         for timing in timings {
             self.latencies.add_sample(timing.latency);
             if let Some((sum, count)) = self
@@ -277,21 +289,27 @@ impl ContestantResults {
                 *count += 1;
             }
         }
+
         for (index, kind) in (0..).zip(kinds) {
             let latencies = self
                 .latency_groups
                 .entry((false, kind.clone()))
                 .or_default();
             let own = timings.iter().filter(|timing| timing.kind == index);
-            own.for_each(|timing| latencies.add_sample(timing.latency));
+            for timing in own {
+                latencies.add_sample(timing.latency);
+            }
         }
+
         for (index, region) in (0..).zip(regions) {
             let latencies = self
                 .latency_groups
                 .entry((true, format!("region:{region}")))
                 .or_default();
             let own = timings.iter().filter(|timing| timing.region == index);
-            own.for_each(|timing| latencies.add_sample(timing.latency));
+            for timing in own {
+                latencies.add_sample(timing.latency);
+            }
         }
     }
 
@@ -388,7 +406,8 @@ impl LatencyDistribution {
     /// Each chart point has a latency in milliseconds, and the share of operations with at most
     /// this latency.
     pub fn list_latency_cdf_points(&self) -> Vec<(f64, f64)> {
-        let (mut count, total) = (0, self.count_operations() as f64);
+        let mut count = 0;
+        let total = self.count_operations() as f64;
         let step = |bucket: hdrhistogram::iterators::IterationValue<u64>| {
             count += bucket.count_at_value();
             (
@@ -396,6 +415,7 @@ impl LatencyDistribution {
                 count as f64 / total,
             )
         };
+
         self.histogram.iter_recorded().map(step).collect()
     }
 }
@@ -422,9 +442,11 @@ mod tests {
             ),
             (None, None, 0)
         );
+
         for i in 0..1_000_u64 {
             all.add_sample(SimDuration::from_ms(i * 7 % 1_000 + 1));
         }
+
         let near =
             |found: Option<f64>, expected: f64| (found.unwrap() / expected - 1.0).abs() < 0.001;
         assert_eq!(
@@ -436,6 +458,7 @@ mod tests {
                 && near(all.calculate_quantile_in_ms(0.999), 999.0)
         );
         assert_eq!(all.calculate_quantile_in_ms(1.0), Some(1_000.0));
+
         let steps = all.list_latency_cdf_points();
         assert_eq!(steps.last(), Some(&(1_000.0, 1.0)));
         assert!(steps.is_sorted_by(|a, b| a.0 < b.0 && a.1 < b.1));

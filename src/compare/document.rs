@@ -119,6 +119,7 @@ impl ComparisonReport {
                 contrast,
             })
         };
+
         let measures = list_available_measures(comparison);
         ComparisonReport {
             scenario: comparison.scenario.clone(),
@@ -152,7 +153,8 @@ impl ContestantEntry {
             .list_latency_distributions()
             .map(|(of, latencies)| {
                 let [mean, p50, p90, p99, p999, max] = latencies.calculate_statistics_in_ms();
-                let (of, operations) = (of.to_owned(), latencies.count_operations());
+                let of = of.to_owned();
+                let operations = latencies.count_operations();
                 LatencyEntry {
                     of,
                     operations,
@@ -164,6 +166,7 @@ impl ContestantEntry {
                     max,
                 }
             });
+
         let measure = |(index, measure): (usize, &MeasuredQuantity)| {
             let (mean, interval) = contestant.mean(index)?;
             let (low, high) = interval
@@ -174,6 +177,7 @@ impl ContestantEntry {
                 .iter()
                 .map(|values| values[index])
                 .collect();
+
             Some(MeasureEntry {
                 name: measure.name.to_owned(),
                 mean,
@@ -182,6 +186,7 @@ impl ContestantEntry {
                 by_seed,
             })
         };
+
         let event = |(index, names): (usize, &[&str])| {
             let mean = contestant.calculate_event_mean(index)?;
             let count = |run| {
@@ -189,6 +194,7 @@ impl ContestantEntry {
                     .count_events(run, index)
                     .map(|count| count as f64)
             };
+
             let by_seed = (0..contestant.values.len()).map(count).collect();
             Some(MeasureEntry {
                 name: names[0].to_owned(),
@@ -198,6 +204,7 @@ impl ContestantEntry {
                 by_seed,
             })
         };
+
         let events = ProtocolEvents::NAMES
             .into_iter()
             .enumerate()
@@ -253,6 +260,7 @@ impl LoadTestResult {
                 p99_ms: latencies.calculate_quantile_in_ms(0.99)?,
             })
         };
+
         comparison.contestants.iter().filter_map(result).collect()
     }
 
@@ -283,6 +291,7 @@ pub fn choose_next_request_rate(
         }
         _ => return None,
     };
+
     // The request rate is rounded to two significant digits.
     let unit = libm::pow(10.0, libm::floor(libm::log10(rate)) - 1.0);
     Some(libm::round(rate / unit) * unit)
@@ -310,17 +319,20 @@ impl BaselineDiff {
         let shared: Vec<_> = places
             .filter_map(|(place, seed)| Some((place_before(seed)?, place)))
             .collect();
+
         if before.scenario != now.scenario {
             found.notes.push(format!(
                 "the baseline is from another scenario, {}",
                 before.scenario
             ));
         }
+
         if shared.is_empty() {
             found
                 .notes
                 .push("the baseline has none of these seeds: samples are not paired".to_owned());
         }
+
         for entry in &now.contestants {
             let Some(earlier) = before
                 .contestants
@@ -332,19 +344,20 @@ impl BaselineDiff {
                     .push(format!("the baseline does not contain {}", entry.name));
                 continue;
             };
+
             if earlier.settings != entry.settings {
                 found.notes.push(format!(
                     "{} has other settings than in the baseline",
                     entry.name
                 ));
             }
+
             for measure in &MEASURES {
                 let is_same = |entry: &&MeasureEntry| entry.name == measure.name;
-                let (a, b) = (
-                    earlier.measures.iter().find(is_same),
-                    entry.measures.iter().find(is_same),
-                );
+                let a = earlier.measures.iter().find(is_same);
+                let b = entry.measures.iter().find(is_same);
                 let Some((a, b)) = a.zip(b) else { continue };
+
                 // Earlier releases counted only the lost writes that the last read of a key showed.
                 if measure.name == MEASURES[MeasureId::LostWrites as usize].name
                     && earlier.losses.is_null()
@@ -356,10 +369,12 @@ impl BaselineDiff {
                     ));
                     continue;
                 }
+
                 found.compared += 1;
                 let Some([mean, change]) = detect_change(&a.by_seed, &b.by_seed, &shared) else {
                     continue;
                 };
+
                 let cost = measure.better.find_worse_sign() * change;
                 let worse_by = if mean == 0.0 {
                     cost.signum() * f64::INFINITY
@@ -368,6 +383,7 @@ impl BaselineDiff {
                 };
                 let mut text = format!("{}: {} is ", entry.name, measure.name);
                 text += if worse_by > 0.0 { "worse" } else { "better" };
+
                 let percent = format!(" by {:.1} %", worse_by.abs() * 100.0);
                 text += if worse_by.is_finite() {
                     percent.as_str()
@@ -378,6 +394,7 @@ impl BaselineDiff {
                 found.changes.push(ChangedMeasure { text, worse_by });
             }
         }
+
         let is_removed =
             |old: &&ContestantEntry| !now.contestants.iter().any(|new| new.name == old.name);
         let removed = before.contestants.iter().filter(is_removed);
@@ -387,6 +404,7 @@ impl BaselineDiff {
         found
             .changes
             .sort_by(|a, b| b.worse_by.total_cmp(&a.worse_by));
+
         found
     }
 }
@@ -409,12 +427,14 @@ fn detect_change(
         (a, b, Pairing::Paired)
     };
     let mean = |values: &[f64]| values.iter().sum::<f64>() / values.len() as f64;
+
     let difference = match MeanDifference::from_samples(&a, &b, pairing) {
         Some(contrast) if contrast.is_detected() => contrast.difference.estimate,
         // If the program has not changed, runs with the same seeds have equal values.
         None if pairing == Pairing::Paired && !a.is_empty() && a != b => mean(&b) - mean(&a),
         _ => return None,
     };
+
     Some([mean(&a), difference])
 }
 
@@ -450,7 +470,8 @@ mod tests {
 
     #[test]
     fn request_rates_grow_until_all_contestants_are_saturated() {
-        let (mut rates, mut last) = (Vec::new(), Vec::new());
+        let mut rates = Vec::new();
+        let mut last = Vec::new();
         while let Some(rate) = choose_next_request_rate(1_000.0, rates.len(), &last) {
             rates.push(rate);
             last = vec![
@@ -458,6 +479,7 @@ mod tests {
                 create_load_test_result(rate, 900.0),
             ];
         }
+
         assert_eq!(rates, [130.0, 200.0, 300.0, 450.0, 680.0, 1_000.0, 1_500.0]);
         assert_eq!(
             choose_next_request_rate(0.0, 0, &[]),

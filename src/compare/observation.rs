@@ -146,12 +146,14 @@ impl Observation {
             protocol_events: run.protocol_events,
             ..Observation::default()
         };
+
         if observation.cut.is_none() {
             observation.add_operation_timings(scenario, &run.history, operations);
             observation.measure_latency();
             observation.measure_run(scenario, &run, operations);
             observation.fault_occurrences = run.strikes;
         }
+
         observation
     }
 
@@ -172,13 +174,13 @@ impl Observation {
             client_regions
                 .extend(places.map(|place| intern_string(place.region(), &mut self.regions)));
         }
-        let (begin, end) = (
-            SimTime::ZERO + scenario.warmup,
-            SimTime::ZERO + scenario.duration,
-        );
+
+        let begin = SimTime::ZERO + scenario.warmup;
+        let end = SimTime::ZERO + scenario.duration;
         let tenth = SimDuration::from_ns(end.since(begin).as_ns() / 10);
         let time = |index: usize| history.events[index].time;
         let mut has_timed_out = Vec::new();
+
         for operation in operations
             .iter()
             .filter(|operation| operation.outcome != Completion::Fail)
@@ -186,6 +188,7 @@ impl Observation {
             let Some(began) = time(operation.invoked).filter(|began| *began >= begin) else {
                 continue;
             };
+
             // Unanswered operations from the last moments of a run are ignored.
             let is_unanswered = end.since(began) > scenario.clients.retry.min(tenth);
             let Some(ended) = operation
@@ -194,8 +197,10 @@ impl Observation {
             else {
                 continue;
             };
+
             has_timed_out.push(operation.outcome == Completion::Info);
             let kind = intern_string(operation.f.name(), &mut self.kinds);
+
             // All process numbers of a client have the same remainder modulo the number of clients.
             let client = operation
                 .process
@@ -226,6 +231,7 @@ impl Observation {
         let mut sorted: Vec<SimDuration> =
             self.timings.iter().map(|timing| timing.latency).collect();
         sorted.sort_unstable();
+
         let total: u128 = sorted
             .iter()
             .map(|latency| u128::from(latency.as_ns()))
@@ -234,6 +240,7 @@ impl Observation {
             Mean,
             (!sorted.is_empty()).then(|| total as f64 / sorted.len() as f64 / 1e6),
         );
+
         for (measure, thousandths) in [
             (P50, 500),
             (P90, 900),
@@ -265,8 +272,10 @@ impl Observation {
         let mut ends: Vec<SimTime> = ok.iter().map(|(_, ended)| *ended).collect();
         ends.sort_unstable();
 
-        let (begin, end) = (SimTime::ZERO + scenario.warmup, scenario.end_of_workload());
+        let begin = SimTime::ZERO + scenario.warmup;
+        let end = scenario.end_of_workload();
         let seconds = end.since(begin).as_secs_f64();
+
         // A response after the warm-up counts, even if its operation began during the warm-up.
         let completed = ends
             .iter()
@@ -281,6 +290,7 @@ impl Observation {
             measure_outages(&ends, (begin, end.max(begin)), scenario.clients.retry);
         self.store_value(MeasureId::LongestOutage, longest.as_secs_f64());
         self.store_value(MeasureId::TotalOutage, total.as_secs_f64());
+
         let recoveries = measure_recovery_times(&outcome.strikes, &ok, (begin, end));
         let total: f64 = recoveries.iter().map(|time| time.as_ms_f64()).sum();
         let mean = (!recoveries.is_empty()).then(|| total / recoveries.len() as f64);
@@ -290,12 +300,15 @@ impl Observation {
         let per_operation =
             |count: u64| (!ends.is_empty()).then(|| count as f64 / ends.len() as f64);
         self.store_value(MeasureId::Messages, per_operation(counters.messages_sent));
+
         if self.figures.reports(OptionalFigure::BytesSent) {
             self.store_value(MeasureId::Bytes, per_operation(counters.bytes_sent));
         }
+
         if self.figures.reports(OptionalFigure::LeaderTerms) {
             self.store_value(MeasureId::LeaderTerms, outcome.leader_terms as f64);
         }
+
         self.store_value(MeasureId::Syncs, per_operation(counters.syncs));
         if let Some(lags) = outcome
             .measures
@@ -361,11 +374,13 @@ fn measure_recovery_times(
     (begin, end): (SimTime, SimTime),
 ) -> Vec<SimDuration> {
     const NOT_DISRUPTIVE: [&str; 3] = ["heal", "restart", "admin"];
+
     // `first_success[i]` is the earliest time at which one of `operations[i..]` succeeded.
     let mut first_success = vec![end; operations.len() + 1];
     for (index, (_, ended)) in operations.iter().enumerate().rev() {
         first_success[index] = first_success[index + 1].min(*ended);
     }
+
     let harmful = faults
         .iter()
         .filter(|fault| !NOT_DISRUPTIVE.contains(&fault.kind));
@@ -373,6 +388,7 @@ fn measure_recovery_times(
         .map(|fault| fault.at)
         .filter(|at| (begin..end).contains(at));
     let next = |at: SimTime| operations.partition_point(|(began, _)| *began < at);
+
     times.map(|at| first_success[next(at)].since(at)).collect()
 }
 
@@ -397,6 +413,7 @@ mod tests {
         ] {
             assert_eq!(MEASURES[id as usize].name, name);
         }
+
         assert_eq!(MEASURES.len(), MeasureId::LeaderTerms as usize + 1);
     }
 
@@ -422,6 +439,7 @@ mod tests {
                 SECONDS(10),
             )
         };
+
         assert_eq!(outages(&[]), [SECONDS(90), SECONDS(90)]);
         assert_eq!(
             outages(&[5, 20, 30, 60, 95, 200]),
@@ -440,6 +458,7 @@ mod tests {
             at: time_from_seconds(s),
             until: time_from_seconds(s),
         };
+
         let faults = [
             fault("crash", 5),
             fault("crash", 20),

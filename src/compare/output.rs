@@ -42,6 +42,7 @@ pub fn format_comparison_tables(comparison: &Comparison) -> String {
     if list_available_measures(comparison).any(|(index, _)| index == StaleReads as usize) {
         losses.extend([StaleReads, Staleness]);
     }
+
     text += &format_measures(comparison, "lost and stale data", &losses);
     text += &format_measures(
         comparison,
@@ -80,10 +81,9 @@ fn format_contestant_table<'a, R: IntoIterator<Item = String>>(
 ) -> String {
     let mut table = Table::default();
     table.add_heading(title, columns);
-    comparison
-        .contestants
-        .iter()
-        .for_each(|one| table.add_row(&format!("  {}", one.name), cells(one)));
+    for one in &comparison.contestants {
+        table.add_row(&format!("  {}", one.name), cells(one));
+    }
     format!("\n{table}")
 }
 
@@ -98,6 +98,7 @@ fn format_latency_group_table(comparison: &Comparison) -> String {
             groups.push(group);
         }
     }
+
     let names = groups
         .iter()
         .map(|group| group.trim_start_matches("region:"));
@@ -107,6 +108,7 @@ fn format_latency_group_table(comparison: &Comparison) -> String {
                 .list_latency_distributions()
                 .find(|(name, _)| name == group)
         };
+
         let mean = |group| latencies(group).and_then(|(_, own)| own.calculate_mean_in_ms());
         groups
             .iter()
@@ -149,6 +151,7 @@ fn format_mean(contestant: &ContestantResults, id: MeasureId) -> String {
         "%" => format!("{mean:.2} %"),
         unit => format!("{mean:.decimals$}{unit}"),
     };
+
     prefix_lower_bound(is_lower_bound(contestant, id as usize), text)
 }
 
@@ -173,6 +176,7 @@ fn format_protocol_counters(comparison: &Comparison) -> String {
                 .collect(),
         ));
     }
+
     for name in comparison
         .list_protocol_counters()
         .into_iter()
@@ -188,6 +192,7 @@ fn format_protocol_counters(comparison: &Comparison) -> String {
         };
         rows.push((name, contestants.iter().map(calculate_mean).collect()));
     }
+
     rows.retain(|(_, means)| means.iter().any(|mean| *mean > Some(0.0)));
     if rows.is_empty() {
         return String::new();
@@ -200,12 +205,14 @@ fn format_protocol_counters(comparison: &Comparison) -> String {
             .iter()
             .map(|contestant| contestant.name.as_str()),
     );
+
     for (name, means) in rows {
         let cells = means
             .iter()
             .map(|mean| mean.map_or_else(|| "-".to_owned(), |mean| format!("{mean:.2}")));
         table.add_row(&format!("  {}", format_counter_name(name)), cells);
     }
+
     format!("\n{table}")
 }
 
@@ -220,6 +227,7 @@ pub(crate) fn describe_losses_and_outages(comparison: &Comparison) -> Vec<String
                 describe_checked_levels(&contestant.levels)
             ));
         }
+
         if contestant
             .mean(MeasureId::Unanswered as usize)
             .is_some_and(|(mean, _)| mean > 0.0)
@@ -229,12 +237,14 @@ pub(crate) fn describe_losses_and_outages(comparison: &Comparison) -> Vec<String
                 format_mean(contestant, MeasureId::Unanswered)
             ));
         }
+
         facts.extend(contestant.figures.describe_longest_outages());
         facts.extend(contestant.figures.describe_ongoing_outages());
 
         let name = shorten_text(&contestant.name);
         lines.extend(facts.into_iter().map(|fact| format!("{name}: {fact}")));
     }
+
     lines
 }
 
@@ -260,6 +270,7 @@ pub(crate) fn summarize_losses_and_outages(comparison: &Comparison) -> String {
             unavailable.join(", ")
         );
     }
+
     text
 }
 
@@ -267,12 +278,11 @@ pub(crate) fn summarize_losses_and_outages(comparison: &Comparison) -> String {
 fn describe_skipped_faults(comparison: &Comparison) -> Vec<String> {
     let runs = comparison.seeds.len();
     let line = |contestant: &ContestantResults| {
-        let (name, count) = (
-            shorten_text(&contestant.name),
-            contestant.runs_with_skipped_faults,
-        );
+        let name = shorten_text(&contestant.name);
+        let count = contestant.runs_with_skipped_faults;
         format!("{name}: {count} of {runs} runs skipped a fault that had no matching target")
     };
+
     comparison
         .contestants
         .iter()
@@ -287,8 +297,10 @@ pub fn format_latency_under_load(load: &[LoadTestResult]) -> Table {
         load.iter()
             .position(|first| first.contestant == served.contestant)
     });
+
     let mut table = Table::default();
     table.add_heading("load", ["offered", "served", "mean ms", "p50 ms", "p99 ms"]);
+
     for served in sorted {
         let rates = [served.offered_per_s, served.served_per_s].map(|rate| format!("{rate:.1}/s"));
         let latencies = [served.mean_ms, served.p50_ms, served.p99_ms].map(|ms| format!("{ms:.3}"));
@@ -297,6 +309,7 @@ pub fn format_latency_under_load(load: &[LoadTestResult]) -> Table {
             rates.into_iter().chain(latencies),
         );
     }
+
     table
 }
 
@@ -308,6 +321,7 @@ pub fn describe_contestant_differences(
         (MeasureId::P99, "99th percentile of the latency"),
         (MeasureId::Throughput, "throughput"),
     ];
+
     let rankings = COMPARED_MEASURES
         .iter()
         .map(|&(id, title)| (title, rank_contestants(comparison, id)));
@@ -336,6 +350,7 @@ fn rank_contestants(comparison: &Comparison, id: MeasureId) -> Vec<String> {
             ranked.push((index, better.find_worse_sign() * mean));
         }
     }
+
     let Some(&(best, _)) = ranked.iter().min_by(|a, b| a.1.total_cmp(&b.1)) else {
         return unranked;
     };
@@ -353,6 +368,7 @@ fn rank_contestants(comparison: &Comparison, id: MeasureId) -> Vec<String> {
         }
         sentences.push(sentence);
     }
+
     sentences.extend(unranked);
     sentences
 }
@@ -379,6 +395,7 @@ pub fn draw_comparison_charts(
             })
             .collect()
     };
+
     let outage = |contestant: &ContestantResults| {
         let measure = MeasureId::Outage as usize;
         let (mean, interval) = contestant.mean(measure)?;
@@ -389,6 +406,7 @@ pub fn draw_comparison_charts(
         } else {
             ""
         };
+
         Some(OutageBar {
             name: format!("{}{bound}", contestant.name),
             value,
@@ -396,6 +414,7 @@ pub fn draw_comparison_charts(
             high,
         })
     };
+
     let outages: Vec<OutageBar> = comparison.contestants.iter().filter_map(outage).collect();
     let over_time = curves(&|contestant| comparison.list_latencies_over_time(contestant));
     let mut pictures = vec![
@@ -423,6 +442,7 @@ pub fn draw_comparison_charts(
             svg: draw_outage_bars(&outages),
         },
     ];
+
     if !load.is_empty() {
         let by_throughput = curves(&|contestant| {
             let own = load
@@ -440,6 +460,7 @@ pub fn draw_comparison_charts(
             svg: draw_latency_by_throughput(&by_throughput),
         });
     }
+
     pictures
 }
 
@@ -451,7 +472,8 @@ pub fn create_html_page(comparison: &Comparison, pictures: &[ComparisonChart]) -
         warmup,
         ..
     } = comparison;
-    let (description, count) = (description.as_deref().unwrap_or_default(), seeds.len());
+    let description = description.as_deref().unwrap_or_default();
+    let count = seeds.len();
     let lead = format!(
         "{description}\n\
          \n\
@@ -459,6 +481,7 @@ pub fn create_html_page(comparison: &Comparison, pictures: &[ComparisonChart]) -
          same seed, all contestants get the same operations, delays, losses and faults, so \
          results are compared seed by seed."
     );
+
     let differences = describe_contestant_differences(comparison).into_iter();
     let differences = differences.map(|(title, lines)| {
         let mut title = title.to_owned();
@@ -472,6 +495,7 @@ pub fn create_html_page(comparison: &Comparison, pictures: &[ComparisonChart]) -
     let latencies = format_html_table(&create_latency_table_rows(comparison));
     let mut sections = String::new();
     let losses_and_outages = describe_losses_and_outages(comparison);
+
     if !losses_and_outages.is_empty() {
         sections += &format_html_section(
             "Losses, unanswered operations and outages",
@@ -479,6 +503,7 @@ pub fn create_html_page(comparison: &Comparison, pictures: &[ComparisonChart]) -
             "",
         );
     }
+
     sections += &format_html_section("Latency comparison", &summary, &latencies);
     for ComparisonChart {
         heading,
@@ -489,6 +514,7 @@ pub fn create_html_page(comparison: &Comparison, pictures: &[ComparisonChart]) -
     {
         sections += &format_html_section(heading, words, &format!("<figure>\n{svg}</figure>\n"));
     }
+
     let words = "Means over all seeds, with their 95 % confidence intervals.";
     let measures = format_html_table(&create_measure_table_rows(comparison));
     sections += &format_html_section("Mean measurements of a run", words, &measures);
@@ -501,6 +527,7 @@ fn create_latency_table_rows(comparison: &Comparison) -> Vec<Vec<String>> {
         .chain(LATENCY_STATISTICS)
         .map(str::to_owned)
         .collect();
+
     let row = |contestant: &ContestantResults| {
         let figures = contestant.latencies.calculate_statistics_in_ms();
         let figures = figures.map(|ms| ms.map_or_else(|| "–".to_owned(), |ms| format!("{ms:.3}")));
@@ -509,6 +536,7 @@ fn create_latency_table_rows(comparison: &Comparison) -> Vec<Vec<String>> {
             .chain(figures)
             .collect()
     };
+
     [heading]
         .into_iter()
         .chain(comparison.contestants.iter().map(row))
@@ -521,11 +549,13 @@ fn create_measure_table_rows(comparison: &Comparison) -> Vec<Vec<String>> {
         .iter()
         .map(|contestant| contestant.name.clone());
     let heading = [String::new()].into_iter().chain(names).collect();
+
     let row = |(index, measure): (usize, &MeasuredQuantity)| {
         let cell = |contestant: &ContestantResults| {
             let Some((mean, interval)) = contestant.mean(index) else {
                 return "–".to_owned();
             };
+
             let margin = interval.map_or(String::new(), |interval| {
                 format!(" ± {:.3}", interval.half_width())
             });
@@ -534,17 +564,20 @@ fn create_measure_table_rows(comparison: &Comparison) -> Vec<Vec<String>> {
                 format!("{mean:.3}{margin}"),
             )
         };
+
         let unit = if measure.unit.is_empty() {
             String::new()
         } else {
             format!(" ({})", measure.unit)
         };
         let title = format!("{}{unit}", measure.title);
+
         [title]
             .into_iter()
             .chain(comparison.contestants.iter().map(cell))
             .collect()
     };
+
     [heading]
         .into_iter()
         .chain(list_available_measures(comparison).map(row))
@@ -571,6 +604,7 @@ mod tests {
              isolate = \"leader\"\n\
              every = \"500ms\"\n\
              for = \"200ms\"\n";
+
         let scenarios = ["raft", "abd"].map(|protocol| {
             let text = format!("protocol = \"{protocol}\"\n{SETTINGS}");
             let source = Source {
@@ -578,6 +612,7 @@ mod tests {
                 name: "test".to_owned(),
                 text: text.as_bytes(),
             };
+
             (
                 protocol.to_owned(),
                 read(source, &registry::specs()).unwrap(),
@@ -587,6 +622,7 @@ mod tests {
             .each_ref()
             .map(|(name, scenario)| (name.clone(), scenario));
         let mut comparison = Comparison::new("test", &contestants);
+
         for seed in 0..3 {
             comparison.take(&contestants.each_ref().map(|(_, scenario)| {
                 let outcome = registry::run(scenario, Seed(seed), &mut ());
@@ -594,6 +630,7 @@ mod tests {
                 Observation::new(scenario, outcome, &operations, None)
             }));
         }
+
         let line = "abd: 3 of 3 runs skipped a fault that had no matching target";
         let text = format_comparison_tables(&comparison);
         assert!(

@@ -39,6 +39,7 @@ impl StalledLatency {
                 *has_timed_out || timing.latency >= thresholds[&(timing.kind, timing.region)];
             operations.push((timing.latency, is_stalled));
         }
+
         operations.sort_unstable();
 
         let mut run = StalledLatency::default();
@@ -48,6 +49,7 @@ impl StalledLatency {
                 is_stalled,
             ));
         }
+
         let rank = (operations.len() * 99).div_ceil(100).max(1);
         if let Some(&(latency, is_stalled)) = operations.get(rank - 1) {
             run.p99 = StalledPart::new(latency.as_ms_f64(), is_stalled);
@@ -104,6 +106,7 @@ fn find_stall_thresholds(timings: &[OperationTiming]) -> BTreeMap<(u16, u16), Si
         let threshold = SimDuration::from_ns(quartile.as_ns().saturating_mul(STALL_FACTOR));
         thresholds.insert(group, threshold.max(MIN_STALL));
     }
+
     thresholds
 }
 
@@ -133,6 +136,7 @@ mod tests {
             run.find_excessive_share(measure)
                 .map(|share| (100.0 * share).round())
         };
+
         [MeasureId::Mean, MeasureId::P99].map(percent)
     }
 

@@ -38,6 +38,7 @@ pub fn estimate_mean(sample: &[f64]) -> Option<Interval> {
         .map(|[mean]| origin + mean)
         .collect();
     let [mean] = calculate_means(&values);
+
     Some(estimate_confidence_interval(
         origin + mean,
         resampled,
@@ -78,12 +79,12 @@ impl MeanDifference {
         pairing: Pairing,
         count: usize,
     ) -> Option<MeanDifference> {
-        let (origin, size) = (choose_reference_value(a)?, a.len().min(b.len()));
+        let origin = choose_reference_value(a)?;
+        let size = a.len().min(b.len());
         choose_reference_value(b)?;
-        let (a, b) = (
-            subtract_reference_value(a, origin),
-            subtract_reference_value(b, origin),
-        );
+
+        let a = subtract_reference_value(a, origin);
+        let b = subtract_reference_value(b, origin);
         let subtract = |([a], [b]): ([f64; 1], [f64; 1])| [a, b - a];
         let (means, resampled): ([f64; 2], Vec<[f64; 2]>) = match pairing {
             Pairing::Paired if a.len() != b.len() => return None,
@@ -106,6 +107,7 @@ impl MeanDifference {
                 )
             }
         };
+
         let calculate_ratio = |[first, difference]: &[f64; 2]| {
             let first = origin + first;
             (first > 0.0 && first + difference > 0.0).then(|| 1.0 + difference / first)
@@ -117,6 +119,7 @@ impl MeanDifference {
             .into_iter()
             .map(|[_, difference]| difference)
             .collect();
+
         Some(MeanDifference {
             difference: estimate_confidence_interval(difference, differences, size),
             ratio: ratio.map(|(ratio, ratios)| estimate_confidence_interval(ratio, ratios, size)),
@@ -151,6 +154,7 @@ fn calculate_hedges_g(a: &[[f64; 1]], b: &[[f64; 1]], difference: f64) -> Option
             .map(|[value]| (value - mean) * (value - mean))
             .sum::<f64>()
     };
+
     let degrees = (a.len() + b.len() - 2) as f64;
     let deviation = ((squares(a) + squares(b)) / degrees).sqrt();
     (deviation > 0.0).then(|| difference / deviation * (1.0 - 3.0 / (4.0 * degrees - 1.0)))
@@ -177,12 +181,17 @@ fn resample_means<const K: usize>(rows: &[[f64; K]], sample: u32, count: usize) 
                 sums[1][column] += drawn[1][column];
             }
         }
+
         if rows.len() % 2 == 1 {
             let last = row(stream.next_u64() >> 32);
-            (0..K).for_each(|column| sums[0][column] += last[column]);
+            for column in 0..K {
+                sums[0][column] += last[column];
+            }
         }
+
         std::array::from_fn(|column| (sums[0][column] + sums[1][column]) / size as f64)
     };
+
     (0..count).map(resample).collect()
 }
 
@@ -193,6 +202,7 @@ fn estimate_confidence_interval(estimate: f64, mut resampled: Vec<f64>, size: us
     let high = *resampled
         .select_nth_unstable_by(count - rank, f64::total_cmp)
         .1;
+
     Interval {
         estimate,
         low,
@@ -220,6 +230,7 @@ fn calculate_t_quantile(degrees: f64) -> f64 {
         Z * (((3.0 * z2 + 19.0) * z2 + 17.0) * z2 - 15.0) / 384.0,
         Z * ((((79.0 * z2 + 776.0) * z2 + 1_482.0) * z2 - 1_920.0) * z2 - 945.0) / 92_160.0,
     ];
+
     Z + terms
         .iter()
         .rev()
@@ -254,22 +265,26 @@ pub fn describe_speedup(
     if !contrast.is_detected() {
         return format!("no difference detected between {a} and {b}");
     }
+
     let b_is_larger = contrast.difference.estimate > 0.0;
     let (faster, slower) = if b_is_larger == (better == BetterDirection::Less) {
         (a, b)
     } else {
         (b, a)
     };
+
     let invert = |x: Interval| Interval {
         estimate: 1.0 / x.estimate,
         low: 1.0 / x.high,
         high: 1.0 / x.low,
     };
+
     let negate = |x: Interval| Interval {
         estimate: -x.estimate,
         low: -x.high,
         high: -x.low,
     };
+
     if let Some(ratio) = contrast.ratio {
         let ratio = if b_is_larger { ratio } else { invert(ratio) };
         let factor = format_confidence_interval(ratio, ratio.estimate - 1.0);
@@ -280,12 +295,14 @@ pub fn describe_speedup(
             }
         };
     }
+
     let difference = if b_is_larger {
         contrast.difference
     } else {
         negate(contrast.difference)
     };
     let difference = format_confidence_interval(difference, difference.estimate);
+
     format!("{faster} is better than {slower}, by {difference}")
 }
 
@@ -297,7 +314,8 @@ fn format_confidence_interval(interval: Interval, relevant: f64) -> String {
         low,
         high,
     } = interval;
-    let (below, above) = (estimate - low, high - estimate);
+    let below = estimate - low;
+    let above = high - estimate;
     let is_visible = |decimals: usize| {
         let smallest = [0.1, 0.01, 0.001, 0.000_1, 0.000_01][decimals - 1];
         relevant >= smallest && (interval.half_width() == 0.0 || interval.half_width() >= smallest)
@@ -306,6 +324,7 @@ fn format_confidence_interval(interval: Interval, relevant: f64) -> String {
     if (above - below).abs() > 0.25 * interval.half_width() {
         return format!("{estimate:.decimals$} ({low:.decimals$} to {high:.decimals$})");
     }
+
     format!(
         "{estimate:.decimals$} ± {:.decimals$}",
         interval.half_width()
@@ -344,7 +363,8 @@ mod tests {
 
         /// The Box–Muller transform generates standard normal values.
         fn generate_gaussian_value(&mut self) -> f64 {
-            let (radius, angle) = (self.0.random_fraction(), self.0.random_fraction());
+            let radius = self.0.random_fraction();
+            let angle = self.0.random_fraction();
             (-2.0 * libm::log(radius)).sqrt() * libm::cos(std::f64::consts::TAU * angle)
         }
 
@@ -367,6 +387,7 @@ mod tests {
                 };
                 (one(), one())
             };
+
             (0..size).map(pair).unzip()
         }
     }
@@ -383,16 +404,19 @@ mod tests {
             Distribution::Normal => (2.0, 1.0, 2.0),
             Distribution::Lognormal => (0.0, 1.2, 2.0 * libm::exp(SIGMA * SIGMA / 2.0)),
         };
+
         let contains_truth = |_: &usize| {
             let (a, mut b) = source.draw_samples(size, shape, pairing);
-            b.iter_mut()
-                .for_each(|value| *value = *value * factor + offset);
+            for value in b.iter_mut() {
+                *value = *value * factor + offset;
+            }
             // With fewer resamples, the test is faster and has the same result.
             MeanDifference::estimate_difference(&a, &b, pairing, 1_000)
                 .unwrap()
                 .difference
                 .contains(truth)
         };
+
         (0..tries).filter(contains_truth).count()
     }
 
@@ -421,6 +445,7 @@ mod tests {
             low: value,
             high: value,
         };
+
         assert_eq!(
             (same.difference, same.ratio),
             (exactly(0.0), Some(exactly(1.0)))
@@ -435,6 +460,7 @@ mod tests {
                 .unwrap()
                 .is_detected()
         );
+
         // With plain sums, rounding errors could give different means to two samples of equal
         // values.
         let constant =
@@ -465,6 +491,7 @@ mod tests {
                 .difference
                 .half_width()
         };
+
         // A correlation of 0.64 narrows the interval by the factor `sqrt(1 - 0.64)`.
         let ratio = width(Pairing::Paired) / width(Pairing::Unpaired);
         assert!((0.45..0.75).contains(&ratio), "{ratio}");
@@ -474,12 +501,15 @@ mod tests {
     fn means_are_compared_by_difference_and_ratio() {
         let a: Vec<f64> = (0..20).map(|i| 10.0 + f64::from(i % 5)).collect();
         let mut b: Vec<f64> = a.iter().map(|value| value * 1.5).collect();
-        (b[0], b[1]) = (a[0], a[1] - 1.0);
+        b[0] = a[0];
+        b[1] = a[1] - 1.0;
+
         let contrast = MeanDifference::from_samples(&a, &b, Pairing::Paired).unwrap();
         let mean = |sample: &[f64]| sample.iter().sum::<f64>() / 20.0;
         assert!((contrast.difference.estimate - (mean(&b) - mean(&a))).abs() < 1e-12);
         assert!((contrast.ratio.unwrap().estimate - mean(&b) / mean(&a)).abs() < 1e-12);
         assert!(contrast.is_detected() && contrast.ratio.unwrap().low > 1.0);
+
         let reversed = MeanDifference::from_samples(&b, &a, Pairing::Paired).unwrap();
         assert!(
             (reversed.difference.low + contrast.difference.high).abs() < 1e-9,
@@ -517,13 +547,16 @@ mod tests {
             assert!(!of(&[1.0, 2.0, 3.0, 4.0, f64::NAN], pairing));
             assert!(!of(&[1.0, 2.0, 3.0, 4.0, f64::INFINITY], pairing));
         }
+
         assert!(!of(&[1.0; 6], Pairing::Paired) && of(&[1.0; 6], Pairing::Unpaired));
         assert_eq!(estimate_mean(&five[..4]), None);
+
         let ratio = |a: &[f64]| {
             MeanDifference::from_samples(a, &five, Pairing::Paired)
                 .unwrap()
                 .ratio
         };
+
         assert_eq!((ratio(&[0.0; 5]), ratio(&[-1.0; 5])), (None, None));
     }
 
@@ -569,6 +602,7 @@ mod tests {
             text(BetterDirection::More),
             "multi-paxos has 1.20 ± 0.05 times the throughput of raft"
         );
+
         let less = create_mean_difference(
             create_confidence_interval(-5.0, -5.5, -4.5),
             Some(create_confidence_interval(0.5, 0.49, 0.51)),
@@ -606,6 +640,7 @@ mod tests {
                 BetterDirection::Less,
             )
         };
+
         let above = create_confidence_interval(1.0, 0.8, 1.2);
         assert_eq!(
             text(
@@ -637,6 +672,7 @@ mod tests {
             (120.0, 1.980),
             (1e9, 1.960),
         ];
+
         for (degrees, expected) in table {
             assert!(
                 (calculate_t_quantile(degrees) - expected).abs() < 0.001,

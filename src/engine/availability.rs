@@ -22,15 +22,18 @@ impl<P: Process, C> World<P, C> {
                 self.describe_missing_quorum(missing)
             ));
         }
+
         if self.core.network.partitions.is_empty() || self.has_connected_quorums(&available, quorum)
         {
             return Ok(());
         }
+
         let mut missing: Vec<String> = needed
             .iter()
             .map(|quorum| self.describe_missing_quorum(quorum))
             .collect();
         missing.dedup();
+
         let largest = self.find_largest_connected_group(&available);
         let connected = match &largest[..] {
             [] | [_] => "no two of them can communicate".to_owned(),
@@ -39,6 +42,7 @@ impl<P: Process, C> World<P, C> {
                 format_node_list(&largest)
             ),
         };
+
         Err(format!(
             "operations need {}; there is a partition, and {connected}",
             missing.join(" and ")
@@ -56,6 +60,7 @@ impl<P: Process, C> World<P, C> {
         if !every.is_met(&self.list_available_nodes()) {
             return Err(self.describe_missing_quorum(&every));
         }
+
         let has_partition = !self.core.network.partitions.is_empty();
         if has_partition {
             Err(format!("{every}, and there is a partition"))
@@ -135,7 +140,8 @@ impl<P: Process, C> World<P, C> {
 
     /// Returns the number of bytes in transit, and the size and the sender of the largest message.
     pub(crate) fn count_bytes_in_transit(&self) -> (u64, Option<(u64, Address)>) {
-        let (mut total, mut largest) = (0, None);
+        let mut total = 0;
+        let mut largest = None;
         for event in self.core.events.iter().chain(&self.core.stalled_messages) {
             let bytes = match event {
                 Event::Message { message, .. } => count_hashed_bytes(message),
@@ -146,6 +152,7 @@ impl<P: Process, C> World<P, C> {
             total += bytes;
             largest = largest.max(event.find_network_link().map(|link| (bytes, link.from)));
         }
+
         (total, largest)
     }
 
@@ -157,6 +164,7 @@ impl<P: Process, C> World<P, C> {
             .into_iter()
             .filter(|node| !connected.contains(node))
             .collect();
+
         let describe = |quorum: &Quorum| {
             let members = quorum
                 .members
@@ -164,7 +172,9 @@ impl<P: Process, C> World<P, C> {
                 .copied()
                 .filter(|node| connected.contains(node));
             let members: Vec<NodeId> = members.collect();
-            let (count, role) = (quorum.members.len(), quorum.role);
+            let count = quorum.members.len();
+            let role = quorum.role;
+
             match (&members[..], count) {
                 ([_], 1) => format!("{quorum} is available"),
                 ([_], _) => format!(
@@ -177,12 +187,14 @@ impl<P: Process, C> World<P, C> {
                 ),
             }
         };
+
         let quorums = self.list_required_quorums(&connected, quorum);
         let quorums = quorums
             .iter()
             .map(describe)
             .collect::<Vec<_>>()
             .join(" and ");
+
         match cut_off.len() {
             0 => quorums,
             many if many > MAX_NAMED => format!("{quorums}, a partition cuts off {many} others"),
@@ -200,6 +212,7 @@ impl<P: Process, C> World<P, C> {
             let reason = self.explain_node_unavailability(node).map(str::to_owned);
             Some(format!("{node} {}", reason.or_else(waits_for)?))
         };
+
         self.list_all_nodes()
             .into_iter()
             .filter_map(describe)
@@ -222,6 +235,7 @@ impl<P: Process, C> World<P, C> {
             } else {
                 ", and a partition cuts it off"
             };
+
             format!(
                 "{node} {}{partition}",
                 state.as_deref().unwrap_or("is running")
@@ -264,6 +278,7 @@ impl<P: Process, C> World<P, C> {
         let Some(leader) = self.find_leader(group.iter().copied()) else {
             return Vec::new();
         };
+
         let mut members = self.list_available_members(Some(leader));
         members.retain(|node| group.contains(node));
 
@@ -271,6 +286,7 @@ impl<P: Process, C> World<P, C> {
         if members.iter().any(|node| self.stores_data(*node)) {
             members.retain(|node| self.stores_data(*node));
         }
+
         members.retain(|node| !self.is_leader(*node));
         members
     }
@@ -353,6 +369,7 @@ impl<P: Process, C> World<P, C> {
                 self.explain_node_unavailability(*node)?
             ))
         };
+
         let unavailable: Vec<String> = quorum.members.iter().filter_map(describe).collect();
         match unavailable.len().checked_sub(MAX_NAMED) {
             None if unavailable.is_empty() => quorum.to_string(),
@@ -377,6 +394,7 @@ impl<P: Process, C> World<P, C> {
                 .collect()
         });
         quorums.retain(|quorum| quorum.needed > 0);
+
         quorums
     }
 
@@ -397,6 +415,7 @@ impl<P: Process, C> World<P, C> {
                 .flat_map(Process::electorates)
                 .collect(),
         };
+
         let voters = voters.into_iter().filter(|set| !set.is_empty());
         voters.map(|set| Quorum::majority("nodes", set)).collect()
     }
@@ -429,9 +448,11 @@ impl<P: Process, C> World<P, C> {
         if self.core.network.partitions.is_empty() {
             return nodes.to_vec();
         }
+
         let groups = nodes
             .iter()
             .map(|node| self.find_connected_group(*node, nodes));
+
         // `rev` selects the first of the largest groups, because `max_by_key` returns the last
         // maximum.
         let mut largest = groups.rev().max_by_key(Vec::len).unwrap_or_default();
@@ -452,6 +473,7 @@ impl<P: Process, C> World<P, C> {
                 group.push(node);
             }
         }
+
         group
     }
 

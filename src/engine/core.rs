@@ -153,6 +153,7 @@ impl<P: Process> EngineState<P> {
         };
         core.initialize_node_clocks();
         core.update_link_fault_flags();
+
         core
     }
 
@@ -195,17 +196,20 @@ impl<P: Process> EngineState<P> {
     ) {
         let mut triggers = std::mem::take(&mut self.moment_faults);
         self.latest_moment = nodes;
+
         for state in &mut triggers {
             if state.trigger.condition.moment != moment || self.now < state.trigger.condition.since
             {
                 continue;
             }
+
             let is_repetition = state.is_repetition(self.now, nodes.node);
             let FaultTrigger { fault, condition } = &state.trigger;
             let mut draws = self
                 .decisions
                 .random_stream(RandomStreamId::Nemesis(*fault));
             let applies = !is_repetition && condition.nth.is_none_or(|nth| nth == state.count);
+
             if applies && draws.chance(condition.chance) {
                 let at = self.now + condition.after.sample(&mut draws);
                 self.schedule_event(
@@ -217,6 +221,7 @@ impl<P: Process> EngineState<P> {
                 );
             }
         }
+
         self.moment_faults = triggers;
     }
 
@@ -290,10 +295,12 @@ impl<P: Process> EngineState<P> {
         if !self.can_send_on_fast_path {
             return None;
         }
+
         debug_assert!(
             self.network.can_use_fast_path(),
             "each change of a link updates the fast path"
         );
+
         let mut draws = self.decisions.create_seeded_message_rng(link, now, nth);
         self.network.find_fast_path_arrival_time(sent, &mut draws)
     }
@@ -309,13 +316,16 @@ impl<P: Process> EngineState<P> {
         observer: &mut impl Observer<P>,
     ) {
         debug_assert!(self.can_send_on_fast_path);
-        let (now, count) = (self.now, receivers.len() as u64);
+
+        let now = self.now;
+        let count = receivers.len() as u64;
         let size = self.measure_message_size(message, count);
         let first = self.nodes[from.index()]
             .send_counter
             .assign_message_indices(now, count as u32);
         increase_counter(&mut self.counters.messages_sent, count);
         increase_counter(&mut self.counters.bytes_sent, count * u64::from(size));
+
         for (nth, &to) in (first..).zip(receivers) {
             self.check_receiver(from, to);
             let link = LinkId::new(from, to);
@@ -325,6 +335,7 @@ impl<P: Process> EngineState<P> {
                 to,
                 message: message.clone(),
             };
+
             match self.network.find_fast_path_arrival_time(
                 SentMessage {
                     link,
@@ -367,6 +378,7 @@ impl<P: Process> EngineState<P> {
         if self.network.partitions.blocks_link(link) {
             return self.drop_sent_message(link, &event, Loss::Blocked, observer);
         }
+
         let delivery = decide_message_delivery(&mut self.network, &self.decisions, sent);
         if self.inspects_sends {
             if let Some(log) = &mut self.injections {
@@ -374,9 +386,11 @@ impl<P: Process> EngineState<P> {
             }
             return self.send_inspected_message(link, delivery, event, observer);
         }
+
         if let Some(why) = delivery.loss {
             return self.report_lost_message(link, event.kind(), why, observer);
         }
+
         self.counters.count_link_effects(&delivery);
         self.schedule_message_arrivals(link, &delivery, event);
     }
@@ -396,10 +410,12 @@ impl<P: Process> EngineState<P> {
         if let Some(why) = delivery.loss {
             return self.drop_sent_message(link, &event, why, observer);
         }
+
         self.counters.count_link_effects(&delivery);
         if let Some(effect) = effect.filter(|_| self.reports_sends) {
             observer.on_message_fault(self.now, link, event.kind(), effect);
         }
+
         match effect {
             None => {}
             Some(MessageEffect::Drop) => {
@@ -407,9 +423,9 @@ impl<P: Process> EngineState<P> {
             }
             Some(MessageEffect::Delay(by)) => {
                 self.counters.messages_delayed += 1;
-                delivery
-                    .message_arrivals_mut()
-                    .for_each(|copy| copy.at += by);
+                for copy in delivery.message_arrivals_mut() {
+                    copy.at += by;
+                }
                 self.latest_delayed_arrival = self.latest_delayed_arrival.max(delivery.first.at);
             }
             Some(MessageEffect::Duplicate) => {
@@ -417,12 +433,14 @@ impl<P: Process> EngineState<P> {
                 delivery.second = delivery.second.or(Some(delivery.first));
             }
         }
+
         let reported = if self.reports_sends {
             event.copy_message(None)
         } else {
             None
         };
         let (first, second) = self.schedule_message_arrivals(link, &delivery, event);
+
         if let Some(message) = reported {
             for arrival in [Some(first), second].into_iter().flatten() {
                 observer.on_send(self.now, &message.as_happening(), Some(arrival));
@@ -488,6 +506,7 @@ impl<P: Process> EngineState<P> {
                 }
             },
         }
+
         at
     }
 
@@ -520,6 +539,7 @@ impl<P: Process> EngineState<P> {
                 let sequence = self.queue.take_sequence_number();
                 self.queue.push(self.now + takes, sequence, slot);
             });
+
         self.counters.syncs_slowed += slowed;
     }
 }

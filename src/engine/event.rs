@@ -143,6 +143,7 @@ impl FaultEvent {
                 (21, u64::from(nodes.node.0) << 32 | u64::from(*fault))
             }
         };
+
         // The first hashed word has only four bits for the event kind, so a kind above 15 gets its
         // own word.
         add_time_and_kind_to_digest(digest, at, kind.min(15), code);
@@ -182,7 +183,7 @@ impl<P: Process> Event<P> {
             Event::Timer { node, .. } => head(4, u64::from(node.0)),
             Event::ClientTimer { client, .. } => head(5, u64::from(client.0)),
             Event::SyncEnd { node, journal, .. } => {
-                head(6, u64::from(node.0) << 32 | u64::from(journal.0))
+                head(6, u64::from(node.0) << 32 | u64::from(journal.0));
             }
             Event::Wake { node, .. } => head(7, u64::from(node.0)),
             Event::Admin { node, command } => {
@@ -254,6 +255,7 @@ impl<P: Process> Event<P> {
         fn copy_payload<T: Payload>(payload: &T, damage: Option<u64>) -> Option<T> {
             damage.map_or_else(|| Some(payload.clone()), |word| payload.corrupt(word))
         }
+
         Some(match *self {
             Event::Message {
                 from,

@@ -58,6 +58,7 @@ impl<P: Process, C> World<P, C> {
             calls: 0,
         };
         let config = select_config(&*self.config, &self.node_configs, node, self.core.now);
+
         P::start(config, boot, &mut host)
     }
 }

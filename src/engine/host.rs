@@ -38,8 +38,10 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
 
     #[inline(always)]
     pub(super) fn send_message_immediately(&mut self, to: NodeId, message: P::Message) {
-        let (core, from) = (&mut *self.core, self.node);
+        let core = &mut *self.core;
+        let from = self.node;
         core.check_receiver(from, to);
+
         let nth = core.nodes[from.index()]
             .send_counter
             .assign_message_index(core.now);
@@ -50,24 +52,27 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
             size,
             nth,
         };
+
         // Each match arm creates the event in place, because a copy of a large message is
         // expensive.
         match core.find_message_arrival_time(sent) {
             Some(at) => core.schedule_event_with(at, move || Event::Message { from, to, message }),
             None => {
-                core.send_on_slow_path(sent, Event::Message { from, to, message }, self.observer)
+                core.send_on_slow_path(sent, Event::Message { from, to, message }, self.observer);
             }
         }
     }
 
     #[inline(always)]
     pub(super) fn send_response(&mut self, client: ClientId, id: RequestId, response: P::Response) {
-        let (core, from) = (&mut *self.core, self.node);
+        let core = &mut *self.core;
+        let from = self.node;
         let is_client = client.index() < core.clients.len();
         assert!(
             is_client,
             "{from} sends a response to {client}, which is not a client"
         );
+
         let nth = core.nodes[from.index()]
             .send_counter
             .assign_message_index(core.now);
@@ -78,6 +83,7 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
             size,
             nth,
         };
+
         let observer = &mut *self.observer;
         match core.find_message_arrival_time(sent) {
             Some(at) => core.schedule_event_with(at, move || Event::Response {
@@ -110,14 +116,17 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
         let writes = writes.get_or_init();
         let ticket = Ticket(writes.next_ticket);
         writes.next_ticket += 1;
+
         if !flags.writes_need_sync {
             writes.disk.write_durably(journal, write);
             writes.completed.push_back((ticket, Ok(())));
             flags.has_completed_writes = true;
             return ticket;
         }
+
         writes.disk.write(self.core.now, journal, write, ticket);
         flags.has_unsynced_writes = true;
+
         if barrier {
             debug_assert!(
                 writes.barrier.back().is_none_or(|(last, _)| *last < ticket),
@@ -126,6 +135,7 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
             writes.barrier.push_back((ticket, false));
             flags.has_write_barrier = true;
         }
+
         ticket
     }
 }
@@ -159,6 +169,7 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
                 self.observer,
             );
         }
+
         for to in receivers {
             self.send_message(*to, message.clone(), when);
         }
@@ -191,6 +202,7 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
         if state.clock.as_ref().is_some() {
             return self.core.set_timer_on_node_clock(self.node, timer, after);
         }
+
         let deadline = self.core.now + after;
         let sequence = self.core.queue.take_sequence_number();
         let (index, must_push) = state.timers.get_or_init().set(timer, deadline, sequence);
@@ -226,7 +238,8 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
     #[inline]
     fn report_moment(&mut self, moment: &'static Moment, peer: Option<NodeId>) {
         if self.core.reports_moments {
-            let (node, name) = (self.node, moment.name);
+            let node = self.node;
+            let name = moment.name;
             self.observer
                 .on_happening(self.core.now, &Happening::Moment { node, peer, name });
             self.core
@@ -265,11 +278,13 @@ impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O>
 
     #[inline]
     fn send(&mut self, to: NodeId, id: RequestId, request: P::Request) {
-        let (core, client) = (&mut *self.core, self.client);
+        let core = &mut *self.core;
+        let client = self.client;
         assert!(
             to.index() < core.nodes.len(),
             "{client} sends a request to {to}, which is not a node"
         );
+
         let nth = core.clients[client.index()]
             .send_counter
             .assign_message_index(core.now);
@@ -280,6 +295,7 @@ impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O>
             size,
             nth,
         };
+
         match core.find_message_arrival_time(sent) {
             Some(at) => core.schedule_event_with(at, move || Event::Request {
                 client,
@@ -307,6 +323,7 @@ impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O>
         let (index, must_push) = self.core.clients[self.client.index()]
             .timers
             .set(timer, deadline, sequence);
+
         if must_push {
             let event = Event::ClientTimer {
                 client: self.client,
@@ -339,7 +356,8 @@ impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O>
 
     #[inline]
     fn skips_operation(&mut self) -> bool {
-        let (core, stream) = (&mut *self.core, RandomStreamId::Client(self.client));
+        let core = &mut *self.core;
+        let stream = RandomStreamId::Client(self.client);
         let share = core.calm_share;
         share != Probability::ALWAYS
             && core.has_no_recent_faults()

@@ -31,6 +31,7 @@ impl InjectionLog {
         let latency = loss.map_or_else(|| Ok(delivery.first.at.since(sent.now)), Err);
         let is_duplicated = delivery.is_duplicated;
         let is_duplicated_by_degrade = delivery.second.is_some() && !is_duplicated;
+
         if self.messages.len() < Self::MAX_MESSAGES {
             self.messages.push(RoutedMessage {
                 sent: sent.now,

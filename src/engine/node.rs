@@ -75,12 +75,14 @@ impl<P: Process> NodeState<P> {
             ..NodeFlags::default()
         };
         self.timers = LazyBox(None);
+
         if let Some(inbox) = self.inbox.as_mut() {
             *inbox = NodeInbox {
                 slowdowns: std::mem::take(&mut inbox.slowdowns),
                 ..NodeInbox::default()
             };
         }
+
         if let Some(writes) = self.writes.as_mut() {
             writes.barrier.clear();
             writes.delayed.clear();
@@ -174,7 +176,9 @@ pub(super) enum DelayedOutput<P: Process> {
 
 impl<P: Process> Default for DiskWrites<P> {
     fn default() -> Self {
-        let (barrier, delayed, completed) = (VecDeque::new(), VecDeque::new(), VecDeque::new());
+        let barrier = VecDeque::new();
+        let delayed = VecDeque::new();
+        let completed = VecDeque::new();
         DiskWrites {
             disk: Disk::new(),
             barrier,
@@ -195,6 +199,7 @@ impl<P: Process> DiskWrites<P> {
             .filter(|(_, result)| result.is_err())
             .map(|(ticket, _)| *ticket);
         let failed: Vec<Ticket> = [ticket].into_iter().chain(failed).collect();
+
         for ticket in failed {
             if self.barrier.contains(&(ticket, false)) {
                 self.delayed.retain(|(newest, _)| *newest < ticket);
@@ -222,6 +227,7 @@ impl<P: Process> DiskWrites<P> {
             .barrier
             .front()
             .is_some_and(|(oldest, _)| oldest <= newest);
+
         if must_wait {
             None
         } else {

@@ -85,12 +85,14 @@ impl EventQueue {
     #[inline(always)]
     pub(super) fn push(&mut self, time: SimTime, sequence: u64, slot: u32) {
         debug_assert!(slot < 1 << SLOT_BITS && sequence < 1 << SEQUENCE_BITS);
+
         // No event can have the time `u64::MAX`, because `bottom_end` of an empty queue has this
         // value.
         let time = time.as_ns().min(u64::MAX - 1);
         let low = sequence << SLOT_BITS | u64::from(slot);
         let entry = u128::from(time) << 64 | u128::from(low);
         self.len = self.len.wrapping_add(1);
+
         if time < self.bottom_end {
             self.insert_into_sorted_entries(entry);
         } else if time >= self.top_start {
@@ -127,18 +129,22 @@ impl EventQueue {
         if self.head >= self.bottom.len() {
             self.refill_sorted_entries();
         }
+
         let entry = *self.bottom.get(self.head)?;
         let time = due_time(entry);
         if time > end.as_ns() {
             return None;
         }
+
         debug_assert!(
             time < self.bottom_end,
             "an entry in `bottom` is due after `bottom_end`"
         );
         self.head = self.head.wrapping_add(1);
         self.len = self.len.wrapping_sub(1);
-        let (sequence, slot) = (entry as u64 >> SLOT_BITS, event_index_in_slab(entry));
+
+        let sequence = entry as u64 >> SLOT_BITS;
+        let slot = event_index_in_slab(entry);
         Some(Entry {
             time: SimTime::from_ns(time),
             sequence,
@@ -172,6 +178,7 @@ impl EventQueue {
             self.head = 0;
             return self.bottom.push(entry);
         }
+
         let middle = self.head + (self.bottom.len() - self.head) / 2;
         if self.head > 0 && entry < self.bottom[middle] {
             self.head -= 1;
@@ -198,10 +205,12 @@ impl EventQueue {
             self.bottom.drain(..self.head);
             self.head = 0;
         }
+
         let live = &self.bottom[self.head..];
         if live.len() <= MAX_SORTED {
             return;
         }
+
         let middle = due_time(live[live.len() / 2]);
         let keep = match live.partition_point(|entry| due_time(*entry) < middle) {
             0 => live.partition_point(|entry| due_time(*entry) == middle),
@@ -210,12 +219,15 @@ impl EventQueue {
         if keep == live.len() {
             return; // Entries with the same time cannot be spread.
         }
+
         let late = self.bottom.split_off(self.head + keep);
+
         // New events after the last sorted event go to unsorted buckets, where inserts are fast.
         let start = self.bottom.last().map_or(0, |last| due_time(*last) + 1);
         if self.bottom_end == u64::MAX {
             self.top = late;
-            (self.top_start, self.bottom_end) = (start, start);
+            self.top_start = start;
+            self.bottom_end = start;
         } else {
             self.distribute_entries_into_new_rung(&late, start, self.bottom_end - 1);
         }
@@ -225,6 +237,7 @@ impl EventQueue {
     fn refill_sorted_entries(&mut self) {
         self.bottom.clear();
         self.head = 0;
+
         while self.depth > 0 {
             let rung = &mut self.rungs[self.depth - 1];
             let wanted = (self.len / 64).clamp(BATCH[0], BATCH[1]);
@@ -244,6 +257,7 @@ impl EventQueue {
                 }
             }
         }
+
         self.refill_from_unsorted_entries();
     }
 
@@ -261,7 +275,9 @@ impl EventQueue {
             self.top.clear();
             return self.refill_sorted_entries();
         };
-        (self.top_start, self.bottom_end) = (end, end);
+
+        self.top_start = end;
+        self.bottom_end = end;
         std::mem::swap(&mut self.top, &mut self.bottom);
         self.bottom.sort_unstable();
     }
@@ -270,10 +286,12 @@ impl EventQueue {
         if self.rungs.len() == self.depth {
             self.rungs.push(LadderRung::default());
         }
+
         let rung = &mut self.rungs[self.depth];
         rung.reset_buckets(min, max, entries.len());
         self.depth += 1;
         self.bottom_end = min;
+
         for entry in entries {
             rung.insert(*entry, &mut self.previous);
         }
@@ -316,9 +334,12 @@ impl LadderRung {
         self.shift = span_bits.saturating_sub(buckets.trailing_zeros());
         self.occupied.clear();
         self.occupied.resize(buckets / 64, 0);
+
         // Old buckets are not cleared, because the queue reads only buckets that `occupied` marks.
         self.latest.resize(buckets.max(self.latest.len()), NONE);
-        (self.start, self.end, self.current) = (min, max + 1, 0);
+        self.start = min;
+        self.end = max + 1;
+        self.current = 0;
     }
 
     #[inline(always)]
@@ -327,14 +348,18 @@ impl LadderRung {
             (self.start..self.end).contains(&due_time(entry)),
             "the entry belongs to another rung"
         );
+
         let bucket = (due_time(entry).wrapping_sub(self.start) >> self.shift) as usize;
-        let (occupied, bit) = (&mut self.occupied[bucket / 64], 1 << (bucket % 64));
+        let occupied = &mut self.occupied[bucket / 64];
+        let bit = 1 << (bucket % 64);
         let latest = &mut self.latest[bucket];
+
         // A branch would be slow, because the processor cannot predict whether the bucket is empty.
         let is_empty = u128::from(*occupied & bit == 0);
         let before = *latest | is_empty.wrapping_neg();
         *occupied |= bit;
         *latest = entry;
+
         let slot = event_index_in_slab(entry) as usize;
         if previous.len() <= slot {
             grow_linked_list(previous, slot);
@@ -356,6 +381,7 @@ impl LadderRung {
                 word += 1;
                 continue;
             }
+
             let bucket = word * 64 + occupied.trailing_zeros() as usize;
             let from = bottom.len();
             let mut entry = self.latest[bucket];
@@ -363,6 +389,7 @@ impl LadderRung {
                 bottom.push(entry);
                 entry = previous[event_index_in_slab(entry) as usize];
             }
+
             if bottom.len() - from > 1 {
                 if bottom.len() - from > MAX_SORTED {
                     let (min, max) = min_and_max_event_time(&bottom[from..]);
@@ -370,23 +397,29 @@ impl LadderRung {
                         bottom.truncate(from); // The next batch begins with this bucket.
                         break;
                     }
+
                     if min < max {
                         *occupied &= *occupied - 1;
                         self.current = bucket;
                         return EventBatch::Crowded { min, max };
                     }
                 }
+
                 sort_bucket(&mut bottom[from..]);
             }
+
             *occupied &= *occupied - 1;
             last = Some(bucket);
+
             if bottom.len() >= count {
                 break;
             }
         }
+
         let Some(last) = last else {
             return EventBatch::Empty;
         };
+
         self.current = last + 1;
         let end = u128::from(self.start) + ((self.current as u128) << self.shift);
         EventBatch::Until(end.min(u128::from(self.end)) as u64)
@@ -518,6 +551,7 @@ mod tests {
     use std::collections::BinaryHeap;
 
     use super::*;
+    use crate::base::check_property;
     use crate::base::{Draw, RandomStream, RandomStreamId, Seed, SimDuration};
 
     fn queue_and_list_have_the_same_order(steps: Vec<(u8, u16)>) -> bool {
@@ -541,6 +575,7 @@ mod tests {
                     2 => u64::from(delay) << 40,
                     _ => u64::from(delay),
                 };
+
                 let time = SimTime::from_ns(now.as_ns() + ns);
                 let sequence = queue.take_sequence_number();
                 queue.push(time, sequence, slot as u32);
@@ -548,14 +583,16 @@ mod tests {
                 list.sort_unstable();
             }
         }
+
         queue.len() == list.len()
     }
 
     #[test]
     fn queue_pops_in_order_of_time_and_sequence() {
-        quickcheck::QuickCheck::new()
-            .tests(2_000)
-            .quickcheck(queue_and_list_have_the_same_order as fn(Vec<(u8, u16)>) -> bool);
+        check_property(
+            2_000,
+            queue_and_list_have_the_same_order as fn(Vec<(u8, u16)>) -> bool,
+        );
     }
 
     fn queue_and_heap_have_the_same_order(pattern: u8, size: u16, seed: u64) -> bool {
@@ -568,10 +605,13 @@ mod tests {
             4 => 1 << draws.below(63),
             _ => [5, 5, 5, 5_000, draws.below(50_000)][draws.below(5) as usize],
         };
+
         let size = u64::from(size % 3_000);
-        let (mut queue, mut heap) = (EventQueue::new(), BinaryHeap::new());
+        let mut queue = EventQueue::new();
+        let mut heap = BinaryHeap::new();
         let mut now = 0;
         let mut free: Vec<u32> = Vec::new();
+
         for i in 0..3 * size {
             if i < size || draws.below(2) == 0 {
                 let slot = free.pop().unwrap_or(i as u32);
@@ -590,18 +630,21 @@ mod tests {
                 {
                     return false;
                 }
+
                 now = time.as_ns();
                 free.push(slot);
             }
         }
+
         queue.len() == heap.len()
     }
 
     #[test]
     fn queue_pops_in_order_at_every_size_and_time_range() {
-        quickcheck::QuickCheck::new()
-            .tests(300)
-            .quickcheck(queue_and_heap_have_the_same_order as fn(u8, u16, u64) -> bool);
+        check_property(
+            300,
+            queue_and_heap_have_the_same_order as fn(u8, u16, u64) -> bool,
+        );
     }
 
     #[test]
@@ -612,6 +655,7 @@ mod tests {
             let sequence = queue.take_sequence_number();
             queue.push(SimTime::ZERO, sequence, slot as u32);
         }
+
         for i in 0..COUNT {
             let entry = queue.pop().unwrap();
             let sequence = queue.take_sequence_number();
@@ -622,12 +666,14 @@ mod tests {
             );
             assert!(queue.depth <= 4, "{} rungs after {i} pushes", queue.depth);
         }
+
         for i in 1..=COUNT {
             assert_eq!(
                 queue.pop().map(|entry| entry.time),
                 Some(SimTime::ZERO + SimDuration::from_ms(i))
             );
         }
+
         assert_eq!(queue.pop(), None);
     }
 
@@ -636,7 +682,9 @@ mod tests {
         let mut draws = RandomStream::new(Seed(4), RandomStreamId::Network);
         for base in [0, 1 << 40, u64::MAX - 3_000_000, u64::MAX - 100] {
             let mut queue = EventQueue::new();
-            let (mut old, mut slot, mut now) = (Vec::new(), 0, base);
+            let mut old = Vec::new();
+            let mut slot = 0;
+            let mut now = base;
             for phase in 0..30 {
                 let mut heap = BinaryHeap::new();
                 for _ in 0..draws.below(3_000) {
@@ -646,6 +694,7 @@ mod tests {
                         2 => draws.below(2) << 30,
                         _ => 1 << draws.below(40),
                     };
+
                     let time = now.saturating_add(delay).min(u64::MAX - 1);
                     old.push(queue.take_sequence_number());
                     let sequence = old.swap_remove(draws.below(old.len() as u64) as usize);
@@ -653,12 +702,14 @@ mod tests {
                     heap.push(Reverse((time, sequence, slot)));
                     slot += 1;
                 }
+
                 assert_eq!(queue.len(), heap.len());
                 while let Some(Reverse(expected)) = heap.pop() {
                     let entry = queue.pop().unwrap();
                     assert_eq!((entry.time.as_ns(), entry.sequence, entry.slot), expected);
                     now = expected.0;
                 }
+
                 assert_eq!(queue.pop(), None);
             }
         }
@@ -667,7 +718,8 @@ mod tests {
     #[test]
     fn slab_reuses_free_slots() {
         let mut slab = Slab::new();
-        let (a, b) = (slab.insert('a'), slab.insert('b'));
+        let a = slab.insert('a');
+        let b = slab.insert('b');
         assert_eq!(slab.take(a), 'a');
         let c = slab.insert('c');
         assert_eq!(c, a);

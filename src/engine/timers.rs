@@ -81,11 +81,15 @@ impl<T: Copy + Eq + Hash> Timers<T> {
     #[inline(always)]
     fn change_timer_deadline(&mut self, index: u32, deadline: SimTime, sequence: u64) -> bool {
         let slot = &mut self.slots[index as usize];
-        (slot.state, slot.deadline, slot.sequence) = (TimerState::Armed, deadline, sequence);
+        slot.state = TimerState::Armed;
+        slot.deadline = deadline;
+        slot.sequence = sequence;
         if slot.is_queued() && slot.entry_time <= deadline {
             return false;
         }
-        (slot.entry_time, slot.entry_sequence) = (deadline, sequence);
+
+        slot.entry_time = deadline;
+        slot.entry_sequence = sequence;
         true
     }
 
@@ -108,10 +112,12 @@ impl<T: Copy + Eq + Hash> Timers<T> {
         let Some(slot) = self.slots.get_mut(index as usize) else {
             return PoppedTimer::Obsolete;
         };
+
         match slot.state {
             _ if slot.entry_sequence != sequence => PoppedTimer::Obsolete,
             TimerState::Armed if slot.sequence == sequence => {
-                (slot.state, slot.entry_sequence) = (TimerState::Due, NOT_QUEUED);
+                slot.state = TimerState::Due;
+                slot.entry_sequence = NOT_QUEUED;
                 PoppedTimer::Due
             }
             TimerState::Armed => {
@@ -119,7 +125,9 @@ impl<T: Copy + Eq + Hash> Timers<T> {
                     slot.deadline >= slot.entry_time,
                     "an earlier deadline has its own entry"
                 );
-                (slot.entry_time, slot.entry_sequence) = (slot.deadline, slot.sequence);
+                slot.entry_time = slot.deadline;
+                slot.entry_sequence = slot.sequence;
+
                 PoppedTimer::Postponed {
                     deadline: slot.deadline,
                     sequence: slot.sequence,
@@ -170,6 +178,7 @@ impl<T: Copy + Eq + Hash> Timers<T> {
                 .position(|slot| !slot.is_timer_slot_used())
                 .map(|index| index as u32),
         };
+
         let index = free.unwrap_or(self.slots.len() as u32);
         if let Some(slot) = self.slots.get_mut(index as usize) {
             slot.timer = timer;
@@ -177,8 +186,12 @@ impl<T: Copy + Eq + Hash> Timers<T> {
             if self.slots.is_empty() {
                 self.slots.reserve_exact(1); // Most nodes have one or two timers.
             }
-            let (deadline, entry_time, state) = (SimTime::ZERO, SimTime::ZERO, TimerState::Idle);
-            let (sequence, entry_sequence) = (NOT_QUEUED, NOT_QUEUED);
+
+            let deadline = SimTime::ZERO;
+            let entry_time = SimTime::ZERO;
+            let state = TimerState::Idle;
+            let sequence = NOT_QUEUED;
+            let entry_sequence = NOT_QUEUED;
             self.slots.push(TimerSlot {
                 deadline,
                 sequence,
@@ -187,6 +200,7 @@ impl<T: Copy + Eq + Hash> Timers<T> {
                 timer,
                 state,
             });
+
             if self.slots.len() == MAX_SCANNED + 1 {
                 let mut lookup = TimerSlotMap {
                     index: HashTable::new(),
@@ -198,6 +212,7 @@ impl<T: Copy + Eq + Hash> Timers<T> {
                 self.lookup = Some(Box::new(lookup));
             }
         }
+
         if let Some(lookup) = &mut self.lookup {
             lookup.index.insert(timer, index);
         }
@@ -247,6 +262,7 @@ impl<P: Process> EngineState<P> {
         if self.clock.has_exact_clocks() {
             return;
         }
+
         for node in (0..self.nodes.len() as u32).map(NodeId) {
             let mut draws = self.decisions.random_stream(RandomStreamId::Clock(node));
             let clock = self.clock.create_clock_with_random_error(&mut draws);
@@ -269,13 +285,16 @@ impl<P: Process> EngineState<P> {
     ) {
         let sequence = self.queue.take_sequence_number();
         let state = &mut self.nodes[node.index()];
-        let (own, timers) = (state.clock.get_or_init(), state.timers.get_or_init());
+        let own = state.clock.get_or_init();
+        let timers = state.timers.get_or_init();
         let reading = own.clock.calculate_clock_reading(self.now) + after;
+
         // A slow or stopped clock may have shown its current reading for some time.
         let deadline = own.clock.find_time_of_clock_reading(reading).max(self.now);
         self.counters.timers_skewed += u64::from(deadline != self.now + after);
         let (index, must_push) = timers.set(timer, deadline, sequence);
         own.store_timer_deadline_on_node_clock(index, reading);
+
         if must_push {
             self.schedule_event_with_sequence_number(
                 deadline,
@@ -296,11 +315,13 @@ impl<P: Process> EngineState<P> {
         let state = &mut self.nodes[node.index()];
         let timers = state.timers.get_or_init();
         if state.clock.as_ref().is_none() {
-            let (own, armed) = (state.clock.get_or_init(), timers.list_armed_timers());
-            armed.for_each(|(index, deadline)| {
-                own.store_timer_deadline_on_node_clock(index, deadline)
-            });
+            let own = state.clock.get_or_init();
+            let armed = timers.list_armed_timers();
+            for (index, deadline) in armed {
+                own.store_timer_deadline_on_node_clock(index, deadline);
+            }
         }
+
         f(&mut state.clock.get_or_init().clock, now);
         let armed: Vec<(u32, SimTime)> = timers.list_armed_timers().collect();
         for &(index, before) in &armed {
@@ -313,6 +334,7 @@ impl<P: Process> EngineState<P> {
             if deadline == before {
                 continue;
             }
+
             self.counters.timers_skewed += 1;
             let sequence = self.queue.take_sequence_number();
             if state
@@ -327,6 +349,7 @@ impl<P: Process> EngineState<P> {
                 );
             }
         }
+
         !armed.is_empty()
     }
 
@@ -336,7 +359,7 @@ impl<P: Process> EngineState<P> {
         let error = self.clock.draw_clock_measurement_error(&mut draws);
         let before = self.read_node_clock(node);
         self.change_clock(node, |clock, now| {
-            clock.start_ntp_correction(now, poll, error)
+            clock.start_ntp_correction(now, poll, error);
         });
 
         // A step back delays pending timers by its size.
@@ -354,6 +377,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
+    use crate::base::check_property;
     use crate::engine::queue::EventQueue;
 
     struct QueuedTimers {
@@ -363,10 +387,8 @@ mod tests {
 
     impl QueuedTimers {
         fn set(&mut self, timer: u8, deadline: u64) {
-            let (deadline, sequence) = (
-                SimTime::from_ns(deadline),
-                self.queue.take_sequence_number(),
-            );
+            let deadline = SimTime::from_ns(deadline);
+            let sequence = self.queue.take_sequence_number();
             let (index, must_push) = self.timers.set(timer, deadline, sequence);
             if must_push {
                 self.queue.push(deadline, sequence, index);
@@ -397,6 +419,7 @@ mod tests {
         };
         let mut map: BTreeMap<u8, (u64, usize)> = BTreeMap::new();
         let mut now = 0;
+
         for (order, (action, timer, delay)) in steps.into_iter().enumerate() {
             let timer = timer % 20;
             match action % 4 {
@@ -407,6 +430,7 @@ mod tests {
                     if got != expected {
                         return false;
                     }
+
                     if let Some((deadline, timer)) = got {
                         now = deadline;
                         map.remove(&timer);
@@ -423,14 +447,16 @@ mod tests {
                 }
             }
         }
+
         true
     }
 
     #[test]
     fn timers_fire_in_order_of_their_latest_deadline() {
-        quickcheck::QuickCheck::new()
-            .tests(3_000)
-            .quickcheck(timers_fire_in_deadline_order as fn(Vec<(u8, u8, u8)>) -> bool);
+        check_property(
+            3_000,
+            timers_fire_in_deadline_order as fn(Vec<(u8, u8, u8)>) -> bool,
+        );
     }
 
     #[test]
@@ -442,6 +468,7 @@ mod tests {
         for deadline in 0..1_000 {
             timers.set(7, 100 + deadline);
         }
+
         assert_eq!(timers.queue.len(), 1);
         assert_eq!(timers.fire_next_timer(), Some((1_099, 7)));
         assert_eq!(timers.fire_next_timer(), None);

@@ -134,18 +134,22 @@ impl<P: Process, C: Client<P>> World<P, C> {
         for node in (0..world.nodes).map(NodeId) {
             core.schedule_event(SimTime::ZERO, Event::Start { node });
         }
+
         for client in (0..clients.len() as u32).map(ClientId) {
             core.schedule_event(SimTime::ZERO, Event::StartClient { client });
         }
+
         for (fault, entry) in (0..).zip(&world.faults) {
             let mut draws = core.decisions.random_stream(RandomStreamId::Nemesis(fault));
             if let Some(first) = entry.when.first_fault_time(&mut draws) {
                 core.schedule_event(first, Event::Fault(FaultEvent::Occurrence { fault }));
             }
         }
+
         if let Some(healing) = world.healing {
             core.schedule_event(healing.at, Event::Fault(FaultEvent::ClearAll));
         }
+
         World {
             config: Arc::new(protocol),
             node_configs: Arc::new([]),
@@ -202,7 +206,9 @@ impl<P: Process, C: Client<P>> World<P, C> {
         );
         self.core.now = fork.at;
         self.core.decisions.change_seed(fork.seed);
-        let (nodes, name) = (self.core.latest_moment, Moment::FORK.name);
+
+        let nodes = self.core.latest_moment;
+        let name = Moment::FORK.name;
         observer.on_happening(
             fork.at,
             &Happening::Moment {
@@ -319,9 +325,11 @@ impl<P: Process, C: Client<P>> World<P, C> {
             let Some(entry) = self.core.queue.pop_entry_if_due(end) else {
                 return false;
             };
+
             if self.core.queue.len() >= MIN_PENDING_FOR_PREFETCH {
                 self.prefetch_next_events();
             }
+
             if self.deliver_on_fast_path(entry, observer)
                 || self.execute_queued_event(entry, observer)
             {
@@ -335,6 +343,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
         if let Some(slot) = self.core.queue.peek_event_slot(PREFETCH_EVENT_AHEAD) {
             self.core.events.prefetch_value(slot);
         }
+
         let slot = self.core.queue.peek_event_slot(PREFETCH_NODE_AHEAD);
         let next = slot.and_then(|slot| self.core.events.peek_value(slot));
         if let Some(Event::Message { to, .. } | Event::Timer { node: to, .. }) = next {
@@ -354,11 +363,14 @@ impl<P: Process, C: Client<P>> World<P, C> {
         else {
             return false;
         };
-        let (from, to) = (*from, *to);
+
+        let from = *from;
+        let to = *to;
         let flags = self.core.nodes[to.index()].flags;
         if !self.core.all_links_open || flags.is_down || flags.may_be_busy {
             return false;
         }
+
         debug_assert!(
             entry.time >= self.core.now,
             "events occur in the order of time"
@@ -373,6 +385,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
         increase_counter(&mut self.core.counters.events, 1);
         increase_counter(&mut self.core.counters.messages_delivered, 1);
         observer.on_happening(entry.time, &Happening::Message { from, to, message });
+
         let event = self
             .core
             .events
@@ -380,6 +393,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
         let Event::Message { message, .. } = event else {
             return false;
         };
+
         if let Some(process) = &mut self.processes[to.index()] {
             let mut host = NodeOutputHandler {
                 core: &mut self.core,
@@ -388,6 +402,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
             };
             process.on_message(from, message, &mut host);
         }
+
         self.flush_disk_writes(to, observer);
         true
     }
@@ -395,15 +410,14 @@ impl<P: Process, C: Client<P>> World<P, C> {
     /// Executes an event on the slow path. Returns false for a timer that is not due.
     #[inline]
     fn execute_queued_event<O: Observer<P>>(&mut self, entry: Entry, observer: &mut O) -> bool {
-        let (
-            core,
-            Entry {
-                time,
-                sequence,
-                slot,
-            },
-        ) = (&mut self.core, entry);
+        let core = &mut self.core;
+        let Entry {
+            time,
+            sequence,
+            slot,
+        } = entry;
         let event = core.events.take(slot);
+
         let popped = match &event {
             Event::Timer { node, index } => core.nodes[node.index()]
                 .timers
@@ -414,6 +428,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
             }
             _ => PoppedTimer::Due,
         };
+
         match popped {
             PoppedTimer::Obsolete => false,
             PoppedTimer::Postponed { deadline, sequence } => {
@@ -443,11 +458,13 @@ impl<P: Process, C: Client<P>> World<P, C> {
                         observer,
                     );
                 }
+
                 if self.core.network.link_faults.is_link_stalled(link) {
                     self.core.counters.messages_clogged += 1;
                     return self.core.stalled_messages.push(event);
                 }
             }
+
             if link
                 .to
                 .as_node()
@@ -457,12 +474,14 @@ impl<P: Process, C: Client<P>> World<P, C> {
                     .core
                     .report_lost_message(link, event.kind(), Loss::Down, observer);
             }
+
             let is_corrupted = matches!(event, Event::Fault(_));
             increase_counter(
                 &mut self.core.counters.messages_delivered,
                 u64::from(!is_corrupted),
             );
         }
+
         match event {
             // Most messages on the slow path go to busy nodes, and therefore need the inbox.
             Event::Message { from, to, message } => {
@@ -497,6 +516,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
                     response: &response,
                 };
                 observer.on_happening(self.core.now, &happening);
+
                 let mut host = ClientOutputHandler {
                     core: &mut self.core,
                     observer,
@@ -512,6 +532,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
                 let Some(timer) = timers.take_due_timer(index, sequence) else {
                     return;
                 };
+
                 timer.hash(&mut self.core.digest);
                 observer.on_happening(self.core.now, &Happening::ClientTimer { client, timer });
                 let mut host = ClientOutputHandler {
@@ -527,11 +548,11 @@ impl<P: Process, C: Client<P>> World<P, C> {
             | Event::Wake { node, incarnation }
                 if !self.core.nodes[node.index()].is_incarnation_running(incarnation) => {}
             Event::SyncEnd { node, journal, .. } => {
-                self.handle_disk_sync_end(node, journal, observer)
+                self.handle_disk_sync_end(node, journal, observer);
             }
             Event::Wake { node, .. } => self.handle_next_inbox_item(node, observer),
             Event::Admin { node, command } => {
-                self.deliver(node, InboxItem::Admin { command }, observer)
+                self.deliver(node, InboxItem::Admin { command }, observer);
             }
             Event::Start { node } => self.start_node(node, BootKind::First, observer),
             Event::StartClient { client } => {
@@ -556,6 +577,7 @@ impl<P: Process, C> World<P, C> {
     ) {
         let state = &mut self.core.nodes[node.index()];
         debug_assert!(!state.is_up(), "{node} starts while it is up");
+
         let incarnation = state.incarnation;
         let records = state
             .writes
@@ -567,12 +589,14 @@ impl<P: Process, C> World<P, C> {
             .writes
             .as_ref()
             .is_some_and(|writes| writes.disk.faults.had_fault);
+
         state.flags.is_down = false;
         state.flags.may_be_busy =
             state.inbox.as_ref().is_some() || !self.core.service_time.is_zero();
         state.flags.writes_need_sync = has_slow_syncs || has_disk_fault;
         state.incarnation += 1;
         observer.on_happening(self.core.now, &Happening::Started { node, incarnation });
+
         let config = select_config(&*self.config, &self.node_configs, node, self.core.now);
         let mut host = NodeOutputHandler {
             core: &mut self.core,
@@ -605,6 +629,7 @@ impl<P: Process, C> World<P, C> {
         if !state.is_up() {
             return;
         }
+
         let inbox = state.inbox.get_or_init();
         let is_idle = self.core.now >= inbox.paused_until && inbox.items.is_empty();
         let added_time = inbox.service_time_added_by_faults(self.core.now);
@@ -614,6 +639,7 @@ impl<P: Process, C> World<P, C> {
             state.flags.may_be_busy = false;
             return self.handle_inbox_item(node, item, observer);
         }
+
         inbox.items.push_back(item);
         if inbox.wakes_at.is_none() {
             let at = self.core.now.max(inbox.paused_until) + service_time;
@@ -629,10 +655,12 @@ impl<P: Process, C> World<P, C> {
         let NodeState {
             inbox, incarnation, ..
         } = &mut self.core.nodes[node.index()];
-        let (inbox, incarnation) = (inbox.get_or_init(), *incarnation);
+        let inbox = inbox.get_or_init();
+        let incarnation = *incarnation;
         if inbox.wakes_at != Some(now) {
             return; // A later wake event has replaced this event.
         }
+
         // After a pause, the node processes the interrupted event from the beginning.
         let item = if now < inbox.paused_until {
             None
@@ -642,10 +670,12 @@ impl<P: Process, C> World<P, C> {
         let service_time = self.core.service_time + inbox.service_time_added_by_faults(now);
         inbox.wakes_at =
             (!inbox.items.is_empty()).then_some(now.max(inbox.paused_until) + service_time);
+
         if let Some(next) = inbox.wakes_at {
             self.core
                 .schedule_event(next, Event::Wake { node, incarnation });
         }
+
         if let Some(item) = item {
             self.handle_inbox_item(node, item, observer);
         }
@@ -662,11 +692,13 @@ impl<P: Process, C> World<P, C> {
         let Some(process) = &mut self.processes[node.index()] else {
             return;
         };
+
         let mut host = NodeOutputHandler {
             core: &mut self.core,
             observer,
             node,
         };
+
         match item {
             InboxItem::Message { from, message } => {
                 host.observer.on_happening(
@@ -719,6 +751,7 @@ impl<P: Process, C> World<P, C> {
                 process.on_admin(command, &mut host);
             }
         }
+
         self.flush_disk_writes(node, observer);
     }
 
@@ -744,14 +777,14 @@ impl<P: Process, C> World<P, C> {
             incarnation,
             ..
         } = &mut self.core.nodes[node.index()];
-        let (
-            DiskWrites {
-                disk, completed, ..
-            },
-            incarnation,
-        ) = (writes.get_or_init(), *incarnation);
+        let DiskWrites {
+            disk, completed, ..
+        } = writes.get_or_init();
+
+        let incarnation = *incarnation;
         let decisions = &mut self.core.decisions;
         let chance = self.core.disk.fail_sync;
+
         // A stalled sync can fail only after the stall has ended.
         let mut fails_by_chance = || {
             !chance.is_zero()
@@ -759,6 +792,7 @@ impl<P: Process, C> World<P, C> {
                     .random_stream(RandomStreamId::SyncFailures(node))
                     .chance(chance)
         };
+
         let fails = disk.faults.find_end_of_stall(now).is_none()
             && (fails_by_chance() || disk.faults.consume_injected_sync_failure());
         let mut draws = decisions.random_stream(RandomStreamId::SyncRemains(node));
@@ -767,6 +801,7 @@ impl<P: Process, C> World<P, C> {
         let end = disk.finish_sync(now, journal, fails, completed);
         let writes = (completed.len() - before) as u64;
         self.report_sync_end(node, end, observer);
+
         if let SyncResult::Stalled(until) = end {
             return self.core.schedule_event(
                 until,
@@ -777,6 +812,7 @@ impl<P: Process, C> World<P, C> {
                 },
             );
         }
+
         self.core.start_disk_syncs(node);
         self.deliver(node, InboxItem::Durable { writes }, observer);
     }
@@ -796,16 +832,20 @@ impl<P: Process, C> World<P, C> {
                 state.flags.has_completed_writes = false;
                 break;
             };
+
             if result.is_err() {
                 writes.discard_messages_after_failed_write(ticket);
             }
+
             if state.flags.has_write_barrier {
                 writes.complete_write(ticket);
                 self.send_waiting_messages(node, observer);
             }
+
             let Some(process) = &mut self.processes[node.index()] else {
                 break;
             };
+
             let mut host = NodeOutputHandler {
                 core: &mut self.core,
                 observer,
@@ -820,17 +860,20 @@ impl<P: Process, C> World<P, C> {
             let state = &mut self.core.nodes[node.index()];
             let writes = state.writes.get_or_init();
             state.flags.has_write_barrier = !writes.barrier.is_empty();
+
             let Some(effect) = writes.pop_message_if_writes_are_durable() else {
                 break;
             };
+
             let mut host = NodeOutputHandler {
                 core: &mut self.core,
                 observer,
                 node,
             };
+
             match effect {
                 DelayedOutput::Message { to, message } => {
-                    host.send_message_immediately(to, message)
+                    host.send_message_immediately(to, message);
                 }
                 DelayedOutput::Reply {
                     client,
@@ -853,14 +896,15 @@ fn check_world_config<P: Process>(config: &WorldConfig<P>) {
             panic!("{place} names {unknown}, but the cluster has {count} nodes, from n0");
         }
     };
+
     for (number, fault) in (1..).zip(&config.faults) {
         let place = format!("fault {number} (`{}`)", fault.action.kind());
         check_nodes(&place, &fault.action.list_node_ids());
-        fault
-            .lasts
-            .iter()
-            .chain(&fault.when.every)
-            .for_each(|duration| duration.check_range(&place));
+
+        for duration in fault.lasts.iter().chain(&fault.when.every) {
+            duration.check_range(&place);
+        }
+
         if let Action::Admin { command, .. } = &fault.action {
             let is_known = (config.admin)(command).is_some();
             assert!(
@@ -869,6 +913,7 @@ fn check_world_config<P: Process>(config: &WorldConfig<P>) {
             );
         }
     }
+
     for FaultTrigger { fault, condition } in &config.triggers {
         assert!(
             (*fault as usize) < config.faults.len(),
@@ -876,13 +921,15 @@ fn check_world_config<P: Process>(config: &WorldConfig<P>) {
         );
         condition.after.check_range("the delay of a trigger");
     }
+
     for (number, link) in (1..).zip(&config.network.overrides) {
         let place = format!("link {number}");
         check_nodes(&place, &[&link.from[..], &link.to[..]].concat());
-        link.latency
-            .iter()
-            .for_each(|latency| latency.check_range(&format!("the latency of {place}")));
+        if let Some(latency) = &link.latency {
+            latency.check_range(&format!("the latency of {place}"));
+        }
     }
+
     config
         .network
         .links

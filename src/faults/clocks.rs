@@ -70,6 +70,7 @@ pub(super) const KINDS: &[FaultKind] = &[
                 .flatten();
             let change =
                 require_single_key(set, "fast", "this needs exactly one of `fast` and `slow`")?;
+
             Ok(Action::Clock {
                 target: parse_target(table),
                 change,
@@ -79,12 +80,14 @@ pub(super) const KINDS: &[FaultKind] = &[
         generators: &[
             FaultGenerator::new(28, ClusterRequirement::Nodes(1), |draw| {
                 limit_clock_drift(draw);
+
                 // With probability 1/2, all clocks also have an initial offset and a constant
                 // drift.
                 if draw.flip_coin() {
                     draw.set_random_duration("offset", 0.1, 1_000.0)
                         .set_random_integer("drift", 10, 50_000);
                 }
+
                 draw.add_repeated_fault(300.0, 5_000.0)
                     .set_random_target("target");
                 let direction = if draw.flip_coin() { "fast" } else { "slow" };

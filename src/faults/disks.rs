@@ -56,6 +56,7 @@ pub(super) const KINDS: &[FaultKind] = &[
                     ));
                 }
             };
+
             Ok(create_disk_fault(DiskFault::Slow { factor, by }, table))
         }),
         counter: Some("syncs_slowed"),

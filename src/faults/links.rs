@@ -91,6 +91,7 @@ pub(super) const KINDS: &[FaultKind] = &[
             |draw| {
                 draw.add_repeated_fault(100.0, 3_000.0)
                     .set_random_fault_duration(50.0, 3_000.0);
+
                 match draw.random_below(5) as usize {
                     3 => {
                         draw.set_random_probability("reorder", 0.1, 1.0);
@@ -103,6 +104,7 @@ pub(super) const KINDS: &[FaultKind] = &[
                         1.0,
                     ),
                 };
+
                 set_random_link_endpoints(draw);
             },
         )],
@@ -169,6 +171,7 @@ fn parse_link_impairment(table: &Settings) -> Result<LinkEffect, KeyProblem> {
         }
         (None, Some(_)) => return Err(KeyProblem::new("reorder", "`reorder_by` needs `reorder`")),
     };
+
     let effects = [
         ("loss", table.probability("loss").map(LinkEffect::Lose)),
         (
@@ -188,6 +191,7 @@ fn parse_link_impairment(table: &Settings) -> Result<LinkEffect, KeyProblem> {
     let set = effects
         .into_iter()
         .filter_map(|(key, effect)| Some((key, effect?)));
+
     let one = "a `degrade` needs exactly one of `loss`, `duplicate`, `corrupt`, `reorder` and \
          `bandwidth`";
     require_single_key(set, "loss", one)

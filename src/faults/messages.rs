@@ -258,9 +258,11 @@ fn create_message_fault(effect: MessageEffect, table: &Settings) -> Action {
         count,
         effect,
     };
+
     if (from.is_some(), to.is_some()) == (fault.from.is_some(), fault.to.is_some()) {
         return Action::Messages(fault);
     }
+
     Action::TargetedMessages(TargetedMessageFault {
         from,
         to,

@@ -203,6 +203,7 @@ impl ToleratedFaults {
             count: 0,
         };
         let mut i = 0;
+
         while i < KINDS.len() {
             if KINDS[i].is_tolerated {
                 tolerated.names[tolerated.count] = KINDS[i].name;
@@ -210,12 +211,14 @@ impl ToleratedFaults {
             }
             i += 1;
         }
+
         tolerated
     }
 
     /// Removes a fault. In a constant, an unknown name causes a compile error.
     pub const fn without_fault(mut self, name: &str) -> Self {
-        let (mut i, before) = (0, self.count);
+        let mut i = 0;
+        let before = self.count;
         while i < self.count {
             if are_strings_equal(self.names[i], name) {
                 self.count -= 1;
@@ -223,6 +226,7 @@ impl ToleratedFaults {
             }
             i += 1;
         }
+
         assert!(
             self.count < before,
             "the protocol does not tolerate this fault, or there is no such fault"
@@ -237,7 +241,8 @@ impl ToleratedFaults {
 
 /// The operator `==` cannot compare strings at compile time.
 const fn are_strings_equal(one: &str, other: &str) -> bool {
-    let (one, other) = (one.as_bytes(), other.as_bytes());
+    let one = one.as_bytes();
+    let other = other.as_bytes();
     let mut i = 0;
     while i < one.len() && i < other.len() && one[i] == other[i] {
         i += 1;
@@ -254,6 +259,7 @@ mod tests {
     fn parse_fault(kind: &FaultKind, keys: &[&'static str]) -> Result<Fault, KeyProblem> {
         let mut table = Settings::default();
         table.insert_setting("at", SettingValue::Duration(SimDuration::from_secs(1)));
+
         for &name in keys {
             let key = kind.keys.iter().find(|key| key.name == name).unwrap();
             let nodes = vec![NodeId(0)];
@@ -276,8 +282,10 @@ mod tests {
                 KeyKind::Quota => SettingValue::Count(1),
                 _ => SettingValue::Duration(SimDuration::from_secs(1)),
             };
+
             table.insert_setting(name, value);
         }
+
         Fault::from_settings(kind.name, &table)
     }
 
@@ -294,6 +302,7 @@ mod tests {
                     assert!(parse_fault(kind, &keys).is_err(), "{} {keys:?}", kind.name);
                 }
             }
+
             let all = kind.forms.concat();
             assert!(
                 kind.forms.len() == 1 || parse_fault(kind, &all).is_err(),

@@ -93,20 +93,24 @@ pub(super) fn add_faults_of_fork(
         nth: Some(1),
         ..MomentCondition::new(Moment::FORK.name)
     };
+
     if !usable.is_empty() {
         for _ in 0..draw.random_below(MAX_COMBINATIONS_AT_FORK + 1) {
             add_combination(draw, &usable, &at_fork);
         }
+
         let max_later = if draw.swarm.moments.is_empty() {
             0
         } else {
             MAX_COMBINATIONS_AFTER_FORK
         };
+
         for _ in 0..draw.random_below(max_later + 1) {
             let condition = choose_moment_condition(draw, at);
             add_combination(draw, &usable, &condition);
         }
     }
+
     at + draw.sample_duration(1_000.0, 4_000.0)
 }
 
@@ -121,6 +125,7 @@ fn list_usable_combinations(
         "restart" => can_use("crash"),
         kind => can_use(kind),
     };
+
     let usable = WEIGHTED_COMBINATIONS
         .iter()
         .filter(|(_, kinds)| kinds.iter().all(can_use));
@@ -133,6 +138,7 @@ fn choose_moment_condition(draw: &mut SettingsSampler<'_>, since: SimTime) -> Mo
     let moments = &draw.swarm.moments;
     let count = moments.len() as u64;
     let moment = moments[draw.random_below(count).min(draw.random_below(count)) as usize];
+
     // A forked run is short, so a later occurrence of the moment may never come.
     let (nth_odds, max_nth) = if since == SimTime::ZERO {
         (4, 6)
@@ -146,6 +152,7 @@ fn choose_moment_condition(draw: &mut SettingsSampler<'_>, since: SimTime) -> Mo
         draw.sample_log_uniform(0.1, 1.0)
     };
     let chance = Probability::new(chance).unwrap_or(Probability::ALWAYS);
+
     MomentCondition {
         nth,
         chance,
@@ -167,6 +174,7 @@ fn add_combination(
             },
             _ => Latency::ZERO,
         };
+
         let condition = MomentCondition {
             after,
             ..when.clone()
@@ -215,6 +223,7 @@ fn set_random_fault_parameters(draw: &mut SettingsSampler<'_>, kind: &str) {
         }
         _ => draw.set_random_partition(target, other),
     };
+
     if ["crash", "pause"].contains(&kind) {
         draw.limit_unavailable_nodes();
     }
@@ -237,6 +246,7 @@ impl SettingsSampler<'_> {
             let kind = kinds[self.random_below(kinds.len() as u64) as usize];
             self.set_toml_key("message", SettingValue::Text(kind.to_owned()));
         }
+
         self.set_random_integer("count", 1, 200);
         match self.random_below(4) {
             // Clients send some kinds of message, so the fault does not always select a node as
@@ -267,6 +277,7 @@ impl SettingsSampler<'_> {
                 for node in (0..self.swarm.nodes).map(NodeId) {
                     groups[self.random_below(choices as u64) as usize].push(node);
                 }
+
                 groups.truncate(2);
                 if groups.iter().any(Vec::is_empty) {
                     groups = vec![vec![NodeId(0)], vec![NodeId(1)]];

@@ -136,6 +136,7 @@ const PARTITION_KEYS: &[Key] = concat_slices![
 fn parse_partition_shape(table: &Settings) -> Result<PartitionShape, KeyProblem> {
     const ONE: &str = "a partition needs exactly one of `groups`, `isolate`, `one_way_from` with \
          `one_way_to`, `between`, `bridge`, `star`, `ring`, `chain`, `mesh` or `random`";
+
     let one_way = match (table.target("one_way_from"), table.target("one_way_to")) {
         (Some(from), Some(to)) => Some(PartitionShape::OneWay(from, to)),
         (None, None) => None,
@@ -152,6 +153,7 @@ fn parse_partition_shape(table: &Settings) -> Result<PartitionShape, KeyProblem>
             ));
         }
     };
+
     let shapes = [
         table.node_groups("groups").map(PartitionShape::Groups),
         table.target("isolate").map(PartitionShape::Isolate),
@@ -170,6 +172,7 @@ fn parse_partition_shape(table: &Settings) -> Result<PartitionShape, KeyProblem>
         .into_iter()
         .flatten()
         .map(|shape| (shape.toml_key(), shape));
+
     match require_single_key(set, "isolate", ONE)? {
         PartitionShape::Chain(order) if order.len() < 3 => Err(KeyProblem::new(
             "chain",
@@ -192,6 +195,7 @@ pub(super) fn explain_ineffective_partition(
         Target::All => true,
         _ => nodes <= 2,
     };
+
     let selects_all = |target: &Target| match target {
         Target::All => true,
         Target::Nodes(selected) => selected.len() == nodes as usize,
@@ -200,6 +204,7 @@ pub(super) fn explain_ineffective_partition(
         // clients.
         _ => false,
     };
+
     let message = match shape {
         PartitionShape::Isolate(target) if nodes == 1 || selects_all(target) => {
             let problem =
@@ -240,6 +245,7 @@ pub(super) fn explain_ineffective_partition(
         PartitionShape::Random(chance) if chance.is_zero() || nodes == 1 => "this blocks no link",
         _ => return None,
     };
+
     Some(KeyProblem::new(shape.toml_key(), message).conflicting_with("nodes"))
 }
 
@@ -271,6 +277,7 @@ fn choose_random_partition(draw: &mut SettingsSampler<'_>) {
 fn add_leader_isolation_fault(draw: &mut SettingsSampler<'_>) {
     draw.add_repeated_fault(200.0, 2_000.0)
         .set_random_fault_duration(100.0, 2_000.0);
+
     match draw.random_below(4) {
         0 => draw
             .set_target("one_way_from", Target::Leader)

@@ -129,9 +129,11 @@ impl Fault {
             .copied()
             .flatten()
             .filter(is_in_all_forms);
+
         if let Some(key) = required.find(|key| !table.has_key(key)) {
             return Err(KeyProblem::new(key, format!("`{kind}` needs `{key}`")));
         }
+
         let action = parse(table)?;
         let when = When::from_settings(kind, known.is_time_optional, table)?;
         let max_down = table.count("max_down").map(|nodes| nodes as u32);
@@ -149,6 +151,7 @@ impl Fault {
         {
             return Some(problem);
         }
+
         match &self.action {
             Action::Restart(Target::Leader) => {
                 let message = "`restart` starts crashed nodes, and a leader is never crashed";
@@ -180,6 +183,7 @@ impl Fault {
                 } else {
                     "target"
                 };
+
                 Some(KeyProblem::new(key, message).conflicting_with("nodes"))
             }
             Action::Links { from, to, .. }
@@ -201,6 +205,7 @@ impl Fault {
             (Some(_), SimTime::MAX) => return None,
             (Some(_), until) => until,
         };
+
         let lasts = self.lasts.as_ref().map(Latency::max_sample);
         let once = lasts.unwrap_or(SimDuration::ZERO);
         let end = last + once;
@@ -260,11 +265,9 @@ impl When {
     }
 
     fn from_settings(kind: &str, is_optional: bool, table: &Settings) -> Result<Self, KeyProblem> {
-        let (at, every, until) = (
-            table.duration("at"),
-            table.latency("every"),
-            table.duration("until"),
-        );
+        let at = table.duration("at");
+        let every = table.latency("every");
+        let until = table.duration("until");
         let at_moment = table.has_key("when");
         if let Some(key) = ["at", "every"]
             .into_iter()
@@ -273,6 +276,7 @@ impl When {
             let message = "a fault occurs either at a moment of the protocol or at a time";
             return Err(KeyProblem::new("when", message).conflicting_with(key));
         }
+
         let first = match (at, &every) {
             (Some(at), _) => Some(SimTime::ZERO + at),
             (None, Some(Latency::Constant(every))) => Some(SimTime::ZERO + *every),
@@ -286,6 +290,7 @@ impl When {
                 ));
             }
         };
+
         let until = until.map_or(SimTime::MAX, |until| SimTime::ZERO + until);
         let when = When {
             first,
@@ -296,6 +301,7 @@ impl When {
             let problem = KeyProblem::new("until", "the first occurrence must be before `until`");
             return Err(problem.conflicting_with(if at.is_some() { "at" } else { "every" }));
         }
+
         Ok(when)
     }
 
@@ -363,6 +369,7 @@ impl Action {
             }
             _ => Vec::new(),
         };
+
         match self {
             Action::Partition(PartitionShape::Groups(groups)) => groups.concat(),
             Action::Partition(PartitionShape::Chain(nodes) | PartitionShape::Mesh(nodes)) => {
@@ -394,6 +401,7 @@ impl Action {
             Action::Partition(PartitionShape::OneWay(from, to)) => (Some(from), Some(to)),
             _ => return,
         };
+
         for (end, is_sender) in [(from, true), (to, false)] {
             match end {
                 None | Some(Target::Nodes(_) | Target::Place { .. } | Target::All) => {}
@@ -418,6 +426,7 @@ impl fmt::Display for Action {
             Some(target) => target.to_string(),
             None => "all".to_owned(),
         };
+
         let is_group =
             |target: &&Target| matches!(target, Target::Place { .. } | Target::Role { .. });
         let group = self
@@ -425,6 +434,7 @@ impl fmt::Display for Action {
             .filter(is_group)
             .map_or(String::new(), |target| format!(" {target}"));
         let kind = self.kind();
+
         match self {
             Action::Partition(PartitionShape::Isolate(target)) if is_group(&target) => {
                 write!(f, "partition Isolate({target})")
@@ -473,6 +483,7 @@ mod tests {
             ailment: DiskFault::Slow { factor: 1, by: up },
             target: Target::Leader,
         };
+
         for (action, lasts, over) in [
             (
                 Action::Crash(Target::Leader),
@@ -520,6 +531,7 @@ mod tests {
                 "{action}"
             );
         }
+
         let mut repeated = create_fault(Action::Pause(Target::Random), Some(2));
         repeated.when.every = Some(up.into());
         assert_eq!(

@@ -217,6 +217,7 @@ impl Swarm {
             };
             is_met && self.kinds.contains(&kind.name)
         });
+
         generators
     }
 
@@ -232,8 +233,10 @@ impl Swarm {
                 added.extend(kinds);
             }
         }
+
         let mut stream = RandomStream::new(seed, RandomStreamId::Swarm(ADDED_FAULTS));
         added.retain(|_| stream.below(2) == 0);
+
         // The added faults can require other settings, so the selection starts again.
         if added.is_empty() {
             selection
@@ -252,17 +255,21 @@ impl Swarm {
         generators.retain(|(kind, one)| {
             added.contains(&kind.name) || stream(one.stream).chance(self.chance)
         });
+
         let kinds: Vec<&str> = generators.iter().map(|(kind, _)| kind.name).collect();
-        let (mut excluded, mut settings) = (Vec::new(), Vec::new());
+        let mut excluded = Vec::new();
+        let mut settings = Vec::new();
         let mut group_stream = stream(OMITTED_GROUPS);
         for group in list_fault_groups() {
             if group_stream.below(3) == 0 && self.settings.kinds.is_none() {
                 excluded.extend(group.into_iter().filter(|kind| !added.contains(kind)));
             }
         }
+
         for (number, variation) in self.variations.iter().enumerate() {
             let mut stream = stream(SETTINGS + number as u32);
             let has_any = |of: &[&str]| of.iter().any(|kind| kinds.contains(kind));
+
             // Half of the seeds keep the usual value of a setting, unless a fault requires another
             // value.
             let count = variation.values.len();
@@ -272,11 +279,13 @@ impl Swarm {
                 2 * count
             };
             let value = stream.below(choices as u64) as usize;
+
             if value < count && !has_any(variation.excluded_faults) {
                 settings.push((variation, value));
                 excluded.extend(variation.unless);
             }
         }
+
         SelectedFaultsAndSettings {
             kinds,
             added,
@@ -299,22 +308,26 @@ impl Swarm {
         sampler
             .select_section(|drawn| &mut drawn.disk)
             .set_random_latency("sync", baseline.sync, 0.2, 20.0);
+
         let is_fifo = sampler.flip_coin() || selection.excluded.contains(&REORDERED_MESSAGES);
         sampler
             .select_section(|drawn| &mut drawn.network)
             .set_toml_key("fifo", SettingValue::Bool(is_fifo));
+
         if self.settings.varies_clients {
             generate_client_settings(
                 &mut SettingsSampler::new(stream(CLIENTS), self, &mut drawn),
                 baseline,
             );
         }
+
         for (variation, value) in selection.settings.iter().copied() {
             overwrite_settings(
                 &mut drawn.protocol,
                 &baseline.create_variation_settings(variation, value),
             );
         }
+
         for (kind, generator) in self.list_usable_fault_generators() {
             let mut sampler = SettingsSampler::new(stream(generator.stream), self, &mut drawn);
             let is_selected =
@@ -325,12 +338,14 @@ impl Swarm {
                 (generator.draw)(&mut sampler);
             }
         }
+
         let mut sampler = SettingsSampler::new(stream(MOMENTS), self, &mut drawn);
         if sampler.stream.chance(self.settings.moment_chance) {
             moments::add_faults_at_critical_moments(&mut sampler, |kind| {
                 self.can_add_fault(&selection, kind)
             });
         }
+
         drawn
     }
 
@@ -359,6 +374,7 @@ impl Swarm {
                 self.can_add_fault(&selection, kind)
             })
         };
+
         forks
             .iter()
             .filter(|fork| fork.at < healing)
@@ -382,6 +398,7 @@ impl Swarm {
                 .settings
                 .retain(|(variation, _)| !needs_correct_clocks(variation));
         }
+
         selection
     }
 
@@ -399,16 +416,19 @@ impl Swarm {
         if fits(&drawn) {
             return drawn;
         }
+
         let mut fitted = GeneratedSettings {
             protocol: Settings::default(),
             ..drawn
         };
         let selection = self.select_without_unsafe_leases(seed, baseline.protocol);
+
         for (variation, drawn) in selection.settings {
             let indices = (drawn..variation.values.len()).chain(0..drawn);
             let whole: Vec<_> = indices
                 .map(|i| baseline.create_variation_settings(variation, i))
                 .collect();
+
             // If one of several settings conflicts with the scenario, the swarm omits only this
             // setting.
             let mut candidates = whole.clone();
@@ -419,11 +439,13 @@ impl Swarm {
                     candidates.push(part);
                 }
             }
+
             let with = |settings: &Settings| {
                 let mut with = fitted.clone();
                 overwrite_settings(&mut with.protocol, settings);
                 with
             };
+
             // Barely valid timeouts can prevent elections, so values 10 % lower or higher must be
             // valid too.
             let fits_well = |settings: &Settings| {
@@ -432,10 +454,12 @@ impl Swarm {
                     .all(|percent| fits(&with(&scale_durations(settings, *percent))))
                     && fits(&with(settings))
             };
+
             if let Some(found) = candidates.into_iter().find(fits_well) {
                 overwrite_settings(&mut fitted.protocol, &found);
             }
         }
+
         fitted
     }
 }
@@ -450,6 +474,7 @@ impl ScenarioSettings<'_> {
             .iter()
             .any(|one| one.0 == variation.key && !is_same(one));
         let is_set = self.protocol.is_set_by_scenario(variation.key);
+
         if is_set && differs {
             Settings::default()
         } else {
@@ -471,6 +496,7 @@ pub fn find_clock_faults_unsafe_for_leases(
         .flat_map(|one| one.unless)
         .copied()
         .collect();
+
     if !kinds.is_empty() {
         kinds.extend(find_unsafe_clock_faults(varies, settings));
     }
@@ -512,8 +538,9 @@ fn has_scenario_value(variation: &Variation, settings: &Settings) -> bool {
 }
 
 fn overwrite_settings(settings: &mut Settings, more: &Settings) {
-    more.iter()
-        .for_each(|(key, value)| settings.insert_setting(key, value.clone()));
+    for (key, value) in more.iter() {
+        settings.insert_setting(key, value.clone());
+    }
 }
 
 fn scale_durations(settings: &Settings, percent: u64) -> Settings {
@@ -534,6 +561,7 @@ fn generate_client_settings(draw: &mut SettingsSampler<'_>, baseline: &ScenarioS
     if baseline.think {
         draw.set_exponential_latency("think", think);
     }
+
     // With a retry interval near the timeout, a client gives up before it asks a second node.
     let max_retry = SimDuration::from_ns(baseline.timeout.as_ns() / 4);
     let retry = draw
@@ -541,6 +569,7 @@ fn generate_client_settings(draw: &mut SettingsSampler<'_>, baseline: &ScenarioS
         .min(max_retry)
         .max(SimDuration::from_ns(1));
     draw.set_toml_key("retry", SettingValue::Duration(retry));
+
     // If clients rarely write, a deposed leader takes longer to notice the new leader.
     let (min, max) = if draw.random_below(3) == 0 {
         (20, 100)
@@ -550,6 +579,7 @@ fn generate_client_settings(draw: &mut SettingsSampler<'_>, baseline: &ScenarioS
     draw.set_random_integer("reads", min, max);
     draw.set_random_integer("writes", 1, 4)
         .set_random_integer("cas", 1, 2);
+
     // A read-only client stays with a deposed leader that still answers, and can therefore read
     // stale values.
     if draw.random_below(4) > 0 && baseline.clients > 1 {
@@ -731,7 +761,8 @@ impl<'a> SettingsSampler<'a> {
 
     /// All orders of magnitude between `low` and `high` have the same probability.
     pub(super) fn sample_log_uniform(&mut self, low: f64, high: f64) -> f64 {
-        let (from, to) = (libm::log(low), libm::log(high));
+        let from = libm::log(low);
+        let to = libm::log(high);
         libm::exp(from + (to - from) * self.stream.random_fraction())
     }
 }
@@ -812,6 +843,7 @@ mod tests {
         {
             assert!(list_fault_names().contains(&kind.name), "{}", kind.name);
         }
+
         assert_eq!(
             create_swarm(5, &list_fault_names(), 0.5)
                 .list_usable_fault_generators()
@@ -883,6 +915,7 @@ mod tests {
         let all = swarm.list_usable_fault_generators();
         let mut single = vec![0u64; all.len()];
         let mut pairs = vec![0u64; all.len() - 1];
+
         for seed in (0..SEEDS).map(Seed) {
             let hit = |stream| {
                 RandomStream::new(seed, RandomStreamId::Swarm(stream)).chance(swarm.chance)
@@ -896,18 +929,22 @@ mod tests {
                 .zip(&hits)
                 .filter(|(_, hit)| **hit)
                 .map(|((kind, _), _)| kind.name);
+
             assert_eq!(swarm.select_fault_kinds(seed), kinds.collect::<Vec<_>>());
-            hits.iter()
-                .zip(&mut single)
-                .for_each(|(hit, count)| *count += u64::from(*hit));
-            hits.windows(2)
-                .zip(&mut pairs)
-                .for_each(|(two, count)| *count += u64::from(two[0] && two[1]));
+            for (hit, count) in hits.iter().zip(&mut single) {
+                *count += u64::from(*hit);
+            }
+
+            for (two, count) in hits.windows(2).zip(&mut pairs) {
+                *count += u64::from(two[0] && two[1]);
+            }
         }
+
         let within = |count: u64, share: f64, sigmas: f64| {
             let sigma = (SEEDS as f64 * share * (1.0 - share)).sqrt();
             (count as f64 - SEEDS as f64 * share).abs() < sigmas * sigma
         };
+
         // By chance, the frequency of one generator may deviate by more than three standard
         // deviations.
         assert!(
@@ -939,6 +976,7 @@ mod tests {
                 for fault in &alone.faults {
                     assert!(whole.faults.contains(fault), "{seed} {kind}");
                 }
+
                 for (key, value) in alone.network.iter() {
                     assert!(
                         whole.network.iter().any(|drawn| drawn == (key, value)),
@@ -960,7 +998,9 @@ mod tests {
             });
             shares.sum::<f64>() / 500.0
         };
-        let (strong, weak) = (loss(1.0), loss(0.1));
+
+        let strong = loss(1.0);
+        let weak = loss(0.1);
         assert!((strong / weak - 10.0).abs() < 0.01, "{strong} {weak}");
     }
 
@@ -973,19 +1013,23 @@ mod tests {
         let seeds: Vec<Vec<&str>> = (0..3_000)
             .map(|seed| swarm.select_fault_kinds(Seed(seed)))
             .collect();
+
         for group in list_fault_groups() {
             let without = seeds
                 .iter()
                 .filter(|kinds| !kinds.contains(&group[0]))
                 .count();
             assert!((900..1_100).contains(&without), "{group:?} {without}");
+
             let has_all_or_none = |kinds: &Vec<&str>| {
                 group
                     .iter()
                     .all(|kind| kinds.contains(kind) == kinds.contains(&group[0]))
             };
+
             assert!(seeds.iter().all(has_all_or_none), "{group:?}");
         }
+
         assert!(seeds.iter().all(|kinds| kinds.contains(&"partition")));
     }
 
@@ -995,6 +1039,7 @@ mod tests {
             &VariedValue::Count(1),
             &[("other", VariedValue::Flag(true))],
         );
+
         const VARIATIONS: &[Variation] = &[Variation {
             key: "entries",
             values: &[WITH],
@@ -1002,11 +1047,13 @@ mod tests {
             requiring_faults: &[],
             excluded_faults: &[],
         }];
+
         let swarm = Swarm {
             variations: VARIATIONS,
             ..create_swarm(5, &list_fault_names(), 1.0)
         };
         let mut times = 0;
+
         for seed in (0..200).map(Seed) {
             let drawn = swarm.generate_random_settings(seed, &create_scenario_settings());
             let is_set = drawn.protocol.has_key("entries");
@@ -1016,6 +1063,7 @@ mod tests {
             assert!(!is_set || drawn.network.bool("fifo") == Some(true));
             times += u32::from(is_set);
         }
+
         assert!((70..130).contains(&times), "{times}");
     }
 }

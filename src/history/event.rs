@@ -239,6 +239,7 @@ mod tests {
             assert!(!matches!(function, Function::Other(_)), "{name}");
             assert_eq!(function.name(), name);
         }
+
         assert_eq!(
             Function::parse("transfer"),
             Function::Other("transfer".into())
@@ -256,7 +257,8 @@ mod tests {
             (2, Kind::Invoke),
             (0, Kind::Ok),
         ] {
-            let (f, value) = (Function::Write, Value::Int(1));
+            let f = Function::Write;
+            let value = Value::Int(1);
             recorder.push(Event {
                 process,
                 kind,
@@ -266,6 +268,7 @@ mod tests {
                 time: None,
             });
         }
+
         assert_eq!(
             recorder.counts(),
             OutcomeCounts {

@@ -32,6 +32,7 @@ impl Completion {
                 .filter(|operation| operation.outcome == outcome)
                 .count() as u64
         };
+
         OutcomeCounts {
             ok: of(Completion::Ok),
             fail: of(Completion::Fail),
@@ -48,34 +49,41 @@ impl History {
             vector_end: self.events.len() as u64,
             ..OpenOperations::default()
         };
+
         for (index, event) in self.events.iter().enumerate() {
             let error = |problem: String| {
                 let process = self.origin.describe_process(event.process);
                 self.create_error_at(index, format!("{process} {problem}"))
             };
             let open = open_operations.find_open_operation(event.process);
+
             if event.kind == Kind::Invoke {
                 if let Some(before) = open.replace(operations.len()) {
                     let before = &operations[before];
-                    let (f, old) = (shorten_text(&event.f), shorten_text(&before.f));
+                    let f = shorten_text(&event.f);
+                    let old = shorten_text(&before.f);
                     let line = self.origin.find_file_position(before.invoked);
                     return Err(error(format!(
                         "invokes `{f}` while its `{old}` of {line} has not returned"
                     )));
                 }
+
                 operations.push(HistoryOperation::from_invocation(event, index));
                 continue;
             }
+
             let Some(invoked) = open.take() else {
                 let f = shorten_text(&event.f);
                 return Err(error(format!("has no `invoke` before the result of `{f}`")));
             };
+
             let operation = &mut operations[invoked];
             operation.set_completion(event, index).map_err(|what| {
                 let place = self.origin.find_file_position(operation.invoked);
                 error(format!("{what}, which it invoked in {place}"))
             })?;
         }
+
         Ok(operations)
     }
 }
@@ -111,8 +119,13 @@ impl OpenOperations {
 
 impl HistoryOperation {
     pub fn from_invocation(event: &Event, index: usize) -> HistoryOperation {
-        let (f, key, input) = (event.f.clone(), event.key.clone(), event.value.clone());
-        let (process, output, outcome) = (event.process, Value::Nil, Completion::Info);
+        let f = event.f.clone();
+        let key = event.key.clone();
+        let input = event.value.clone();
+        let process = event.process;
+        let output = Value::Nil;
+        let outcome = Completion::Info;
+
         HistoryOperation {
             process,
             f,
@@ -127,9 +140,11 @@ impl HistoryOperation {
 
     pub fn set_completion(&mut self, event: &Event, index: usize) -> Result<(), String> {
         if event.f != self.f {
-            let (found, expected) = (shorten_text(&event.f), shorten_text(&self.f));
+            let found = shorten_text(&event.f);
+            let expected = shorten_text(&self.f);
             return Err(format!("returns from `{found}` instead of `{expected}`"));
         }
+
         if event.key.is_some() && event.key != self.key {
             let [found, expected] = [&event.key, &self.key].map(|key| {
                 key.as_ref()
@@ -137,12 +152,14 @@ impl HistoryOperation {
             });
             return Err(format!("returns with {found} instead of {expected}"));
         }
+
         self.returned = Some(index);
         self.outcome = match event.kind {
             Kind::Ok => Completion::Ok,
             Kind::Fail => Completion::Fail,
             Kind::Info | Kind::Invoke => Completion::Info,
         };
+
         if self.outcome == Completion::Ok {
             self.output = event.value.clone();
             // Some clients log the written value only in the completion.
@@ -150,6 +167,7 @@ impl HistoryOperation {
                 self.input = event.value.clone();
             }
         }
+
         Ok(())
     }
 }
@@ -194,7 +212,8 @@ mod tests {
 
     #[test]
     fn process_numbers_may_have_63_bits() {
-        let (small, large) = (0_u64, i64::MAX as u64);
+        let small = 0_u64;
+        let large = i64::MAX as u64;
         let event =
             |process: u64, kind| format!(r#"{{"process":{process},"type":"{kind}","f":"read"}}"#);
         let all = [
@@ -206,6 +225,7 @@ mod tests {
         let found = parse_operations(&all.join("\n")).unwrap();
         assert_eq!((found[0].process, found[0].returned), (large, Some(2)));
         assert_eq!((found[1].process, found[1].returned), (small, Some(3)));
+
         for process in [small, large] {
             let twice =
                 parse_operations(&[event(process, "invoke"), event(process, "invoke")].join("\n"));
@@ -240,6 +260,7 @@ mod tests {
                 "line 3, column 1: process 0 returns with key \"y\" instead of key \"x\"",
             ),
         ];
+
         for (line, expected) in cases {
             let error = parse_operations(&format!("{invoke}\n\n{line}\n")).unwrap_err();
             assert!(error.starts_with(expected), "{error}");

@@ -20,6 +20,7 @@ impl fmt::Display for HistoryError {
             column,
             message,
         } = self;
+
         write!(
             f,
             "{}: {message}",
@@ -127,11 +128,13 @@ impl SourceMap {
                 .get(at)
                 .is_some_and(|source| source.line as usize == line)
         };
+
         let shares_line = is_on_line(index.wrapping_sub(1)) || is_on_line(index + 1);
         let jepsen_index = self
             .sources
             .get(index)
             .and_then(|source| source.jepsen_index);
+
         EventPosition {
             line,
             column: shares_line.then_some(column),
@@ -207,7 +210,8 @@ impl fmt::Display for FilePosition {
 
 /// Returns a function that converts ascending byte offsets to lines and columns, in linear time.
 pub(super) fn create_position_finder(text: &str) -> impl FnMut(usize) -> FilePosition {
-    let (mut place, mut start) = (FilePosition::START, 0);
+    let mut place = FilePosition::START;
+    let mut start = 0;
     move |offset| {
         place = place.advance_past_text(&text.as_bytes()[start..offset]);
         start = offset;
@@ -300,6 +304,7 @@ mod tests {
         let references: Vec<String> = (0..4)
             .map(|index| mixed.locate_event(index).to_string())
             .collect();
+
         assert_eq!(
             references,
             [

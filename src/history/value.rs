@@ -82,6 +82,7 @@ impl Map {
                 "the key {key} contains a map, which is not allowed in a key"
             ));
         }
+
         entries.sort_by(|(a, _), (b, _)| a.cmp(b));
         match entries.windows(2).find(|pair| pair[0].0 == pair[1].0) {
             Some(pair) => Err(format!(
@@ -171,6 +172,7 @@ pub(super) fn write_quoted_string(text: &str, f: &mut impl fmt::Write) -> fmt::R
             c => f.write_char(c)?,
         }
     }
+
     f.write_char('"')
 }
 
@@ -212,6 +214,7 @@ impl<'a, T: Into<Cow<'a, str>>> From<T> for Text {
         if text.len() > SHORT_MAX {
             return Text(CompactStringStorage::Long(Arc::new(text.into())));
         }
+
         let mut bytes = [0; SHORT_MAX];
         bytes[..text.len()].copy_from_slice(text.as_bytes());
         Text(CompactStringStorage::Short {
@@ -264,6 +267,7 @@ impl fmt::Debug for Text {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::check_property;
 
     #[test]
     fn values_are_printed_as_json() {
@@ -292,6 +296,7 @@ mod tests {
         let map = Map::new(entries.to_vec()).unwrap();
         assert_eq!(map.get_by_key(&"7".into()), Some(&2.into()));
         assert_eq!(map.get_by_key(&8.into()), None);
+
         let text = Value::Map(map.clone()).to_string();
         assert_eq!(text, r#"{"7":null,"\"7\"":2,"b":1}"#);
         assert_eq!(text.parse(), Ok(Value::Map(map)));
@@ -321,6 +326,7 @@ mod tests {
             format!("\"{}…", "é".repeat(59))
         );
         assert_eq!(shorten_text("a\u{1b}[31m\n"), "a\\u{1b}[31m\\n");
+
         let list = Value::from(vec![Value::from("x".repeat(70_000).as_str()); 3]);
         assert_eq!(list.to_short_text(), format!("[\"{}…", "x".repeat(58)));
     }
@@ -337,11 +343,18 @@ mod tests {
         );
     }
 
-    quickcheck::quickcheck! {
-        fn compact_strings_compare_like_strings(a: String, b: String) -> bool {
+    #[test]
+    fn compact_strings_compare_like_strings() {
+        #[expect(clippy::needless_pass_by_value, reason = "quickcheck passes values")]
+        fn property(a: String, b: String) -> bool {
             let (x, y) = (Text::from(a.as_str()), Text::from(b.clone()));
-            *x == *a && (x == y) == (a == b) && x.cmp(&y) == a.cmp(&b) && x == Text::from(Cow::Owned(a))
+            *x == *a
+                && (x == y) == (a == b)
+                && x.cmp(&y) == a.cmp(&b)
+                && x == Text::from(Cow::Owned(a))
         }
+
+        check_property(100, property as fn(_, _) -> _);
     }
 
     #[test]

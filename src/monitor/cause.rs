@@ -125,6 +125,7 @@ impl Evidence {
             nodes,
             clashes,
         } = *self.0;
+
         (
             message,
             Cause {

@@ -39,7 +39,8 @@ pub(super) struct ElectionTracker {
 
 impl ElectionTracker {
     pub(super) fn new(nodes: u32) -> Self {
-        let (is_running, leaders) = (vec![true; nodes as usize], vec![None; nodes as usize]);
+        let is_running = vec![true; nodes as usize];
+        let leaders = vec![None; nodes as usize];
         ElectionTracker {
             is_running,
             leaders,
@@ -111,6 +112,7 @@ impl ElectionTracker {
         let Some((leader, _)) = self.leader else {
             return;
         };
+
         let is_awaited = elected.is_some() && followed.is_none();
         let agrees =
             |i: usize| !self.is_running[i] || i == leader.index() || self.leaders[i] == self.leader;
@@ -169,10 +171,8 @@ pub(super) struct EventCounter {
 
 impl EventCounter {
     pub(super) fn new(nodes: u32) -> Self {
-        let (roles, has_just_started) = (
-            vec![Role::Follower; nodes as usize],
-            vec![false; nodes as usize],
-        );
+        let roles = vec![Role::Follower; nodes as usize];
+        let has_just_started = vec![false; nodes as usize];
         EventCounter {
             roles,
             has_just_started,
@@ -239,28 +239,28 @@ mod tests {
     fn measure_election(steps: Vec<(u32, LogEventOrCrash)>) -> Election {
         let mut tracker = ElectionTracker::new(3);
         for ((node, step), at) in steps.into_iter().zip(1..) {
-            let (at, node) = (SimTime::from_ns(at), NodeId(node));
+            let at = SimTime::from_ns(at);
+            let node = NodeId(node);
             match step {
                 CRASH => tracker.on_crash(at, node),
                 Some(event) => tracker.observe(at, node, &event),
             }
         }
+
         tracker.election
     }
 
     fn summarize_election(
         steps: Vec<(u32, LogEventOrCrash)>,
     ) -> (u64, Option<u64>, Option<u64>, Option<bool>) {
-        let (
-            Election {
-                since,
-                elected,
-                followed,
-                split,
-                ..
-            },
-            ns,
-        ) = (measure_election(steps), SimDuration::as_ns);
+        let Election {
+            since,
+            elected,
+            followed,
+            split,
+            ..
+        } = measure_election(steps);
+        let ns = SimDuration::as_ns;
         (since.as_ns(), elected.map(ns), followed.map(ns), split)
     }
 
@@ -271,6 +271,7 @@ mod tests {
             summarize_election(vec![(0, new_role_event(Role::Candidate, 1))]),
             (0, None, None, None)
         );
+
         let elected = || {
             vec![
                 (0, new_role_event(Role::Candidate, 1)),
@@ -278,11 +279,13 @@ mod tests {
                 (1, new_follower_event(0, 1)),
             ]
         };
+
         assert_eq!(
             summarize_election(elected()),
             (0, Some(2), None, Some(false)),
             "n2 does not follow yet"
         );
+
         let mut steps = elected();
         steps.push((2, new_follower_event(0, 1)));
         steps.extend([
@@ -305,14 +308,17 @@ mod tests {
                 (1, new_role_event(Role::Candidate, 1)),
             ]
         };
+
         let again = || {
             stand()
                 .into_iter()
                 .chain([(1, new_role_event(Role::Candidate, 2))])
                 .collect::<Vec<_>>()
         };
+
         assert_eq!(summarize_election(stand()), (0, None, None, None));
         assert_eq!(summarize_election(again()), (0, None, None, Some(true)));
+
         let with = |leader| again().into_iter().chain([leader]).collect();
         assert_eq!(
             summarize_election(with((1, new_role_event(Role::Leader, 2)))),
@@ -338,12 +344,14 @@ mod tests {
                 (2, new_follower_event(1, 2)),
             ]
         };
+
         let expected = (3, Some(4), Some(5), Some(false));
         let found = measure_election(steps());
         assert_eq!(
             (summarize_election(steps()), found.after_crash, found.leader),
             (expected, true, Some(NodeId(1)))
         );
+
         let again = steps()
             .into_iter()
             .chain([(1, CRASH), (2, new_role_event(Role::Leader, 3))])
@@ -362,6 +370,7 @@ mod tests {
             summarize_election(steps),
             (0, Some(2), Some(3), Some(false))
         );
+
         let steps = vec![
             (0, new_role_event(Role::Leader, 1)),
             (1, new_follower_event(0, 1)),
@@ -371,6 +380,7 @@ mod tests {
             summarize_election(steps),
             (0, Some(1), Some(3), Some(false))
         );
+
         let steps = vec![
             (0, new_role_event(Role::Leader, 2)),
             (1, new_follower_event(2, 1)),
@@ -388,6 +398,7 @@ mod tests {
             term,
             digest: term,
         };
+
         for (node, event, expected) in [
             (0, new_role_event(Role::Candidate), [1, 0, 0, 0, 0, 0]),
             (1, new_role_event(Role::Candidate), [2, 0, 0, 0, 0, 0]),

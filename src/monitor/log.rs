@@ -78,12 +78,12 @@ impl LogMonitors {
     pub const CHECKS: &'static [CheckSpec] = Invariants::CHECKS;
 
     pub fn new(nodes: u32) -> Self {
-        let (logs, invariants) = (
-            vec![NodeLog::default(); nodes as usize],
-            Invariants::new(nodes),
-        );
-        let (events, election) = (EventCounter::new(nodes), ElectionTracker::new(nodes));
+        let logs = vec![NodeLog::default(); nodes as usize];
+        let invariants = Invariants::new(nodes);
+        let events = EventCounter::new(nodes);
+        let election = ElectionTracker::new(nodes);
         let violations = Violations::new(Self::CHECKS);
+
         LogMonitors {
             logs,
             invariants,
@@ -105,6 +105,7 @@ impl LogMonitors {
             }
             _ => None,
         };
+
         let log = &mut self.logs[node.index()];
         if let Err((kind, problem)) = log.apply(event, restored_prefix) {
             let last_change = self
@@ -125,6 +126,7 @@ impl LogMonitors {
         {
             entry.prefix = unreported.prefix;
         }
+
         Ok(())
     }
 
@@ -147,6 +149,7 @@ impl LogMonitors {
         let committed = leader_completeness
             .find_committed_entry(index)
             .filter(|_| !self.may_lose_commits);
+
         let appended = log_matching.find_first_holder(index, term);
         let unreported = self
             .unreported
@@ -171,6 +174,7 @@ impl LogMonitors {
             });
             return Some(state);
         }
+
         known
     }
 }
@@ -196,6 +200,7 @@ impl Monitor<LogEvent> for LogMonitors {
             }
             _ => None,
         };
+
         let removed = removed_from.and_then(|index| {
             let ObservedEntry { term, prefix } = self.logs[node.index()].entry(index)?;
             let committed = self
@@ -203,6 +208,7 @@ impl Monitor<LogEvent> for LogMonitors {
                 .leader_completeness
                 .find_committed_entry(index);
             let committed = committed.filter(|entry| entry.prefix == prefix);
+
             Some(RemovedEntry {
                 index,
                 term,
@@ -225,6 +231,7 @@ impl Monitor<LogEvent> for LogMonitors {
             updated,
             earlier,
         };
+
         self.invariants.check(at, &step, &mut self.violations);
     }
 
@@ -356,6 +363,7 @@ impl Invariant for ElectionSafety {
         else {
             return Ok(());
         };
+
         let first = *self.leaders.get_or_insert_with(term, || step.node);
         ensure(first == step.node, || {
             Evidence::new(
@@ -409,6 +417,7 @@ impl Invariant for LogMatching {
         let Some(entry) = step.logs[node.index()].entry(index) else {
             return Ok(());
         };
+
         let Some(first) = self.find_first_holder(index, term) else {
             if index == self.first.len() as u64 + 1 {
                 self.first.push(FirstHolder { entry, node });
@@ -418,6 +427,7 @@ impl Invariant for LogMatching {
             }
             return Ok(());
         };
+
         ensure(first.entry.prefix == entry.prefix, || {
             let both = format!(
                 "{} and {node} both hold an entry of term {term} at index {index}",
@@ -427,6 +437,7 @@ impl Invariant for LogMatching {
                 holder == first.node
                     && matches!(*event, LogEvent::Appended { index: i, term: t, .. } if (i, t) == (index, term))
             });
+
             Evidence::new(
                 "logs-differ",
                 format!("{both}, but their logs differ up to it"),
@@ -473,6 +484,7 @@ impl Invariant for LeaderCompleteness {
             LogEvent::Recovered => self.leaders.retain(|(_, leader)| *leader != step.node),
             _ => {}
         }
+
         Ok(())
     }
 }
@@ -482,8 +494,10 @@ impl LeaderCompleteness {
         let node = step.node;
         self.leaders.retain(|(_, leader)| *leader != node);
         self.leaders.push((term, node));
+
         let is_earlier =
             |entry: &Option<CommittedEntry>| entry.is_some_and(|entry| entry.term < term);
+
         // By log matching, a leader with the last committed entry has all earlier entries.
         let last = self.committed.iter().rposition(is_earlier);
         last.map_or(Ok(()), |place| {
@@ -502,6 +516,7 @@ impl LeaderCompleteness {
             let message = format!("{node} committed index 0, which is before the first entry");
             return Err(Evidence::new("commit-outside-log", message).with_nodes([node]));
         }
+
         let known = self.committed.len() as u64;
         for at in known + 1..=index {
             let log = &step.logs[node.index()];
@@ -515,18 +530,21 @@ impl LeaderCompleteness {
                     .with_nodes([node])
                     .with_clash(last_change));
             }
+
             self.committed.push(entry.map(|entry| CommittedEntry {
                 prefix: entry.prefix,
                 term,
             }));
         }
+
         if (1..=known).contains(&index) {
             self.check_leader_log(step, node, term, index)?;
             let entries = self.committed[..index as usize].iter_mut().rev().flatten();
-            entries
-                .take_while(|entry| entry.term > term)
-                .for_each(|entry| entry.term = term);
+            for entry in entries.take_while(|entry| entry.term > term) {
+                entry.term = term;
+            }
         }
+
         let mut later = self.leaders.iter().filter(|(elected, _)| *elected > term);
         later.try_for_each(|&(elected, leader)| self.check_leader_log(step, leader, elected, index))
     }
@@ -541,6 +559,7 @@ impl LeaderCompleteness {
         let Some(committed) = self.find_committed_entry(index) else {
             return Ok(());
         };
+
         let log = &step.logs[node.index()];
 
         ensure(log.has_prefix_hash(index, committed.prefix), || {
@@ -566,6 +585,7 @@ impl LeaderCompleteness {
             } else {
                 step.find_election(node, term)
             };
+
             evidence.with_nodes([node, step.node]).with_clash(clash)
         })
     }
@@ -597,7 +617,8 @@ impl Invariant for LeaderAppendOnly {
     };
 
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
-        let (log, last) = (&step.logs[step.node.index()], step.last_index_before);
+        let log = &step.logs[step.node.index()];
+        let last = step.last_index_before;
         let (kind, change) = match *step.event {
             _ if log.first_own_index.is_none() => return Ok(()),
             LogEvent::Appended { index, .. } if index <= last => (
@@ -635,7 +656,8 @@ impl Invariant for CommitDurability {
     };
 
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
-        let (node, now) = (step.node, step.logs[step.node.index()].term);
+        let node = step.node;
+        let now = step.logs[step.node.index()].term;
         match step.removed {
             Some(RemovedEntry {
                 index,
@@ -674,7 +696,8 @@ impl Invariant for OnePendingMembershipChange {
     }
 
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
-        let (node, changes) = (step.node, &mut self.changes[step.node.index()]);
+        let node = step.node;
+        let changes = &mut self.changes[step.node.index()];
         match *step.event {
             LogEvent::Recovered | LogEvent::Restored { .. } => changes.clear(),
             LogEvent::Committed { index, .. } => self.committed = self.committed.max(index),
@@ -687,6 +710,7 @@ impl Invariant for OnePendingMembershipChange {
                     .copied()
                     .filter(|before| *before > self.committed);
                 changes.push(index);
+
                 if let Some(before) = before {
                     let change = format!("{node} changes the members at index {index}");
                     let message =
@@ -702,6 +726,7 @@ impl Invariant for OnePendingMembershipChange {
             }
             LogEvent::Role { .. } | LogEvent::Follows { .. } | LogEvent::Applied { .. } => {}
         }
+
         Ok(())
     }
 }
@@ -740,7 +765,8 @@ impl NodeLog {
             }
             LogEvent::Role { role, term } => {
                 let first = self.last_index() + 1;
-                (self.term, self.first_own_index) = (term, (role == Role::Leader).then_some(first));
+                self.term = term;
+                self.first_own_index = (role == Role::Leader).then_some(first);
             }
             LogEvent::Restored { index, term, .. } => {
                 let prefix = restored_prefix.ok_or_else(|| {
@@ -749,8 +775,8 @@ impl NodeLog {
                     );
                     ("unknown-snapshot", problem)
                 })?;
-                (self.snapshot_index, self.snapshot_entry) =
-                    (index, Some(ObservedEntry { term, prefix }));
+                self.snapshot_index = index;
+                self.snapshot_entry = Some(ObservedEntry { term, prefix });
                 self.entries.clear();
             }
             LogEvent::Appended {
@@ -758,13 +784,15 @@ impl NodeLog {
                 term,
                 digest,
             } => {
-                let (first, last) = (self.snapshot_index + 1, self.last_index());
+                let first = self.snapshot_index + 1;
+                let last = self.last_index();
                 if !(first..=last + 1).contains(&index) {
                     return Err((
                         "append-outside-log",
                         format!("appended index {index} to a log from {first} to {last}"),
                     ));
                 }
+
                 self.entries.truncate((index - first) as usize);
                 let before = self.entries.last().or(self.snapshot_entry.as_ref());
                 let mut prefix = Digest::new();
@@ -777,7 +805,8 @@ impl NodeLog {
                 });
             }
             LogEvent::Truncated { last_index } => {
-                let (first, last) = (self.snapshot_index, self.last_index());
+                let first = self.snapshot_index;
+                let last = self.last_index();
                 if !(first..=last).contains(&last_index) {
                     let problem =
                         format!("truncated index {last_index} of a log that ends at {last}");
@@ -787,6 +816,7 @@ impl NodeLog {
             }
             _ => {}
         }
+
         Ok(())
     }
 
@@ -819,6 +849,7 @@ mod tests {
         for (i, (node, event)) in events.iter().enumerate() {
             monitors.observe(SimTime::from_ns(i as u64), NodeId(*node), event);
         }
+
         let is_violated = |name: &&'static str| monitors.violation(name).is_some();
         monitors
             .names()
@@ -869,6 +900,7 @@ mod tests {
             (1, new_append_event(1, 1, 7)),
             (1, new_apply_event(1, 7)),
         ];
+
         assert!(find_violations(&events).is_empty());
     }
 
@@ -908,12 +940,14 @@ mod tests {
             (1, new_leader_elected_event(2)),
         ];
         assert_eq!(find_violations(&before), [LeaderCompleteness::CHECK.name]);
+
         let after = [
             (0, new_append_event(1, 1, 7)),
             (1, new_leader_elected_event(2)),
             (0, commit),
         ];
         assert_eq!(find_violations(&after), [LeaderCompleteness::CHECK.name]);
+
         let other = [
             (0, new_append_event(1, 1, 7)),
             (1, new_append_event(1, 2, 7)),
@@ -933,6 +967,7 @@ mod tests {
             (0, LogEvent::Committed { index: 1, term: 1 }),
         ];
         assert_eq!(find_violations(&events), [LeaderCompleteness::CHECK.name]);
+
         let events = [
             (0, new_append_event(1, 1, 7)),
             (1, new_append_event(1, 1, 7)),
@@ -951,6 +986,7 @@ mod tests {
             (0, new_append_event(1, 2, 7)),
         ];
         assert_eq!(find_violations(&events), [LeaderAppendOnly::CHECK.name]);
+
         let deposed = LogEvent::Role {
             role: Role::Follower,
             term: 3,
@@ -961,6 +997,7 @@ mod tests {
             (0, deposed),
             (0, new_append_event(1, 3, 8)),
         ];
+
         assert!(find_violations(&events).is_empty());
     }
 
@@ -973,6 +1010,7 @@ mod tests {
             (1, new_append_event(1, 1, 7)),
         ];
         let cut = (1, new_append_event(1, 1, 7));
+
         let follows = |term| {
             (
                 1,
@@ -982,6 +1020,7 @@ mod tests {
                 },
             )
         };
+
         assert!(
             find_violations(&[before.as_slice(), &[follows(1), cut, (0, commit)]].concat())
                 .is_empty()
@@ -990,6 +1029,7 @@ mod tests {
             find_violations(&[before.as_slice(), &[follows(0), (0, commit), cut]].concat())
                 .is_empty()
         );
+
         let after = [before.as_slice(), &[follows(1), (0, commit), cut]].concat();
         assert_eq!(find_violations(&after), [CommitDurability::CHECK.name]);
     }
@@ -1012,11 +1052,13 @@ mod tests {
             after(&[(0, LogEvent::Truncated { last_index: 3 })]),
             [LogMatching::CHECK.name]
         );
+
         let commit = (0, LogEvent::Committed { index: 2, term: 0 });
         assert_eq!(
             after(&[commit, (0, truncated)]),
             [CommitDurability::CHECK.name]
         );
+
         let leader = (0, new_leader_elected_event(1));
         assert_eq!(
             after(&[leader, (0, truncated)]),
@@ -1032,6 +1074,7 @@ mod tests {
             digest: 7,
             state,
         };
+
         assert_eq!(
             find_violations(&[(0, new_apply_event(5)), (1, new_apply_event(6))]),
             [ReplicaEquality::CHECK.name]
@@ -1046,6 +1089,7 @@ mod tests {
             term: 1,
             state,
         };
+
         let before = [
             (0, new_leader_elected_event(1)),
             (0, new_append_event(1, 1, 7)),
@@ -1059,16 +1103,20 @@ mod tests {
             after(restored(2, 1)),
             [LogMatching::CHECK.name, StateMachineSafety::CHECK.name]
         );
+
         let own = |index| [(0, LogEvent::Recovered), (0, restored(index, 5))];
         let held = [(0, new_append_event(2, 1, 8))];
         assert!(find_violations(&[before.as_slice(), &held, &own(2)].concat()).is_empty());
+
         let others = [(1, restored(2, 5))];
         assert!(find_violations(&[before.as_slice(), &held, &own(2), &others].concat()).is_empty());
+
         let follower = [(1, LogEvent::Recovered), (1, restored(3, 5))];
         assert_eq!(
             find_violations(&[before.as_slice(), &held, &follower].concat()),
             [LogMatching::CHECK.name]
         );
+
         let more = [
             (0, new_append_event(2, 1, 8)),
             (1, restored(1, 1)),
@@ -1092,6 +1140,7 @@ mod tests {
             (0, restored),
             (0, new_append_event(2, 2, 8)),
         ];
+
         let by_snapshot = [(1, restored), (1, new_append_event(2, 2, 8))];
         let by_entries = [
             (2, new_append_event(1, 1, 7)),
@@ -1119,6 +1168,7 @@ mod tests {
             (0, new_append_event(1, 1, 7)),
             (0, configured(1)),
         ];
+
         let second = [(0, new_append_event(2, 1, 7)), (0, configured(2))];
         assert_eq!(
             find_violations(&[first, [second[0], second[1], second[0]]].concat()),
@@ -1127,6 +1177,7 @@ mod tests {
                 OnePendingMembershipChange::CHECK.name
             ]
         );
+
         let commit = LogEvent::Committed { index: 1, term: 1 };
         assert!(find_violations(&[first, [(0, commit), second[0], second[1]]].concat()).is_empty());
     }
@@ -1141,6 +1192,7 @@ mod tests {
             find_violations(&[(0, new_apply_event(0, 7))]),
             [StateMachineSafety::CHECK.name]
         );
+
         let commit = LogEvent::Committed { index: 0, term: 1 };
         assert_eq!(
             find_violations(&[(0, commit)]),

@@ -141,6 +141,7 @@ impl ObservationSummary {
             std::mem::discriminant(observation),
         );
         let kind = BuildHasherDefault::<Digest>::default().hash_one(variant);
+
         ObservationSummary {
             kind,
             key: None,

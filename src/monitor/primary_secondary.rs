@@ -103,9 +103,11 @@ impl PrimarySecondaryMonitors {
                 Some(InSyncReplicaCompleteness::new(replicas, min_in_sync)),
             ),
         };
+
         let mut log = LogMonitors::new(replicas);
         log.violations = Violations::only(checks);
         log.may_lose_commits = acknowledgement == AcknowledgementMode::Lossy;
+
         let failover = FailoverGracePeriod(vec![None; nodes as usize]);
         let convergence = ReplicaConvergence::new(replicas);
         PrimarySecondaryMonitors {
@@ -129,10 +131,12 @@ impl Monitor<PrimarySecondaryEvent> for PrimarySecondaryMonitors {
             self.log.observe(at, node, event);
             self.convergence.on_log_event(at, node, event);
         }
+
         let failover = self.failover.check(node, event, &self.earlier);
         self.log
             .violations
             .record(at, FailoverGracePeriod::CHECK, failover);
+
         if let Some(in_sync) = &mut self.in_sync {
             let completeness = in_sync.check(node, *event, &self.log, &self.earlier);
             self.log
@@ -218,7 +222,8 @@ impl InSyncReplicaCompleteness {
         log: &LogMonitors,
         earlier: &EarlierEvents,
     ) -> Result<(), Evidence> {
-        let (logs, latest) = (&log.logs, self.revision);
+        let logs = &log.logs;
+        let latest = self.revision;
         match event {
             PrimarySecondaryEvent::Assigned {
                 revision,
@@ -233,7 +238,8 @@ impl InSyncReplicaCompleteness {
                         Evidence::new("primary-not-in-sync", message).with_nodes([primary]);
                     return Err(evidence.with_clash(self.find_assignment(earlier)));
                 }
-                (self.revision, self.in_sync) = (revision, in_sync);
+                self.revision = revision;
+                self.in_sync = in_sync;
             }
             PrimarySecondaryEvent::Whole(true) => self.incomplete &= !node_bit(node),
             PrimarySecondaryEvent::Whole(false) => {
@@ -250,10 +256,12 @@ impl InSyncReplicaCompleteness {
             }
             _ => return Ok(()),
         }
+
         let committed = log.invariants.leader_completeness.last_committed_entry();
         let Some((index, prefix)) = committed else {
             return Ok(());
         };
+
         let must_hold = self.in_sync & !self.incomplete;
         let mut members = (0..)
             .map(NodeId)
@@ -263,11 +271,13 @@ impl InSyncReplicaCompleteness {
         let Some((replica, log)) = incomplete else {
             return Ok(());
         };
+
         let member = format!(
             "{replica} is in the in-sync set of revision {}",
             self.revision
         );
         let last = log.last_index();
+
         let evidence = match log.entry(index) {
             Some(_) => Evidence::new(
                 "different-entry",
@@ -292,6 +302,7 @@ impl InSyncReplicaCompleteness {
                 _ => false,
             }),
         };
+
         Err(evidence.with_nodes([replica, node]).with_clash(clash))
     }
 
@@ -314,11 +325,13 @@ impl InSyncReplicaCompleteness {
         let Some(entry) = logs[primary.index()].entry(index).filter(|_| required > 1) else {
             return Ok(());
         };
+
         let is_holder = |(replica, log): &(NodeId, &NodeLog)| {
             log.has_prefix_hash(index, entry.prefix)
                 || (self.incomplete & node_bit(*replica) != 0
                     && index <= self.last_lost[replica.index()])
         };
+
         let holders = (0..).map(NodeId).zip(logs).filter(is_holder).count();
         ensure(holders >= required as usize, || {
             let message = format!(
@@ -378,9 +391,9 @@ impl FailoverGracePeriod {
                 clock,
                 has_all_data,
             } => {
-                heartbeats
-                    .iter_mut()
-                    .for_each(|own| own.last[replica.index()] = Some((clock, has_all_data)));
+                for own in heartbeats.iter_mut() {
+                    own.last[replica.index()] = Some((clock, has_all_data));
+                }
             }
             PrimarySecondaryEvent::Deposes {
                 node: primary,
@@ -399,6 +412,7 @@ impl FailoverGracePeriod {
                         Evidence::new("not-supervising", message).with_nodes([node, primary])
                     );
                 };
+
                 let (kind, start, at, grace, why) = match last[primary.index()] {
                     Some((_, false)) => return Ok(()),
                     Some((at, true)) => ("before-grace", "its last heartbeat", at, grace, ""),
@@ -410,6 +424,7 @@ impl FailoverGracePeriod {
                         " for the first heartbeat",
                     ),
                 };
+
                 let wait = clock.since(at);
                 return ensure(wait >= grace, || {
                     let message = format!(
@@ -423,6 +438,7 @@ impl FailoverGracePeriod {
                         }
                         _ => false,
                     });
+
                     Evidence::new(kind, message)
                         .with_nodes([node, primary])
                         .with_clash(start_of_wait)
@@ -430,6 +446,7 @@ impl FailoverGracePeriod {
             }
             _ => {}
         }
+
         Ok(())
     }
 }
@@ -450,6 +467,7 @@ mod tests {
         for ((node, event), at) in events.iter().zip(1..) {
             monitors.observe(SimTime::from_ns(at), NodeId(*node), event);
         }
+
         let is_violated = |name: &&'static str| monitors.violation(name).is_some();
         let found: Vec<_> = monitors
             .names()
@@ -458,6 +476,7 @@ mod tests {
             .filter(is_violated)
             .collect();
         assert_eq!(monitors.is_violated(), !found.is_empty());
+
         found
     }
 
@@ -571,6 +590,7 @@ mod tests {
             (0, new_demotion_event(4)),
             (0, new_append_event(3, 4)),
         ];
+
         assert_eq!(
             commit_entry_and_find_violations(&[leaves_and_rejoins.as_slice(), &replaced].concat()),
             [""; 0]
@@ -588,16 +608,19 @@ mod tests {
             commit_entry_and_find_violations(&short),
             IN_SYNC_COMPLETENESS
         );
+
         let dropped = [(3, new_role_assignment_event(2, 0, 0b011))];
         assert_eq!(
             commit_entry_and_find_violations(&[dropped.as_slice(), &short].concat()),
             [""; 0]
         );
+
         let rejoins = [(4, new_role_assignment_event(3, 0, 0b111))];
         assert_eq!(
             commit_entry_and_find_violations(&[dropped.as_slice(), &short, &rejoins].concat()),
             IN_SYNC_COMPLETENESS
         );
+
         let other = [(2, new_demotion_event(1)), (2, new_append_event(2, 2))];
         assert_eq!(
             commit_entry_and_find_violations(
@@ -620,9 +643,11 @@ mod tests {
                 .concat(),
             )
         };
+
         let alone = [(0, new_append_event(2, 1)), (0, new_commit_event(2, 1))];
         assert_eq!(with_min(1, &alone), [""; 0]);
         assert_eq!(with_min(2, &alone), IN_SYNC_COMPLETENESS);
+
         let held = [
             (0, new_append_event(2, 1)),
             (2, new_append_event(2, 1)),
@@ -630,6 +655,7 @@ mod tests {
         ];
         assert_eq!(with_min(2, &held), [""; 0]);
         assert_eq!(with_min(3, &held), IN_SYNC_COMPLETENESS);
+
         // Replica 1 counts as a holder of the entry, although it has lost its disk.
         let loses = [
             (1, PrimarySecondaryEvent::Log(LogEvent::Recovered)),
@@ -642,11 +668,13 @@ mod tests {
             &held[2..],
         ]
         .concat();
+
         assert_eq!(with_min(3, &lost), [""; 0]);
         assert_eq!(
             with_min(3, &[&loses, &held[..]].concat()),
             IN_SYNC_COMPLETENESS
         );
+
         // The first entry of an epoch may be on fewer than `min_in_sync` replicas.
         let begins = [
             (0, new_promotion_event(2)),
@@ -654,11 +682,13 @@ mod tests {
             (0, new_commit_event(2, 2)),
         ];
         assert_eq!(with_min(2, &begins), [""; 0]);
+
         let goes_on = [(0, new_append_event(3, 2)), (0, new_commit_event(3, 2))];
         assert_eq!(
             with_min(2, &[&begins[..], &goes_on].concat()),
             IN_SYNC_COMPLETENESS
         );
+
         let both = [(0, new_append_event(2, 1)), (1, new_append_event(2, 1))];
         let replaced = [
             (1, new_promotion_event(2)),
@@ -674,6 +704,7 @@ mod tests {
             &replaced,
         ]
         .concat();
+
         assert_eq!(
             find_violations_for_ack_mode(AcknowledgementMode::InSync { min_in_sync: 2 }, &all),
             [""; 0]
@@ -703,6 +734,7 @@ mod tests {
     fn lost_entries_are_reported_at_the_next_write() {
         let lost = [(2, PrimarySecondaryEvent::Log(LogEvent::Recovered))];
         assert_eq!(commit_entry_and_find_violations(&lost), [""; 0]);
+
         let goes_on = [
             (0, new_append_event(2, 1)),
             (1, new_append_event(2, 1)),
@@ -712,17 +744,20 @@ mod tests {
             commit_entry_and_find_violations(&[lost.as_slice(), &goes_on].concat()),
             IN_SYNC_COMPLETENESS
         );
+
         let reported = [(2, PrimarySecondaryEvent::Whole(false))];
         assert_eq!(
             commit_entry_and_find_violations(&[lost.as_slice(), &reported, &goes_on].concat()),
             [""; 0]
         );
+
         let whole = [(2, PrimarySecondaryEvent::Whole(true))];
         let early = [lost.as_slice(), &reported, &goes_on, &whole].concat();
         assert_eq!(
             commit_entry_and_find_violations(&early),
             IN_SYNC_COMPLETENESS
         );
+
         let caught_up = [(2, new_append_event(1, 1)), (2, new_append_event(2, 1))];
         assert_eq!(
             commit_entry_and_find_violations(
@@ -756,6 +791,7 @@ mod tests {
             (3, new_role_assignment_event(2, 0, 0b101)),
         ];
         assert_eq!(commit_entry_and_find_violations(&restored), [""; 0]);
+
         let more = [(0, new_append_event(2, 1)), (0, new_commit_event(2, 1))];
         assert_eq!(
             commit_entry_and_find_violations(&[restored.as_slice(), &more].concat()),
@@ -876,6 +912,7 @@ mod tests {
             find_violations_for_ack_mode(AcknowledgementMode::Durable, &missing),
             [""; 0]
         );
+
         let lost = [
             missing.as_slice(),
             &[(1, new_promotion_event(2)), (1, new_append_event(2, 2))],
@@ -889,6 +926,7 @@ mod tests {
             find_violations_for_ack_mode(AcknowledgementMode::Lossy, &lost),
             [""; 0]
         );
+
         let twice = [
             lost.as_slice(),
             &[(2, new_promotion_event(2)), (3, new_failover_event(0, 1))],
@@ -938,6 +976,7 @@ mod tests {
                 term,
             })
         };
+
         for (node, event) in [
             (0, new_promotion_event(1)),
             (1, new_promotion_event(2)),
@@ -946,6 +985,7 @@ mod tests {
         ] {
             monitors.observe(SimTime::from_ns(1), NodeId(node), &event);
         }
+
         monitors.observe(
             SimTime::from_ns(2),
             NodeId(3),

@@ -129,10 +129,8 @@ impl RegisterMonitors {
     pub const CHECKS: &'static [CheckSpec] = &[ONE_VALUE, ONE_TAG, MONOTONE_TAGS, HELD_BY_QUORUM];
 
     pub fn new(nodes: u32, write_quorum: u32) -> Self {
-        let (write_quorum, replicas) = (
-            write_quorum as usize,
-            vec![ReplicaTags::default(); nodes as usize],
-        );
+        let write_quorum = write_quorum as usize;
+        let replicas = vec![ReplicaTags::default(); nodes as usize];
         let violations = Violations::new(Self::CHECKS);
         RegisterMonitors {
             write_quorum,
@@ -162,6 +160,7 @@ impl RegisterMonitors {
             .with_nodes([node])
             .with_clash(self.find_holder(key, tag, |_| true))
         });
+
         self.violations.record(at, ONE_VALUE, has_one_value);
         let replica = &mut self.replicas[node.index()];
         let before = replica
@@ -185,6 +184,7 @@ impl RegisterMonitors {
             &mut replica.tags,
             replica.recovered.take().unwrap_or_default(),
         );
+
         if std::mem::take(&mut replica.has_lost_disk) {
             for (key, tag) in &self.answered {
                 let is_held = self.check_quorum_holds_tag(*key, *tag);
@@ -192,6 +192,7 @@ impl RegisterMonitors {
             }
             return;
         }
+
         for (key, before) in before {
             let now = self.replicas[node.index()]
                 .tags
@@ -213,6 +214,7 @@ impl RegisterMonitors {
             .iter()
             .filter(|replica| replica.has_lost_disk || holds(replica))
             .count();
+
         ensure(tag == Tag::NONE || count >= self.write_quorum, || {
             let holders = format!("{count} of {} required nodes", self.write_quorum);
             let message = format!(
@@ -222,6 +224,7 @@ impl RegisterMonitors {
                 .map(NodeId)
                 .zip(&self.replicas)
                 .filter(|(_, replica)| !holds(replica));
+
             Evidence::new("too-few-holders", message)
                 .with_nodes(lacking.map(|(node, _)| node))
                 .with_clash(self.find_holder(key, tag, |_| true))
@@ -269,6 +272,7 @@ impl Monitor<RegisterEvent> for RegisterMonitors {
         {
             log.lock().expect("a run has one thread").push(*event);
         }
+
         self.earlier.record(node, event);
 
         match *event {
@@ -276,7 +280,7 @@ impl Monitor<RegisterEvent> for RegisterMonitors {
             RegisterEvent::Blank => self.replicas[node.index()].has_lost_disk = true,
             RegisterEvent::Whole => self.on_replica_recovered(at, node),
             RegisterEvent::Holds { key, tag, value } => {
-                self.on_value_stored(at, node, (key, tag), value)
+                self.on_value_stored(at, node, (key, tag), value);
             }
             RegisterEvent::Tagged { key, tag, write } => {
                 let first = *self.writes.get_or_insert_with(write, || tag);
@@ -292,6 +296,7 @@ impl Monitor<RegisterEvent> for RegisterMonitors {
                     .with_nodes([node])
                     .with_clash(tagged)
                 });
+
                 self.violations.record(at, ONE_TAG, has_one_tag);
             }
             RegisterEvent::Answered { key, tag } => {
@@ -329,6 +334,7 @@ mod tests {
         for (i, (node, event)) in events.iter().enumerate() {
             monitors.observe(SimTime::from_ns(i as u64), NodeId(*node), event);
         }
+
         let is_violated = |name: &&'static str| monitors.violation(name).is_some();
         monitors
             .names()
@@ -375,6 +381,7 @@ mod tests {
             (1, Whole),
             (0, ANSWERED),
         ];
+
         assert!(find_violations(&[&written[..], &restart, &recovery].concat()).is_empty());
     }
 
@@ -389,6 +396,7 @@ mod tests {
             find_violations(&[(0, new_value_stored_event(5)), (1, other)]),
             [ONE_VALUE.name]
         );
+
         let elsewhere = RegisterEvent::Holds {
             key: 8,
             tag: Tag(5),
@@ -407,6 +415,7 @@ mod tests {
             tag: Tag(tag),
             write: 3,
         };
+
         assert_eq!(
             find_violations(&[(0, tagged(5)), (1, tagged(6))]),
             [ONE_TAG.name]
@@ -450,6 +459,7 @@ mod tests {
             ]),
             held
         );
+
         let written = [
             (0, new_value_stored_event(5)),
             (1, new_value_stored_event(5)),
@@ -461,6 +471,7 @@ mod tests {
             (1, new_value_stored_event(4)),
             (1, Whole),
         ];
+
         assert_eq!(find_violations(&[&written[..], &too_early].concat()), held);
     }
 

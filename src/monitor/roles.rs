@@ -58,7 +58,7 @@ impl<E, F, A: Monitor<E>, B: Monitor<F>> Monitor<Either<E, F>> for RoleMonitors<
     fn on_crash(&mut self, at: SimTime, node: NodeId) {
         match node.0.checked_sub(self.first_nodes) {
             Some(node) => {
-                name_nodes_of_role(self.first_nodes, || self.second.on_crash(at, NodeId(node)))
+                name_nodes_of_role(self.first_nodes, || self.second.on_crash(at, NodeId(node)));
             }
             None => self.first.on_crash(at, node),
         }
@@ -103,6 +103,7 @@ impl<E, F, A: Monitor<E>, B: Monitor<F>> Monitor<Either<E, F>> for RoleMonitors<
             .collect();
         let second =
             name_nodes_of_role(self.first_nodes, || self.second.convergence(since, &second));
+
         self.first
             .convergence(since, &first)
             .into_iter()
@@ -121,10 +122,9 @@ impl<E, F, A: Monitor<E>, B: Monitor<F>> Monitor<Either<E, F>> for RoleMonitors<
     fn protocol_events(&self) -> ProtocolEvents {
         let mut sum = self.first.protocol_events();
         let second = self.second.protocol_events().list_counters();
-        sum.values_mut()
-            .into_iter()
-            .zip(second)
-            .for_each(|(total, (_, count))| *total += count);
+        for (total, (_, count)) in sum.values_mut().into_iter().zip(second) {
+            *total += count;
+        }
         sum
     }
 
@@ -162,10 +162,12 @@ mod tests {
 
     impl Monitor<()> for CrashMonitor {
         fn observe(&mut self, _: SimTime, _: NodeId, (): &()) {}
+
         fn on_crash(&mut self, at: SimTime, node: NodeId) {
             self.0
                 .record_if_violated(at, CHECK, Err(format!("{node} crashed")));
         }
+
         fn violations(&self) -> &Violations {
             &self.0
         }
@@ -190,6 +192,7 @@ mod tests {
             role: Role::Leader,
             term: 1,
         }));
+
         for node in [NodeId(4), NodeId(3)] {
             roles.observe(SimTime::ZERO, node, &elected);
         }

@@ -118,7 +118,8 @@ impl SlotMonitors {
     ];
 
     pub fn new(nodes: u32) -> Self {
-        let (safety, counter) = (StateMachineSafety::new(nodes), EventCounter::new(nodes));
+        let safety = StateMachineSafety::new(nodes);
+        let counter = EventCounter::new(nodes);
         let violations = Violations::new(Self::CHECKS);
         SlotMonitors {
             safety,
@@ -152,6 +153,7 @@ impl SlotMonitors {
             .get(&(node, slot))
             .copied()
             .unwrap_or_default();
+
         if ballot < before {
             let (kind, does) = if accepts {
                 ("lower-acceptance", "accepts in")
@@ -172,10 +174,12 @@ impl SlotMonitors {
             let evidence = Evidence::new(kind, detail)
                 .with_nodes([node])
                 .with_clash(promise);
+
             return self
                 .violations
                 .record(at, MONOTONE_ACCEPTORS, Err(evidence));
         }
+
         self.promises.insert((node, slot), ballot);
     }
 
@@ -192,6 +196,7 @@ impl SlotMonitors {
             if votes.value == value {
                 return votes.by |= bit;
             }
+
             let detail =
                 format!("{node} accepts a second value for slot {slot} in ballot {ballot:?}");
             let first = find_acceptance(&self.earlier, slot, ballot);
@@ -200,12 +205,14 @@ impl SlotMonitors {
                 .with_clash(first);
             return self.violations.record(at, ONE_PROPOSAL, Err(evidence));
         }
+
         let is_conflict = votes.iter().any(|votes| votes.value != value);
         votes.push(BallotAcceptances {
             ballot,
             value,
             by: bit,
         });
+
         match *chosen {
             Some((chosen, other)) if other != value && ballot > chosen => {
                 let accepts =
@@ -218,6 +225,7 @@ impl SlotMonitors {
                 let evidence = Evidence::new("accepted-after-choice", detail)
                     .with_nodes([node])
                     .with_clash(decision);
+
                 self.violations.record(at, CHOSEN_SURVIVES, Err(evidence));
             }
             _ => self.counter.events.conflicts += u64::from(is_conflict),
@@ -237,6 +245,7 @@ impl SlotMonitors {
             .iter()
             .find(|votes| (votes.ballot, votes.value) == (ballot, value));
         let missing = by & !accepted.map_or(0, |votes| votes.by);
+
         if missing != 0 {
             let acceptor = NodeId(missing.trailing_zeros());
             let vote = format!("an acceptance by {acceptor} for slot {slot} in ballot {ballot:?}");
@@ -254,8 +263,10 @@ impl SlotMonitors {
             let evidence = Evidence::new("missing-acceptance", detail)
                 .with_nodes([node, acceptor])
                 .with_clash(accepted.or(promised));
+
             return self.violations.record(at, CHOSEN_BY_QUORUM, Err(evidence));
         }
+
         if chosen.is_none_or(|(known, _)| ballot < known) {
             *chosen = Some((ballot, value));
             if let Some(later) = votes
@@ -273,6 +284,7 @@ impl SlotMonitors {
                 return self.violations.record(at, CHOSEN_SURVIVES, Err(evidence));
             }
         }
+
         self.on_value_learned(at, node, slot, value);
     }
 
@@ -298,6 +310,7 @@ impl SlotMonitors {
         let evidence = Evidence::new("different-values", detail)
             .with_nodes([first, node])
             .with_clash(learned);
+
         self.violations.record(at, ONE_VALUE, Err(evidence));
     }
 
@@ -348,7 +361,7 @@ impl Monitor<SlotEvent> for SlotMonitors {
                 }
             }
             SlotEvent::Promised { slot, ballot } => {
-                self.check_promise(at, node, slot, ballot, false)
+                self.check_promise(at, node, slot, ballot, false);
             }
             SlotEvent::Accepted {
                 slot,
@@ -435,6 +448,7 @@ mod tests {
         for (i, (node, event)) in events.iter().enumerate() {
             monitors.observe(SimTime::from_ns(i as u64), NodeId(*node), event);
         }
+
         let is_violated = |name: &&'static str| monitors.violation(name).is_some();
         monitors
             .names()
@@ -524,6 +538,7 @@ mod tests {
             ]),
             monotone
         );
+
         let mut monitors = SlotMonitors::new_for_independent_slots(1);
         for (slot, ballot) in [(0, Ballot(5)), (1, Ballot(4))] {
             monitors.observe(
@@ -532,6 +547,7 @@ mod tests {
                 &SlotEvent::Promised { slot, ballot },
             );
         }
+
         assert!(!monitors.is_violated());
     }
 
@@ -547,6 +563,7 @@ mod tests {
             }
             monitors.leader_changes()
         };
+
         assert_eq!(count_leader_changes(SlotMonitors::new(1)), 2);
         assert_eq!(
             count_leader_changes(SlotMonitors::new_for_independent_slots(1)),
@@ -572,6 +589,7 @@ mod tests {
             find_violations(&[(0, learned(7)), (1, learned(8))]),
             [ONE_VALUE.name]
         );
+
         let events = [
             (0, new_acceptance_event(1, 3, 7)),
             (0, new_decision_event(1, 3, 7, 1)),
@@ -589,8 +607,10 @@ mod tests {
         ];
         let after = [&choice[..], &[(2, new_acceptance_event(1, 2, 8))]].concat();
         assert_eq!(find_violations(&after), [CHOSEN_SURVIVES.name]);
+
         let before = [&[(2, new_acceptance_event(1, 2, 8))], &choice[..]].concat();
         assert_eq!(find_violations(&before), [CHOSEN_SURVIVES.name]);
+
         let earlier = [(2, new_acceptance_event(1, 0, 8))];
         assert!(
             find_violations(&[&earlier[..], &choice[..]].concat()).is_empty(),
@@ -615,6 +635,7 @@ mod tests {
             value: 7,
             state,
         };
+
         assert_eq!(
             find_violations(&[(0, applied(2, 1))]),
             [StateMachineSafety::CHECK.name]
@@ -632,6 +653,7 @@ mod tests {
             role,
             ballot: Ballot(ballot),
         };
+
         for (node, event) in [
             (0, role(Role::Candidate, 1)),
             (0, role(Role::Candidate, 2)),
@@ -646,6 +668,7 @@ mod tests {
         ] {
             monitors.observe(SimTime::ZERO, NodeId(node), &event);
         }
+
         assert_eq!(
             monitors
                 .protocol_events()

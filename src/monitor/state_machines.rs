@@ -21,8 +21,8 @@ impl Invariant for StateMachineSafety {
     };
 
     fn new(nodes: u32) -> Self {
-        let (last_applied, has_just_started) =
-            (vec![0; nodes as usize], vec![false; nodes as usize]);
+        let last_applied = vec![0; nodes as usize];
+        let has_just_started = vec![false; nodes as usize];
         StateMachineSafety {
             applied: Vec::new(),
             last_applied,
@@ -36,11 +36,13 @@ impl Invariant for StateMachineSafety {
         let has_just_started =
             std::mem::replace(&mut self.has_just_started[node.index()], has_started);
         let last_applied = &mut self.last_applied[node.index()];
+
         match *step.event {
             LogEvent::Recovered => *last_applied = 0,
             LogEvent::Restored { index, .. } => {
                 *last_applied = index;
                 let is_known = index as usize <= self.applied.len();
+
                 // The node's snapshot can contain entries whose `Applied` events were lost in a
                 // crash.
                 if !is_known && has_just_started {
@@ -76,6 +78,7 @@ impl Invariant for StateMachineSafety {
                         .with_nodes([node])
                         .with_clash(previous));
                 }
+
                 let stored = record_first_value(&mut self.applied, index, (term, digest, node));
                 let (first_term, first_digest, first) = stored;
                 return ensure((first_term, first_digest) == (term, digest), || {
@@ -87,6 +90,7 @@ impl Invariant for StateMachineSafety {
                     let applied = step.earlier.find_first(
                         |_, event| matches!(*event, LogEvent::Applied { index: own, .. } if own == index),
                     );
+
                     Evidence::new("different-commands", message)
                         .with_nodes([first, node])
                         .with_clash(applied)
@@ -94,6 +98,7 @@ impl Invariant for StateMachineSafety {
             }
             _ => {}
         }
+
         Ok(())
     }
 }
@@ -131,6 +136,7 @@ impl Invariant for ReplicaEquality {
                         } => (own, state) == (index, first_state),
                         _ => false,
                     });
+
                     Evidence::new("states-differ", message)
                         .with_nodes([first, node])
                         .with_clash(reported)
@@ -190,9 +196,11 @@ impl ReplicaConvergence {
         let Some(replica) = self.0.get_mut(node.index()) else {
             return;
         };
+
         if let LogEvent::Recovered | LogEvent::Restored { .. } = event {
             *replica = AppliedEntries::default();
         }
+
         if let LogEvent::Restored { index, state, .. } | LogEvent::Applied { index, state, .. } =
             *event
         {
@@ -206,10 +214,12 @@ impl ReplicaConvergence {
                 .iter()
                 .filter_map(|node| Some((*node, self.0.get(node.index())?)))
         };
+
         let furthest = replicas().max_by_key(|(_, replica)| replica.applied_index_at_time(since));
         let Some((first, furthest)) = furthest else {
             return Ok(());
         };
+
         let required = furthest.applied_index_at_time(since);
         for (node, replica) in replicas() {
             let last = replica.last_index();
@@ -219,6 +229,7 @@ impl ReplicaConvergence {
                     "{node} has applied only {last} entries, but {expected}"
                 ));
             }
+
             let both = last.min(furthest.last_index());
             let states = replica
                 .find_state_after_entry(both)
@@ -229,6 +240,7 @@ impl ReplicaConvergence {
                 ));
             }
         }
+
         Ok(())
     }
 }
@@ -238,12 +250,14 @@ impl AppliedEntries {
         let Some(before) = index.checked_sub(1) else {
             return *self = AppliedEntries::default();
         };
+
         if !(self.skipped..=self.last_index()).contains(&before) {
             *self = AppliedEntries {
                 skipped: before,
                 entries: Vec::new(),
             };
         }
+
         self.entries.truncate((before - self.skipped) as usize);
         self.entries.push((at, state));
     }
@@ -284,6 +298,7 @@ mod tests {
                 convergence.on_log_event(time_from_ns(*time), node, &event);
             }
         }
+
         convergence.check(
             time_from_ns(10),
             &running.iter().copied().map(NodeId).collect::<Vec<_>>(),
@@ -296,6 +311,7 @@ mod tests {
             check_convergence_of_replicas([&[1, 2, 11], &[3, 20], &[12, 13, 14, 15]], &[0, 1, 2]),
             Ok(())
         );
+
         let behind = "n1 has applied only 1 entries, but n2 had applied 2 at 0.000000010s";
         assert_eq!(
             check_convergence_of_replicas([&[1, 2, 11], &[3], &[2, 3]], &[0, 1, 2]),
@@ -321,6 +337,7 @@ mod tests {
             digest: 0,
             state,
         };
+
         for (node, event) in [
             (0, applied(1, 5)),
             (0, applied(2, 6)),
@@ -329,6 +346,7 @@ mod tests {
         ] {
             convergence.on_log_event(time_from_ns(1), NodeId(node), &event);
         }
+
         let both = [NodeId(0), NodeId(1)];
         assert!(
             convergence

@@ -99,6 +99,7 @@ impl LinkFaults {
             to,
             effect,
         });
+
         // Duplication comes first, because the other faults must affect both copies of a message.
         self.active
             .sort_by_key(|active| !matches!(active.effect, LinkEffect::Duplicate(_)));
@@ -122,6 +123,7 @@ impl LinkFaults {
             .iter()
             .any(|active| active.effect == LinkEffect::Clog);
         self.affects_all_senders = self.active.iter().any(|active| active.from.is_empty());
+
         let senders = self.active.iter().flat_map(|active| &active.from);
         let count = senders
             .clone()
@@ -129,7 +131,10 @@ impl LinkFaults {
             .max()
             .unwrap_or(0);
         self.affected_senders = vec![false; count];
-        senders.for_each(|node| self.affected_senders[node.index()] = true);
+
+        for node in senders {
+            self.affected_senders[node.index()] = true;
+        }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -190,13 +195,13 @@ impl LinkFaults {
             let mut own = draws.skip_draws(draws::first_draw_index_of_fault(*fault));
             match *effect {
                 LinkEffect::Slow(by) => {
-                    delivery
-                        .message_arrivals_mut()
-                        .for_each(|copy| copy.at += by);
+                    for copy in delivery.message_arrivals_mut() {
+                        copy.at += by;
+                    }
                     delivery.is_slowed = true;
                 }
                 LinkEffect::Lose(chance) if own.chance(chance) => {
-                    delivery.loss = Some(Loss::Degraded)
+                    delivery.loss = Some(Loss::Degraded);
                 }
                 LinkEffect::Duplicate(chance)
                     if own.chance(chance) && delivery.second.is_none() =>
@@ -209,7 +214,8 @@ impl LinkFaults {
                 }
                 LinkEffect::Corrupt(chance) => {
                     for copy in delivery.message_arrivals_mut() {
-                        let (is_hit, word) = (own.chance(chance), own.next_u64());
+                        let is_hit = own.chance(chance);
+                        let word = own.next_u64();
                         copy.corrupted =
                             copy.corrupted.or(is_hit.then_some((word, Loss::Degraded)));
                     }

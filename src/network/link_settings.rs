@@ -129,10 +129,17 @@ impl NetworkConfig {
     pub(super) fn clear_random_faults(&mut self) {
         let never = Probability::NEVER;
         let links = &mut self.links;
-        (links.loss, links.duplicate, links.corrupt, links.reorder) = (never, never, never, never);
+        links.loss = never;
+        links.duplicate = never;
+        links.corrupt = never;
+        links.reorder = never;
         links.bursts.loss = never;
+
         for link in &mut self.overrides {
-            (link.loss, link.duplicate, link.corrupt, link.reorder) = (None, None, None, None);
+            link.loss = None;
+            link.duplicate = None;
+            link.corrupt = None;
+            link.reorder = None;
             link.burst_loss = None;
         }
     }
@@ -147,6 +154,7 @@ impl NetworkConfig {
             .iter()
             .flat_map(|link| [link.corrupt, link.burst_loss])
             .flatten();
+
         own.chain([*corrupt, bursts.loss])
             .any(|chance| !chance.is_zero())
     }
@@ -183,6 +191,7 @@ impl NetworkConfig {
             .topology
             .as_deref()
             .map_or(latency.percentile_99_9(), Topology::tail_latency);
+
         let latencies = self
             .overrides
             .iter()
@@ -197,11 +206,13 @@ impl NetworkConfig {
             .min();
         let transmission =
             narrowest.map_or(0, |bytes_per_s| 4_096 * 1_000_000_000 / bytes_per_s.max(1));
+
         let late = if reorder.is_zero() {
             SimDuration::ZERO
         } else {
             *reorder_by
         };
+
         travel + late + SimDuration::from_ns(transmission)
     }
 }
@@ -217,6 +228,7 @@ impl LinkOverride {
         if let Some(latency) = &self.latency {
             config.latency = latency.clone();
         }
+
         config.loss = self.loss.unwrap_or(config.loss);
         config.duplicate = self.duplicate.unwrap_or(config.duplicate);
         config.corrupt = self.corrupt.unwrap_or(config.corrupt);

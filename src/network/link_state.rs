@@ -72,16 +72,20 @@ impl LossBurstState {
             self.draw_count = self.draw_count.wrapping_add(1).max(1);
             word(self.draw_count - 1)
         });
+
         let draw_duration = |draws: &mut RandomSource<_>, is_burst: bool| {
             let mean = if is_burst { bursts.lasts } else { bursts.every };
             let ns = -libm::log(draws.random_fraction()) * mean.as_ns() as f64;
             SimDuration::from_ns((ns as u64).max(1))
         };
+
         if is_first_call {
-            let (every, lasts) = (bursts.every.as_ns() as f64, bursts.lasts.as_ns() as f64);
+            let every = bursts.every.as_ns() as f64;
+            let lasts = bursts.lasts.as_ns() as f64;
             self.is_burst = draws.random_fraction() <= lasts / (every + lasts);
             self.until = SimTime::ZERO + draw_duration(&mut draws, self.is_burst);
         }
+
         while now >= self.until {
             self.is_burst = !self.is_burst;
             self.until += draw_duration(&mut draws, self.is_burst);
@@ -130,6 +134,7 @@ impl LinkTransmitter {
                 remainder: 0,
             };
         }
+
         // The rounding remainder must not exceed 1 ns, even if the bandwidth has decreased.
         let work = u64::from(size) * NS_PER_S + self.remainder.min(bandwidth);
         self.remainder = work % bandwidth;
@@ -159,6 +164,7 @@ impl<T: Clone + Default> LinkMap<T> {
         } else {
             0
         };
+
         LinkMap {
             nodes,
             ends,
@@ -181,6 +187,7 @@ impl<T: Clone + Default> LinkMap<T> {
         let index = end(link.from)
             .wrapping_mul(self.ends)
             .wrapping_add(end(link.to));
+
         self.array
             .get_mut(index)
             .unwrap_or_else(|| self.table.get_or_insert_with(link, T::default))
@@ -230,14 +237,17 @@ mod tests {
         let all = sample_loss_bursts(1, (0..5_000_000).map(|i| i * 2_000_000));
         let begun = all.windows(2).filter(|pair| !pair[0] && pair[1]).count() as f64;
         let active = all.iter().filter(|is_burst| **is_burst).count() as f64;
+
         // The test misses about 1 % of the bursts, because they begin and end between two samples.
-        let (expected, missed) = (10_000.0, 0.00993);
+        let expected = 10_000.0;
+        let missed = 0.00993;
         let deviation = 3.0 / libm::sqrt(expected) + missed;
         assert!((begun / expected - 1.0).abs() < deviation, "{begun}");
         assert!(
             (active / 500_000.0 - 1.0).abs() < 3.0 * libm::sqrt(2.0 / expected),
             "{active}"
         );
+
         let first = (0..20_000)
             .filter(|to| sample_loss_bursts(*to, [0].into_iter())[0])
             .count() as f64;
@@ -286,6 +296,7 @@ mod tests {
             "an idle link accepts a message of any size"
         );
         assert_eq!(send(0, 100), None);
+
         // The buffer is full at 7.5 ms, and has space for 100 bytes at 7.6 ms.
         assert_eq!(send(7_500_000, 1), None);
         assert_eq!(send(7_600_000, 100), Some((time_from_ns(9_100_000), true)));
@@ -293,13 +304,12 @@ mod tests {
 
     #[test]
     fn array_and_table_store_the_same_link_values() {
-        let (mut array, mut table) = (LinkMap::new(3, 2), LinkMap::new(3, 1_000));
+        let mut array = LinkMap::new(3, 2);
+        let mut table = LinkMap::new(3, 1_000);
         for i in 0..500u64 {
-            let (node, other, client) = (
-                NodeId((i % 3) as u32),
-                NodeId((i / 3 % 3) as u32),
-                ClientId((i % 2) as u32),
-            );
+            let node = NodeId((i % 3) as u32);
+            let other = NodeId((i / 3 % 3) as u32);
+            let client = ClientId((i % 2) as u32);
             for link in [
                 LinkId::new(node, other),
                 LinkId::new(node, client),

@@ -151,6 +151,7 @@ impl Network {
         let has_faults = !self.partitions.is_empty() || !self.link_faults.is_empty();
         let is_plain =
             links.corrupt.is_zero() && links.reorder.is_zero() && !links.needs_link_state();
+
         is_plain && overrides.is_empty() && topology.is_none() && !has_faults
     }
 
@@ -168,10 +169,12 @@ impl Network {
             latency,
             ..
         } = &self.config.links;
-        let (is_lost, is_duplicated) = (draws.chance(*loss), draws.chance(*duplicate));
+        let is_lost = draws.chance(*loss);
+        let is_duplicated = draws.chance(*duplicate);
         if is_lost || is_duplicated {
             return None;
         }
+
         let at = sent.now + latency.sample(draws);
         Some(if self.config.fifo {
             self.find_fifo_arrival_time(sent.link, at)
@@ -195,13 +198,17 @@ impl Network {
         let topology = self.config.topology.as_deref().filter(|_| !has_own_latency);
         let config = own_config.as_ref().unwrap_or(&self.config.links);
         let mut own = draws.skip_draws(draws::LOSS);
-        let (is_lost, is_duplicated) = (own.chance(config.loss), own.chance(config.duplicate));
+        let is_lost = own.chance(config.loss);
+        let is_duplicated = own.chance(config.duplicate);
         let limit = self.link_faults.find_bandwidth_limit(link);
         let is_narrowed =
             limit.is_some_and(|max| config.bandwidth.is_none_or(|bandwidth| max < bandwidth));
         let bandwidth = if is_narrowed { limit } else { config.bandwidth };
-        let (mut sent_at, mut is_queued, mut overflows, mut is_lost_in_burst) =
-            (now, false, false, false);
+        let mut sent_at = now;
+        let mut is_queued = false;
+        let mut overflows = false;
+        let mut is_lost_in_burst = false;
+
         if bandwidth.is_some() || !config.bursts.loss.is_zero() {
             let state = self.link_states.get_mut(link);
             if let Some(bandwidth) = bandwidth {
@@ -212,21 +219,25 @@ impl Network {
                 overflows = result.is_none();
                 (sent_at, is_queued) = result.unwrap_or_default();
             }
+
             is_lost_in_burst = !config.bursts.loss.is_zero()
                 && state.burst.is_active(&config.bursts, now, word)
                 && draws.skip_draws(draws::BURST).chance(config.bursts.loss);
         }
+
         let losses = [
             (is_lost, Loss::Chance),
             (is_lost_in_burst, Loss::Burst),
             (overflows, Loss::Overflow),
         ];
+
         if let Some((_, cause)) = losses.into_iter().find(|(happens, _)| *happens) {
             return Delivery {
                 loss: Some(cause),
                 ..Delivery::default()
             };
         }
+
         let latency = |own: &mut D| {
             let by_place = topology.and_then(|topology| topology.sample_latency(link, own));
             by_place.unwrap_or_else(|| config.latency.sample(own))
@@ -245,6 +256,7 @@ impl Network {
             is_degraded: is_narrowed,
             ..Delivery::default()
         };
+
         if !(config.corrupt.is_zero() && config.reorder.is_zero()) {
             let mut own = draws.skip_draws(draws::COPIES);
             let mut is_reordered = false;
@@ -259,8 +271,10 @@ impl Network {
                     is_reordered = true;
                 }
             }
+
             delivery.is_reordered = is_reordered;
         }
+
         if self.link_faults.may_affect_link(link) {
             self.link_faults.apply_link_faults(
                 link,
@@ -269,6 +283,7 @@ impl Network {
                 &mut delivery,
             );
         }
+
         debug_assert!(
             delivery.first.at >= now,
             "a message arrives after it is sent"
@@ -313,8 +328,9 @@ impl Network {
     #[cold]
     fn find_link_config(&self, link: LinkId) -> LinkConfig {
         let mut config = self.config.links.clone();
-        self.find_link_overrides(link)
-            .for_each(|matching| matching.override_link_config(&mut config));
+        for matching in self.find_link_overrides(link) {
+            matching.override_link_config(&mut config);
+        }
         config
     }
 }
@@ -360,9 +376,11 @@ mod tests {
                 &keys.derive_link_rng_seed(link).derive_message_rng(now, 0),
                 |_| 0,
             );
+
             delivery.first.at = network.enforce_fifo_order(link, delivery.first.at);
             delivery
         };
+
         (0..count).map(deliver).collect()
     }
 
@@ -377,6 +395,7 @@ mod tests {
             .iter()
             .filter(|delivery| delivery.second.is_some())
             .count() as f64;
+
         assert!(
             (lost - 10_000.0).abs() < 3.0 * (100_000.0f64 * 0.1 * 0.9).sqrt(),
             "{lost}"
@@ -397,6 +416,7 @@ mod tests {
                 .filter(|pair| pair[1].first.at < pair[0].first.at)
                 .count()
         };
+
         assert!(overtakes(create_lossy_config(0.0, 0.0)) > 100);
         assert_eq!(
             overtakes(NetworkConfig {
@@ -415,8 +435,10 @@ mod tests {
             latency: Some(Latency::Constant(duration_from_ms(latency))),
             ..LinkOverride::default()
         };
+
         let mut config = create_lossy_config(0.0, 0.0);
         config.overrides = vec![slow(0, 50), slow(0, 70), slow(1, 90)];
+
         for (i, delivery) in simulate_deliveries(config, 10).into_iter().enumerate() {
             let at = SimTime::from_ns(i as u64 * 1_000_000) + duration_from_ms(70);
             let first = Arrival {

@@ -114,6 +114,7 @@ impl Partitions {
         {
             return None;
         }
+
         let id = PartitionId(self.next_id);
         self.next_id += 1;
         self.active.push(Partition {
@@ -121,6 +122,7 @@ impl Partitions {
             shape,
             is_permanent,
         });
+
         Some(id)
     }
 
@@ -159,13 +161,15 @@ impl Partitions {
                 }
             }
         }
+
         let node_ids =
             |component: Vec<NodeIndex>| component.into_iter().map(|index| graph[index]).collect();
         let mut components: Vec<Vec<NodeId>> =
             tarjan_scc(&graph).into_iter().map(node_ids).collect();
-        components
-            .iter_mut()
-            .for_each(|component| component.sort_unstable());
+        for component in components.iter_mut() {
+            component.sort_unstable();
+        }
+
         components.sort_unstable_by(|a, b| b.len().cmp(&a.len()).then_with(|| a.cmp(b)));
         components
     }
@@ -175,6 +179,7 @@ impl Shape {
     pub(crate) fn create_group_partition(groups: &[Vec<NodeId>]) -> Option<Self> {
         let mut members = groups.concat();
         members.sort_unstable();
+
         if members.windows(2).any(|pair| pair[0] == pair[1]) {
             let shape = Shape::OverlappingGroups(groups.chunks(1).map(Groups::new).collect());
             members.dedup();
@@ -185,6 +190,7 @@ impl Shape {
             };
             return members.iter().any(loses_link).then_some(shape);
         }
+
         let has_two_groups = groups.iter().filter(|group| !group.is_empty()).count() >= 2;
         has_two_groups.then(|| Shape::Groups {
             nodes: Groups::new(groups),
@@ -206,7 +212,8 @@ impl Shape {
         nodes: &[Vec<NodeId>; 2],
         clients: &[Vec<ClientId>; 2],
     ) -> Option<Self> {
-        let ([inside, outside], [near, far]) = (nodes, clients);
+        let [inside, outside] = nodes;
+        let [near, far] = clients;
         let has_outer_end = !(outside.is_empty() && far.is_empty());
         let has_link =
             !inside.is_empty() && has_outer_end || !near.is_empty() && !outside.is_empty();
@@ -225,8 +232,10 @@ impl Shape {
             PartialPartition::Chain | PartialPartition::Ring => 3,
             PartialPartition::Mesh => 5,
         };
+
         let positions: Vec<Vec<NodeId>> = order.iter().map(|node| vec![*node]).collect();
-        let (positions, count) = (Groups::new(&positions), order.len() as u32);
+        let positions = Groups::new(&positions);
+        let count = order.len() as u32;
         (count >= min_nodes).then_some(Shape::PartialPartition {
             positions,
             count,
@@ -371,6 +380,7 @@ mod tests {
             Shape::create_one_way_partition(to_node_ids(&[1]), to_node_ids(&[1])),
             None
         );
+
         let shape = create_two_group_partition([&[0], &[1]]).unwrap();
         assert!(partitions.begin_partition(shape.clone(), true).is_some());
         assert_eq!(

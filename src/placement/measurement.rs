@@ -76,7 +76,11 @@ pub fn measure_placement(experiment: &PlacementExperiment) -> PlacementMeasureme
     let joining = experiment.create_server(count);
     let total_weight: f64 = servers.iter().map(|server| f64::from(server.weight)).sum();
     let stored = settings.keys as f64 * f64::from(replicas);
-    let (mut moved, mut needed_leave, mut variance, mut max_load) = ([0.0; 2], 0.0, 0.0, 0.0);
+    let mut moved = [0.0; 2];
+    let mut needed_leave = 0.0;
+    let mut variance = 0.0;
+    let mut max_load = 0.0;
+
     for trial in 0..trials {
         let salt = hash_pair(settings.salt, u64::from(trial));
         let before = Placement::new(PlacementSettings { salt, ..settings }, servers.clone());
@@ -98,16 +102,19 @@ pub fn measure_placement(experiment: &PlacementExperiment) -> PlacementMeasureme
         needed_leave += f64::from(leaving.weight) / total_weight;
         moved = [0, 1].map(|change| moved[change] + copied[change] as f64 / stored);
     }
+
     let mean = |sum: f64| sum / f64::from(trials);
     let has_closed_form =
         replicas == 1 && experiment.weights.iter().all(|one| *one == joining.weight);
     let expected = has_closed_form.then(|| calculate_closed_forms(settings, count, joining.weight));
     let needed_join = f64::from(joining.weight) / (total_weight + f64::from(joining.weight));
+
     let share = |change: usize, needed| MeasuredShare {
         measured: mean(moved[change]),
         expected: expected.map(|expected| expected[change]),
         needed,
     };
+
     PlacementMeasurement {
         join: share(0, needed_join),
         leave: share(1, mean(needed_leave)),
@@ -124,15 +131,19 @@ fn count_replicas(
     after: &[Placement; 2],
     experiment: &PlacementExperiment,
 ) -> (Vec<u64>, [u64; 2]) {
-    let (mut keys_by_server, mut copied) = (vec![0; experiment.servers as usize], [0; 2]);
+    let mut keys_by_server = vec![0; experiment.servers as usize];
+    let mut copied = [0; 2];
     for key in 0..experiment.settings.keys {
         let old = before.find_replicas(key, experiment.replicas as usize);
-        old.iter().for_each(|id| keys_by_server[*id as usize] += 1);
+        for id in old.iter() {
+            keys_by_server[*id as usize] += 1;
+        }
         for (placement, copied) in after.iter().zip(&mut copied) {
             let new = placement.find_replicas(key, experiment.replicas as usize);
             *copied += new.iter().filter(|id| !old.contains(id)).count() as u64;
         }
     }
+
     (keys_by_server, copied)
 }
 
@@ -141,6 +152,7 @@ fn calculate_closed_forms(settings: PlacementSettings, servers: u32, weight: u32
     let n = f64::from(servers);
     // With an ideal hash, the number of keys on a server has a binomial distribution.
     let of_keys = (n - 1.0) / settings.keys as f64;
+
     // The arcs of a server's V points have the distribution Beta(V, (n - 1) V).
     let of_ring = (n - 1.0) / (n * f64::from(settings.virtual_nodes) * f64::from(weight) + 1.0);
     match settings.method {

@@ -145,6 +145,7 @@ impl Placement {
             settings.keys > 0 && settings.virtual_nodes > 0,
             "a placement needs keys and virtual nodes"
         );
+
         let lookup = match settings.method {
             PlacementMethod::Modulo => {
                 let add = |sum: &mut u64, server: &Server| {
@@ -165,6 +166,7 @@ impl Placement {
             },
             PlacementMethod::Ranges => Lookup::Ranges(ranges.rebalance(settings.keys, &servers)),
         };
+
         Placement {
             settings,
             servers,
@@ -247,12 +249,14 @@ impl Placement {
             }
             Lookup::Ranges(_) => {
                 let block = u128::from(key) * BLOCKS / u128::from(self.settings.keys);
-                let (first, hash) = (self.find_first_position(key), self.hash_key(block as u64));
+                let first = self.find_first_position(key);
+                let hash = self.hash_key(block as u64);
                 order.sort_by_cached_key(|at| {
                     (*at != first, rank_server(hash, &self.servers[*at], false))
                 });
             }
         }
+
         order.into_iter()
     }
 

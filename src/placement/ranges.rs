@@ -19,10 +19,12 @@ impl RangeTable {
     /// placement with these shares moves fewer keys.
     pub(super) fn rebalance(&self, keys: u64, servers: &[Server]) -> RangeTable {
         let mut missing = self.calculate_shares(keys, servers);
-        let (mut kept, mut free) = (Vec::new(), Vec::new());
+        let mut kept = Vec::new();
+        let mut free = Vec::new();
         if self.0.is_empty() {
             free.push(0..keys);
         }
+
         for (range, server) in &self.0 {
             let end = missing
                 .get_mut(server)
@@ -30,8 +32,10 @@ impl RangeTable {
             kept.push((range.start..end, *server));
             free.push(end..range.end);
         }
+
         let mut receivers = missing.into_iter();
-        let (mut server, mut missing) = (0, 0);
+        let mut server = 0;
+        let mut missing = 0;
         for mut range in free {
             while !range.is_empty() {
                 if missing == 0 {
@@ -42,6 +46,7 @@ impl RangeTable {
                 range.start = end;
             }
         }
+
         kept.retain(|(range, _)| !range.is_empty());
         kept.sort_unstable_by_key(|(range, _)| range.start);
         kept.dedup_by(|(next, next_server), (range, server)| {
@@ -49,6 +54,7 @@ impl RangeTable {
             range.end = if is_same { next.end } else { range.end };
             is_same
         });
+
         RangeTable(kept)
     }
 
@@ -56,9 +62,10 @@ impl RangeTable {
     /// their share.
     fn calculate_shares(&self, keys: u64, servers: &[Server]) -> BTreeMap<u32, u64> {
         let mut stored: BTreeMap<u32, u64> = BTreeMap::new();
-        self.0
-            .iter()
-            .for_each(|(range, id)| *stored.entry(*id).or_default() += range.end - range.start);
+        for (range, id) in &self.0 {
+            *stored.entry(*id).or_default() += range.end - range.start;
+        }
+
         let total: u128 = servers.iter().map(|server| u128::from(server.weight)).sum();
         let weigh = |server: &Server| u128::from(keys) * u128::from(server.weight);
         let mut shares: BTreeMap<u32, u64> = servers
@@ -70,11 +77,13 @@ impl RangeTable {
             .filter(|server| weigh(server) % total > 0)
             .map(|server| server.id)
             .collect();
+
         rounded.sort_by_key(|id| stored.get(id).is_none_or(|stored| *stored <= shares[id]));
         rounded.truncate((keys - shares.values().sum::<u64>()) as usize);
-        rounded
-            .into_iter()
-            .for_each(|id| *shares.entry(id).or_default() += 1);
+
+        for id in rounded {
+            *shares.entry(id).or_default() += 1;
+        }
         shares
     }
 }

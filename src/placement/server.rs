@@ -37,6 +37,7 @@ impl Server {
         let Some(topology) = topology else {
             return Server::new(node.0);
         };
+
         let own = topology.find_place_of_node(node);
         // The number of a zone is the position of the first place in that zone.
         let [region, zone, rack] = PlaceLevel::ALL.map(|level| {
@@ -50,6 +51,7 @@ impl Server {
                 .position(|place| enclose(place) == enclose(own))
                 .unwrap_or(0) as u32
         });
+
         Server {
             region,
             zone,
@@ -91,11 +93,12 @@ impl Server {
                 zone,
                 zone && other.rack == self.rack,
             ];
-            counts
-                .iter_mut()
-                .zip(shares)
-                .for_each(|(count, is_shared)| *count += u32::from(is_shared));
+
+            for (count, is_shared) in counts.iter_mut().zip(shares) {
+                *count += u32::from(is_shared);
+            }
         }
+
         counts
     }
 }

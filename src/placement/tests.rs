@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::PlacementMethod::{ConsistentHashing, Modulo, Ranges, Rendezvous};
 use super::*;
+use crate::base::check_property;
 
 const KEYS: u64 = 6_000;
 
@@ -29,12 +30,14 @@ fn measurements_match_the_closed_forms() {
             ..PlacementExperiment::new(settings, servers)
         };
         let found = measure_placement(&experiment);
+
         for share in [found.join, found.leave] {
             assert!(
                 (share.measured / share.expected.unwrap() - 1.0).abs() < 0.05,
                 "{method}: {found:?}"
             );
         }
+
         let expected = found.expected_deviation.unwrap();
         assert!(
             (found.deviation - expected).abs() <= 0.2 * expected,
@@ -85,6 +88,7 @@ fn replicas_prefer_other_hosts_zones_and_racks() {
             .in_rack(id / 4)
             .on_host(id / 2)
     };
+
     for method in PlacementMethod::ALL {
         let placement = create_placement(method, (0..24).map(server));
         for key in (0..KEYS).step_by(50) {
@@ -99,6 +103,7 @@ fn replicas_prefer_other_hosts_zones_and_racks() {
                 assert_eq!(found[0], placement.find_server(key));
             }
         }
+
         assert_eq!(placement.find_replicas(0, 99).len(), 24);
     }
 }
@@ -130,6 +135,7 @@ fn ranges_move_the_least_possible(clusters: Vec<[u8; 4]>) -> bool {
         if servers.is_empty() {
             return true;
         }
+
         let next = placement.with_servers(servers.clone());
         let before = std::mem::replace(&mut placement, next);
         servers.iter().all(|server| {
@@ -138,7 +144,8 @@ fn ranges_move_the_least_possible(clusters: Vec<[u8; 4]>) -> bool {
                     .filter(|key| one.find_server(*key) == server.id)
                     .collect()
             };
-            let (old, new): (BTreeSet<u64>, BTreeSet<u64>) = (list(&before), list(&placement));
+            let old: BTreeSet<u64> = list(&before);
+            let new: BTreeSet<u64> = list(&placement);
             let fair = keys as f64 * f64::from(server.weight) / f64::from(total);
             (new.len() as f64 - fair).abs() < 1.0 && (old.is_subset(&new) || new.is_subset(&old))
         })
@@ -147,5 +154,8 @@ fn ranges_move_the_least_possible(clusters: Vec<[u8; 4]>) -> bool {
 
 #[test]
 fn ranges_stay_balanced_and_move_the_least_possible() {
-    quickcheck::quickcheck(ranges_move_the_least_possible as fn(Vec<[u8; 4]>) -> bool);
+    check_property(
+        100,
+        ranges_move_the_least_possible as fn(Vec<[u8; 4]>) -> bool,
+    );
 }

@@ -85,6 +85,7 @@ impl AbstractState {
             .iter()
             .zip(&other.positions)
             .map(|(own, position)| own.cmp(position));
+
         let common = hash_value((self.role, other.role, self.terms[0].cmp(&other.terms[0])));
         let details = [
             (0, terms.fold(0, append)),
@@ -92,6 +93,7 @@ impl AbstractState {
             (other.flags, positions.fold(0, append)),
             (0, 0),
         ];
+
         details.map(|details| hash_value((common, details)))
     }
 }
@@ -107,7 +109,7 @@ fn pad_with_zeros<const N: usize>(numbers: [u64; N]) -> [u64; 3] {
         assert!(
             N <= 3,
             "an abstract state has at most three terms and three positions"
-        )
+        );
     };
     std::array::from_fn(|i| numbers.get(i).copied().unwrap_or(0))
 }
@@ -126,12 +128,14 @@ mod tests {
             };
             node(0).hash_views(&node(1))
         };
+
         let original = views("leader", [2, 1], [10, 20]);
         let differences = |other: [u64; 4]| {
             (0..4)
                 .filter(|i| original[*i] != other[*i])
                 .collect::<Vec<_>>()
         };
+
         assert_eq!(original, views("leader", [9, 4], [11, 12]));
         assert_eq!(
             differences(views("follower", [2, 1], [10, 20])),

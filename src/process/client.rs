@@ -80,21 +80,29 @@ pub type ClientContext<'a, P> = dyn ClientHost<P> + 'a;
 pub trait ClientHost<P: Process> {
     /// Simulated time.
     fn now(&self) -> SimTime;
+
     /// Id of this client.
     fn id(&self) -> ClientId;
+
     /// Sends `request` to the node `to`.
     fn send(&mut self, to: NodeId, id: RequestId, request: P::Request);
+
     /// Sets `timer`, which fires after the duration `after`. If `timer` is already set, its
     /// deadline changes.
     fn set_timer(&mut self, timer: ClientTimer, after: SimDuration);
+
     /// Cancels `timer`.
     fn cancel_timer(&mut self, timer: ClientTimer);
+
     /// Returns the next random number for the choice of nodes and for back-off.
     fn draw_random_number(&mut self) -> u64;
+
     /// Returns the next random number for the choice of operations.
     fn draw_random_workload_number(&mut self) -> u64;
+
     /// Appends an event to the history.
     fn record(&mut self, event: history::Event);
+
     /// Returns true if the client should pause again instead of starting an operation
     /// (`clients.calm_share`).
     fn skips_operation(&mut self) -> bool {

@@ -16,10 +16,13 @@ pub type Context<'a, P> = dyn ProcessHost<P> + 'a;
 pub trait ProcessHost<P: Process> {
     /// The time on the clock of this node.
     fn now(&self) -> SimTime;
+
     /// Id of this node.
     fn id(&self) -> NodeId;
+
     /// Sends `message` to the node `to`.
     fn send_message(&mut self, to: NodeId, message: P::Message, when: SendTiming);
+
     /// Sends `message` to each node of `receivers`. The effect is that of a `send_message` call for
     /// each node, but the engine needs less time while no link has a fault.
     fn send_to_each(&mut self, receivers: &[NodeId], message: &P::Message, when: SendTiming) {
@@ -27,23 +30,32 @@ pub trait ProcessHost<P: Process> {
             self.send_message(*to, message.clone(), when);
         }
     }
+
     /// Sends a response when the records of all earlier `persist` calls are durable.
     fn reply(&mut self, client: ClientId, id: RequestId, response: P::Response);
+
     /// Appends `record` to `journal`. If `barrier` is set, later messages wait until the record is
     /// durable.
     fn write_record(&mut self, journal: JournalId, record: P::Record, barrier: bool) -> Ticket;
+
     /// Replaces all records of `journal` atomically.
     fn compact_journal(&mut self, journal: JournalId, records: Vec<P::Record>) -> Ticket;
+
     /// Sets `timer`, which fires when the clock of the node has advanced by `after`.
     fn set_timer(&mut self, timer: P::Timer, after: SimDuration);
+
     /// Cancels `timer`.
     fn cancel_timer(&mut self, timer: P::Timer);
+
     /// Returns the next random number of the node.
     fn draw_random_number(&mut self) -> u64;
+
     /// Returns false if no monitor needs observations.
     fn has_monitors(&self) -> bool;
+
     /// Reports an observation to the monitors.
     fn observe(&mut self, observation: P::Observation);
+
     /// Reports that the node has reached a critical moment, at which a scenario can inject faults.
     /// `peer` is the other node that is involved, such as the candidate that received a vote.
     fn report_moment(&mut self, moment: &'static Moment, peer: Option<NodeId>) {

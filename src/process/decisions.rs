@@ -129,6 +129,7 @@ impl RandomDraws {
             .derive_loss_burst_rng()
             .skip_draws(nth)
             .next_u64();
+
         self.script
             .get(&RandomDrawId::Weather { link, nth })
             .copied()
@@ -142,6 +143,7 @@ impl RandomDraws {
         let Some(Some(stream)) = self.streams[purpose].get_mut(index) else {
             return self.create_random_stream_and_draw(name);
         };
+
         let seeded = stream.next_u64();
         if self.script.is_empty() {
             seeded
@@ -203,7 +205,8 @@ pub(crate) struct MessageRandomDraws<'a> {
 
 impl SkipAhead for MessageRandomDraws<'_> {
     fn skip_draws(&self, draws: u32) -> Self {
-        let (seeded, draw) = (self.seeded.skip_draws(draws), self.draw.wrapping_add(draws));
+        let seeded = self.seeded.skip_draws(draws);
+        let draw = self.draw.wrapping_add(draws);
         MessageRandomDraws {
             seeded,
             draw,
@@ -224,6 +227,7 @@ impl Draw for MessageRandomDraws<'_> {
             ..
         } = *self;
         self.draw = self.draw.wrapping_add(1);
+
         self.script
             .get(&RandomDrawId::Message {
                 link,
@@ -267,7 +271,9 @@ mod tests {
             all.extend((0..3).map(|_| stream.next_u64()));
             all
         };
-        let (plain, scripted) = (words(plain), words(scripted));
+
+        let plain = words(plain);
+        let scripted = words(scripted);
         let changed: Vec<usize> = (0..6).filter(|&i| plain[i] != scripted[i]).collect();
         assert_eq!(changed, [1, 3, 4]);
         assert_eq!((scripted[1], scripted[3], scripted[4]), (77, 76, 78));

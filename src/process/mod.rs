@@ -46,18 +46,25 @@ use crate::history::Value;
 pub trait Process: Sized {
     /// Settings of the cluster.
     type Config;
+
     /// Messages between nodes.
     type Message: Payload;
+
     /// Records on the disk.
     type Record: Payload;
+
     /// Requests from clients.
     type Request: Payload;
+
     /// Responses to clients.
     type Response: Payload;
+
     /// Admin commands, such as membership changes.
     type Admin: Payload;
+
     /// Observations for the monitors.
     type Observation: Clone + Debug;
+
     /// Timers. If a process sets the same timer again, only the deadline changes.
     type Timer: Copy + Eq + Hash + Debug;
 
@@ -208,6 +215,7 @@ impl<R> Boot<R> {
             });
             Some((inner(*id)?, claimed.collect()))
         });
+
         Boot {
             kind: self.kind,
             incarnation: self.incarnation,

@@ -60,6 +60,7 @@ impl fmt::Display for Quorum {
             members,
             needed,
         } = self;
+
         match members.len() {
             0 => write!(f, "{needed} of the {role}, and there are none"),
             1 if *needed == 1 => write!(f, "the {} {}", role.trim_end_matches('s'), members[0]),

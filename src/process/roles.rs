@@ -184,7 +184,8 @@ impl RoleNodes {
     /// Converts the number of a node within its role to a node id of the cluster. `role` is 0 or 1.
     #[track_caller]
     fn cluster_node_id(&self, role: usize, node: NodeId) -> NodeId {
-        let (count, name) = (self.counts[role], self.names[role]);
+        let count = self.counts[role];
+        let name = self.names[role];
         assert!(
             node.0 < count,
             "the role has no node {node}: there are {count} {name}"
@@ -206,21 +207,26 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload>
     fn wrap_message(&self, inner: A::Message) -> Either<A::Message, B::Message> {
         Either::First(inner)
     }
+
     fn wrap_record(&self, inner: A::Record) -> Either<A::Record, B::Record> {
         Either::First(inner)
     }
+
     fn wrap_timer(&self, inner: A::Timer) -> Either<A::Timer, B::Timer> {
         Either::First(inner)
     }
+
     fn wrap_response(&self, inner: A::Response) -> Either<A::Response, B::Response> {
         Either::First(inner)
     }
+
     fn wrap_observation(
         &self,
         inner: A::Observation,
     ) -> Option<Either<A::Observation, B::Observation>> {
         Some(Either::First(inner))
     }
+
     fn receiving_node(&self, to: NodeId, message: &A::Message) -> NodeId {
         self.0
             .cluster_node_id(usize::from(matches!(message, Call::Request(..))), to)
@@ -233,27 +239,34 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload>
     fn wrap_message(&self, inner: B::Message) -> Either<A::Message, B::Message> {
         Either::Second(inner)
     }
+
     fn wrap_record(&self, inner: B::Record) -> Either<A::Record, B::Record> {
         Either::Second(inner)
     }
+
     fn wrap_timer(&self, inner: B::Timer) -> Either<A::Timer, B::Timer> {
         Either::Second(inner)
     }
+
     fn wrap_response(&self, inner: B::Response) -> Either<A::Response, B::Response> {
         Either::Second(inner)
     }
+
     fn wrap_observation(
         &self,
         inner: B::Observation,
     ) -> Option<Either<A::Observation, B::Observation>> {
         Some(Either::Second(inner))
     }
+
     fn to_cluster_node_id(&self, inner: NodeId) -> NodeId {
         self.0.cluster_node_id(1, inner)
     }
+
     fn to_nested_node_id(&self, outer: NodeId) -> NodeId {
         NodeId(outer.0 - self.0.counts[0])
     }
+
     fn route_response(
         &self,
         client: ClientId,
@@ -319,6 +332,7 @@ fn quorums_within_role<P: Process>(available: &[(NodeId, &P)], default: Quorum) 
         let majorities: Vec<Quorum> = sets
             .map(|set| Quorum::majority(default.role, set))
             .collect();
+
         if majorities.is_empty() {
             vec![default]
         } else {
@@ -366,6 +380,7 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Proces
                 B::start(&second.config, boot, ctx)
             }))
         };
+
         TwoRoles { process, nodes }
     }
 
@@ -379,12 +394,13 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Proces
             self.is_back_end(),
             "{from} sent a message for the other role"
         );
+
         let in_second = |from: NodeId| NodeId(from.0 - self.nodes.counts[0]);
         match message {
             Either::First(Call::Request(id, request)) => {
                 let client = Self::client_id_of_node(from);
                 self.run_back_end_handler(ctx, |process, ctx| {
-                    process.on_request(client, id, request, ctx)
+                    process.on_request(client, id, request, ctx);
                 });
             }
             Either::First(message) => {
@@ -394,13 +410,13 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Proces
                     from
                 };
                 self.run_front_end_handler(ctx, |process, ctx| {
-                    process.on_message(from, message, ctx)
+                    process.on_message(from, message, ctx);
                 });
             }
             Either::Second(message) => {
                 let from = in_second(from);
                 self.run_back_end_handler(ctx, |process, ctx| {
-                    process.on_message(from, message, ctx)
+                    process.on_message(from, message, ctx);
                 });
             }
         }
@@ -425,21 +441,23 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Proces
         request: Self::Request,
         ctx: &mut Context<Self>,
     ) {
-        let (node, role) = (ctx.id(), self.nodes.names[usize::from(self.is_back_end())]);
+        let node = ctx.id();
+        let role = self.nodes.names[usize::from(self.is_back_end())];
         let is_for_role = matches!(request, Either::Second(_)) == self.is_back_end();
         assert!(
             is_for_role,
             "{from} sent a request of another role to {node}, one of the {role}"
         );
+
         match request {
             Either::First(request) => {
                 self.run_front_end_handler(ctx, |process, ctx| {
-                    process.on_request(from, id, request, ctx)
+                    process.on_request(from, id, request, ctx);
                 });
             }
             Either::Second(request) => {
                 self.run_back_end_handler(ctx, |process, ctx| {
-                    process.on_request(from, id, request, ctx)
+                    process.on_request(from, id, request, ctx);
                 });
             }
         }
@@ -500,13 +518,16 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Proces
             names,
             counts: nodes,
         } = available.first()?.1.nodes;
-        let (mut first, mut second) = (Vec::new(), Vec::new());
+        let mut first = Vec::new();
+        let mut second = Vec::new();
+
         for (node, state) in available {
             match &state.process {
                 Either::First(process) => first.push((*node, process)),
                 Either::Second(process) => second.push((NodeId(node.0 - nodes[0]), process)),
             }
         }
+
         let all = |role: usize| (0..nodes[role]).map(NodeId).collect();
         let mut quorums = quorums_within_role(
             &first,
@@ -516,13 +537,14 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Proces
                 needed: 1,
             },
         );
+
         for mut quorum in quorums_within_role(&second, Quorum::majority(names[1], all(1))) {
-            quorum
-                .members
-                .iter_mut()
-                .for_each(|node| node.0 += nodes[0]);
+            for node in &mut quorum.members {
+                node.0 += nodes[0];
+            }
             quorums.push(quorum);
         }
+
         Some(quorums)
     }
 
@@ -598,27 +620,35 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Client
     fn now(&self) -> SimTime {
         self.0.now()
     }
+
     fn id(&self) -> ClientId {
         self.0.id()
     }
+
     fn send(&mut self, to: NodeId, id: RequestId, request: A::Request) {
         self.0.send(to, id, Either::First(request));
     }
+
     fn set_timer(&mut self, timer: ClientTimer, after: SimDuration) {
         self.0.set_timer(timer, after);
     }
+
     fn cancel_timer(&mut self, timer: ClientTimer) {
         self.0.cancel_timer(timer);
     }
+
     fn draw_random_number(&mut self) -> u64 {
         self.0.draw_random_number()
     }
+
     fn draw_random_workload_number(&mut self) -> u64 {
         self.0.draw_random_workload_number()
     }
+
     fn skips_operation(&mut self) -> bool {
         self.0.skips_operation()
     }
+
     fn record(&mut self, event: history::Event) {
         self.0.record(event);
     }

@@ -15,30 +15,37 @@ pub trait OutputWrapper<P: Process, Q: Process> {
     fn wrap_record(&self, inner: Q::Record) -> P::Record;
     fn wrap_timer(&self, inner: Q::Timer) -> P::Timer;
     fn wrap_response(&self, inner: Q::Response) -> P::Response;
+
     /// `None` discards the observation.
     fn wrap_observation(&self, inner: Q::Observation) -> Option<P::Observation>;
+
     /// Converts a journal id of the inner process to a journal id of the outer process. A process
     /// that calls `compact` needs its own journal, because `compact` replaces all records.
     fn to_outer_journal_id(&self, inner: JournalId) -> JournalId {
         inner
     }
+
     /// Converts a node id of the inner process to an id of the cluster.
     fn to_cluster_node_id(&self, inner: NodeId) -> NodeId {
         inner
     }
+
     /// Returns the cluster-wide id of the node that receives `message`.
     fn receiving_node(&self, to: NodeId, message: &Q::Message) -> NodeId {
         let _ = message;
         self.to_cluster_node_id(to)
     }
+
     /// Converts a node id of the cluster to an id of the inner process.
     fn to_nested_node_id(&self, outer: NodeId) -> NodeId {
         outer
     }
+
     /// Returns true if a monitor needs the events that the inner process reports.
     fn has_monitors(&self) -> bool {
         true
     }
+
     /// Chooses the receiver when the inner process sends a response.
     fn route_response(
         &self,

@@ -36,6 +36,7 @@ impl<P: Process<Request = KvRequest, Response = KvResponse>> Service<P> for KvSe
             Operation::Cas { key, old, new } => KvOp::Cas { key, old, new },
             Operation::Propose { .. } => unreachable!("`Propose` is for single-decree Paxos"),
         };
+
         KvRequest::Propose(KvCommand {
             session: SessionId(session),
             sequence,

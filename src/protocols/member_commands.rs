@@ -71,18 +71,21 @@ pub(super) fn check_member_command(
              {count}"
         )
     };
+
     if command.nodes == 1 {
         return problem(
             "a cluster of one node has no other members".to_owned(),
             "nodes",
         );
     }
+
     if name == "remove" && nodes.is_empty() && command.nodes as usize <= MIN_MEMBERS {
         return problem(too_few(command.nodes), "nodes");
     }
     if !command.has_fixed_members {
         return None;
     }
+
     let names_all_members = (0..members).all(|node| nodes.contains(&NodeId(node)));
     let message = match (name, nodes) {
         ("add" | "add-learner", [node]) if is_member(*node) => {
@@ -112,6 +115,7 @@ pub(super) fn check_member_command(
         }
         _ => return None,
     };
+
     problem(message, members_key)
 }
 

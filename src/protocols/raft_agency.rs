@@ -46,6 +46,7 @@ impl Consensus for Raft<AgencyStore> {
             check_quorum: true,
             ..RaftConfig::with_node_count(config.agents)
         };
+
         Raft::start_with_machine(&config, store, boot, ctx)
     }
 

@@ -54,6 +54,7 @@ pub(super) fn check_election_timeout(
         "no {role} can be elected: a vote takes at least {vote} (two messages and the syncs), \
          and a candidate waits at most {longest} ({factor}`{key}`)"
     );
+
     (round_trip >= limit).then(|| KeyProblem::new(key, message).conflicting_with(slowest_key))
 }
 
@@ -89,6 +90,7 @@ pub(super) fn check_quorum_grid(
         let message = format!("in this grid, a quorum of this phase is {row_or_column}");
         Some(KeyProblem::new(key, message).conflicting_with("grid_rows"))
     };
+
     let keys = [
         ("phase1_quorum", PaxosPhase::One),
         ("phase2_quorum", PaxosPhase::Two),

@@ -163,7 +163,8 @@ impl<S: StateMachine + 'static> GroupProtocol<S> for PrimarySecondary<Replica<S>
     const HAS_OWN_QUORUMS: bool = true;
 
     fn create_config(config: &Config) -> ClusterConfig<RaftConfig> {
-        let (min, max) = (config.election_timeout_min, config.election_timeout_max);
+        let min = config.election_timeout_min;
+        let max = config.election_timeout_max;
         let is_stale = config.reads == ReadMode::Stale;
         let replicas = primary_secondary::Config {
             supervisors: config.replicas,
@@ -190,6 +191,7 @@ impl<S: StateMachine + 'static> GroupProtocol<S> for PrimarySecondary<Replica<S>
             ..primary_secondary::Config::from_settings(&Settings::default(), 0, &[])
         };
         let supervisors = Raft::create_supervisor_protocol_config(&replicas);
+
         ClusterConfig {
             replicas,
             group: RaftConfig {

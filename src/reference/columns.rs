@@ -13,12 +13,14 @@ pub fn align_columns(rows: &[Vec<impl AsRef<str>>], indent: usize, max_width: us
             .max()
             .unwrap_or(0)
     };
+
     let widths: Vec<usize> = (0..count).map(width).collect();
     let mut text = String::new();
     for row in rows {
         let Some((last, others)) = row.split_last() else {
             continue;
         };
+
         let mut start = " ".repeat(indent);
         start.extend(
             others
@@ -26,6 +28,7 @@ pub fn align_columns(rows: &[Vec<impl AsRef<str>>], indent: usize, max_width: us
                 .zip(&widths)
                 .map(|(cell, width)| format!("{:<width$}  ", cell.as_ref())),
         );
+
         let column = start.chars().count();
         for line in wrap_text(
             last.as_ref(),
@@ -36,6 +39,7 @@ pub fn align_columns(rows: &[Vec<impl AsRef<str>>], indent: usize, max_width: us
             start = " ".repeat(column);
         }
     }
+
     text
 }
 
@@ -57,11 +61,12 @@ fn wrap_text(text: &str, width: usize) -> Vec<String> {
         match lines.last_mut() {
             Some(row) if row.is_empty() => row.push_str(word),
             Some(row) if row.chars().count() + 1 + word.chars().count() <= width => {
-                row.extend([" ", word])
+                row.extend([" ", word]);
             }
             _ => lines.push(word.to_owned()),
         }
     }
+
     lines
 }
 
@@ -81,6 +86,7 @@ mod tests {
         assert_eq!(found[0], "  a    one");
         assert!(found[1].starts_with("  bcd  word word") && found[1].len() <= MAX_WIDTH);
         assert!(found[2].starts_with("       word"));
+
         let long = align_columns(&[row(["a", &"word ".repeat(30)])], 2, usize::MAX);
         assert_eq!((long.lines().count(), long.len()), (1, 2 + 1 + 2 + 149 + 1));
         assert_eq!(shorten_text_to_line("short"), "short");

@@ -69,6 +69,7 @@ impl Reference {
         if let Some(example) = names.iter().find_map(|name| find_example_value(name)) {
             return example.to_owned();
         }
+
         let first =
             |valid_names: &[&str]| format!("\"{}\"", valid_names.first().unwrap_or(&"none"));
         match (key.kind, key.default) {
@@ -134,6 +135,7 @@ impl Reference {
         let crash_when = |target: &str, moment: &str| {
             format!("[[faults]]\nkind = \"crash\"\ntarget = \"{target}\"\nwhen = \"{moment}\"\n")
         };
+
         Some(match topic {
             Topic::Section(entry) => self.create_section_example(entry),
             Topic::Key(entry, key) => self.create_key_example(entry, key),
@@ -147,6 +149,7 @@ impl Reference {
                 // The key `levels` enables the check of a consistency level.
                 let level = ConsistencyPromise::from_name(check.name);
                 let levels = level.map(|_| format!("[check]\nlevels = [\"{}\"]\n\n", check.name));
+
                 // Replicas converge only after the clients stop, so the example sets
                 // `clients.until`.
                 let is_convergence = level == Some(ConsistencyPromise::Convergence);
@@ -159,6 +162,7 @@ impl Reference {
                     "[expect]\nverdict = \"invalid\"\ncheck = \"{}\"\n",
                     check.name
                 );
+
                 format!("{clients}{}{expect}", levels.unwrap_or_default())
             }
             Topic::Message(_, kind) => fault("drop", format!("message = \"{kind}\"\n")),
@@ -220,11 +224,13 @@ impl Reference {
                     "nodes" | "since" => "set",
                     _ => "",
                 };
+
                 let required = entry
                     .section
                     .keys
                     .iter()
                     .filter(|other| other.name == required);
+
                 format!(
                     "{}\n{}{line}\n",
                     entry.header(),
@@ -267,6 +273,7 @@ impl Reference {
                 section.keys.iter().filter(|key| names.contains(&key.name)),
             )
         };
+
         if section == TOPOLOGY.name {
             let required = if ["column", "matrix_is"].contains(&key) {
                 "matrix"
@@ -278,6 +285,7 @@ impl Reference {
                 lines(&TOPOLOGY, &["nodes", required, key])
             );
         }
+
         let nodes = lines(&TOPOLOGY, &["nodes"]);
         let route = lines(&ROUTE_SECTION, &["between", "latency", key]);
         format!("[{}]\n{nodes}\n[[{section}]]\n{route}", TOPOLOGY.name)
@@ -294,6 +302,7 @@ impl Reference {
         } else {
             "\n[expect]\nverdict = \"invalid\"\n"
         };
+
         self.create_fault_example(kind, key) + expect
     }
 
@@ -313,9 +322,11 @@ impl Reference {
             .keys
             .iter()
             .find(|key| key.kind == KeyKind::Name(ScenarioItem::Message));
+
         let has_message =
             key.is_empty() && !self.list_valid_names(ScenarioItem::Message).is_empty();
         names.extend(message.filter(|_| has_message).map(|key| key.name));
+
         if !kind.is_time_optional || matches!(key, "" | "until") {
             names.push(if ["at", "when"].contains(&key) {
                 key
@@ -323,15 +334,18 @@ impl Reference {
                 "every"
             });
         }
+
         if !key.is_empty() && key != SECTION.keys[0].name && !names.contains(&key) {
             names.push(key);
         }
+
         let find = |name: &str| {
             kind.keys
                 .iter()
                 .chain(SECTION.keys)
                 .find(|key| key.name == name)
         };
+
         let keys = names.iter().filter_map(|name| find(name));
         let lines = self.format_example_lines(&join_key_path(SECTION.name, kind.name), keys);
         format!("[[{}]]\nkind = \"{}\"\n{lines}", SECTION.name, kind.name)

@@ -49,6 +49,7 @@ impl Reference {
             if topics[..i].iter().any(|other| is_same(&other)) {
                 continue;
             }
+
             let names: Vec<String> = topics[i..]
                 .iter()
                 .filter(is_same)
@@ -59,8 +60,10 @@ impl Reference {
             } else {
                 names.join(", ")
             };
+
             blocks.push(self.describe_topic(&heading, topic));
         }
+
         blocks.join("\n")
     }
 
@@ -77,14 +80,17 @@ impl Reference {
             };
             text += &heading_line(&heading, extract_first_sentence(section.doc));
             text += &format_key_rows(section.keys);
+
             if section.name == SECTION.name {
                 for kind in list_schedulable_fault_kinds() {
                     text += &heading_line(&format!("  kind = \"{}\"", kind.name), kind.doc);
                     text += &format_key_rows(kind.keys);
                 }
             }
+
             text.push('\n');
         }
+
         text
     }
 
@@ -160,6 +166,7 @@ impl Reference {
                 &remove_link_addresses(parse_documentation_table_row(row).1),
             ),
         };
+
         let label = if matches!(topic, Topic::Preset(_)) {
             "settings of the preset"
         } else {
@@ -173,6 +180,7 @@ impl Reference {
                     .map(|line| format!("{:INDENT$}{line}\n", ""));
                 format!("\n{:INDENT$}# {label}\n{}", "", lines.collect::<String>())
             });
+
         let heading = wrap_and_indent_paragraph(&format!("{heading}: {what}"), 0);
         format!("{heading}\n{body}{example}")
     }
@@ -189,6 +197,7 @@ impl Reference {
             ("since", key.since.to_owned()),
         ];
         let mut random_faults = self.list_keys_of_random_faults();
+
         if random_faults
             .any(|(entry, other)| entry.section.name == section && other.name == key.name)
         {
@@ -197,6 +206,7 @@ impl Reference {
                 self.describe_protocols_tolerating_fault(key.name),
             ));
         }
+
         if let KeyKind::Latency | KeyKind::DurationOrLatency { .. } = key.kind {
             for (i, (syntax, meaning)) in DISTRIBUTIONS.iter().enumerate() {
                 rows.push((
@@ -205,6 +215,7 @@ impl Reference {
                 ));
             }
         }
+
         format_topic(key.doc, &rows)
     }
 
@@ -219,6 +230,7 @@ impl Reference {
         if let KeyKind::Name(of) | KeyKind::Names(of) = kind {
             return Some(self.list_valid_names(of).join(", "));
         }
+
         let selects_nodes = matches!(
             kind,
             KeyKind::Target | KeyKind::Nodes | KeyKind::NodeGroups | KeyKind::OverlappingNodeGroups
@@ -229,6 +241,7 @@ impl Reference {
             Vec::new()
         };
         let roles: String = roles.iter().map(|role| format!(", role:{role}")).collect();
+
         kind.describe_range().map(|range| range + &roles)
     }
 
@@ -236,6 +249,7 @@ impl Reference {
         let keys: Vec<_> = entry.section.keys.iter().map(format_key_row).collect();
         let mut text = wrap_and_indent_paragraph(entry.section.doc, INDENT) + "\n";
         text += &align_columns(&keys, INDENT, MAX_WIDTH);
+
         if entry.section.name == SECTION.name {
             let rows: Vec<_> = list_schedulable_fault_kinds()
                 .map(|kind| vec![kind.name, kind.doc])
@@ -245,6 +259,7 @@ impl Reference {
                 align_columns(&rows, 2 * INDENT, MAX_WIDTH)
             );
         }
+
         text
     }
 
@@ -262,6 +277,7 @@ impl Reference {
             ("tolerated by", names),
             ("counter", counter),
         ];
+
         format!(
             "{}\n{}",
             format_topic(kind.doc, &facts),
@@ -283,6 +299,7 @@ fn describe_message(protocol: &str, kind: &str) -> String {
         .next()
         .filter(|_| is_shipped)
         .map_or("", |(_, meaning)| meaning);
+
     format!(
         "{meaning} A message of `{protocol}`. Traces and the `message` key of faults use this name."
     )
@@ -313,6 +330,7 @@ fn describe_protocol(protocol: &ProtocolSpec) -> String {
         ("messages", names(ScenarioItem::Message)),
         ("admin", names(ScenarioItem::Command)),
     ];
+
     format_topic(protocol.doc, &rows)
 }
 
@@ -322,6 +340,7 @@ fn format_topic(doc: &str, rows: &[(&str, String)]) -> String {
         .map(|(name, value)| vec![*name, value.as_str()])
         .collect();
     let gap = if rows.is_empty() { "" } else { "\n" };
+
     format!(
         "{}{gap}{}",
         wrap_and_indent_paragraph(doc, INDENT),
@@ -361,6 +380,7 @@ pub(super) fn describe_required_keys(kind: &FaultKind) -> String {
             .collect::<Vec<_>>()
             .join(" + ")
     };
+
     let all: Vec<String> = kind
         .forms
         .iter()
@@ -372,9 +392,11 @@ pub(super) fn describe_required_keys(kind: &FaultKind) -> String {
     } else {
         vec![format!("exactly one of {}", all.join(", "))]
     };
+
     if !kind.is_time_optional {
         needs.push("`at`, `every` or `when`".to_owned());
     }
+
     if needs.is_empty() {
         "no key".to_owned()
     } else {

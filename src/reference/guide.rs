@@ -24,12 +24,14 @@ impl Reference {
                 "{targets}",
                 &format_glossary(["target", "selected nodes"], targets),
             );
+
         for entry in &self.sections {
             text += &self.format_chapter_about_section(entry);
             if entry.section.name == SECTION.name {
                 text += &self.format_fault_chapters();
             }
         }
+
         let is_counter = |name| COUNTERS.iter().any(|counter| counter.names.contains(&name));
         let others = OBSERVATIONS
             .iter()
@@ -40,9 +42,11 @@ impl Reference {
             .list_moments()
             .into_iter()
             .map(|moment| (moment.name, moment.doc));
+
         let levels = self.list_names_in_category(NameCategory::Levels);
         let mut checks = self.list_names_in_category(NameCategory::Checks);
         checks.retain(|check| !levels.contains(check));
+
         let models = self.list_names_in_category(NameCategory::Models);
         text + &CHAPTERS
             .replace(
@@ -69,6 +73,7 @@ impl Reference {
         } else {
             &header
         };
+
         format!(
             "\n## {heading}\n\n{}\n\n{}",
             section.doc,
@@ -86,10 +91,9 @@ impl Reference {
             let default = key
                 .default
                 .map_or(String::new(), |default| format!("`{default}`"));
-            let (kind, range) = (
-                key.kind.name().to_owned(),
-                self.format_value_range(key.kind),
-            );
+            let kind = key.kind.name().to_owned();
+            let range = self.format_value_range(key.kind);
+
             vec![
                 name,
                 kind,
@@ -99,6 +103,7 @@ impl Reference {
                 key.doc.to_owned(),
             ]
         };
+
         let head = ["key", "type", "unit, range", "default", "since", "meaning"];
         format_markdown_table(&head, &keys.iter().map(row).collect::<Vec<_>>())
     }
@@ -110,11 +115,13 @@ impl Reference {
             KeyKind::Name(of) | KeyKind::Names(of) => Some(format!("any {}", of.name())),
             _ => self.describe_value_range(kind),
         };
+
         let unit = match kind {
             // A duration contains its unit, as in `5ms`.
             KeyKind::Duration { .. } | KeyKind::Latency | KeyKind::DurationOrLatency { .. } => None,
             _ => kind.unit_name().map(str::to_owned),
         };
+
         range.into_iter().chain(unit).collect::<Vec<_>>().join(" ")
     }
 
@@ -135,7 +142,10 @@ impl Reference {
             kinds.join(", "),
             keys.join(", ")
         );
-        list_schedulable_fault_kinds().for_each(|kind| text += &self.format_fault_chapter(kind));
+
+        for kind in list_schedulable_fault_kinds() {
+            text += &self.format_fault_chapter(kind);
+        }
         text
     }
 
@@ -145,6 +155,7 @@ impl Reference {
                 [] => "No protocol tolerates this fault".to_owned(),
                 names => format!("Tolerated by {}", names.join(", ")),
             };
+
         let keys = match kind.keys {
             [] => String::new(),
             keys => format!(
@@ -152,11 +163,14 @@ impl Reference {
                 self.format_key_table(&format!("{}.{}", SECTION.name, kind.name), keys)
             ),
         };
+
         let example = self.create_fault_example_with_verdict(kind, "");
-        let (FaultKind { name, doc, .. }, needs) = (kind, describe_required_keys(kind));
+        let FaultKind { name, doc, .. } = kind;
+        let needs = describe_required_keys(kind);
         let counter = find_fault_counter_name(kind)
             .map_or(String::new(), |name| format!(" Counter: `{name}`."));
         let anchor = format!("<a id=\"{name}\"></a>");
+
         format!(
             "\n\
              #### `{name}`\n\
@@ -177,6 +191,7 @@ fn format_protocol_chapter(protocol: &ProtocolSpec) -> String {
         message_kinds,
         ..
     } = protocol;
+
     let list = |words: &[&str]| match words {
         [] => "none".to_owned(),
         words => words
@@ -185,12 +200,14 @@ fn format_protocol_chapter(protocol: &ProtocolSpec) -> String {
             .collect::<Vec<_>>()
             .join(", "),
     };
+
     let names: Vec<&str> = protocol
         .admin_commands
         .iter()
         .map(|command| command.name)
         .collect();
     let checks: Vec<&str> = protocol.checks.iter().map(|check| check.name).collect();
+
     let bugs = match protocol.bugs {
         [] => "The protocol has no planted bugs.\n".to_owned(),
         bugs => format_glossary(
@@ -198,6 +215,7 @@ fn format_protocol_chapter(protocol: &ProtocolSpec) -> String {
             bugs.iter().map(|bug| (bug.name, bug.doc)),
         ),
     };
+
     let commands = protocol
         .admin_commands
         .iter()
@@ -209,8 +227,11 @@ fn format_protocol_chapter(protocol: &ProtocolSpec) -> String {
             format_glossary(["admin command", "meaning"], commands)
         ),
     };
+
     let [survives, messages] = [survives, message_kinds].map(|words| list(words));
-    let (section, checks, names) = (protocol.section.name, list(&checks), list(&names));
+    let section = protocol.section.name;
+    let checks = list(&checks);
+    let names = list(&names);
     format!(
         "\n\
          ## Protocol `{name}`\n\
@@ -236,11 +257,13 @@ fn format_counter_table(is_fault: bool) -> String {
         };
         vec![name, counter.doc.to_owned()]
     };
+
     let rows: Vec<_> = COUNTERS
         .iter()
         .filter(|counter| counter.is_fault == is_fault)
         .map(row)
         .collect();
+
     format_markdown_table(&["counter", "counted event"], &rows)
 }
 
@@ -260,6 +283,7 @@ fn format_markdown_table(head: &[&str], rows: &[Vec<String>]) -> String {
         format!("| {} |\n", cells.join(" | "))
     };
     let rows: String = rows.iter().map(line).collect();
+
     format!(
         "| {} |\n|{}\n{rows}",
         head.join(" | "),

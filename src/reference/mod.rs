@@ -115,10 +115,12 @@ impl Reference {
             topics.push(Topic::Section(entry));
             topics.extend(entry.section.keys.iter().map(|key| Topic::Key(entry, key)));
         }
+
         for kind in list_schedulable_fault_kinds() {
             topics.push(Topic::Fault(kind));
             topics.extend(kind.keys.iter().map(|key| Topic::FaultKey(kind, key)));
         }
+
         let mut checks = BTreeSet::new();
         for protocol in &self.protocols {
             topics.extend(protocol.bugs.iter().map(|bug| Topic::Bug(protocol, bug)));
@@ -138,7 +140,9 @@ impl Reference {
                     .map(|command| Topic::Command(protocol, command)),
             );
         }
+
         topics.extend(self.list_moments().into_iter().map(Topic::Moment));
+
         // If a consistency level and a check have the same name, one help topic explains both.
         let levels = list_valid_names_with_docs(ScenarioItem::Level, &self.protocols).into_iter();
         let levels = levels.filter(|(name, _)| !checks.contains(name));
@@ -146,6 +150,7 @@ impl Reference {
         topics.extend(OBSERVATIONS.iter().map(Topic::Observation));
         topics.extend(ModelName::ALL.map(Topic::Model));
         topics.extend(Target::DESCRIPTIONS.map(|(target, meaning)| Topic::Target(target, meaning)));
+
         // A constant latency such as `"1ms"` contains no name of a distribution.
         topics.extend(
             explain::DISTRIBUTIONS
@@ -156,6 +161,7 @@ impl Reference {
                 }),
         );
         topics.extend(PRESETS.iter().map(Topic::Preset));
+
         topics
     }
 
@@ -171,6 +177,7 @@ impl Reference {
             .filter(|part| !is_index(part))
             .collect::<Vec<_>>()
             .join(".");
+
         // Reports print the counter `faults_skipped` as `faults skipped`.
         let counter = query.replace(' ', "_");
         let is_named = |term: &String| *term == query || *term == counter;
@@ -183,6 +190,7 @@ impl Reference {
         let rows = output_names::list_output_name_rows()
             .into_iter()
             .map(Topic::OutputNames);
+
         // `list_topics` already contains the counters of faults, as observations for `[[expect]]`.
         let counters = COUNTERS
             .iter()
@@ -211,6 +219,7 @@ impl Reference {
                 .map(item)
                 .collect()
         };
+
         match list {
             // The command `atropos list` finds the scenario files, which are not part of the
             // reference.
@@ -299,6 +308,7 @@ impl Topic<'_> {
             Topic::Target(target, _) => target.split(':').next().unwrap_or_default(),
             Topic::Distribution(name, ..) => name,
         };
+
         name.to_owned()
     }
 
@@ -316,10 +326,10 @@ impl Topic<'_> {
             }
             // The short name of `raft/vote-not-persisted` is `vote-not-persisted`.
             Topic::Bug(_, bug) => {
-                names.extend(bug.name.split_once('/').map(|(_, bug)| bug.to_owned()))
+                names.extend(bug.name.split_once('/').map(|(_, bug)| bug.to_owned()));
             }
             Topic::Model(model) => {
-                names.extend(model.list_aliases().into_iter().map(str::to_owned))
+                names.extend(model.list_aliases().into_iter().map(str::to_owned));
             }
             Topic::OutputNames(row) => {
                 names = parse_documentation_table_row(row)
@@ -329,12 +339,13 @@ impl Topic<'_> {
                     .collect();
             }
             Topic::Counter(counter) => {
-                names.extend(counter.names.iter().map(|&name| name.to_owned()))
+                names.extend(counter.names.iter().map(|&name| name.to_owned()));
             }
             // The explanation of the key `preset` includes all presets.
             Topic::Preset(_) => names.push("preset".to_owned()),
             _ => {}
         }
+
         names
     }
 }

@@ -26,6 +26,7 @@ pub(super) fn list_output_name_rows() -> Vec<&'static str> {
             .first()
             .is_some_and(|head| HEADINGS.iter().any(|heading| head.starts_with(*heading)))
     };
+
     let rows = tables
         .filter(describes_output)
         .flat_map(|table| &table[2..])
@@ -47,7 +48,8 @@ pub(super) fn parse_documentation_table_row(
 
 /// Markdown writes a link as `[text](address)`.
 pub(super) fn remove_link_addresses(text: &str) -> String {
-    let (mut plain, mut rest) = (String::new(), text);
+    let mut plain = String::new();
+    let mut rest = text;
     while let Some((before, after)) = rest.split_once("](") {
         let (start, link) = before.rsplit_once('[').unwrap_or(("", before));
         plain.extend([start, link]);
@@ -75,6 +77,7 @@ mod tests {
             parse_documentation_table_row("| `ending` | `passed` or `failed` |"),
             (vec!["ending"], "`passed` or `failed`")
         );
+
         let row = "| `process` | a number from 0, or a name | The client. |";
         assert_eq!(
             parse_documentation_table_row(row),
@@ -100,6 +103,7 @@ mod tests {
         ] {
             assert!(names.contains(&name), "{name}");
         }
+
         for name in ["linearizable", "drain", ":x", "edn", "--json"] {
             assert!(!names.contains(&name), "{name}");
         }

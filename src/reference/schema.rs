@@ -34,6 +34,7 @@ impl Reference {
                 let places: SchemaProperties = roles.into_iter().map(places).collect();
                 table["properties"]["roles"] = create_strict_table_schema(&places);
             }
+
             if name.is_empty() {
                 properties.extend(self.create_key_schemas(entry.section.keys));
             } else if let Some((parent, name)) = name.rsplit_once('.') {
@@ -44,12 +45,14 @@ impl Reference {
                 properties.insert(name.to_owned(), create_section_schema(entry, table));
             }
         }
+
         let alternatives =
             ["protocol", "extends", CONTESTANT.name].map(|key| json!({ "required": [key] }));
         let conditions = self
             .protocols
             .iter()
             .map(|protocol| self.create_protocol_schema(protocol));
+
         json!({
             "$schema": "http://json-schema.org/draft-07/schema#",
             "title": "A scenario of atropos",
@@ -89,6 +92,7 @@ impl Reference {
             "required": ["sometimes"],
             "properties": { "sometimes": { "enum": RequiredEvent::WITH_TARGET } },
         } });
+
         table
     }
 
@@ -103,11 +107,13 @@ impl Reference {
         if key.name == "extends" {
             schema["minLength"] = 1.into();
         }
+
         schema["description"] = key.doc.into();
         if let Some(default) = key.default {
             schema["default"] = convert_toml_to_json(&format!("default = {default}"))
                 .map_or(Value::Null, |mut table| table["default"].take());
         }
+
         schema
     }
 
@@ -123,6 +129,7 @@ impl Reference {
                 properties.insert(name.to_owned(), Value::Bool(false));
                 continue;
             }
+
             let fault_keys = if name == FAULTS.name {
                 collect_fault_keys()
             } else {
@@ -133,6 +140,7 @@ impl Reference {
             let own: Map<_, _> = keys
                 .filter_map(|key| Some((key.name.to_owned(), schema(key)?)))
                 .collect();
+
             if name.is_empty() {
                 properties.extend(own);
             } else if !own.is_empty() {
@@ -144,6 +152,7 @@ impl Reference {
                 properties.insert(name.to_owned(), schema);
             }
         }
+
         let selects_protocol =
             json!({ "protocol": { "const": protocol.name }, CONTESTANT.name: false });
         let condition = json!({ "properties": selects_protocol, "required": ["protocol"] });
@@ -163,11 +172,13 @@ impl Reference {
             };
             properties.insert(key.name.to_owned(), schema);
         }
+
         let mut table = create_strict_table_schema(&properties);
         table["required"] = json!([FAULTS.keys[0].name]);
         table["allOf"] = list_schedulable_fault_kinds()
             .map(|kind| self.create_fault_kind_schema(kind))
             .collect();
+
         table
     }
 
@@ -184,9 +195,11 @@ impl Reference {
                 .iter()
                 .filter(|key| key_type_depends_on_fault(key)),
         );
+
         if !own.is_empty() {
             then["properties"] = own.into();
         }
+
         match kind.forms {
             [] | [[]] => {}
             [only] => then["required"] = json!(only),
@@ -197,11 +210,13 @@ impl Reference {
                     .collect();
             }
         }
+
         if !kind.is_time_optional {
             then["anyOf"] = ["at", "every", "when"]
                 .map(|key| json!({ "required": [key] }))
                 .into();
         }
+
         let key = FAULTS.keys[0].name;
         json!({ "if": { "properties": { key: { "const": kind.name } }, "required": [key] }, "then": then })
     }
@@ -219,6 +234,7 @@ impl Reference {
             nodes,
             random,
         ];
+
         let mut groups = format!("({}):{PLACE_PATTERN}", Target::PLACES.join("|"));
         if !roles.is_empty() {
             let roles = format!("role:({})", roles.join("|"));
@@ -226,6 +242,7 @@ impl Reference {
             targets.push(json!({ "type": "string", "pattern": pattern }));
             groups = format!("({groups}|{roles})");
         }
+
         let group = json!({ "type": "string", "pattern": format!("^{groups}$") });
         let element = json!({ "anyOf": [node, group] });
         json!({
@@ -365,6 +382,7 @@ fn create_protocol_value_schema(protocol: &ProtocolSpec, kind: KeyKind) -> Optio
     let (KeyKind::Name(of) | KeyKind::Names(of)) = kind else {
         return None;
     };
+
     let valid_names = list_valid_names(of, std::slice::from_ref(protocol));
     let names: Vec<(&str, &str)> = valid_names.into_iter().map(|name| (name, "")).collect();
     is_name_protocol_specific(of).then(|| match kind {
@@ -379,8 +397,10 @@ fn create_name_schema(names: &[(&str, &str)]) -> Value {
     if names.is_empty() {
         return json!({ "not": {} });
     }
+
     let (names, docs): (Vec<&str>, Vec<&str>) = names.iter().copied().unzip();
     let mut schema = json!({ "enum": names });
+
     // Editors show the description of each name in the completion list.
     if docs.iter().any(|doc| !doc.is_empty()) {
         schema["x-taplo"] = json!({ "docs": { "enumValues": docs } });
@@ -402,6 +422,7 @@ fn create_command_schema<'c>(commands: impl IntoIterator<Item = &'c AdminCommand
     if patterns.is_empty() {
         return json!({ "not": {} });
     }
+
     json!({ "type": "string", "pattern": format!(r"^\s*({})\s*$", patterns.join("|")) })
 }
 
@@ -414,6 +435,7 @@ fn create_latency_schema() -> Value {
         table["required"] = json!([first, second]);
         table
     };
+
     let mut distribution = create_strict_table_schema(&json!({
         "uniform": { "type": "array", "items": duration, "minItems": 2, "maxItems": 2 },
         "exponential": parameters("min", "mean", &duration),
@@ -423,6 +445,7 @@ fn create_latency_schema() -> Value {
     }));
     distribution["minProperties"] = 1.into();
     distribution["maxProperties"] = 1.into();
+
     json!({ "anyOf": [duration, distribution] })
 }
 
@@ -434,6 +457,7 @@ fn create_duration_schema(min: SimDuration, max: SimDuration) -> Value {
             0 => "0+".to_owned(),
             max => format!("0*[0-9]{{1,{}}}", max.to_string().len()),
         };
+
         // A microsecond has 1000 ns (2^3 · 5^3), so a time in microseconds has at most 3 decimals.
         let fraction = match unit_ns.trailing_zeros() {
             0 => "0+".to_owned(),
@@ -441,6 +465,7 @@ fn create_duration_schema(min: SimDuration, max: SimDuration) -> Value {
         };
         format!("{whole}(\\.{fraction})?\\s*{name}")
     };
+
     let parts: Vec<String> = DURATION_UNITS.iter().map(part).collect();
     let mut schema =
         json!({ "type": "string", "pattern": format!("^\\s*(({})\\s*)+$", parts.join("|")) });

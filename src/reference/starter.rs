@@ -30,6 +30,7 @@ impl Reference {
             .iter()
             .filter(|key| key.kind == KeyKind::NodesOfRole)
             .collect();
+
         // If a protocol has several roles, the node counts of the roles replace the key `nodes`.
         let nodes = self.sections[0]
             .section
@@ -48,6 +49,7 @@ impl Reference {
              duration = \"30s\"\n\
              {nodes}\n"
         );
+
         let easy = protocol
             .bugs
             .iter()
@@ -57,6 +59,7 @@ impl Reference {
                  all.\n";
             text += &format!("#bugs = [\"{}\"]\n", bug.name);
         }
+
         text +=
             "\n[network]\nlatency = { uniform = [\"1ms\", \"5ms\"] }\nloss = 0.001\n\n[clients]\n";
         text += if easy.is_some() {
@@ -65,10 +68,12 @@ impl Reference {
             "# Your own clients can ignore some of these keys.\n"
         };
         text += "count = 4\nkeys = 3\nthink = \"10ms\"\n";
+
         if !roles.is_empty() {
             let lines = self.format_example_lines(name, roles.iter().copied());
             text += &format!("\n# The number of nodes with each role.\n[{name}]\n{lines}");
         }
+
         let format_target = |role: &Key, target: &str| format!("\"role:{}/{target}\"", role.name);
         let (crashed, isolated) = match roles[..] {
             [first, .., last] => (
@@ -77,6 +82,7 @@ impl Reference {
             ),
             _ => ("0".to_owned(), "1".to_owned()),
         };
+
         for (fault, lines) in [
             (
                 "crash",
@@ -91,6 +97,7 @@ impl Reference {
                 text += &format!("\n[[faults]]\nkind = \"{fault}\"\n{lines}");
             }
         }
+
         // Without moves, a scenario would not test what distinguishes a service with shards.
         if protocol
             .admin_commands
@@ -105,6 +112,7 @@ impl Reference {
                  every = \"1s\"\n\
                  until = \"15s\"\n";
         }
+
         text
     }
 
@@ -121,6 +129,7 @@ impl Reference {
              \n",
             protocol.name, protocol.doc,
         );
+
         for entry in &self.sections {
             let name = entry.section.name;
             text += &match name {
@@ -136,13 +145,16 @@ impl Reference {
                 _ => self.format_scenario_section(entry, protocol),
             };
         }
+
         text.trim_end().to_owned() + "\n"
     }
 
     fn format_scenario_section(&self, entry: &ScenarioSection, protocol: &ProtocolSpec) -> String {
         let Section { name, doc, keys } = entry.section;
         let is_topology = name.starts_with(TOPOLOGY.name);
-        let (comment, header) = (format_toml_comment(doc), entry.header());
+        let comment = format_toml_comment(doc);
+        let header = entry.header();
+
         // If every role has a default size, the sum of the sizes is the number of nodes.
         let roles: Vec<&Key> = protocol
             .section
@@ -151,14 +163,17 @@ impl Reference {
             .filter(|key| key.kind.is_role())
             .collect();
         let has_fixed_roles = !roles.is_empty() && roles.iter().all(|role| role.default.is_some());
+
         let mut text = match entry.repeats {
             _ if name.is_empty() => String::new(),
             SectionRepetition::Never if !is_topology => format!("{comment}{header}\n"),
             _ => format!("{comment}#{header}\n"),
         };
+
         for key in keys {
             let example = self.format_example_line(name, key);
             let default = format_key_default(key, &example);
+
             // Most keys of `[topology]` cannot be combined.
             let is_exclusive = is_topology && !["nodes", "between", "latency"].contains(&key.name);
             text += &format_toml_comment(key.doc);
@@ -182,12 +197,14 @@ impl Reference {
                 _ if is_exclusive => format_toml_comment(&example),
                 _ => format!("#{}\n", if is_topology { example } else { default }),
             };
+
             if key.name == "bugs" {
                 for bug in protocol.bugs {
                     text += &format_toml_comment(&format!("\"{}\": {}", bug.name, bug.doc));
                 }
             }
         }
+
         text + "\n"
     }
 
@@ -202,7 +219,9 @@ impl Reference {
             .iter()
             .map(|key| format!("# {}\n", self.format_example_line(name, key)))
             .collect();
-        let (comment, header) = (format_toml_comment(doc), entry.header());
+        let comment = format_toml_comment(doc);
+        let header = entry.header();
+
         format!(
             "{comment}#\n# {header}\n# protocol = \"{}\"\n{keys}\n",
             protocol.name
@@ -219,6 +238,7 @@ impl Reference {
         let has_commands = !protocol.admin_commands.is_empty();
         let is_valid =
             |kind: &&FaultKind| has_commands || kind.keys.iter().all(|key| key.name != "command");
+
         for kind in list_schedulable_fault_kinds().filter(is_valid) {
             let is_enabled = Some(kind.name) == first;
             text += &format!(
@@ -227,6 +247,7 @@ impl Reference {
             );
             text += &self.format_fault_as_toml(kind, is_enabled, protocol);
         }
+
         text + "\n"
     }
 
@@ -248,6 +269,7 @@ impl Reference {
             .lines()
             .map(str::to_owned)
             .collect();
+
         let section = join_key_path(FAULTS.name, kind.name);
         for key in kind
             .keys
@@ -259,6 +281,7 @@ impl Reference {
                 &self.format_example_line(&section, key),
             ));
         }
+
         let mut text = String::new();
         for line in lines {
             let name = line.split(" = ").next().unwrap_or_default().to_owned();
@@ -273,11 +296,13 @@ impl Reference {
                 ("command", _, [command, ..]) => format!("command = \"{}\"", command.name),
                 _ => line,
             };
+
             if let Some(key) = kind.keys.iter().find(|key| key.name == name) {
                 text += &format_toml_comment(key.doc);
             }
             text += &format!("{}{line}\n", if is_enabled { "" } else { "#" });
         }
+
         if !others.is_empty() {
             text += &format_toml_comment(&format!("Alternative keys: {}", others.join(", ")));
         }
@@ -298,12 +323,14 @@ impl Reference {
             "[[expect]]\n{}",
             self.format_example_lines(EXPECT.name, sometimes)
         );
+
         text.extend(
             lines
                 .lines()
                 .chain(example.lines())
                 .map(|line| format!("#{line}\n")),
         );
+
         text + "\n"
     }
 }

@@ -208,6 +208,7 @@ impl ClientSessions {
         if self.open.len() >= self.max_sessions {
             self.end_least_recently_used_session();
         }
+
         self.opened += 1;
         self.uses += 1;
         let id = SessionId(self.opened);
@@ -217,11 +218,13 @@ impl ClientSessions {
             answer: KvAnswer::Written,
             last_use: self.uses,
         };
+
         self.digest = self
             .digest
             .map(|digest| digest.wrapping_add(session.digest()));
         self.positions.insert(id, self.open.len() as u32);
         self.open.push(session);
+
         id
     }
 
@@ -239,18 +242,22 @@ impl ClientSessions {
         let Some(&position) = self.positions.get(&id) else {
             return Some(KvResponse::SessionEnded);
         };
+
         let session = &mut self.open[position as usize];
         self.uses += 1;
         session.last_use = self.uses;
+
         if sequence > session.latest {
             let before = *session;
-            (session.latest, session.answer) = (sequence, execute());
+            session.latest = sequence;
+            session.answer = execute();
             if let Some(digest) = &mut self.digest {
                 *digest = digest
                     .wrapping_sub(before.digest())
                     .wrapping_add(session.digest());
             }
         }
+
         (sequence == session.latest).then_some(KvResponse::Done(session.answer))
     }
 
@@ -258,11 +265,13 @@ impl ClientSessions {
         let Some(position) = (0..self.open.len()).min_by_key(|i| self.open[*i].last_use) else {
             return;
         };
+
         let ended = self.open.swap_remove(position);
         self.digest = self
             .digest
             .map(|digest| digest.wrapping_sub(ended.digest()));
         self.positions.remove(&ended.id);
+
         if let Some(moved) = self.open.get(position) {
             self.positions.insert(moved.id, position as u32);
         }
@@ -314,6 +323,7 @@ payload_sizes! { KvAnswer: Value | Written | CasFailed => 8 }
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::check_property;
 
     const READ: KvOp = KvOp::Read { key: 0 };
 
@@ -343,6 +353,7 @@ mod tests {
                 new: 11,
             },
         );
+
         machine.apply(&first);
         let done = Some(KvResponse::Done(KvAnswer::Written));
         assert_eq!(machine.apply(&cas), done);
@@ -358,10 +369,8 @@ mod tests {
     #[test]
     fn sessions_have_independent_sequence_numbers() {
         let mut machine = create_state_machine();
-        let (one, other) = (
-            machine.sessions.open_session(),
-            machine.sessions.open_session(),
-        );
+        let one = machine.sessions.open_session();
+        let other = machine.sessions.open_session();
         machine.apply(&new_command(one, 5, KvOp::Write { key: 0, value: 1 }));
         machine.apply(&new_command(other, 1, KvOp::Write { key: 0, value: 2 }));
         assert_eq!(machine.read(0), KvAnswer::Value(Some(2)));
@@ -402,11 +411,12 @@ mod tests {
         let write = |key, value| KvOp::Write { key, value };
         let after = |ops: &[KvOp]| {
             let mut machine = create_state_machine();
-            ops.iter().for_each(|op| {
+            for op in ops.iter() {
                 machine.execute(*op);
-            });
+            }
             machine.digest()
         };
+
         assert_eq!(
             after(&[write(1, 5), write(2, 6)]),
             after(&[write(2, 7), write(2, 6), write(1, 5)])
@@ -420,7 +430,8 @@ mod tests {
         let mut sessions = ClientSessions::new(max, false);
         let mut list: Vec<(SessionId, u32)> = Vec::new();
         steps.into_iter().all(|(session, sequence)| {
-            let (id, sequence) = (SessionId(u32::from(session % 16)), u32::from(sequence % 8));
+            let id = SessionId(u32::from(session % 16));
+            let sequence = u32::from(sequence % 8);
             if id.0 == 0 {
                 list.push((sessions.open_session(), 0));
                 if list.len() > max {
@@ -428,6 +439,7 @@ mod tests {
                 }
                 return sessions.len() == list.len();
             }
+
             let mut executed = false;
             let response = sessions.apply_once(&new_command(id, sequence, READ), || {
                 executed = true;
@@ -436,6 +448,7 @@ mod tests {
             let Some(place) = list.iter().position(|(listed, _)| *listed == id) else {
                 return response == Some(KvResponse::SessionEnded) && !executed;
             };
+
             let (_, latest) = list.remove(place);
             list.push((id, latest.max(sequence)));
             executed == (sequence > latest) && response.is_none() == (sequence < latest)
@@ -444,7 +457,10 @@ mod tests {
 
     #[test]
     fn only_the_least_recently_used_session_expires() {
-        quickcheck::quickcheck(sessions_expire_in_usage_order as fn(Vec<(u8, u8)>, u8) -> bool);
+        check_property(
+            100,
+            sessions_expire_in_usage_order as fn(Vec<(u8, u8)>, u8) -> bool,
+        );
     }
 
     #[test]
@@ -453,11 +469,14 @@ mod tests {
         let first = sessions.open_session();
         let second = sessions.open_session();
         sessions.apply_once(&new_command(first, 1, READ), || KvAnswer::Written);
+
         let mut others = ClientSessions::new(2, true);
         assert_ne!(sessions.digest(), others.digest());
+
         for _ in 0..2 {
             others.open_session();
         }
+
         others.apply_once(&new_command(first, 1, READ), || KvAnswer::Written);
         assert_eq!(sessions.digest(), others.digest());
         others.apply_once(&new_command(second, 1, READ), || KvAnswer::CasFailed);

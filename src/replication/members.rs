@@ -77,6 +77,7 @@ impl NodeSet {
             self.0
         };
         let mut high = NodeSet::CAPACITY..if all { nodes } else { NodeSet::CAPACITY };
+
         std::iter::from_fn(move || {
             if low == 0 {
                 return high.next().map(NodeId);
@@ -162,6 +163,7 @@ impl Configuration {
             scratch.extend(set.iter(nodes).map(&get));
             find_value_reached_by_majority(scratch)
         };
+
         let new = find_reached(self.voters);
         if self.is_joint() {
             new.min(find_reached(self.outgoing))
@@ -174,6 +176,7 @@ impl Configuration {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::check_property;
 
     fn create_node_set(nodes: &[u32]) -> NodeSet {
         nodes.iter().copied().map(NodeId).collect()
@@ -221,6 +224,7 @@ mod tests {
             "four of six voters, but only one new voter"
         );
         assert!(!agree(&[3, 4, 5, 6]), "learners do not vote");
+
         let mut scratch = Vec::new();
         assert_eq!(
             joint.find_quorum_value(7, &mut scratch, |node| u64::from(node.0)),
@@ -237,7 +241,8 @@ mod tests {
     #[test]
     fn quorums_of_consecutive_configurations_intersect() {
         fn quorums_intersect(old: u8, new: u8, agreeing: u8) -> bool {
-            let (old, new) = (NodeSet(u64::from(old | 1)), NodeSet(u64::from(new | 1)));
+            let old = NodeSet(u64::from(old | 1));
+            let new = NodeSet(u64::from(new | 1));
             let joint = Configuration {
                 voters: new,
                 outgoing: old,
@@ -248,10 +253,9 @@ mod tests {
             let both = |one: Configuration, other: Configuration| {
                 one.has_quorum(8, yes) && other.has_quorum(8, no)
             };
-            let (before, after) = (
-                Configuration::with_voters(old),
-                Configuration::with_voters(new),
-            );
+
+            let before = Configuration::with_voters(old);
+            let after = Configuration::with_voters(new);
             let by_one = (old.0 ^ new.0).count_ones() <= 1;
             let pairs = [
                 (before, joint),
@@ -264,8 +268,10 @@ mod tests {
             } else {
                 &pairs[..3]
             };
+
             neighbours.iter().all(|(one, other)| !both(*one, *other))
         }
-        quickcheck::quickcheck(quorums_intersect as fn(u8, u8, u8) -> bool);
+
+        check_property(100, quorums_intersect as fn(u8, u8, u8) -> bool);
     }
 }

@@ -15,12 +15,14 @@ pub fn find_value_reached_by_majority(values: &mut [u64]) -> u64 {
     if values.len() > 9 {
         return *values.select_nth_unstable(values.len() - enough).1;
     }
+
     // Adding booleans avoids branches, which the processor would often mispredict.
     let acks = |value: u64| {
         values.iter().fold(0, |n: usize, other| {
             n.wrapping_add((*other >= value).into())
         })
     };
+
     let best = values
         .iter()
         .map(|&value| if acks(value) >= enough { value } else { 0 })
@@ -152,6 +154,7 @@ fn contains_grid_row_or_column(
             .get(position)
             .is_some_and(|node| responded.contains(*node))
     };
+
     match phase {
         PaxosPhase::One => {
             (0..rows).any(|row| (0..columns).all(|column| has(row * columns + column)))
@@ -165,6 +168,7 @@ fn contains_grid_row_or_column(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::check_property;
 
     fn majority_value_matches_an_exhaustive_search(mut values: Vec<u64>) -> bool {
         if values.is_empty() {
@@ -179,7 +183,10 @@ mod tests {
 
     #[test]
     fn highest_value_reached_by_majority_is_found() {
-        quickcheck::quickcheck(majority_value_matches_an_exhaustive_search as fn(Vec<u64>) -> bool);
+        check_property(
+            100,
+            majority_value_matches_an_exhaustive_search as fn(Vec<u64>) -> bool,
+        );
         assert_eq!(find_value_reached_by_majority(&mut [5, 3, 9, 1]), 3);
         assert_eq!(
             find_value_reached_by_majority(&mut (0..101).collect::<Vec<_>>()),
@@ -189,7 +196,8 @@ mod tests {
 
     #[test]
     fn grid_quorums_need_a_row_and_a_column() {
-        let (grid, members) = (QuorumSystem::Grid { rows: 2 }, NodeSet::from_node_count(6));
+        let grid = QuorumSystem::Grid { rows: 2 };
+        let members = NodeSet::from_node_count(6);
         let needed = |nodes: &[u32]| {
             grid.min_available_nodes(members, nodes.iter().copied().map(NodeId).collect())
         };
@@ -231,6 +239,7 @@ mod tests {
                         .unwrap() as u32,
                 },
             };
+
             let members = NodeSet::from_node_count(count as u32);
             let yes: NodeSet = members
                 .iter(64)
@@ -240,15 +249,15 @@ mod tests {
                 .iter(64)
                 .filter(|node| responded >> node.0 & 1 == 0)
                 .collect();
+
             system.find_quorum_size_problem(count).is_none()
                 && !(system.is_quorum(PaxosPhase::One, members, yes)
                     && system.is_quorum(PaxosPhase::Two, members, no))
                 && system.is_quorum(PaxosPhase::One, members, members)
                 && system.is_quorum(PaxosPhase::Two, members, members)
         }
-        quickcheck::QuickCheck::new()
-            .tests(5_000)
-            .quickcheck(quorums_intersect as fn(u8, u8, u16) -> bool);
+
+        check_property(5_000, quorums_intersect as fn(u8, u8, u16) -> bool);
     }
 
     #[test]
@@ -283,11 +292,13 @@ mod tests {
                 system.is_quorum(PaxosPhase::One, members, left)
                     && system.is_quorum(PaxosPhase::Two, members, left)
             };
+
             let all_of = |k: u32| {
                 (0..1u32 << count)
                     .filter(|set| set.count_ones() == k)
                     .all(works)
             };
+
             let most = (0..count).take_while(|k| all_of(*k)).last().unwrap_or(0);
             assert_eq!(
                 system.max_failures(count as usize),

@@ -159,6 +159,7 @@ impl<C, M: StateMachine> LogTransferMode<C, M> {
             snapshot: snapshot.clone(),
             received,
         };
+
         let length = snapshot.piece_length(received, max);
         (snapshot, received, length)
     }
@@ -186,6 +187,7 @@ impl SnapshotTransfer {
             sender,
             received: 0,
         });
+
         if offset == progress.received {
             progress.received += u64::from(length);
         }
@@ -206,6 +208,7 @@ mod tests {
                 (list, list.len(), list.is_empty())
             );
         }
+
         assert_eq!(
             CommandBatch::from(&[1, 2, 3][..]).skip(2),
             CommandBatch::One(3)

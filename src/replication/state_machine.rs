@@ -40,6 +40,7 @@ use crate::process::Payload;
 pub trait StateMachine: Clone + Debug {
     /// Changes the state. A command can occur in the log twice, because clients repeat requests.
     type Command: Payload + Eq;
+
     /// The result of a command or of a read.
     type Answer: Payload + Eq;
 

@@ -15,6 +15,7 @@ pub fn estimate_election_time(
 ) -> SimDuration {
     const MIN_UNDISTURBED: f64 = 0.01;
     let spread = u128::from((timeout_max - timeout_min).as_ns().max(1));
+
     // The probability that an election timeout is longer than a round trip.
     let long = u128::from((timeout_max - round_trip).as_ns());
     let long = if round_trip < timeout_min {
@@ -26,6 +27,7 @@ pub fn estimate_election_time(
     if undisturbed < MIN_UNDISTURBED {
         return SimDuration::from_ns(u64::MAX / 4);
     }
+
     let attempts = (attempts as f64 / undisturbed).ceil() as u64;
     let split_window = u128::from(hop.as_ns()) * u128::from(voters.saturating_sub(1));
     let each = u128::from((timeout_max + round_trip).as_ns());
@@ -33,13 +35,15 @@ pub fn estimate_election_time(
         .saturating_mul(u128::from(attempts))
         .saturating_mul(spread + split_window)
         / spread;
+
     SimDuration::from_ns(u64::try_from(all).unwrap_or(u64::MAX))
 }
 
 /// A lease must end before followers time out, despite clock drift (Ongaro's dissertation, §6.4.1).
 pub fn calculate_lease_duration(timeout: SimDuration, drift_bound_ppm: u32) -> SimDuration {
     const MILLION: u128 = 1_000_000;
-    let (timeout, bound) = (u128::from(timeout.as_ns()), u128::from(drift_bound_ppm));
+    let timeout = u128::from(timeout.as_ns());
+    let bound = u128::from(drift_bound_ppm);
     SimDuration::from_ns((timeout * (MILLION - bound) / (MILLION + bound)) as u64)
 }
 

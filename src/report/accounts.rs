@@ -21,6 +21,7 @@ pub(super) fn format_accounts(figures: &RunFigures) -> String {
 
     let mut text = format!("{}\n", style_text(HEADING, "losses and outages"));
     text += &format!("  {:17}  {losses}\n", "losses");
+
     for (group, operations) in FigureGroup::OPERATIONS {
         text += &format!(
             "  {:17}  {}\n",
@@ -28,6 +29,7 @@ pub(super) fn format_accounts(figures: &RunFigures) -> String {
             describe_outages(figures, group)
         );
     }
+
     text
 }
 
@@ -43,6 +45,7 @@ fn describe_losses_and_dirty_reads(figures: &RunFigures) -> Option<String> {
     } else {
         ""
     };
+
     Some(format!(
         "{}, {}{source}",
         describe_lost_writes(figures)?,
@@ -68,6 +71,7 @@ fn describe_outages(figures: &RunFigures, group: FigureGroup) -> String {
         None => return NOT_REPORTED.to_owned(),
         Some(0) => {
             let min = SimDuration::from_ns(figures.get(Outages, MinDuration).unwrap_or(0));
+
             // Clients that wait for a read send no write, and vice versa.
             let has_other_outage = figures
                 .get(Outages, Longest)
@@ -89,6 +93,7 @@ fn describe_outages(figures: &RunFigures, group: FigureGroup) -> String {
     if figures.is_set(group, Ongoing) && !figures.is_set(group, LongestOngoing) {
         text += "; another lasted to the end of the run";
     }
+
     if let [Some(percent), Some(affected), Some(keys)] =
         [AffectedPercent, AffectedKeys, Keys].map(|field| figures.get(group, field))
     {
@@ -98,6 +103,7 @@ fn describe_outages(figures: &RunFigures, group: FigureGroup) -> String {
             pluralize(keys, "key", "keys")
         );
     }
+
     text
 }
 
@@ -111,11 +117,13 @@ pub(super) fn describe_longest_outage(figures: &RunFigures, group: FigureGroup) 
         Some(part) => format!("{} {part}", figures.part_name.as_deref().unwrap_or("part")),
         None => "the whole cluster".to_owned(),
     };
+
     let end = match (figures.is_set(group, LongestOngoing), is_lower_bound) {
         (true, _) => " to the end of the run",
         (false, true) => " until clients stopped asking",
         (false, false) => "",
     };
+
     format!(
         "{duration} in {place}, from {}{end}",
         read_duration(LongestStart)

@@ -56,6 +56,7 @@ impl FigureStatistics {
                 *worst = Some((seed.clone(), figures.clone()));
             }
         }
+
         if self.part_name.is_none() {
             self.part_name.clone_from(&figures.part_name);
         }
@@ -63,6 +64,7 @@ impl FigureStatistics {
         for figure in &figures.not_reported {
             self.unreported[*figure as usize] += 1;
         }
+
         for (name, count) in &figures.protocol_counters {
             self.add_counter(name, *count);
         }
@@ -141,6 +143,7 @@ impl FigureStatistics {
                     worst.as_ref().map(|(seed, _)| seed.to_string()).into();
             }
         }
+
         [losses, outages]
     }
 
@@ -186,6 +189,7 @@ impl FigureStatistics {
             Losses,
             &[Acknowledged, Lost, DirtyReads],
         );
+
         for (group, operations) in FigureGroup::OPERATIONS {
             let title = format!("outages of {operations}");
             self.add_group_rows(
@@ -195,12 +199,14 @@ impl FigureStatistics {
                 &[Count, Longest, AffectedPercent],
             );
         }
+
         self.add_counter_rows(&mut table);
 
         let mut text = table.to_string();
         for line in self.describe_longest_outages() {
             text += &format!("{line}\n");
         }
+
         let old_runs = self.unreported[OptionalFigure::ProtocolCounters as usize];
         if old_runs > 0 {
             let runs = pluralize(old_runs, "run", "runs");
@@ -209,6 +215,7 @@ impl FigureStatistics {
                  of an earlier release\n"
             );
         }
+
         text
     }
 
@@ -252,6 +259,7 @@ impl FigureStatistics {
                 unit,
                 unit == FigureUnit::Count,
             );
+
             table.add_row(&format!("  {}{bound}", field.label()), cells);
         }
     }
@@ -269,6 +277,7 @@ impl FigureStatistics {
             &self.add_number_of_known_runs("protocol counters", known),
             COLUMNS,
         );
+
         for (name, histogram) in self.list_counters_for_text() {
             let cells = format_histogram_cells(histogram, FigureUnit::Count, can_sum_counter(name));
             table.add_row(&format!("  {}", format_counter_name(name)), cells);
@@ -295,6 +304,7 @@ impl FigureStatistics {
                 "longest outage of {operations}: {longest} (seed {seed})"
             ));
         }
+
         lines
     }
 
@@ -313,6 +323,7 @@ impl FigureStatistics {
             lost.count_nonzero(),
             pluralize(lost.total, "run", "runs")
         );
+
         Some(format!(
             "{total} of {acknowledged} acknowledged writes lost, in {runs}"
         ))
@@ -345,6 +356,7 @@ fn find_quantiles(histogram: &ValueHistogram) -> Option<[u64; 4]> {
     } else {
         histogram.calculate_quantile(990)?.max(min)
     };
+
     Some([min, p50, p99, histogram.max])
 }
 
@@ -363,6 +375,7 @@ fn convert_histogram_to_json(
         entry["total"] =
             u64::try_from(histogram.sum).map_or((histogram.sum as f64).into(), Value::from);
     }
+
     entry
 }
 
@@ -377,6 +390,7 @@ fn format_histogram_cells(
 
     let mut cells = vec![histogram.count_nonzero().to_string()];
     cells.extend(quantiles.map(|value| unit.format_for_table(value)));
+
     if has_total {
         cells.push(histogram.sum.to_string());
     }

@@ -179,6 +179,7 @@ impl RunFigures {
                 .zip(self.values)
                 .any(|(figure, value)| figure.group == group && value.is_some())
         };
+
         let convert = |figure: Figure| {
             let value = self.get(figure.group, figure.field);
             Json::from(value.map(|value| figure.field.unit().convert_to_json(value)))
@@ -210,6 +211,7 @@ impl RunFigures {
             .collect();
         cells.push(self.part_name.clone().unwrap_or_default());
         cells.push(not_reported.join(" "));
+
         cells
     }
 
@@ -258,6 +260,7 @@ pub(super) fn nest_figures(
         ),
         ("reads", create_object(FigureGroup::ReadOutages, Vec::new())),
     ];
+
     [
         create_object(FigureGroup::Losses, Vec::new()),
         create_object(FigureGroup::Outages, details),
@@ -404,6 +407,7 @@ impl FigureUnit {
         if !self.has_decimals() {
             return cell.parse().ok();
         }
+
         let (whole, decimals) = cell
             .split_once('.')
             .filter(|(_, decimals)| decimals.len() == 6)?;
@@ -435,9 +439,11 @@ pub(crate) fn list_unreported_figures(outcome: &Outcome) -> Vec<OptionalFigure> 
     if outcome.leader_terms == 0 && outcome.protocol_events.elections == 0 && !times_elections {
         figures.push(OptionalFigure::LeaderTerms);
     }
+
     if !has_events && !times_elections {
         figures.push(OptionalFigure::ProtocolEvents);
     }
+
     if outcome.has_default_message_size || counters.bytes_sent == default_bytes {
         figures.push(OptionalFigure::BytesSent);
     }
@@ -479,11 +485,12 @@ pub(super) fn combine_protocol_counters(outcome: &Outcome) -> Vec<(&'static str,
     for &(name, count) in &outcome.protocol_counters {
         match counters.iter_mut().find(|(known, _)| *known == name) {
             Some((_, total)) => {
-                *total = CounterCombination::of_counter(name).combine(*total, count)
+                *total = CounterCombination::of_counter(name).combine(*total, count);
             }
             None => counters.push((name, count)),
         }
     }
+
     counters
 }
 

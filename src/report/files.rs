@@ -53,6 +53,7 @@ impl FileBatch {
             files: Vec::new(),
         };
         let created = fs::create_dir_all(folder).map(|()| draft);
+
         created.map_err(|error| FileError {
             path: folder.to_owned(),
             error,
@@ -90,6 +91,7 @@ impl FileBatch {
                 "{name}.{}.{number}{PARTIAL_SUFFIX}",
                 std::process::id()
             ));
+
             match File::options()
                 .read(true)
                 .write(true)
@@ -148,6 +150,7 @@ impl FileBatch {
             };
             synced.map_err(|error| self.create_file_error(name, error))?;
         }
+
         let mut published = Vec::new();
         while let Some(PartialFile { name, path, .. }) = self.files.first() {
             if let Err(error) = fs::rename(path, self.folder.join(name)) {
@@ -158,6 +161,7 @@ impl FileBatch {
             }
             published.push(self.files.remove(0).name);
         }
+
         let _ = File::open(&self.folder).and_then(|folder| folder.sync_all());
         Ok(())
     }
@@ -166,12 +170,12 @@ impl FileBatch {
 impl Drop for FileBatch {
     fn drop(&mut self) {
         // If a file cannot be removed now, the next `FileBatch` in this folder removes it.
-        self.files
-            .iter()
-            .for_each(|partial| drop(fs::remove_file(&partial.path)));
-        self.created_folders
-            .iter()
-            .for_each(|folder| drop(fs::remove_dir(folder)));
+        for partial in &self.files {
+            drop(fs::remove_file(&partial.path));
+        }
+        for folder in &self.created_folders {
+            drop(fs::remove_dir(folder));
+        }
     }
 }
 
@@ -189,6 +193,7 @@ pub fn remove_abandoned_files(folder: &Path) {
             .to_str()
             .and_then(|name| name.strip_suffix(PARTIAL_SUFFIX)?.rsplit_once('.'));
         let is_partial = number.is_some_and(|(_, number)| number.parse::<u64>().is_ok());
+
         if is_partial
             && entry.file_type().is_ok_and(|kind| kind.is_file())
             && let Ok(file) = File::options().write(true).open(entry.path())
@@ -218,6 +223,7 @@ pub fn remove_old_files(
             });
         }
     }
+
     Ok(())
 }
 
@@ -268,6 +274,7 @@ mod tests {
             let mut draft = FileBatch::new(folder).unwrap();
             write(&mut draft, "a");
             write(&mut draft, "b");
+
             let error = draft.save_files().unwrap_err();
             assert_eq!(
                 (error.path, error.published),
@@ -284,13 +291,15 @@ mod tests {
             let mut alive = FileBatch::new(folder).unwrap();
             let mut file = alive.open("table").unwrap();
             write(&mut alive, "summary");
+
             let abandoned = [
                 format!("other.{}.partial", std::process::id()),
                 "table.1.partial".to_owned(),
             ];
-            abandoned
-                .iter()
-                .for_each(|name| fs::write(folder.join(name), "cut").unwrap());
+            for name in abandoned.iter() {
+                fs::write(folder.join(name), "cut").unwrap();
+            }
+
             fs::write(folder.join("mine.partial"), "").unwrap();
             let mut next = FileBatch::new(folder).unwrap();
             assert_eq!(
@@ -320,6 +329,7 @@ mod tests {
             write(&mut draft, "a");
             drop(draft);
             assert_eq!(list_file_names(folder), [""; 0]);
+
             let mut draft = FileBatch::new(&deep).unwrap();
             write(&mut draft, "a");
             draft.save_files().unwrap();

@@ -82,9 +82,11 @@ mod tests {
             (tally.median(), tally.calculate_nonzero_share()),
             (None, 0.0)
         );
+
         for value in [9, 0, 4, 4, 7, 0] {
             tally.add(value, false);
         }
+
         assert_eq!(tally.median(), Some(4));
         assert_eq!(
             [0, 333, 334, 834, 999].map(|rank| tally.calculate_quantile(rank)),

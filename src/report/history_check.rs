@@ -55,6 +55,7 @@ impl HistoryCheckResults<'_> {
                 }
                 _ => (finding.verdict, summarize_level_result(finding, count)),
             });
+
         let of_report = || {
             self.report
                 .map(|report| (report.verdict, summarize_history(report)))
@@ -67,6 +68,7 @@ impl HistoryCheckResults<'_> {
         let all = [of_level.or_else(of_report), durability, staleness]
             .into_iter()
             .flatten();
+
         let worst_first = [Verdict::Invalid, Verdict::Unknown, Verdict::Valid];
         all.min_by_key(|(verdict, _)| worst_first.iter().position(|other| other == verdict))
             .unwrap_or((Verdict::Valid, String::new()))
@@ -80,6 +82,7 @@ impl HistoryCheckResults<'_> {
                 style_text(BAD, "first impossible operation")
             ));
         };
+
         Some(format!(
             "{}: {}",
             style_text(BAD, finding.level),
@@ -93,6 +96,7 @@ impl HistoryCheckResults<'_> {
                 true => explain_all_levels(ladder, self.case),
                 false => explain_level_result(finding, self.case),
             };
+
         let algorithm = match (self.level, self.report) {
             (Some((finding, _)), _) => format!(" ({})", finding.algorithm),
             (None, Some(report)) if report.algorithm.is_empty() => {
@@ -101,6 +105,7 @@ impl HistoryCheckResults<'_> {
             (None, Some(report)) => format!(" ({})", report.algorithm),
             (None, None) => String::new(),
         };
+
         let history = self
             .level
             .map(explain)
@@ -118,13 +123,16 @@ impl HistoryCheckResults<'_> {
             self.model,
             body.trim_end()
         );
+
         text += if self.remarks.is_empty() { "" } else { "\n" };
         text.extend(
             self.remarks
                 .iter()
                 .map(|remark| format!("{} {remark}\n", style_text(WARNING, "note:"))),
         );
-        let (load, wall) = (self.load_seconds, self.wall_seconds);
+
+        let load = self.load_seconds;
+        let wall = self.wall_seconds;
         text + &format!("\nread in {load:.3} s, checked in {wall:.3} s{algorithm}\n")
     }
 
@@ -134,9 +142,11 @@ impl HistoryCheckResults<'_> {
             .cloned()
             .unwrap_or_else(|| self.case.require_evidence(self.case.create_empty_report()));
         let mut of_level: JsonFields = Vec::new();
+
         if let Some((level, levels)) = self.level {
             level.algorithm.clone_into(&mut report.algorithm);
             report.note.clone_from(&level.note);
+
             if level.level != Level::Linearizable {
                 let violation = level
                     .examples
@@ -145,15 +155,18 @@ impl HistoryCheckResults<'_> {
                 report.first_impossible =
                     violation.and_then(|&at| self.case.create_reported_operation(at));
             }
+
             of_level.extend([
                 ("level", level.level.name().into()),
                 ("violations", level.violations.into()),
                 ("examples", convert_violations_to_json(level, self.case)),
             ]);
+
             if self.lists_all_levels {
                 of_level.extend(convert_levels_to_json_fields(levels, self.case));
             }
         }
+
         let OutcomeCounts { ok, fail, info } = report.operations;
         let operations = vec![
             ("ok", ok.into()),
@@ -182,12 +195,14 @@ impl HistoryCheckResults<'_> {
             ("remarks", self.remarks.into()),
             ("unchecked_nil_reads", self.unchecked_nil_reads.into()),
         ];
+
         fields.extend(of_level);
         fields.extend(
             self.staleness
                 .as_ref()
                 .map(|found| ("staleness", convert_staleness_to_json(found))),
         );
+
         let durability = self.durability.as_ref();
         fields.extend(
             durability.map(|found| ("durability", convert_durability_to_json(found, self.case))),
@@ -211,6 +226,7 @@ fn convert_operation_to_json(operation: &ReportedOperation) -> Json {
         ("line", place.line.into()),
         ("process", (*process).into()),
     ];
+
     fields.extend(
         name.as_ref()
             .map(|name| ("process_name", name.to_string().into())),
@@ -220,6 +236,7 @@ fn convert_operation_to_json(operation: &ReportedOperation) -> Json {
         ("key", key.as_ref().map(convert_value_to_json).into()),
         ("value", convert_value_to_json(value).into()),
     ]);
+
     Json::Object(fields)
 }
 
@@ -237,6 +254,7 @@ fn convert_levels_to_json_fields(levels: &ConsistencyReport, case: &CheckInput) 
         ("strongest", strongest.into()),
         ("levels", Json::List(all.collect())),
     ];
+
     if let Some(level) = levels.find_weakest_unsatisfied_level() {
         let mut witness = convert_level_to_json_fields(level);
         if !level.examples.is_empty() {
@@ -244,6 +262,7 @@ fn convert_levels_to_json_fields(levels: &ConsistencyReport, case: &CheckInput) 
         }
         fields.push(("witness", Json::Object(witness)));
     }
+
     fields
 }
 
@@ -289,11 +308,13 @@ fn convert_staleness_to_json(found: &Staleness) -> Json {
                 .to_vec(),
         )
     };
+
     let versions = found
         .versions_behind
         .iter()
         .map(|&(versions, reads)| vec![versions, reads]);
     let k = found.k.filter(|_| has_reads);
+
     Json::Object(vec![
         ("reads", found.reads.into()),
         ("stale", found.stale.into()),
@@ -337,6 +358,7 @@ fn convert_durability_to_json(found: &Durability, case: &CheckInput) -> Json {
         groups.map(|(name, _, _, list)| (name, convert_operations_to_json(list(found), case))),
     );
     fields.push(("note", found.note.clone().into()));
+
     Json::Object(fields)
 }
 
@@ -357,6 +379,7 @@ fn explain_all_levels(levels: &ConsistencyReport, case: &CheckInput) -> String {
         [only] => format!("strongest satisfied level: {only}"),
         several => format!("strongest satisfied levels: {}", several.join(", ")),
     };
+
     text += "\n\n";
     for LevelResult {
         level,
@@ -376,6 +399,7 @@ fn explain_all_levels(levels: &ConsistencyReport, case: &CheckInput) -> String {
         let line = format!("  {level:20} {verdict:8} {count:>12}  {note}");
         text += &format!("{}\n", line.trim_end());
     }
+
     if let Some(level) = levels.find_weakest_unsatisfied_level() {
         text += &format!(
             "\nwhy not {}:{}",
@@ -383,6 +407,7 @@ fn explain_all_levels(levels: &ConsistencyReport, case: &CheckInput) -> String {
             explain_violations(level, case)
         );
     }
+
     text
 }
 
@@ -408,6 +433,7 @@ fn explain_violations(level: &LevelResult, case: &CheckInput) -> String {
         );
         text += &format!("\n{}{what}", format_lower_bound_prefix(level.level));
     }
+
     for example in &level.examples {
         let mut story = example.story.chars();
         let capital = story
@@ -416,12 +442,14 @@ fn explain_violations(level: &LevelResult, case: &CheckInput) -> String {
             .flat_map(char::to_uppercase)
             .collect::<String>();
         text += &format!("\n\n{capital}{}.", story.as_str());
+
         let operations = example
             .operations
             .iter()
             .filter_map(|&at| case.create_reported_operation(at));
         text.extend(operations.map(|operation| format!("\n  {operation}")));
     }
+
     text
 }
 
@@ -429,6 +457,7 @@ fn explain_staleness(found: &Staleness) -> String {
     if found.reads == 0 && found.impossible == 0 {
         return "staleness: no read has a known value\n".to_owned();
     }
+
     let reads = pluralize(found.reads, "read was", "reads were");
     let mut text = format!("staleness: {} of {reads} certainly stale", found.stale);
     if found.impossible > 0 {
@@ -437,6 +466,7 @@ fn explain_staleness(found: &Staleness) -> String {
             found.impossible
         );
     }
+
     let behind = found
         .versions_behind
         .iter()
@@ -464,6 +494,7 @@ fn explain_staleness(found: &Staleness) -> String {
         ),
         ("note", found.note.clone()),
     ];
+
     for (label, value) in lines {
         text += &value.map_or(String::new(), |value| format!("\n  {label:23}  {value}"));
     }
@@ -539,15 +570,18 @@ fn explain_durability(found: &Durability) -> String {
             found.dirty.len()
         );
     }
+
     for (_, label, description, indices) in DURABILITY_GROUPS {
         text += &format!("\n  {label:12} {:>8}  {description}", indices(found).len());
     }
+
     text.extend(
         found
             .examples
             .iter()
             .map(|example| format!("\n  {}", example.story)),
     );
+
     let note = found
         .note
         .as_ref()

@@ -146,6 +146,7 @@ pub(crate) fn collect_measured_values(measures: &Measures) -> RunMeasurements {
         .and_then(|measured| measured.found);
     let outage = measures.outage.as_ref().and_then(|measured| measured.found);
     let ns = |duration: Option<SimDuration>| duration.map(SimDuration::as_ns);
+
     [
         losses.map(|losses| losses.acknowledged),
         losses.map(|losses| losses.lost),
@@ -183,6 +184,7 @@ pub(super) fn convert_measures_to_json(measures: &Measures) -> Option<Json> {
     ];
     let cells = collect_measured_values(measures);
     let mut requested = Vec::new();
+
     for (measure, note) in notes
         .into_iter()
         .filter_map(|(measure, note)| Some((measure, note?)))
@@ -197,8 +199,10 @@ pub(super) fn convert_measures_to_json(measures: &Measures) -> Option<Json> {
                 Json::from(cell.map(|number| unit.convert_measure_to_json(number.into()))),
             )
         };
+
         let fields = own.map(number).chain([("note", Json::from(note.clone()))]);
         requested.push((measure.name(), Json::Object(fields.collect())));
     }
+
     (!requested.is_empty()).then_some(Json::Object(requested))
 }

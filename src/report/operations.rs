@@ -91,6 +91,7 @@ pub fn write_operations_with_shards(
         "return_ns",
         "latency_ms",
     ];
+
     csv.write_record(names.into_iter().chain(shards.first().map(|_| "shard")))?;
     for (index, operation) in all.iter().enumerate() {
         let (outcome, latency_ns) = match operation.outcome {
@@ -98,12 +99,15 @@ pub fn write_operations_with_shards(
             Completion::Fail => ("fail", calculate_operation_latency(history, operation)),
             Completion::Info => ("info", None),
         };
+
         let time = |index: usize| {
             history.events[index]
                 .time
                 .map(|time| time.as_ns().to_string())
         };
+
         let output = (operation.outcome == Completion::Ok).then(|| operation.output.to_string());
+
         // A float would round large latencies.
         let latency_ms = latency_ns.map(|ns| format!("{}.{:06}", ns / 1_000_000, ns % 1_000_000));
         let fields = [
@@ -121,12 +125,14 @@ pub fn write_operations_with_shards(
             operation.returned.and_then(time).unwrap_or_default(),
             latency_ms.unwrap_or_default(),
         ];
+
         csv.write_record(
             fields
                 .into_iter()
                 .chain(shards.get(index).map(u32::to_string)),
         )?;
     }
+
     csv.flush()
 }
 
@@ -143,8 +149,10 @@ mod tests {
             [500, 900, 1000, 1000].map(Some)
         );
         assert_eq!(ten.calculate_mean_ns(), Some(550));
+
         let one = Latencies(vec![7_000_000]);
         assert_eq!(one.summarize_latencies_in_ms().p50, Some(7.0));
+
         let none = Latencies(Vec::new());
         assert_eq!(
             (
@@ -168,6 +176,7 @@ mod tests {
         .unwrap();
         let mut out = Vec::new();
         write_operations(&history, &history.operations().unwrap(), &mut out).unwrap();
+
         let expected = "\
 process,f,key,input,output,outcome,invoke_ns,return_ns,latency_ms
 0,cas,\"\"\"x\"\"\",\"[1,2]\",,info,5,9,

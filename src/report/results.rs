@@ -98,6 +98,7 @@ pub fn format_counter_name(name: &str) -> String {
         .chain([liveness])
         .find(|names| names.contains(&name))
         .and_then(<[_]>::last);
+
     clearest.copied().unwrap_or(name).replace('_', " ")
 }
 
@@ -155,6 +156,7 @@ impl RunResults {
         let counters: Vec<_> = counters
             .map(|(name, count)| (name, Json::from(count)))
             .collect();
+
         let figures = RunFigures::new(outcome);
         let [losses, outages] = figures.convert_accounts_to_json();
 
@@ -208,6 +210,7 @@ impl RequiredEventResult {
             check,
             target,
         } = event.clone();
+
         let seen = match (&*sight, &target) {
             (name, Some(target)) => outcome
                 .node_faults
@@ -216,6 +219,7 @@ impl RequiredEventResult {
             (name, _) if VERDICTS.contains(&name) => has_verdict(outcome, check.as_deref(), name),
             (name, _) => count_event_occurrences(outcome, name).is_some_and(|count| count > 0),
         };
+
         RequiredEventResult {
             sight,
             check,
@@ -284,6 +288,7 @@ fn convert_election_to_json(election: Election) -> Json {
         followed,
         split,
     } = election;
+
     Json::Object(vec![
         ("after", if after_crash { "crash" } else { "start" }.into()),
         ("since_ns", since.as_ns().into()),
@@ -348,6 +353,7 @@ mod tests {
             leader_terms: 1,
             ..create_outcome_without_faults()
         };
+
         assert!(
             has_event_occurred("crashes", None, &run) && !has_event_occurred("pauses", None, &run)
         );
@@ -363,6 +369,7 @@ mod tests {
         assert!(
             has_event_occurred("valid", None, &run) && !has_event_occurred("invalid", None, &run)
         );
+
         let check = run.checks[0].name;
         assert!(has_event_occurred("valid", Some(check), &run));
         assert!(!has_event_occurred("valid", Some("no such check"), &run));

@@ -32,10 +32,12 @@ pub fn summary(
             format_settings(&create_scenario_for_seed(scenario, outcome.seed))
         );
     }
+
     let figures = RunFigures::new(outcome);
     text += &format!("\n{}{}", format_checks(outcome), format_accounts(&figures));
     text += &format_measures(&outcome.measures, outcome.losses.is_some());
     text += &format!("\n{}\n", format_operation_counts(results));
+
     let RunResults {
         events,
         sim_seconds,
@@ -57,13 +59,15 @@ pub fn summary(
         "leader terms",
         format_if_reported(&figures, OptionalFigure::LeaderTerms, results.leader_terms),
     );
-    outcome
-        .election
-        .into_iter()
-        .for_each(|election| row("election", describe_election(election)));
+
+    if let Some(election) = outcome.election {
+        row("election", describe_election(election));
+    }
+
     if !results.sometimes.is_empty() {
         row("sometimes", format_expected_events(results));
     }
+
     let wall = results
         .wall_seconds
         .map_or(String::new(), |seconds| format!(" (took {seconds:.2} s)"));
@@ -73,6 +77,7 @@ pub fn summary(
     );
     text += &format_protocol_counters(outcome, &figures, verbose);
     text += &format!("\n{}", format_counters(outcome, results, verbose));
+
     let successful = operations
         .iter()
         .filter(|operation| operation.outcome == Completion::Ok);
@@ -85,6 +90,7 @@ pub fn summary(
         &outcome.strikes,
         violation,
     );
+
     let violation = outcome
         .report
         .first_impossible
@@ -94,12 +100,14 @@ pub fn summary(
         Some(timeline).filter(|timeline| !timeline.is_empty()),
         violation,
     ];
+
     text.extend(
         sections
             .into_iter()
             .flatten()
             .map(|section| format!("\n{section}")),
     );
+
     text
 }
 
@@ -130,11 +138,13 @@ pub fn format_failed_checks(outcome: &Outcome) -> String {
                 .replace('\n', separator);
             format!("{}: {detail}\n", style_text(BAD, check.name))
         });
+
     lines.collect()
 }
 
 fn format_run_heading(scenario: &Scenario, outcome: &Outcome, results: &RunResults) -> String {
-    let (RunResults { protocol, seed, .. }, nodes) = (results, scenario.nodes);
+    let RunResults { protocol, seed, .. } = results;
+    let nodes = scenario.nodes;
     let name = style_text(HEADING, escape_for_terminal(&results.scenario));
     let mut text = format!("{name}: {protocol}, {nodes} nodes, seed {seed}\n");
     text.extend(
@@ -143,6 +153,7 @@ fn format_run_heading(scenario: &Scenario, outcome: &Outcome, results: &RunResul
             .iter()
             .map(|description| escape_for_terminal(description) + "\n"),
     );
+
     if let Some(swarm) = &scenario.swarm {
         let mut kinds = swarm.select_fault_kinds(outcome.seed);
         let mut seen = BTreeSet::new();
@@ -152,6 +163,7 @@ fn format_run_heading(scenario: &Scenario, outcome: &Outcome, results: &RunResul
                 .selects_faults_at_moments(outcome.seed)
                 .then_some("faults at critical moments"),
         );
+
         let kinds = if kinds.is_empty() {
             "none".to_owned()
         } else {
@@ -159,6 +171,7 @@ fn format_run_heading(scenario: &Scenario, outcome: &Outcome, results: &RunResul
         };
         text += &format!("faults selected by this seed: {kinds}\n");
     }
+
     if !results.set.is_empty() {
         text += &format!("with {}\n", escape_for_terminal(&results.set.join(", ")));
     }
@@ -175,11 +188,10 @@ fn format_settings(scenario: &Scenario) -> String {
         if !table.header.is_empty() {
             text += &format!("  {}\n", style_text(HEADING, &table.header));
         }
+
         for (key, value) in table.list_merged_settings() {
-            let (line, is_set) = (
-                format!("{key} = {value}"),
-                table.settings.is_set_by_scenario(key),
-            );
+            let line = format!("{key} = {value}");
+            let is_set = table.settings.is_set_by_scenario(key);
             let line = if is_set {
                 line
             } else {
@@ -188,6 +200,7 @@ fn format_settings(scenario: &Scenario) -> String {
             text += &format!("  {line}\n");
         }
     }
+
     text
 }
 
@@ -197,6 +210,7 @@ fn format_checks(outcome: &Outcome) -> String {
     let mut text = format!("{}\n", style_text(HEADING, "checks"));
     let all = || outcome.checks.iter().chain(&outcome.not_judged);
     let width = all().map(|check| check.name.len()).max().unwrap_or(0);
+
     // Further lines of a detail begin below its first line.
     let line_break = format!("\n  {:width$}  {:VERDICT_WIDTH$}  ", "", "");
     for (index, check) in all().enumerate() {
@@ -206,6 +220,7 @@ fn format_checks(outcome: &Outcome) -> String {
             .map(|detail| detail.replace('\n', &line_break));
         let detail = detail.map_or(String::new(), |detail| format!("  {detail}"));
         let pad = if detail.is_empty() { 0 } else { VERDICT_WIDTH };
+
         let verdict = match index < outcome.checks.len() {
             true => style_text(
                 choose_verdict_style(check.verdict),
@@ -213,8 +228,10 @@ fn format_checks(outcome: &Outcome) -> String {
             ),
             false => " ".repeat(pad),
         };
+
         text += &format!("  {:width$}  {verdict}{detail}\n", check.name);
     }
+
     text
 }
 
@@ -234,6 +251,7 @@ fn format_measures(measures: &Measures, has_loss_account: bool) -> String {
         measures.staleness.as_ref(),
         describe_read_staleness,
     ) + &format_measure(Measure::Outage, measures.outage.as_ref(), describe_outage);
+
     if lines.is_empty() {
         lines
     } else {
@@ -266,6 +284,7 @@ fn describe_write_losses(found: &WriteLosses) -> String {
         ..
     } = found;
     let others = describe_other_anomalies(found);
+
     format!(
         "at least {lost} of {acknowledged} acknowledged writes lost, dirty reads at least \
          {dirty_reads}; {others}"
@@ -279,6 +298,7 @@ fn describe_other_anomalies(found: &WriteLosses) -> String {
         failed_seen,
         ..
     } = found;
+
     format!(
         "writes never read afterwards {unread}, resurrected {resurrected}, failed but present \
          {failed_seen}"
@@ -294,6 +314,7 @@ fn describe_read_staleness(found: &ReadStaleness) -> String {
         let versions = pluralize(found.versions_behind, "version", "versions");
         text += &format!(", at worst {time}{versions} behind");
     }
+
     text + &found
         .delta
         .map_or(String::new(), |delta| format!("; Δ is {delta}"))
@@ -305,7 +326,8 @@ fn describe_outage(found: &Outage) -> String {
             format!(", no {kind} for {time}")
         })
     };
-    let (writes, reads) = (longest(found.writes, "write"), longest(found.reads, "read"));
+    let writes = longest(found.writes, "write");
+    let reads = longest(found.reads, "read");
     format!("no operation completed for {}{writes}{reads}", found.total)
 }
 
@@ -317,6 +339,7 @@ fn format_operation_counts(results: &RunResults) -> Table {
         "operations",
         [ok + fail + info, ok, fail, info].map(|count| count.to_string()),
     );
+
     let LatencySummary {
         mean,
         p50,
@@ -324,11 +347,13 @@ fn format_operation_counts(results: &RunResults) -> Table {
         p99,
         max,
     } = results.latency_ms;
+
     if mean.is_some() {
         table.add_heading("", ["mean", "p50", "p90", "p99", "max"]);
         let latencies = [mean, p50, p90, p99, max].into_iter().flatten();
         table.add_row("latency in ms", latencies.map(|ms| format!("{ms:.3}")));
     }
+
     table
 }
 
@@ -355,6 +380,7 @@ fn describe_election(
     let Some((leader, time)) = leader.zip(elected) else {
         return format!("no leader after {after}{split}");
     };
+
     let never = "never followed by all nodes".to_owned();
     let followed = followed.map_or(never, |time| format!("followed by all nodes after {time}"));
     format!(
@@ -376,6 +402,7 @@ fn format_expected_events(results: &RunResults) -> String {
             .map_or(String::new(), |name| format!(" of {name}"));
         format!("{sight}{of} {}", if *seen { "seen" } else { "not seen" })
     };
+
     results
         .sometimes
         .iter()
@@ -398,6 +425,7 @@ fn format_protocol_counters(outcome: &Outcome, figures: &RunFigures, verbose: bo
     if figures.reports(OptionalFigure::ProtocolEvents) {
         counters.extend(outcome.protocol_events.list_counters());
     }
+
     counters.extend(
         figures
             .protocol_counters
@@ -411,12 +439,14 @@ fn format_protocol_counters(outcome: &Outcome, figures: &RunFigures, verbose: bo
 
     let mut table = Table::default();
     table.add_heading("protocol counters", ["count"]);
+
     for (name, count) in counters {
         table.add_row(
             &format!("  {}", format_counter_name(name)),
             [count.to_string()],
         );
     }
+
     format!("\n{table}")
 }
 
@@ -431,6 +461,7 @@ fn format_counters(outcome: &Outcome, results: &RunResults, verbose: bool) -> St
         let text = style_text(FAINT, format!("all are 0{reason}"));
         return format!("{}  {text}\n", style_text(HEADING, "fault counters"));
     }
+
     let mut table = Table::default();
     let mut add = |title, counters: &mut dyn Iterator<Item = (&'static str, u64)>| {
         table.add_heading(title, ["count"]);
@@ -443,6 +474,7 @@ fn format_counters(outcome: &Outcome, results: &RunResults, verbose: bool) -> St
             table.add_row(&format!("  {}", format_counter_name(name)), [cell]);
         }
     };
+
     add("fault counters", &mut results.faults.faults());
     if verbose {
         add("work", &mut results.faults.list_non_fault_counters());
@@ -496,6 +528,7 @@ mod tests {
             (&again.faults, &again.expect, again.seed),
             (&original.faults, &original.expect, original.seed)
         );
+
         for line in [
             "  keys = 9\n",
             "  election_timeout_min = \"200ms\"\n",
@@ -517,11 +550,13 @@ mod tests {
                 );
             }
         };
+
         let specs = registry::specs();
         let (first, others) = specs.split_first().unwrap();
         for entry in crate::scenario::list_sections(std::slice::from_ref(first)) {
             check(TEXT, &entry.section);
         }
+
         for spec in others {
             check(&format!("protocol = \"{}\"\n", spec.name), &spec.section);
         }
@@ -549,7 +584,9 @@ mod tests {
             let results = RunResults::new(&scenario, &outcome, &[]);
             strip_str(&format_counters(&outcome, &results, false)).to_string()
         };
+
         assert_eq!(text(""), "fault counters  all are 0\n");
+
         let campaign =
             "[[faults]]\nkind = \"admin\"\ncommand = \"campaign\"\ntarget = 1\nat = \"500ms\"\n";
         assert_eq!(
@@ -578,6 +615,7 @@ mod tests {
         let json = serde_json::to_string(&convert_measures_to_json(&measures).unwrap()).unwrap();
         let expected = r#"{"outage":{"total_ms":null,"writes_ms":null,"reads_ms":null,"note":"no operation completed"}}"#;
         assert_eq!(json, expected);
+
         let text = super::format_measures(&measures, false);
         assert!(
             text.ends_with("\n  outage      not known: no operation completed\n"),
@@ -621,6 +659,7 @@ mod tests {
             (&1.5.into(), &0.02.into())
         );
         assert!(json["staleness"]["delta_ms"].is_null() && json["outage"]["reads_ms"].is_null());
+
         let text = super::format_measures(&measures, false);
         for line in [
             "  staleness   2 of 9 reads stale, at worst 1.5ms and 3 versions behind\n",

@@ -28,6 +28,7 @@ pub fn summarize_run(outcome: &Outcome, expected: Option<bool>) -> String {
         .map(|check| check.name)
         .filter(|name| is_consistency_check(name))
         .collect();
+
     surround_verdict(
         losses.as_deref(),
         &levels,
@@ -51,6 +52,7 @@ pub(crate) fn surround_verdict(
             describe_checked_levels(levels)
         )));
     }
+
     sentences.push(verdict.to_owned());
     sentences.extend(outage.map(format_sentence));
     sentences.join(" ")
@@ -114,6 +116,7 @@ pub(crate) fn format_violation_reason(check: &CheckResult) -> String {
         .map(str::trim)
         .collect();
     let separator = if check.name == PANIC { " " } else { "; " };
+
     format!("{}: {at}{}", check.name, lines.join(separator))
 }
 
@@ -164,10 +167,8 @@ pub fn summarize_history(report: &Report) -> String {
 }
 
 pub fn summarize_level_result(finding: &LevelResult, operations: u64) -> String {
-    let (level, operations) = (
-        finding.level,
-        pluralize(operations, "operation", "operations"),
-    );
+    let level = finding.level;
+    let operations = pluralize(operations, "operation", "operations");
     match (finding.verdict, finding.examples.first()) {
         (Verdict::Valid, _) => format!("Satisfied: {level} ({operations})."),
         (Verdict::Invalid, Some(first)) => {
@@ -188,6 +189,7 @@ pub fn summarize_strongest_levels(ladder: &ConsistencyReport, operations: u64) -
             } else {
                 "Violated"
             };
+
             format!(
                 "Satisfied: {} ({operations}). {verdict}: {}.",
                 kept.join(", "),
@@ -245,11 +247,13 @@ fn summarize_valid_run(outcome: &Outcome, expected: Option<bool>) -> String {
     let mut parts = vec![pluralize(outcome.operations.ok, "operation", "operations")];
     let occurred = events.into_iter().filter(|(count, ..)| *count > 0);
     parts.extend(occurred.map(|(count, one, many)| pluralize(count, one, many)));
+
     let against = if expected == Some(false) {
         ", though one was expected"
     } else {
         ""
     };
+
     format!("No violation in {}{against}.", parts.join(", "))
 }
 
@@ -258,7 +262,9 @@ fn summarize_violation(check: &CheckResult, expected: Option<bool>) -> String {
     if check.name == PANIC {
         return format!("The protocol panicked {}", shorten_reason(detail));
     }
+
     let when = find_unstated_time(check).map_or(String::new(), |at| format!(" at {at}"));
+
     // The first line of a detail has the reason. The report above has the other lines.
     let detail = detail.lines().next().unwrap_or_default();
     let met = if expected == Some(true) {
@@ -266,6 +272,7 @@ fn summarize_violation(check: &CheckResult, expected: Option<bool>) -> String {
     } else {
         ""
     };
+
     format!(
         "Violation{when}{met}: {}",
         shorten_reason(&format!("{}: {detail}", check.name))
@@ -311,6 +318,7 @@ mod tests {
             text,
         };
         let scenario = read(source, &registry::specs()).unwrap();
+
         registry::run(&scenario, Seed(1), &mut ())
     }
 
@@ -327,6 +335,7 @@ mod tests {
             detail: Some(detail.to_owned()),
             at,
         };
+
         Outcome {
             verdict,
             checks: vec![check],
@@ -341,12 +350,14 @@ mod tests {
         let line = format!("No violation in {ok} operations, 1 pause.");
         assert_eq!(summarize_run(&valid, None), line);
         assert!(summarize_run(&valid, Some(false)).ends_with(", though one was expected."));
+
         let run = Outcome {
             leader_changes: 2,
             ..simulate_run_with_pause_fault()
         };
         let line = format!("No violation in {ok} operations, 1 pause, 2 leader changes.");
         assert_eq!(summarize_run(&run, None), line);
+
         let detail = "at 3.100646183s: term 15 has two leaders: n3 and n4";
         let invalid = create_test_outcome(
             Verdict::Invalid,
@@ -359,6 +370,7 @@ mod tests {
             "Violation: election-safety: at 3.100646183s: term 15 has two leaders: n3 and n4"
         );
         assert!(summarize_run(&invalid, Some(true)).starts_with("Violation, as expected: "));
+
         let stalled = create_test_outcome(
             Verdict::Invalid,
             LIVENESS,
@@ -369,8 +381,10 @@ mod tests {
             summarize_run(&stalled, None),
             "Violation at 0.000000007s: liveness: no leader"
         );
+
         let reason = "liveness: at 0.000000007s: no leader; n0 is down; n1 waits";
         assert_eq!(format_violation_reason(&stalled.checks[0]), reason);
+
         let panicked = create_test_outcome(
             Verdict::Invalid,
             PANIC,
@@ -383,6 +397,7 @@ mod tests {
                 && line.ends_with("b …"),
             "{line}"
         );
+
         let limited = create_test_outcome(
             Verdict::Unknown,
             LIMITS,
@@ -393,6 +408,7 @@ mod tests {
             summarize_run(&limited, None),
             "Stopped early: the run was cut short after 5 events."
         );
+
         let unjudged = create_test_outcome(
             Verdict::Unknown,
             LINEARIZABILITY,
@@ -416,6 +432,7 @@ mod tests {
                 .unwrap(),
             )
         };
+
         let write = "{\"process\":0,\"type\":\"invoke\",\"f\":\"write\",\"key\":\"x\",\"value\":1}\n\
              {\"process\":0,\"type\":\"ok\",\"f\":\"write\",\"key\":\"x\",\"value\":1}\n";
         let read = |value| {
@@ -424,6 +441,7 @@ mod tests {
                 {{\"process\":1,\"type\":\"ok\",\"f\":\"read\",\"key\":\"x\",\"value\":{value}}}\n"
             )
         };
+
         assert_eq!(line(&read(1)), "No violation in 2 operations on 1 key.");
         assert_eq!(
             line(&read(2)),

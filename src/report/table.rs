@@ -42,6 +42,7 @@ impl fmt::Display for Table {
             .max()
             .unwrap_or(0);
         let mut widths = Vec::new();
+
         for (column, cell) in self
             .rows
             .iter()
@@ -50,13 +51,14 @@ impl fmt::Display for Table {
             widths.resize(widths.len().max(column + 1), MIN_WIDTH);
             widths[column] = widths[column].max(cell.chars().count());
         }
+
         for (label, cells, is_heading) in &self.rows {
             let label = format!("{label:label_width$}");
             let align = |(cell, &width): (&String, &usize)| format!("  {cell:>width$}");
             let cells: String = cells.iter().zip(&widths).map(align).collect();
             match is_heading {
                 true if label.trim().is_empty() => {
-                    writeln!(f, "{label}{}", style_text(FAINT, cells))?
+                    writeln!(f, "{label}{}", style_text(FAINT, cells))?;
                 }
                 true => writeln!(
                     f,
@@ -67,6 +69,7 @@ impl fmt::Display for Table {
                 false => writeln!(f, "{label}{cells}")?,
             }
         }
+
         Ok(())
     }
 }
@@ -81,6 +84,7 @@ mod tests {
         table.add_heading("a run", ["median", "in runs"]);
         table.add_row("  crashes", ["7".to_owned(), "1.0 %".to_owned()]);
         table.add_row("  messages sent", ["12345678901".to_owned()]);
+
         let expected = "\
 a run                 median   in runs
   crashes                  7     1.0 %

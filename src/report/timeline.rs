@@ -21,12 +21,15 @@ pub(super) fn draw_timeline(
     let Some(axis) = TimelineAxis::new(ended) else {
         return String::new();
     };
+
     let mut counts = vec![0_u64; axis.columns];
-    completed
-        .iter()
-        .for_each(|&at| counts[axis.find_timeline_column(at)] += 1);
+    for &at in completed.iter() {
+        counts[axis.find_timeline_column(at)] += 1;
+    }
+
     let peak = counts.iter().copied().max().unwrap_or(0);
     let heading = style_text(HEADING, format!("{:<14}", "timeline"));
+
     // The height of a throughput block is rounded up, so that a single operation is visible.
     let block =
         |&count: &u64| BLOCKS[(u128::from(count) * 8).div_ceil(u128::from(peak.max(1))) as usize];
@@ -42,6 +45,7 @@ pub(super) fn draw_timeline(
     };
     let mut text = format!("{heading}1 column = {width}, {scale}\n");
     text += &format_timeline_row("throughput", &blocks);
+
     for (place, FaultOccurrence { kind, .. }) in faults.iter().enumerate() {
         // In the timeline, all faults of the same kind share a row.
         if !faults[..place].iter().any(|earlier| earlier.kind == *kind) {
@@ -49,10 +53,12 @@ pub(super) fn draw_timeline(
             text += &format_timeline_row(kind, &style_text(WARNING, marks.trim_end()));
         }
     }
+
     if let Some(at) = violation {
         let gap = " ".repeat(axis.find_timeline_column(at));
         text += &format_timeline_row("violation", &style_text(BAD, format!("{gap}✗")));
     }
+
     if faults.len() >= FaultOccurrence::MAX_RECORDED {
         let note = format!(
             "only the first {} faults are drawn",
@@ -60,6 +66,7 @@ pub(super) fn draw_timeline(
         );
         text += &format_timeline_row("", &style_text(FAINT, note));
     }
+
     let ended = SimDuration::from_ns(axis.ended).to_string();
     let gap = axis.columns.saturating_sub("0s".len() + ended.len()).max(2);
     text + &format_timeline_row(
@@ -99,10 +106,8 @@ impl TimelineAxis {
         let mut marks = vec![' '; self.columns];
         for fault in faults {
             let until = fault.until.min(SimTime::from_ns(self.ended));
-            let (first, last) = (
-                self.find_timeline_column(fault.at),
-                self.find_timeline_column(until),
-            );
+            let first = self.find_timeline_column(fault.at);
+            let last = self.find_timeline_column(until);
             for (column, mark) in marks.iter_mut().enumerate().take(last + 1).skip(first) {
                 let begin = column as u64 * self.width;
                 // The last column ends with the run, so it may cover less time than the other
@@ -112,6 +117,7 @@ impl TimelineAxis {
                     .as_ns()
                     .min(end)
                     .saturating_sub(fault.at.as_ns().max(begin));
+
                 if active >= (end - begin).div_ceil(2) {
                     *mark = ACTIVE;
                 } else if column == first && *mark != ACTIVE {
@@ -119,6 +125,7 @@ impl TimelineAxis {
                 }
             }
         }
+
         marks.into_iter().collect()
     }
 }
@@ -147,11 +154,13 @@ mod tests {
             (0..10_000).map(|i| SimTime::from_ns(i * 100_000)).collect();
         completed.retain(|at| *at < ms_to_time(300) || *at >= ms_to_time(700));
         completed.extend([ms_to_time(650), ms_to_time(1_000)]);
+
         let strike = |kind, at, until| FaultOccurrence {
             kind,
             at: ms_to_time(at),
             until: ms_to_time(until),
         };
+
         let permanent = FaultOccurrence {
             until: SimTime::MAX,
             ..strike("crash", 940, 0)
@@ -164,6 +173,7 @@ mod tests {
             strike("admin", 700, 700),
             permanent,
         ];
+
         let expected = "\
 timeline      1 column = 20ms, █ = 10050 operations/s
   throughput  ███████████████·················▁··███████████████
@@ -206,6 +216,7 @@ timeline      1 column = 1ns, █ = 2000000000 operations/s
   heal          ╹
               0s  3ns
 ";
+
         let completed = [0, 2, 3].map(SimTime::from_ns);
         assert_eq!(
             draw_timeline_without_colours(

@@ -39,7 +39,8 @@ impl HistoryChecker<'_> {
         convergence: &LevelVerdict,
         stopped: Option<(ReportedOperation, SimTime)>,
     ) -> (Report, Vec<CheckResult>) {
-        let (mut report, mut results) = (self.case.create_empty_report(), Vec::new());
+        let mut report = self.case.create_empty_report();
+        let mut results = Vec::new();
         let linearizable = ConsistencyPromise::Level(Level::Linearizable);
         if promises.contains(&linearizable) {
             report = search_for_linearization(self.case, self.watcher);
@@ -48,10 +49,11 @@ impl HistoryChecker<'_> {
                 summarize_linearizability(&report, stopped, self.case),
             ));
         }
-        let (case, specification) = (self.case, self.model.specification.as_ref());
-        let (weaker, unknown) = (OnceCell::new(), |why: &str| {
-            ((Verdict::Unknown, Some(why.to_owned()), None), None)
-        });
+
+        let case = self.case;
+        let specification = self.model.specification.as_ref();
+        let weaker = OnceCell::new();
+        let unknown = |why: &str| ((Verdict::Unknown, Some(why.to_owned()), None), None);
         for promise in promises.iter().filter(|promise| **promise != linearizable) {
             let found = match (promise, specification) {
                 (ConsistencyPromise::Convergence, _) => {
@@ -78,8 +80,10 @@ impl HistoryChecker<'_> {
                     self.check_linearizable_writes(model)
                 }
             };
+
             results.push((promise.find_check_name(), found));
         }
+
         let checks = results
             .into_iter()
             .map(|(name, ((verdict, detail, event), kind))| {
@@ -87,6 +91,7 @@ impl HistoryChecker<'_> {
                 if verdict == Verdict::Invalid {
                     self.causes.push(Cause::new(name, kind.unwrap_or(name)));
                 }
+
                 CheckResult {
                     name,
                     verdict,
@@ -94,6 +99,7 @@ impl HistoryChecker<'_> {
                     at,
                 }
             });
+
         (report, checks.collect())
     }
 
@@ -104,6 +110,7 @@ impl HistoryChecker<'_> {
         let Some(first) = report.first_impossible else {
             return ((report.verdict, report.note, None), None);
         };
+
         let kind = writes.case.classify_impossible_result(first.index);
         let first = writes.find_original_operation(&first, self.history);
         (
@@ -131,10 +138,12 @@ fn summarize_linearizability(
         Verdict::Valid if !report.has_constraints => Verdict::Unknown,
         verdict => verdict,
     };
+
     let first = report.first_impossible.as_ref().or(impossible.as_ref());
     let Some(first) = first else {
         return ((verdict, report.note.clone(), None), None);
     };
+
     let ended = ended.map_or(String::new(), |ended| {
         format!("; the run was stopped at {ended}")
     });
@@ -161,6 +170,7 @@ fn summarize_consistency_level_check(finding: LevelResult, case: &CheckInput) ->
         }
         _ => finding.note,
     };
+
     (
         (finding.verdict, detail, find_violating_event(example, case)),
         Some(classify_level_violation(example, case)),
@@ -182,6 +192,7 @@ fn check_durability(
     let event = find_violating_event(example, case);
     let exact = losses.filter(|losses| losses.is_exact);
     let has_lost_writes = exact.is_some_and(|losses| losses.lost > 0);
+
     if found.verdict != Verdict::Invalid && !has_lost_writes {
         // The history cannot tell a stale last read from a loss, but the surviving state can.
         if exact.is_some() && found.reads > 0 {
@@ -200,12 +211,14 @@ fn check_durability(
         found.failed_seen.len(),
         found.unexpected.len()
     );
+
     if proven[0] > lost {
         detail += &format!(
             "; clients saw {} writes disappear, some of which survive on other nodes",
             proven[0]
         );
     }
+
     match example {
         Some(example) => detail += &format!("; {}", example.story),
         None => detail += "; no read shows the loss",
@@ -216,6 +229,7 @@ fn check_durability(
     } else {
         classify_durability_violation(&found)
     };
+
     ((Verdict::Invalid, Some(detail), event), Some(kind))
 }
 
@@ -257,6 +271,7 @@ fn search_for_linearization(case: &CheckInput, watcher: &mut dyn Watcher) -> Rep
         watcher,
     };
     let mut horizon = None;
+
     let check_partition = |place| {
         let mut check = PerObjectCheck::new(case, place).with_event_limit(horizon);
         let result = effort.run(|budget| match check.check_object(budget) {
@@ -266,12 +281,14 @@ fn search_for_linearization(case: &CheckInput, watcher: &mut dyn Watcher) -> Rep
         let Some(result) = result else {
             return check.stop_check_early(&mut effort.budget);
         };
+
         horizon = horizon
             .into_iter()
             .chain(case.find_violation_event(&result))
             .min();
         result
     };
+
     case.merge_object_results((0..case.partitions.len()).map(check_partition).collect())
 }
 

@@ -44,6 +44,7 @@ impl Convergence {
                 .map(|(node, values)| (*node, &values[key]))
                 .collect()
         };
+
         if !keys.is_empty() && keys.clone().all(|key| list_values(key).len() < 2) {
             return Convergence::unknown("no key has two replicas, so there is nothing to compare");
         }
@@ -53,6 +54,7 @@ impl Convergence {
                 .windows(2)
                 .any(|pair| pair[0].1 != pair[1].1)
         };
+
         let differing: Vec<usize> = keys.filter(differs).collect();
         let [key, rest @ ..] = &differing[..] else {
             return Convergence {
@@ -71,6 +73,7 @@ impl Convergence {
             "replicas differ in key {key}: {}{more}",
             describe_values(&values)
         );
+
         if let Some(why) = explain_missing_leader(world, quorum).or(excuse) {
             return Convergence::unknown(&format!("{difference}; {why}"));
         }
@@ -83,6 +86,7 @@ impl Convergence {
         let nodes = values.iter().map(|(node, _)| *node).collect();
         let cause =
             Cause::new(ConsistencyPromise::Convergence.find_check_name(), kind).with_nodes(nodes);
+
         Convergence {
             verdict: (Verdict::Invalid, Some(difference), None),
             cause: Some(cause),

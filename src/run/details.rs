@@ -131,6 +131,7 @@ impl DetailReporter {
             self.active_nodes.extend(place.as_node());
             report(RunDetail::Handled { place, kind, text });
         };
+
         match *happening {
             Message { .. } | Request { .. } | Response { .. } => {
                 describe_message(happening, roles, &mut |message| {
@@ -196,6 +197,7 @@ impl DetailReporter {
                 held_outputs,
             });
         }
+
         if std::mem::take(&mut self.have_partitions_changed) {
             let unreachable =
                 (0..self.nodes).map(|node| world.list_unreachable_nodes(NodeId(node)));
@@ -215,6 +217,7 @@ pub(super) fn describe_message<P: Process>(
         let variant = hasher.hash_one((payload.kind(), std::mem::discriminant(payload)));
         (payload.kind(), variant, hasher.hash_one(payload), payload)
     }
+
     let (link, node, request, (kind, variant, payload_hash, payload)) = match *happening {
         Happening::Message { from, to, message } => {
             (LinkId::new(from, to), from, None, inspect(message))
@@ -233,6 +236,7 @@ pub(super) fn describe_message<P: Process>(
         } => (LinkId::new(from, client), from, Some(id), inspect(response)),
         _ => return,
     };
+
     report(MessageDetail {
         link,
         kind,

@@ -40,6 +40,7 @@ pub(super) fn execute_run<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
     if observer.details.is_some() {
         world.report_sends();
     }
+
     let end = SimTime::ZERO + scenario.duration;
     let mut limits = RunLimitChecker::new(scenario.limits);
     let mut forks = scenario
@@ -54,12 +55,14 @@ pub(super) fn execute_run<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
         let until = fork.map_or(pause, |fork| {
             SimTime::from_ns(fork.at.as_ns().saturating_sub(1))
         });
+
         // If the last event of a run is a cancelled timer, the next event runs instead. Digests
         // depend on this.
         let hard_end = if until == end { SimTime::MAX } else { until };
         if let Some(ending) = execute_events(world, observer, &mut limits, [until, hard_end]) {
             break ending;
         }
+
         if let Some(fork) = fork {
             world.fork(*fork, observer);
         } else if pause == end {
@@ -70,6 +73,7 @@ pub(super) fn execute_run<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
             recovery_check = Some(pause + RECOVERY_INTERVAL);
         }
     };
+
     // After `on_check_step`, the watcher attributes a panic to the checks, not to an event.
     observer.watcher.on_check_step();
     ending
@@ -82,6 +86,7 @@ fn find_first_recovery_check(scenario: &Scenario) -> Option<SimTime> {
         .liveness
         .healing
         .filter(|_| settings.stops_at_recovery)?;
+
     scenario
         .clients
         .until
@@ -101,6 +106,7 @@ fn check_recovery<P: Process, C, M: Monitor<P::Observation>>(
     if world.check_availability_of_quorums(quorum).is_err() {
         return Some(RunEnd::NotJudged);
     }
+
     let since = SimTime::from_ns(now.as_ns() - RECOVERY_INTERVAL.as_ns());
     let is_connected = |client| world.can_client_reach_quorums(ClientId(client as u32), quorum);
     let connected = world.find_nodes_connected_to_leader();
@@ -108,6 +114,7 @@ fn check_recovery<P: Process, C, M: Monitor<P::Observation>>(
     let has_converged = convergence
         .as_ref()
         .is_none_or(|result| result.is_ok() && !connected.is_empty());
+
     if !has_converged
         || !observer
             .liveness
@@ -123,6 +130,7 @@ fn check_recovery<P: Process, C, M: Monitor<P::Observation>>(
         .calculate_convergence_deadline(end)
         .is_some();
     let converged = convergence.filter(|_| can_fail).map(|_| CONVERGENCE.name);
+
     Some(RunEnd::Recovered(
         converged
             .into_iter()
@@ -149,27 +157,33 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
         {
             return Some(RunEnd::Limit(limit));
         }
+
         observer.event += 1;
         if !world.step_until(hard_end, observer) && end == hard_end {
             observer.event -= 1;
             break;
         }
+
         if observer.inspects_world {
             observer.inspect_world(world);
         }
+
         // The backlog is measured during the run, because clients may stop before the run ends.
         if observer.event.is_multiple_of(EVENTS_PER_BACKLOG)
             && observer.liveness.is_active(world.now())
         {
             observer.backlog = observer.backlog.max(world.find_longest_inbox());
         }
+
         if observer.impossible.is_some() || observer.monitor.is_violated() {
             return Some(RunEnd::Violation);
         }
+
         if !observer.watcher.on_event(world.digest()) {
             let Some(limit) = observer.watcher.describe_reached_limit() else {
                 return Some(RunEnd::Stopped);
             };
+
             let place = world
                 .find_next_receiver()
                 .map_or(String::new(), |to| format!(", before an event at {to}"));
@@ -179,6 +193,7 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
             )));
         }
     }
+
     None
 }
 
@@ -196,6 +211,7 @@ pub(super) fn check_limits<P: Process, C: Client<P>>(
         pending: world.pending(),
         operations,
     };
+
     limits
         .find_reached_limit(progress, || world.find_next_receiver())
         .or_else(|| {

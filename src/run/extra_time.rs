@@ -149,6 +149,7 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
         if let Some(why) = explain_interruption(watcher) {
             return Some(LivenessVerdict::Inconclusive(why));
         }
+
         self.world.end_faults(end, &mut self.observer);
         self.world.start_extra_time_of_clients(&mut self.observer);
 
@@ -188,6 +189,7 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
                 return Ok(self.world.now());
             }
         }
+
         Ok(until)
     }
 
@@ -226,6 +228,7 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
             let is_lasting = now.since(self.last_available) >= MAX_UNAVAILABLE;
             return is_lasting.then_some(LivenessVerdict::Inconclusive(why));
         }
+
         self.last_available = now;
 
         let cluster = self.cluster();
@@ -252,6 +255,7 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
                 && observer.is_served.contains(&true)
                 && elapsed <= liveness.bound() * BOUNDS_FOR_BACKLOG;
             drop(state);
+
             let first = self.overdue.take().unwrap_or(verdict);
             if !may_have_backlog {
                 return Some(first);
@@ -264,6 +268,7 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
                      clients"
                 )
             };
+
             return has_served_all.then(|| LivenessVerdict::Inconclusive(why()));
         }
 
@@ -293,6 +298,7 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
         if is_served && !(0..observer.is_served.len()).any(is_waiting) {
             return Some(LivenessVerdict::Live);
         }
+
         let why = "clients that can reach a quorum start too few operations after the last fault";
         Some(LivenessVerdict::Inconclusive(why.to_owned()))
     }
@@ -335,6 +341,7 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
             outcome.checks.retain(|earlier| earlier.name != check.name);
             outcome.checks.push(check);
         }
+
         LivenessVerdict::Inconclusive("a violation ended the extra time after the run".to_owned())
     }
 
@@ -345,6 +352,7 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
             backlog,
             ..
         } = *self;
+
         Cluster {
             scenario,
             world: self.world,
@@ -383,6 +391,7 @@ fn list_pending_operations(outcome: &Outcome) -> Vec<&Event> {
         .filter(|event| event.kind == Kind::Invoke)
         .take(count)
         .collect();
+
     pending.reverse();
     pending
 }
@@ -461,6 +470,7 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for ExtraTimeObserver<M
         } else {
             &mut self.writes
         };
+
         match event.kind {
             Kind::Invoke => {
                 self.operations += 1;

@@ -58,13 +58,17 @@ impl FaultRecorder {
                     Partition(_) | Links { .. } | Clock { .. } => end.unwrap_or(SimTime::MAX),
                     _ => end.unwrap_or(at),
                 };
+
                 if matches!(action, Heal) {
                     let partitions = self
                         .recorded
                         .iter_mut()
                         .filter(|fault| fault.kind == "partition");
-                    partitions.for_each(|partition| partition.until = partition.until.min(at));
+                    for partition in partitions {
+                        partition.until = partition.until.min(at);
+                    }
                 }
+
                 self.push(None, action.kind(), at, until);
             }
             Happening::Crashed { node, leads, .. } => {

@@ -76,6 +76,7 @@ pub(super) fn check_invariants<O, M: Monitor<O>>(
         }
         None => checks.extend(list_unreported_checks(monitor, ended)),
     }
+
     checks
 }
 
@@ -103,6 +104,7 @@ fn list_unreported_checks<O>(monitor: &impl Monitor<O>, ended: SimTime) -> Vec<C
         let detail = Some(format!(
             "the protocol declares this check, but no monitor reports it: {remedy}"
         ));
+
         unreported.push(CheckResult {
             name,
             verdict: Verdict::Unknown,
@@ -110,5 +112,6 @@ fn list_unreported_checks<O>(monitor: &impl Monitor<O>, ended: SimTime) -> Vec<C
             at: None,
         });
     }
+
     unreported
 }

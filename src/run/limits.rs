@@ -70,15 +70,18 @@ impl RunLimitChecker {
         if !self.is_measurement_due(sent_bytes) {
             return None;
         }
+
         let Limits {
             message_bytes,
             transit_bytes,
             ..
         } = self.limits;
         self.next_measurement = sent_bytes.saturating_add(message_bytes.min(transit_bytes));
+
         let (total, Some((bytes, sender))) = measure() else {
             return None;
         };
+
         let (what, limit) = match bytes > message_bytes {
             true => (format!("a message of {bytes} bytes"), "message_bytes"),
             false if total <= transit_bytes => return None,
@@ -87,6 +90,7 @@ impl RunLimitChecker {
                 "transit_bytes",
             ),
         };
+
         Some(format!(
             "the run was cut short at {now} with {what} from {sender}: see `limits.{limit}`"
         ))
@@ -109,18 +113,18 @@ impl RunLimitChecker {
 
     #[cold]
     fn check_all_limits(&mut self, at: RunProgress, receiver: Option<Address>) -> Option<String> {
-        let (
-            limits,
-            RunProgress {
-                next,
-                events,
-                pending,
-                operations,
-            },
-        ) = (self.limits, at);
+        let limits = self.limits;
+        let RunProgress {
+            next,
+            events,
+            pending,
+            operations,
+        } = at;
+
         if next != self.instant.0 {
             self.instant = (next, events);
         }
+
         let at_once = events - self.instant.1;
         let (what, limit) = if events >= limits.events {
             (format!("after {events} events"), "events")
@@ -145,6 +149,7 @@ impl RunLimitChecker {
         } else {
             (format!("with {pending} events pending at once"), "pending")
         };
+
         Some(format!(
             "the run was cut short {what}: see `limits.{limit}`"
         ))
@@ -199,6 +204,7 @@ mod tests {
                 RunLimitChecker::new(LIMITS).find_reached_limit(progress, create_test_receiver);
             assert_eq!(description, Some(format!("the run was cut short {name}")));
         }
+
         assert_eq!(
             RunLimitChecker::new(LIMITS)
                 .find_reached_limit(create_run_progress(1, 99, 5, 6), create_test_receiver),
@@ -217,6 +223,7 @@ mod tests {
                 "{event}"
             );
         }
+
         // The checker skips most events, so the limit `events_at_once` is not exact.
         for begins in 0..30 {
             let mut checker = RunLimitChecker::new(Limits {
@@ -229,6 +236,7 @@ mod tests {
                     .find_reached_limit(progress, create_test_receiver)
                     .map(|description| (event, description))
             };
+
             let (over, description) = (0..99).find_map(find_limit).unwrap();
             assert!((10..20).contains(&(over - begins)), "{begins}: {over}");
             assert!(
@@ -263,12 +271,14 @@ mod tests {
                 (total, largest)
             })
         };
+
         assert_eq!(find_limit(50, 50, 50), None);
         assert_eq!(
             find_limit(149, 2_000, 200),
             None,
             "too few bytes were sent since the last measurement"
         );
+
         let text = "the run was cut short at 1.000000000s with 1001 bytes in transit, and the \
              largest message from n2: see `limits.transit_bytes`";
         assert_eq!(find_limit(150, 1_001, 100).as_deref(), Some(text));
@@ -277,6 +287,7 @@ mod tests {
                 .unwrap()
                 .contains("with a message of 101 bytes from n2")
         );
+
         // After each measurement, the checker waits for `min(message_bytes, transit_bytes)` more
         // bytes.
         let mut checker = RunLimitChecker::new(Limits {
@@ -288,6 +299,7 @@ mod tests {
                 (sent, Some((1, NodeId(2).into())))
             })
         };
+
         assert_eq!(find_limit(5), None);
         assert!(find_limit(15).unwrap().contains("with 15 bytes in transit"));
     }
@@ -304,6 +316,7 @@ mod tests {
                 create_test_receiver,
             )
             .unwrap();
+
         assert!(description.ends_with("pending at once"), "{description}");
     }
 }

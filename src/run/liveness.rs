@@ -92,11 +92,10 @@ impl LivenessChecker {
     /// `recovery` is the maximum time from the end of faults until the cluster serves requests
     /// again.
     pub(super) fn new(scenario: &Scenario, recovery: SimDuration) -> Self {
-        let (faults_end, loss) = (
-            find_end_of_faults(scenario),
-            find_loss_probability_after_faults(scenario),
-        );
+        let faults_end = find_end_of_faults(scenario);
+        let loss = find_loss_probability_after_faults(scenario);
         let endless = find_endless_random_fault(scenario, loss);
+
         // A link that loses every message is no random fault: the replica behind the link always
         // differs.
         let random_loss = if loss == Probability::ALWAYS {
@@ -110,8 +109,11 @@ impl LivenessChecker {
             .filter(|_| scenario.liveness.within.is_none());
         let no_bound =
             no_bound.map(|why| format!("{why}, and the scenario sets no `liveness.within`"));
-        let (has_faults, clients) = (has_scheduled_faults(scenario), &scenario.clients);
+
+        let has_faults = has_scheduled_faults(scenario);
+        let clients = &scenario.clients;
         let default_bound = recovery + estimate_max_operation_time(scenario, ROUNDS, ROUND_TRIPS);
+
         // If most elections fail, a `liveness.within` from a preset would cause false violations.
         let within = scenario.liveness.within.filter(|_| default_bound <= DAY);
         let max_attempt_duration = Some(estimate_max_operation_time(
@@ -123,6 +125,7 @@ impl LivenessChecker {
             max_attempt_duration,
             ..ClientWaitState::default()
         };
+
         let bound = within.unwrap_or(default_bound.max(MIN_BOUND));
 
         LivenessChecker {
@@ -217,6 +220,7 @@ impl LivenessChecker {
                 ..ClientWaitState::default()
             };
         }
+
         checker
     }
 
@@ -225,29 +229,35 @@ impl LivenessChecker {
         let (Some(now), false) = (event.time, self.clients.is_empty()) else {
             return;
         };
+
         let is_read = event.f.is_read();
         if event.kind == Kind::Ok && !is_read {
             self.last_write = Some(now);
         }
+
         let &Ok(from) = &self.from else { return };
         match event.kind {
             Kind::Invoke if now < from => self.backlog += 1,
             Kind::Ok | Kind::Fail if now < from => self.backlog = self.backlog.saturating_sub(1),
             _ => {}
         }
+
         let client = self.find_client(event);
         let group = if is_read {
             ReadWriteFilter::Reads
         } else {
             ReadWriteFilter::Writes
         };
+
         if event.kind == Kind::Invoke {
             let group = self.clients[client].is_served.then_some(group);
             self.clients[client].start_operation(now);
             self.groups[ReadWriteFilter::Anything as usize].start_operation(now);
-            group
-                .into_iter()
-                .for_each(|group| self.groups[group as usize].start_operation(now));
+
+            if let Some(group) = group {
+                self.groups[group as usize].start_operation(now);
+            }
+
             self.pending[client].insert(
                 event.process,
                 PendingOperation {
@@ -257,13 +267,15 @@ impl LivenessChecker {
             );
             return;
         }
+
         let operation = self.pending[client].remove(&event.process);
         let waiters = [group, ReadWriteFilter::Anything].map(LivenessScope::All);
         for waiter in [LivenessScope::Client(client), waiters[0], waiters[1]] {
             let own = operation
                 .as_ref()
                 .filter(|operation| operation.belongs_to(waiter));
-            let (invocation, bound) = (own.map(|operation| &operation.invocation), self.bound);
+            let invocation = own.map(|operation| &operation.invocation);
+            let bound = self.bound;
             let state = self.get_client_wait_state(waiter);
             if let Some(wait) = state.end_operation(invocation, event.kind, [from, now], bound) {
                 self.record_late_response(waiter, &wait, invocation, [from, now]);
@@ -284,6 +296,7 @@ impl LivenessChecker {
         } else {
             0
         };
+
         if self.late[index].is_none() {
             let stall = wait.create_stall(waiter, invocation.cloned(), from);
             self.late[index] = stall.map(|stall| Stall {
@@ -329,6 +342,7 @@ impl LivenessChecker {
             .iter()
             .flat_map(BTreeMap::values)
             .filter(|operation| operation.belongs_to(waiter));
+
         own.map(|operation| &operation.invocation)
             .min_by_key(|event| (event.time, event.process))
             .cloned()
@@ -442,6 +456,7 @@ impl LivenessChecker {
             .iter()
             .zip(&connected)
             .all(|(own, is)| !own.is_served || *is);
+
         let is_checked = |waiter: LivenessScope| match waiter {
             LivenessScope::Client(_) => self.checks_each_client,
             LivenessScope::All(ReadWriteFilter::Anything) => !connected.contains(&false),
@@ -472,12 +487,14 @@ impl LivenessChecker {
         let waiters = groups.map(LivenessScope::All).into_iter().chain(clients);
         let mut paused = None;
         let mut unfinished = None;
+
         for waiter in waiters.filter(|waiter| is_checked(*waiter)) {
             let mut waiting = match waiter {
                 LivenessScope::Client(client) => self.clients[client].clone(),
                 LivenessScope::All(group) => self.groups[group as usize].clone(),
             };
             waiting.add_waiting_time(from, self.bound, end);
+
             let Some(wait) = waiting.wait else { continue };
 
             let operation = self
@@ -486,12 +503,14 @@ impl LivenessChecker {
             if let Some(stall) = wait.create_stall(waiter, operation, from) {
                 return Ok(Some(stall));
             }
+
             let open_for = end.since(wait.since.max(from));
             if let LivenessScope::Client(client) = waiter
                 && open_for > self.bound
             {
                 paused.get_or_insert((client, wait.waited));
             }
+
             if open_for * 2 > self.bound {
                 unfinished.get_or_insert(open_for);
             }
@@ -505,6 +524,7 @@ impl LivenessChecker {
                 Err(format!("a wait of {open_for} was still open at the end"))
             });
         };
+
         let story = format!(
             "an operation was pending for only {waited} of the necessary {}",
             self.bound
@@ -519,11 +539,13 @@ impl LivenessChecker {
     ) -> Result<SimTime, String> {
         let from = self.from.clone()?;
         state.can_complete.clone()?;
+
         if let Some(stop) = self.clients_stop.filter(|stop| *stop <= from) {
             return Err(format!(
                 "clients begin no operation after {stop}, and faults may last until {from}"
             ));
         }
+
         if end < from {
             return Err(format!(
                 "faults may last until {from}, and the run ends at {end}"
@@ -540,12 +562,14 @@ impl LivenessChecker {
         } else {
             "after its start"
         };
+
         let too_short = || {
             format!(
                 "the run ends {left} {since}, and the liveness bound is {}",
                 self.bound
             )
         };
+
         Err(self.explain_missing_bound().unwrap_or_else(too_short))
     }
 
@@ -683,10 +707,12 @@ impl ClientWaitState {
             }
             return None;
         }
+
         if now >= from {
             self.add_waiting_time(from, bound, now);
             self.is_served = true;
         }
+
         let wait = std::mem::replace(
             &mut self.wait,
             (self.pending > 0).then(|| ClientWait::new(now)),
@@ -700,15 +726,18 @@ impl ClientWaitState {
         let Some(attempt) = wait.attempt.take() else {
             return;
         };
+
         let max_attempt = self
             .max_attempt_duration
             .unwrap_or(SimDuration::from_ns(u64::MAX));
+
         // `max_attempt` applies only after the recovery period `bound` has passed.
         let recovered = if self.is_served {
             wait.since.max(from)
         } else {
             from
         } + bound;
+
         for (start, waited, max) in [
             (attempt.max(from), &mut wait.waited, bound),
             (
@@ -749,6 +778,7 @@ fn find_end_of_faults(scenario: &Scenario) -> Result<SimTime, String> {
     if let Some(healing) = scenario.liveness.healing {
         return Ok(healing.at);
     }
+
     let end_of = |fault: &Fault| {
         let end = fault.find_time_of_last_effect(scenario.nodes, scenario.disk.sync.max_sample());
         let endless = || {
@@ -760,6 +790,7 @@ fn find_end_of_faults(scenario: &Scenario) -> Result<SimTime, String> {
         end.map(|end| end + find_delay_of_timers(fault))
             .ok_or_else(endless)
     };
+
     scenario
         .faults
         .iter()
@@ -788,6 +819,7 @@ fn find_endless_random_fault(scenario: &Scenario, loss: Probability) -> Option<S
     } else {
         return None;
     };
+
     scenario
         .liveness
         .healing
@@ -801,11 +833,13 @@ fn estimate_max_operation_time(scenario: &Scenario, rounds: u64, round_trips: u6
     // An operation needs at least four messages. The probability that more than `lost_attempts`
     // consecutive attempts fail is at most 1e-6.
     let fails = (4.0 * find_loss_probability_after_faults(scenario).as_f64()).min(0.9);
-    let (mut lost_attempts, mut chance) = (0, fails);
+    let mut lost_attempts = 0;
+    let mut chance = fails;
     while chance > 1e-6 {
         chance *= fails;
         lost_attempts += 1;
     }
+
     let attempts = rounds * u64::from(scenario.nodes) + lost_attempts;
     let retry = scenario.clients.retry.min(scenario.clients.timeout);
     retry * attempts + scenario.estimate_slow_round_trip() * round_trips
@@ -873,6 +907,7 @@ mod tests {
         };
         liveness.groups[ReadWriteFilter::Anything as usize].max_attempt_duration =
             Some(SimDuration::from_secs(5));
+
         for &(secs, process, kind) in events {
             observe(&mut liveness, secs, process, kind, Function::Read);
         }
@@ -880,7 +915,9 @@ mod tests {
     }
 
     fn observe(liveness: &mut LivenessChecker, secs: u64, process: u64, kind: Kind, f: Function) {
-        let (key, value, time) = (None, Value::Nil, Some(time_from_secs(secs)));
+        let key = None;
+        let value = Value::Nil;
+        let time = Some(time_from_secs(secs));
         liveness.observe(&Event {
             process,
             kind,
@@ -955,6 +992,7 @@ mod tests {
         use Kind::{Fail, Info, Invoke, Ok};
         let valid = Some((Verdict::Valid, None));
         let invalid = |secs| Some((Verdict::Invalid, Some(time_from_secs(secs))));
+
         // The waiting time of a client counts only from the end of the last fault.
         assert_eq!(
             find_liveness_verdict(
@@ -975,6 +1013,7 @@ mod tests {
             "the wait may yet exceed the bound"
         );
         assert_eq!(find_liveness_verdict(&[(17, 1, Invoke)], 23), invalid(22));
+
         // An operation that timed out has no response. A failed operation has a response.
         let gives_up = [
             (11, 0, Invoke),
@@ -988,6 +1027,7 @@ mod tests {
             find_liveness_verdict(&[(11, 0, Invoke), (13, 0, Fail), (14, 0, Invoke)], 16),
             valid
         );
+
         // Each response restarts the time limit for the other pending operations.
         let several = [
             (11, 0, Invoke),
@@ -1023,13 +1063,16 @@ mod tests {
         ];
         let why = "client 0 got no response, but an operation was pending for only 3s of the \
              necessary 5s";
+
         let verdict = check_liveness_at(&create_liveness_check(&thinks), 20, &[]);
         assert_eq!(verdict, LivenessVerdict::Undecided(why.to_owned()));
+
         let answered = [&thinks[..], &[(27, 4, Invoke), (29, 4, Ok)]].concat();
         assert_eq!(
             find_liveness_verdict(&answered, 29),
             Some((Verdict::Valid, None))
         );
+
         let given_up = [&thinks[..], &[(27, 4, Invoke), (30, 4, Info)]].concat();
         assert_eq!(
             find_liveness_verdict(&given_up, 40),
@@ -1067,6 +1110,7 @@ mod tests {
             (30, 2, Invoke),
             (33, 2, Info),
         ];
+
         let judge = |attempt| {
             let mut liveness = create_liveness_check(&[]);
             let all_operations = &mut liveness.groups[ReadWriteFilter::Anything as usize];
@@ -1076,6 +1120,7 @@ mod tests {
             }
             summarize(check_liveness_at(&liveness, 40, &[]))
         };
+
         assert_eq!(judge(2), Some((Verdict::Invalid, Some(time_from_secs(32)))));
         assert_eq!(judge(4), None);
     }
@@ -1096,6 +1141,7 @@ mod tests {
                 observe(&mut liveness, secs + 1, process + 2, Kind::Invoke, Read);
                 observe(&mut liveness, secs + 1, process + 2, Kind::Ok, Read);
             }
+
             check_liveness_at(&liveness, 30, disconnected)
         };
 
@@ -1115,6 +1161,7 @@ mod tests {
 
         // Client 0 can reach only some of the nodes.
         assert_eq!(judge(|_| Some(Kind::Info), &[0, 1]), LivenessVerdict::Live);
+
         // Client 0 writes rarely, but its writes complete.
         assert_eq!(
             judge(|secs| (secs % 9 == 0).then_some(Kind::Ok), &[1]),
@@ -1145,6 +1192,7 @@ mod tests {
                 inconclusive_reason: None,
                 is_connected,
             };
+
             match liveness.check_liveness(time_from_secs(end), &state) {
                 LivenessVerdict::Undecided(why) => why,
                 other => panic!("{other:?}"),
@@ -1156,6 +1204,7 @@ mod tests {
             explain(&waits, 30, Err("all nodes have crashed".to_owned())),
             "all nodes have crashed"
         );
+
         let why = "the run ends 4s after the last fault, and the liveness bound is 5s";
         assert_eq!(explain(&waits, 14, Ok(())), why);
         assert!(explain(&waits, 9, Ok(())).contains("faults may last until 10.000000000s"));

@@ -101,6 +101,7 @@ impl Accesses {
                 None => {}
             }
         }
+
         Some(accesses)
     }
 
@@ -120,6 +121,7 @@ impl Accesses {
         if write.is_acknowledged && is_acknowledged {
             return None;
         }
+
         write.is_acknowledged |= is_acknowledged;
         Some(())
     }
@@ -164,6 +166,7 @@ impl Accesses {
         for position in latest_first {
             let write = &mut self.writes[position];
             write.unvisited_executions -= 1;
+
             if !repeated.is_empty()
                 && repeated
                     .get(&write.key)
@@ -219,12 +222,14 @@ mod tests {
                 text.push('\n');
             }
         }
+
         let operations = read_jsonl(text.as_bytes()).unwrap().operations().unwrap();
 
         let mut lineage = Lineage::default();
         for value in survivors {
             lineage.add_write(3, *value);
         }
+
         let account = Accesses::of(&operations)?.count_losses(&[lineage]);
         Some([account.acknowledged, account.lost, account.dirty_reads])
     }

@@ -63,10 +63,12 @@ impl<'w, M> RunObserver<'w, M> {
                 .healing
                 .map_or(SimTime::MAX, |healing| healing.at),
         );
+
         let needs_details = watcher.needs_details();
         if needs_details {
             watcher.on_detail(0, SimTime::ZERO, RunDetail::Setup { scenario, model });
         }
+
         RunObserver {
             monitor,
             recorder: Recorder::default(),
@@ -100,9 +102,11 @@ impl<'w, M> RunObserver<'w, M> {
         if let Some(states) = &mut self.states {
             states.on_happening(at, happening);
         }
+
         if let Happening::Crashed { node, .. } = happening {
             self.monitor.on_crash(at, *node);
         }
+
         if self.traces {
             self.forward_happening(at, happening);
         }
@@ -128,6 +132,7 @@ impl<'w, M> RunObserver<'w, M> {
             self.watcher
                 .on_detail(self.event, time, RunDetail::HistoryEvent);
         }
+
         if self.forwards_lines {
             let key = event
                 .key
@@ -152,7 +157,7 @@ impl<'w, M> RunObserver<'w, M> {
         }
         if let Some(details) = &mut self.details {
             details.report_changes(world, &mut |detail| {
-                self.watcher.on_detail(self.event, world.now(), detail)
+                self.watcher.on_detail(self.event, world.now(), detail);
             });
         }
     }
@@ -186,6 +191,7 @@ impl<'w, M> RunObserver<'w, M> {
                     .collect(),
                 false => Vec::new(),
             };
+
             self.watcher.on_detail(
                 self.event,
                 at,
@@ -197,6 +203,7 @@ impl<'w, M> RunObserver<'w, M> {
                 },
             );
         }
+
         if self.forwards_lines {
             let text = format_event(node, observation, self.role_starts);
             let place = node.to_string();
@@ -234,6 +241,7 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
                 | ClientTimer { .. }
                 | Durable { .. }
         );
+
         if self.traces || !is_frequent {
             self.record_happening(at, happening);
         }
@@ -272,6 +280,7 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
         if self.traces {
             self.forward_operation(&event);
         }
+
         self.liveness.observe(&event);
         if let Some(online) = &mut self.online {
             // If the history is malformed, the check after the run reports the error.
@@ -280,6 +289,7 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
                 .take()
                 .or(online.push(&event).unwrap_or(None));
         }
+
         self.recorder.push(event);
     }
 }

@@ -139,6 +139,7 @@ impl OutageMeter<'_> {
                 *keys_of_part.get_or_insert_with(part, || 0) += 1;
             }
         }
+
         attempts.first()?;
 
         let cluster = self.view_cluster(&attempts);
@@ -150,6 +151,7 @@ impl OutageMeter<'_> {
             (!own.is_empty())
                 .then(|| self.summarize([own, others], &cluster, &keys_of_part, all_keys))
         };
+
         let (writes, write_outages) = summarize(false).unzip();
         let (reads, read_outages) = summarize(true).unzip();
 
@@ -160,6 +162,7 @@ impl OutageMeter<'_> {
             reads,
             writes,
         };
+
         Some((
             account,
             [write_outages, read_outages]
@@ -207,6 +210,7 @@ impl OutageMeter<'_> {
             .first()
             .map_or(SimTime::ZERO, |at| self.first_fault.unwrap_or(*at).min(*at));
         let delayed = attempts.iter().filter(|attempt| self.is_delayed(attempt));
+
         ClusterView {
             since,
             answers,
@@ -229,6 +233,7 @@ impl OutageMeter<'_> {
             // invocations.
             attempts.sort_by_key(|attempt| attempt.part);
             others.sort_by_key(|attempt| attempt.part);
+
             for own in attempts.chunk_by(|one, other| one.part == other.part) {
                 let part = own[0].part;
                 let range = others.partition_point(|one| one.part < part)
@@ -257,6 +262,7 @@ impl OutageMeter<'_> {
             let waiting = waiting.filter(|one| overlaps(&during_outages, (one.invoked, one.ended)));
             affected.extend(waiting.map(|attempt| attempt.part));
         }
+
         let asked = attempts
             .iter()
             .filter(|one| overlaps(&during_outages, (one.invoked, one.invoked)));
@@ -280,6 +286,7 @@ impl OutageMeter<'_> {
             keys: count_keys(&asked),
             affected_keys: count_keys(&affected),
         };
+
         (summary, counted)
     }
 
@@ -330,6 +337,7 @@ impl OutageMeter<'_> {
                 });
             }
         }
+
         outages.retain(|outage| outage.duration >= self.min_duration);
         outages
     }
@@ -376,6 +384,7 @@ impl OutageMeter<'_> {
                 waits.push((start, end));
             }
         }
+
         merge_periods(waits)
     }
 }
@@ -448,6 +457,7 @@ fn split_at_answers(waits: &[Period], answers: &[SimTime]) -> Vec<(usize, Period
             start = cut;
         }
     }
+
     pieces
 }
 
@@ -477,6 +487,7 @@ mod tests {
                 });
             }
         }
+
         events.sort_by_key(|event| event.time);
         let history = History::new(events);
         let operations = history.operations().unwrap();
@@ -493,6 +504,7 @@ mod tests {
             run_end: at(end),
             has_stopped_clients: true,
         };
+
         meter
             .measure(&history, &operations)
             .unwrap()

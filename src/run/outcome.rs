@@ -207,9 +207,8 @@ impl Measures {
         model: &SelectedModel,
         losses: Option<LossAccount>,
     ) -> Self {
-        let (all, spec) = (case.operations(), || {
-            model.specification.as_ref().map_err(String::clone)
-        });
+        let all = case.operations();
+        let spec = || model.specification.as_ref().map_err(String::clone);
         let is_requested = |measure| scenario.measures.contains(&measure);
         Measures {
             durability: is_requested(Measure::Durability).then(|| {
@@ -284,6 +283,7 @@ fn summarize_write_losses(
         Some(_) => Some("lost writes and dirty reads are lower bounds from the history".to_owned()),
         None => found.note,
     };
+
     let note = add_note_about_unexplained_reads(note, found.unexpected.len() as u64);
     MeasurementResult {
         found: (is_exact || found.reads > 0).then_some(losses),
@@ -308,6 +308,7 @@ fn summarize_read_staleness(found: Staleness) -> MeasurementResult<ReadStaleness
         found.note
     };
     let note = add_note_about_unexplained_reads(note, found.impossible);
+
     MeasurementResult {
         found: (found.reads > 0).then_some(lags),
         note,
@@ -336,6 +337,7 @@ mod tests {
                 r#"{{"process":{process},"type":"{kind}","f":"{f}","key":0{value},"time":{time}}}"#
             )
         };
+
         let mut lines = Vec::new();
         for (i, (f, value, end)) in operations.iter().enumerate() {
             lines.push(event(
@@ -347,6 +349,7 @@ mod tests {
             ));
             lines.push(event(i, end, f, value, 10 * i + 5));
         }
+
         let history = read_jsonl(lines.join("\n").as_bytes()).unwrap();
         let all = history.operations().unwrap();
         let model = Specification::new(ModelName::CasRegister, Value::Nil);
@@ -379,11 +382,13 @@ mod tests {
             resurrected: 0,
             failed_seen: 1,
         };
+
         assert_eq!(losses.found, Some(expected));
         assert_eq!(
             losses.note.unwrap(),
             "a stale last read looks like a lost write"
         );
+
         // The value 2 replaced the value 1 at 15 ns. The read of the value 1 began at 60 ns.
         let time_behind = Some(SimDuration::from_ns(45));
         assert_eq!(
@@ -415,6 +420,7 @@ mod tests {
             losses.found.map(|found| (found.lost, found.resurrected)),
             Some((0, 1))
         );
+
         let found = lags.found.unwrap();
         assert_eq!((found.stale, found.versions_behind), (1, 1));
         assert!(found.delta > Some(SimDuration::ZERO));
@@ -431,6 +437,7 @@ mod tests {
             lags,
             MeasurementResult::without_value("no read has a known result")
         );
+
         let (losses, lags) = measure_anomalies(&[
             ("write", "1", "ok"),
             ("write", "1", "ok"),
@@ -446,6 +453,7 @@ mod tests {
         assert!(
             lags.found.is_none() && lags.note.unwrap().contains("the value 1 of key 0 is read")
         );
+
         let (losses, _) = measure_anomalies(&[("write", "1", "ok"), ("read", "7", "ok")]);
         let note =
             "no later read covers the writes; 1 more reads returned values that were never written";

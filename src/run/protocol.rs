@@ -44,6 +44,7 @@ impl Protocol {
             .without_fault("full_disk")
             .without_fault("bit_rot")
             .names();
+
         let spec = ProtocolSpec {
             name,
             doc,
@@ -63,6 +64,7 @@ impl Protocol {
             message_kinds: &[],
             stragglers: &[],
         };
+
         Protocol { spec, run }
     }
 
@@ -80,6 +82,7 @@ impl Protocol {
             has_no_keys,
             "call `with_keys` once, and join lists with `concat_slices!`"
         );
+
         let section = Section {
             keys,
             ..self.spec.section

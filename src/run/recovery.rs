@@ -45,6 +45,7 @@ impl<P: Process, C, M: Monitor<P::Observation>> Cluster<'_, P, C, M> {
 
         let state = self.inspect();
         let verdict = liveness.check_liveness(end, &state);
+
         // After `liveness.after`, no fault is left whose end could bring back a quorum.
         let stays_unavailable =
             state.can_complete.is_err() && self.scenario.liveness.healing.is_some();
@@ -56,6 +57,7 @@ impl<P: Process, C, M: Monitor<P::Observation>> Cluster<'_, P, C, M> {
             &liveness.describe_last_write(end),
             &mut results,
         );
+
         results
     }
 
@@ -115,6 +117,7 @@ impl<P: Process, C, M: Monitor<P::Observation>> Cluster<'_, P, C, M> {
         let Some(result) = self.monitor.convergence(since, &connected) else {
             return;
         };
+
         let (kind, detail) = match result {
             _ if connected.is_empty() => (
                 "no-leader",

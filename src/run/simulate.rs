@@ -83,6 +83,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             recovery_time,
             ..
         } = self;
+
         Simulation {
             cluster,
             clients,
@@ -105,6 +106,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             recovery_time,
             ..
         } = self;
+
         Simulation {
             cluster,
             clients,
@@ -131,6 +133,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
                 config,
             }
         };
+
         self.cluster.node_configs = scenario.node_settings.iter().map(create).collect();
         self
     }
@@ -254,6 +257,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         } else {
             None
         };
+
         let is_complete = !matches!(ending, RunEnd::Limit(_) | RunEnd::Violation);
         let reached_duration = ending == RunEnd::Duration;
         let is_at_end = reached_duration || ending == RunEnd::Stopped;
@@ -274,7 +278,8 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             states,
             ..
         } = observer;
-        let (operations, history) = (recorder.counts(), recorder.finish());
+        let operations = recorder.counts();
+        let history = recorder.finish();
         let all = expect_valid_history(history.operations());
         let first_fault = faults.recorded.first().map(|fault| fault.at);
         let run = EndedRun {
@@ -291,6 +296,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             outage_periods,
             shards,
         } = data.take_accounts(&world, &run);
+
         let case = expect_valid_history(model.case(&history, all));
 
         liveness.count_clock_steps_as_faults(world.find_end_of_clock_steps(), &history);
@@ -312,10 +318,12 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             watcher,
             causes: &mut causes,
         };
+
         let stopped = impossible.zip(Some(ended));
         let (report, history_checks) =
             checker.check_levels(&scenario.promises, &convergence.verdict, stopped);
         convergence.replace_cause(&mut causes);
+
         let measures = if is_complete {
             Measures::with_losses(scenario, &history, &case, &model, losses)
         } else {
@@ -327,12 +335,14 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         let invariants = check_invariants(scenario, &monitor, panic, ended, &mut causes);
         let invariant_count = invariants.len();
         let mut checks = sort_checks(scenario, [invariants, history_checks, recovery.judged]);
+
         let cut = |why| CheckResult {
             name: LIMITS,
             verdict: Verdict::Unknown,
             detail: Some(why),
             at: None,
         };
+
         checks.extend(limit.map(cut));
 
         let mut outcome = Outcome {
@@ -362,6 +372,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             extra_time.judge_liveness(liveness.has_served_workload(), watcher, &mut outcome);
             sort_check_of_extra_time(scenario, &mut outcome.checks, invariant_count);
         }
+
         decide_verdict(&mut outcome);
         outcome
     }
@@ -379,6 +390,7 @@ impl<P: Process> ClusterSetup<P> {
             has_node_configs,
             "`[[node_settings]]` needs a call of `Simulation::with_node_settings`"
         );
+
         let world_config = WorldConfig {
             seed,
             nodes: scenario.nodes,
@@ -399,9 +411,11 @@ impl<P: Process> ClusterSetup<P> {
         world.reduce_workload_between_faults(
             CalmWorkload::from_settings(&scenario.section_settings(&CLIENTS)).calm_share,
         );
+
         if scenario.records_states {
             world.report_moments();
         }
+
         if scenario.records_injections {
             world.record_injections();
         }
@@ -422,6 +436,7 @@ fn check_final_state<P: Process, C, M: Monitor<P::Observation>>(
         quorum,
         ..
     } = *cluster;
+
     let recovery = match ending {
         RunEnd::Limit(_) | RunEnd::Violation => {
             return (
@@ -442,6 +457,7 @@ fn check_final_state<P: Process, C, M: Monitor<P::Observation>>(
             recovery,
         );
     }
+
     let excuse = liveness.explain_incomplete_convergence(ended);
     (
         Convergence::check(world, scenario.clients.keys, quorum, excuse),

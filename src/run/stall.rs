@@ -80,6 +80,7 @@ impl Stall {
         );
 
         let detail = Some(lines.join("\n"));
+
         // Replays and timelines do not show the extra time.
         let at = (!bound.is_in_extra_time).then_some(self.limit);
         let check = CheckResult {
@@ -164,6 +165,7 @@ impl Stall {
         } = *bound;
         let waited = self.answered?.since(self.since);
         let is_usual = length < default_length && waited <= default_length;
+
         is_usual.then(|| {
             format!("`liveness.within` is {length}, but a recovery may take {default_length}")
         })

@@ -88,9 +88,11 @@ impl StateRecorder {
         if self.pending.is_empty() {
             return;
         }
+
         for (node, state) in (0..).map(NodeId).zip(&mut self.nodes) {
             *state = world.abstract_state(node).unwrap_or(*state);
         }
+
         let now = world.now();
         let is_in_period = self.period.0 < now && now < self.period.1;
         for (node, moment) in self.pending.drain(..).filter(|_| is_in_period) {
@@ -108,6 +110,7 @@ impl StateRecorder {
                     [false; 2],
                     link,
                 ];
+
                 for (view, hash) in self.nodes[node.index()]
                     .hash_views(state)
                     .into_iter()

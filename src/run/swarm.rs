@@ -23,6 +23,7 @@ pub fn unfold(scenario: &Scenario, seed: Seed) -> Cow<'_, Scenario> {
         None if is_preset => scenario.clone(),
         None => return Cow::Borrowed(scenario),
     };
+
     let within = unfolded
         .liveness
         .within
@@ -33,6 +34,7 @@ pub fn unfold(scenario: &Scenario, seed: Seed) -> Cow<'_, Scenario> {
         ..unfolded.liveness
     };
     remove_settings_without_effect(&mut unfolded);
+
     Cow::Owned(unfolded)
 }
 
@@ -61,12 +63,14 @@ fn draw_random_settings(scenario: &Scenario, swarm: &Swarm, seed: Seed) -> Scena
         &baseline,
         &mut drawn,
     );
+
     let mut unfolded = apply_random_settings(scenario, drawn).unwrap_or_else(|problem| {
         panic!(
             "a swarm drew an invalid `{}`: {}",
             problem.key, problem.message
         )
     });
+
     // The faults of the scenario file stay in effect.
     let end_of = |fault: &Fault| {
         fault.find_time_of_last_effect(scenario.nodes, scenario.disk.sync.max_sample())
@@ -81,6 +85,7 @@ fn draw_random_settings(scenario: &Scenario, swarm: &Swarm, seed: Seed) -> Scena
     {
         end_faults_early(&mut unfolded, at);
     }
+
     unfolded
 }
 
@@ -89,6 +94,7 @@ fn end_faults_early(scenario: &mut Scenario, at: SimTime) {
     let Some(healing) = &mut scenario.liveness.healing else {
         return;
     };
+
     healing.at = healing.at.min(at);
     for table in scenario
         .tables
@@ -115,11 +121,14 @@ pub fn create_scenario_for_seed(scenario: &Scenario, seed: Seed) -> Scenario {
         .tables
         .iter_mut()
         .find(|table| table.header.is_empty());
+
     if let Some(top) = top.filter(|top| top.settings.seed("seed").as_ref() != Some(&seed)) {
         top.settings
             .insert_setting("seed", SettingValue::from(&seed));
     }
-    (of_run.seed, of_run.forks) = (seed.seed, seed.forks);
+
+    of_run.seed = seed.seed;
+    of_run.forks = seed.forks;
     of_run
 }
 
@@ -139,6 +148,7 @@ fn apply_random_settings(
         swarm: None,
         ..scenario.clone()
     };
+
     unfolded.tables.retain(|table| table.header != "[swarm]");
     let own = format!("[{}]", scenario.protocol);
     let headers = ["[network]", "[disk]", "[clock]", "[clients]", own.as_str()];
@@ -154,6 +164,7 @@ fn apply_random_settings(
             add_missing_settings(&mut table.settings, drawn);
         }
     }
+
     for (kind, mut settings) in faults {
         let fault = Fault::from_settings(kind, &settings)?;
         unfolded
@@ -166,6 +177,7 @@ fn apply_random_settings(
             settings,
         });
     }
+
     add_missing_settings(&mut unfolded.protocol_settings, &protocol);
     apply_settings_to_scenario(&mut unfolded).map(|()| unfolded)
 }
@@ -175,9 +187,9 @@ fn add_missing_settings(settings: &mut Settings, drawn: &Settings) {
         .iter()
         .filter(|(key, _)| !settings.is_set_by_scenario(key))
         .collect();
-    missing
-        .into_iter()
-        .for_each(|(key, value)| settings.insert_setting(key, value.clone()));
+    for (key, value) in missing {
+        settings.insert_setting(key, value.clone());
+    }
 }
 
 fn apply_settings_to_scenario(scenario: &mut Scenario) -> Result<(), KeyProblem> {
@@ -194,6 +206,7 @@ fn apply_settings_to_scenario(scenario: &mut Scenario) -> Result<(), KeyProblem>
     ];
     let [network, disk, clock, clients] =
         sections.map(|section| scenario.section_settings(&section));
+
     let topology = scenario.network.topology.clone();
     let clients = WorkloadConfig::from_settings(&clients)?;
     scenario.clients = clients.set_nearest_nodes(topology.as_deref(), scenario.nodes);
@@ -203,21 +216,22 @@ fn apply_settings_to_scenario(scenario: &mut Scenario) -> Result<(), KeyProblem>
     };
     scenario.disk = DiskConfig::from_settings(&disk);
     scenario.clock = ClockConfig::from_settings(&clock);
+
     Ok(())
 }
 
 /// The scenario reader rejects keys without an effect.
 fn remove_settings_without_effect(scenario: &mut Scenario) {
-    let (own, idle) = (
-        format!("[{}]", scenario.protocol),
-        scenario.find_keys_without_effect(),
-    );
+    let own = format!("[{}]", scenario.protocol);
+    let idle = scenario.find_keys_without_effect();
     let has_bound = scenario.liveness.within.is_some();
     for SectionSettings { header, settings } in &mut scenario.tables {
         if header == "[liveness]" && !has_bound {
             settings.remove_setting("within");
         } else if *header == own {
-            idle.iter().for_each(|key| settings.remove_setting(key));
+            for key in idle.iter() {
+                settings.remove_setting(key);
+            }
         }
     }
 }
@@ -233,11 +247,13 @@ pub fn to_toml(scenario: &Scenario) -> String {
         let lines: String = kept
             .map(|(key, value)| format!("{key} = {value}\n"))
             .collect();
+
         if header.is_empty() {
             text += &lines;
         } else if header.starts_with("[[") || !lines.is_empty() {
             let _ = write!(text, "\n{header}\n{lines}");
         }
     }
+
     text
 }

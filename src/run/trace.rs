@@ -192,6 +192,7 @@ impl TraceLine {
                 ("connectivity", String::new(), format!("{components:?}"))
             }
         };
+
         debug_assert!(
             Self::KINDS.iter().any(|(known, _)| *known == kind),
             "`replay --kind` rejects {kind}"

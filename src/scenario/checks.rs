@@ -111,16 +111,19 @@ impl Decoder<'_> {
             measures: all,
             ..
         } = CheckSettings::from_settings(&table.settings);
+
         if all.as_ref().is_some_and(Vec::is_empty) {
             let label = "remove this key to measure nothing";
             self.add_error(table.value_span("measure"), "`measure` is empty", label);
         }
+
         let mut measures: Vec<_> = all
             .iter()
             .flatten()
             .filter_map(|name| Measure::from_name(name))
             .collect();
         measures.sort_unstable();
+
         let mut levels: Vec<ConsistencyPromise> = match &written {
             Some(names) => names
                 .iter()
@@ -128,6 +131,7 @@ impl Decoder<'_> {
                 .collect(),
             None => self.find_default_levels(own, node_settings, stops_at_violation),
         };
+
         levels.sort_unstable();
         let duration = self.top.settings.duration("duration");
         let clients_stop =
@@ -148,6 +152,7 @@ impl Decoder<'_> {
                 label,
             );
         }
+
         if stops_at_violation && !levels.contains(&ConsistencyPromise::Level(Level::Linearizable)) {
             let reason = if written.is_some() {
                 ", and `levels` does not contain it"
@@ -161,6 +166,7 @@ impl Decoder<'_> {
                 label,
             );
         }
+
         (levels, stops_at_violation, measures)
     }
 
@@ -174,6 +180,7 @@ impl Decoder<'_> {
         let (Some(protocol), Some(own)) = (self.protocol, own) else {
             return super::LINEARIZABLE.to_vec();
         };
+
         let common = (protocol.promises)(&own.settings);
         let of_tables = node_settings
             .iter()
@@ -189,6 +196,7 @@ impl Decoder<'_> {
         } else {
             all.concat()
         };
+
         levels.retain(is_guaranteed);
 
         // If the settings void the usual guarantee, a scenario can still ask for the violation of a
@@ -217,6 +225,7 @@ impl Decoder<'_> {
             .iter()
             .chain(super::LINEARIZABLE_WRITES)
             .copied();
+
         levels.find(|level| level.find_check_name() == check)
     }
 
@@ -237,6 +246,7 @@ impl Decoder<'_> {
         } else {
             within
         };
+
         // The default of `after` is at least half of the run.
         if after.unwrap_or(required) + required < duration {
             return;
@@ -264,11 +274,13 @@ impl Decoder<'_> {
         let mut within = table.settings.duration("within");
         let half = SimDuration::from_ns(duration.unwrap_or_default().as_ns() / 2);
         let start = table.settings.duration("after").unwrap_or(half);
+
         // A run can be too short for the liveness time limit of a preset.
         if has_preset_limit && within.map(|within| within + start) >= duration {
             within = None;
             table.settings.remove_setting("within");
         }
+
         // Scenarios that set `swarm.chance`, even to 0, have a default for `liveness.after`.
         let chance = self
             .root
@@ -286,9 +298,11 @@ impl Decoder<'_> {
                 .settings
                 .insert_setting("after", SettingValue::Duration(SimDuration::from_ns(after)));
         }
+
         let settings = LivenessSettings::from_settings(&table.settings);
         let after = settings.after;
         self.add_nonempty_section_settings("[liveness]", &table.settings);
+
         let nodes = self.nodes;
         let end = |fault: &Fault| fault.find_time_of_last_effect(nodes, SimDuration::ZERO);
         let last_end = faults
@@ -297,16 +311,19 @@ impl Decoder<'_> {
             .max()
             .unwrap_or(SimTime::ZERO)
             .since(SimTime::ZERO);
+
         if let Some(duration) = duration.filter(|_| table.is_valid)
             && let Some(problem) = explain_too_short_run(&settings, last_end, duration)
         {
             self.report_conflict(&problem, &[&table]);
         }
+
         let core = settings.core.unwrap_or_default();
         let healing = after.map(|after| Healing {
             at: SimTime::ZERO + after,
             core,
         });
+
         // The liveness time limit of a base file can be too short for the latency in the scenario.
         let is_slow = network
             .config
@@ -320,6 +337,7 @@ impl Decoder<'_> {
         let is_too_slow =
             is_slow && spans.is_some_and(|(new, old)| self.sources.takes_precedence(new, old));
         let needs_more_time = is_too_slow || self.needs_longer_liveness_limit(&table, own);
+
         Liveness {
             within: within.filter(|_| !needs_more_time),
             has_preset_limit,
@@ -336,6 +354,7 @@ impl Decoder<'_> {
         let (Some(own), Some(within)) = (own, liveness.settings.duration("within")) else {
             return false;
         };
+
         let is_long =
             |one: &SettingValue| matches!(one, SettingValue::Duration(time) if *time * 2 > within);
         self.is_set_by_preset(liveness, "within")
@@ -361,20 +380,24 @@ fn explain_too_short_run(
         core,
         ..
     } = *settings;
+
     if core.is_some() && after.is_none() {
         return Some(KeyProblem::new(
             "core",
             "`core` needs `after`, the time at which faults are cleared",
         ));
     }
+
     if settings.stops_at_recovery && after.is_none() {
         let message = "`stop_at_recovery` needs `after`, the time at which faults are cleared";
         return Some(KeyProblem::new("stop_at_recovery", message));
     }
+
     let needed = after.unwrap_or(until) + within.unwrap_or_default();
     if needed < duration || (after.is_none() && within.is_none()) {
         return None;
     }
+
     let key = if after.is_some() { "after" } else { "within" };
     let [needed, last, end] = [needed, until, duration].map(format_exact_duration);
     let has_faults = after.is_none() && !until.is_zero();
@@ -385,5 +408,6 @@ fn explain_too_short_run(
     };
     let why =
         format!("liveness needs a run longer than {needed}{reason}, but this run ends after {end}");
+
     Some(KeyProblem::new(key, why).conflicting_with("duration"))
 }

@@ -49,10 +49,11 @@ impl Reader<'_> {
         match selection {
             ContestantSelection::All => {}
             ContestantSelection::Protocols(list) => {
-                sources.add_file("--protocols", list, None, true)
+                sources.add_file("--protocols", list, None, true);
             }
             ContestantSelection::Named(name) => sources.add_file("FILE#NAME", name, None, true),
         }
+
         // If the command line selects the protocols, the file can contain sections of all
         // protocols.
         let ignored = if selection == ContestantSelection::All {
@@ -61,10 +62,13 @@ impl Reader<'_> {
             self.protocols
         };
         let start = sources.last_file().start;
-        let (mut contestants, mut problems) = (Vec::new(), Vec::new());
-        let (mut index, mut count) = (0, 1);
+        let mut contestants = Vec::new();
+        let mut problems = Vec::new();
+        let mut index = 0;
+        let mut count = 1;
         let mut warnings = Vec::new();
         let mut has_rivals = false;
+
         while index < count {
             let mut name = None;
             let (scenario, found, unused) =
@@ -85,9 +89,11 @@ impl Reader<'_> {
                     } else {
                         count = all.len();
                     }
+
                     name = merge_contestant_into_scenario(root, all, index, ignored);
                     (names, name.clone())
                 });
+
             problems.extend(found);
             warnings.push(unused);
             contestants.extend(scenario.map(|mut scenario| {
@@ -98,6 +104,7 @@ impl Reader<'_> {
             }));
             index += 1;
         }
+
         if problems.is_empty() && contestants.len() == index {
             for (contestant, own) in contestants.iter_mut().zip(&warnings) {
                 contestant.scenario.warnings = own.locate(&sources, &warnings);
@@ -107,6 +114,7 @@ impl Reader<'_> {
             }
             return Ok(contestants);
         }
+
         // Each error is reported only once, although shared sections are decoded for each
         // contestant.
         let mut seen = BTreeSet::new();
@@ -118,6 +126,7 @@ impl Reader<'_> {
                 problem.title.clone(),
             ))
         });
+
         Err(Diagnostics::new(sources, problems))
     }
 
@@ -130,6 +139,7 @@ impl Reader<'_> {
         if selected.scenario.warnings.is_empty() {
             return;
         }
+
         let all = self
             .read_all(source.clone(), ContestantSelection::All)
             .unwrap_or_default();
@@ -148,6 +158,7 @@ impl Decoder<'_> {
         let Some(list) = value.get_ref().as_array() else {
             return self.report_wrong_type(value, expected);
         };
+
         let mut names = BTreeSet::new();
         for element in list {
             let name = self.decode_text(element, "a text in quotes")?;
@@ -160,13 +171,16 @@ impl Decoder<'_> {
                 ));
                 return None;
             }
+
             if !names.insert(name.to_owned()) {
                 return self.report_duplicate(element, &quote_input(name));
             }
         }
+
         if names.is_empty() {
             return self.report_unexpected_value(value, "one contestant of this file, or more");
         }
+
         Some(names.into_iter().collect())
     }
 
@@ -176,6 +190,7 @@ impl Decoder<'_> {
         let Some(warmup) = table.settings.duration("warmup") else {
             return Some(SimDuration::from_ns(duration.as_ns() / 10));
         };
+
         if warmup >= duration {
             let message = format!("`warmup` must be shorter than the run, which lasts {duration}");
             self.report_conflict(
@@ -183,6 +198,7 @@ impl Decoder<'_> {
                 &[&table],
             );
         }
+
         Some(warmup)
     }
 }
@@ -206,6 +222,7 @@ fn select_compared_scenarios<'a>(
         .flatten()
         .map(|(name, _)| name.clone())
         .collect();
+
     let all = match (selection, in_file) {
         (ContestantSelection::Protocols(list), in_file) => {
             let mut all = make_contestant_names_unique(parse_protocol_list(list, argument_start));
@@ -218,11 +235,13 @@ fn select_compared_scenarios<'a>(
                     *table = other.clone();
                 }
             }
+
             all
         }
         (ContestantSelection::Named(name), None) => parse_protocol_list(name, argument_start),
         (_, in_file) => in_file.unwrap_or_default(),
     };
+
     (all, names)
 }
 
@@ -237,6 +256,7 @@ fn read_contestants<'a>(
         problems.push(Diagnostic::new(key, title, "expected a list of tables").with_help(help));
         return Vec::new();
     };
+
     let mut all = ContestantTables::new();
     for entry in entries {
         let span = entry.span();
@@ -251,6 +271,7 @@ fn read_contestants<'a>(
                     let title = format!("two contestants have the name {}", quote_input(&name));
                     problems.push(Diagnostic::new(span, title, "expected a unique `name`"));
                 }
+
                 all.push((name, table));
             }
             other => {
@@ -259,6 +280,7 @@ fn read_contestants<'a>(
             }
         }
     }
+
     make_contestant_names_unique(all)
 }
 
@@ -274,6 +296,7 @@ fn take_contestant_name(table: &mut DeTable<'_>, problems: &mut Vec<Diagnostic>)
             ));
         }
     }
+
     let name = table.remove("name").map(|value| {
         let name = value.get_ref().as_str().unwrap_or_default().to_owned();
         // The name of a contestant must be valid in tables, on the command line, and as a folder
@@ -283,6 +306,7 @@ fn take_contestant_name(table: &mut DeTable<'_>, problems: &mut Vec<Diagnostic>)
             && name
                 .chars()
                 .all(|c| c.is_ascii_alphanumeric() || "-_.+".contains(c));
+
         if !is_valid {
             let expected =
                 "letters, digits and `-`, `_`, `.`, `+`, beginning with a letter or digit";
@@ -294,8 +318,10 @@ fn take_contestant_name(table: &mut DeTable<'_>, problems: &mut Vec<Diagnostic>)
                 label,
             ));
         }
+
         name
     });
+
     name.unwrap_or_else(|| read_protocol_name(table).unwrap_or_default().to_owned())
 }
 
@@ -307,6 +333,7 @@ fn parse_protocol_list<'a>(list: &str, start: usize) -> ContestantTables<'a> {
         let name = item.trim().to_owned();
         let span = from..from + name.len();
         let value = Spanned::new(span.clone(), DeValue::String(Cow::Owned(name.clone())));
+
         (
             name,
             [(Spanned::new(span, "protocol".into()), value)]
@@ -314,6 +341,7 @@ fn parse_protocol_list<'a>(list: &str, start: usize) -> ContestantTables<'a> {
                 .collect(),
         )
     };
+
     list.split(',').map(contestant).collect()
 }
 
@@ -321,12 +349,14 @@ fn parse_protocol_list<'a>(list: &str, start: usize) -> ContestantTables<'a> {
 fn make_contestant_names_unique(mut all: ContestantTables<'_>) -> ContestantTables<'_> {
     let mut used = BTreeSet::new();
     for (name, _) in &mut all {
-        let (base, mut number) = (name.clone(), 2);
+        let base = name.clone();
+        let mut number = 2;
         while !used.insert(name.clone()) {
             *name = format!("{base}-{number}");
             number += 1;
         }
     }
+
     all
 }
 
@@ -355,9 +385,11 @@ fn merge_contestant_into_scenario<'a>(
         .iter()
         .filter_map(|(_, other)| read_protocol_name(other))
         .chain(ignored);
+
     for other in others.filter(|other| Some(*other) != protocol.as_deref()) {
         root.remove(other);
     }
+
     *root = merge_tables(std::mem::take(root), table);
     Some(name)
 }

@@ -63,6 +63,7 @@ impl CsvTable {
                 below.any(|row| row.iter().skip(width).any(|cell| !cell.text.is_empty()));
             (Reverse((split.header.is_some(), width)), has_extra_cells)
         };
+
         let best = splits.min_by_key(rank);
         let ParsedCsvRows {
             mut rows,
@@ -70,6 +71,7 @@ impl CsvTable {
             unmatched_quote,
             separator,
         } = best.unwrap_or_default();
+
         if let Some(span) = unmatched_quote {
             let label =
                 "expected a quote at the end of the cell, and two quotes for each quote inside";
@@ -79,6 +81,7 @@ impl CsvTable {
                 label,
             )]);
         }
+
         let mut below = rows.split_off(header.unwrap_or(0).min(rows.len()));
         if below.is_empty() {
             let label = "expected a header, such as `from,to,rtt_ms`, and rows below it";
@@ -88,10 +91,16 @@ impl CsvTable {
                 label,
             )]);
         }
-        let (above, mut header, mut rows) = (rows, below.remove(0), below);
+
+        let above = rows;
+        let mut header = below.remove(0);
+        let mut rows = below;
         remove_trailing_empty_cells(&mut header, 1);
-        rows.iter_mut()
-            .for_each(|row| remove_trailing_empty_cells(row, header.len()));
+
+        for row in rows.iter_mut() {
+            remove_trailing_empty_cells(row, header.len());
+        }
+
         let problems = find_table_errors(&above, &header, &rows);
         if rows.is_empty() && problems.is_empty() {
             let at = header[0].span.clone();
@@ -101,6 +110,7 @@ impl CsvTable {
                 "expected rows below the header",
             )]);
         }
+
         if problems.is_empty() {
             Ok(CsvTable {
                 header,
@@ -120,6 +130,7 @@ impl CsvTable {
         let in_column = CommaMeaning::infer_number_format(self.cells_in_column(column));
         let inferred =
             in_column.or_else(|| CommaMeaning::infer_number_format(self.rows.iter().flatten()));
+
         // Programs that separate cells with commas usually write decimal points.
         let has_commas = self
             .cells_in_column(column)
@@ -158,22 +169,30 @@ struct ParsedCsvRows {
 
 impl ParsedCsvRows {
     fn new(file: &SourceFile, separator: u8, is_header: impl Fn(&[CsvCell]) -> bool) -> Self {
-        let (text, start) = (&*file.text, file.start);
+        let text = &*file.text;
+        let start = file.start;
         let mut reader = ReaderBuilder::new().delimiter(separator).build();
+
         // No cell is longer than the whole file, so the buffer is never full.
         let mut content = vec![0; text.len() + 1];
-        let (mut rows, mut row, mut unmatched_quote) = (Vec::new(), Vec::new(), None);
+        let mut rows = Vec::new();
+        let mut row = Vec::new();
+        let mut unmatched_quote = None;
         let mut at = text.len() - text.trim_start_matches('\u{feff}').len();
         let mut is_below_header = false;
+
         loop {
             if row.is_empty() {
                 at = find_next_row(text, at, separator as char, is_below_header);
             }
-            let (from, mut length) = (at, 0);
+
+            let from = at;
+            let mut length = 0;
             let is_last = loop {
                 let (result, read, wrote) =
                     reader.read_field(&text.as_bytes()[at..], &mut content[length..]);
-                (at, length) = (at + read, length + wrote);
+                at += read;
+                length += wrote;
                 match result {
                     ReadFieldResult::Field { record_end } => break Some(record_end),
                     ReadFieldResult::End => break None,
@@ -187,16 +206,20 @@ impl ParsedCsvRows {
             } else {
                 raw.strip_suffix(separator as char).unwrap_or(raw)
             };
+
             let is_blank = |c: char| c.is_whitespace() || is_invisible(c);
             let from = start + from + raw.len() - raw.trim_start_matches(is_blank).len();
             let raw = raw.trim_matches(is_blank);
             let span = from..from + raw.len();
             let is_quoted = raw.starts_with('"');
+
             if is_quoted && (raw.matches('"').count() % 2 == 1 || !raw.ends_with('"')) {
                 unmatched_quote.get_or_insert_with(|| span.start..span.start + 1);
             }
+
             let content = String::from_utf8_lossy(&content[..length]);
             let content = content.trim_matches(is_blank);
+
             // The CSV parser does not remove quotes after a leading space.
             let unquoted = content
                 .strip_prefix('"')
@@ -206,12 +229,14 @@ impl ParsedCsvRows {
                 text: cell.trim_matches(is_blank).to_owned(),
                 span,
             });
+
             if is_last {
                 let row = std::mem::take(&mut row);
                 is_below_header |= is_header(&row);
                 rows.extend(Some(row).filter(|row| row.iter().any(|cell| !cell.text.is_empty())));
             }
         }
+
         // A title above the table can look like a header, but has fewer cells.
         let first = rows
             .iter()
@@ -225,6 +250,7 @@ impl ParsedCsvRows {
         let header = candidates
             .min_by_key(|(_, row)| Reverse(filled(row)))
             .map(|(index, _)| first + index);
+
         ParsedCsvRows {
             rows,
             header,
@@ -244,6 +270,7 @@ fn find_next_row(text: &str, mut at: usize, separator: char, is_below_header: bo
         }
         at = (at + line.len() + 1).min(text.len());
     }
+
     at
 }
 
@@ -273,18 +300,21 @@ fn find_table_errors(
     rows: &[Vec<CsvCell>],
 ) -> Vec<Diagnostic> {
     let mut problems = Vec::new();
+
     // A title above the header can contain a year.
     let is_year = |text: &str| {
         text.parse()
             .is_ok_and(|year: u32| (1900..2100).contains(&year))
     };
     let is_measurement = |cell: &CsvCell| cell.is_number() && !is_year(&cell.text);
+
     if let Some(row) = above.iter().find(|row| row.iter().any(is_measurement)) {
         let label = "expected this row below the header: rows above it are not read";
         let problem = Diagnostic::new(locate_csv_row(row), "this row is above the header", label);
         let problem = problem.with_related_position(header[0].span.clone(), "the header");
         problems.push(problem.with_help("if this row is a title, begin it with `#`".to_owned()));
     }
+
     for (index, cell) in header
         .iter()
         .enumerate()
@@ -296,11 +326,13 @@ fn find_table_errors(
             problems.push(problem.with_related_position(first.span.clone(), "first occurrence"));
         }
     }
+
     let expected = if header.len() == 1 {
         "1 cell".to_owned()
     } else {
         format!("{} cells", header.len())
     };
+
     // A decimal comma without quotes splits a number into two cells.
     let has_decimal_commas = rows.iter().all(|row| row.len() > header.len());
     let commas =
@@ -316,8 +348,10 @@ fn find_table_errors(
         let help = row[0]
             .explain_comments()
             .or_else(|| has_decimal_commas.then(|| commas.to_owned()));
+
         problems.push(problem.with_help(help));
     }
+
     problems
 }
 
@@ -335,9 +369,11 @@ impl CsvCell {
                 .iter()
                 .find(|(_, names)| names.contains(&&*word.to_lowercase()))
         };
+
         let words = self
             .text
             .split(|c: char| c.is_whitespace() || "_-./()[]".contains(c));
+
         // In a column name, the unit comes last, as in `us-east-1 (ms)`.
         words
             .rev()
@@ -368,6 +404,7 @@ impl CsvCell {
             let label = format!("expected a number of {unit}, such as 1.5, found {found}");
             return Err(self.create_csv_cell_error(label));
         };
+
         let is_inexact = decimal.trim_start_matches(['0', '.']).len() > MAX_DIGITS;
         let decimals = UNITS
             .iter()
@@ -376,6 +413,7 @@ impl CsvCell {
         let nearest = decimals
             .filter(|_| is_inexact)
             .and_then(|count| round_decimal(&decimal, count));
+
         match parse_duration(&format!("{}{unit}", nearest.unwrap_or(decimal))) {
             Ok(duration) if duration <= MAX_LATENCY => Ok(duration),
             Ok(_) => Err(self.create_csv_cell_error("expected at most 24 hours")),
@@ -407,6 +445,7 @@ impl CsvCell {
         if commas != CommaMeaning::Ambiguous {
             return Ok(commas.normalize_number_format(text));
         }
+
         match CommaMeaning::parse_with_both_decimal_marks(text) {
             [Some(one), Some(other)] if one != other => Err(self.create_csv_cell_error(format!(
                 "{} may be a fraction or thousands: write {text}0 for the fraction, or {} for \
@@ -456,6 +495,7 @@ impl CommaMeaning {
                     _ => None,
                 }
             });
+
         meanings.reduce(|one, other| {
             if one == other {
                 one
@@ -494,11 +534,13 @@ impl CommaMeaning {
             && (!is_grouped || (first.len() <= 3 && !first.starts_with('0') && !has_exponent))
             && groups.all(|group| group.len() == 3 && is_digits(group))
             && exponent.abs() <= MAX_EXPONENT;
+
         let whole = if whole.is_empty() {
             "0".to_owned()
         } else {
             whole.replace(separator, "")
         };
+
         is_valid.then(|| format!("{sign}{}", shift_decimal_point(&whole, fraction, exponent)))
     }
 }
@@ -511,15 +553,15 @@ fn shift_decimal_point(whole: &str, fraction: &str, exponent: i32) -> String {
             format!("{whole}.{fraction}")
         };
     }
+
     let zeros = "0".repeat(exponent.unsigned_abs() as usize);
     let digits = format!("{zeros}{whole}{fraction}{zeros}");
     let point = (zeros.len() + whole.len()) as i32 + exponent;
     let (whole, fraction) = digits.split_at(point as usize);
-    let (whole, fraction) = (
-        whole.trim_start_matches('0'),
-        fraction.trim_end_matches('0'),
-    );
+    let whole = whole.trim_start_matches('0');
+    let fraction = fraction.trim_end_matches('0');
     let whole = if whole.is_empty() { "0" } else { whole };
+
     if fraction.is_empty() {
         whole.to_owned()
     } else {
@@ -534,6 +576,7 @@ fn round_decimal(number: &str, decimals: usize) -> Option<String> {
     let digits = (format!("{whole}{kept}").parse::<u128>().ok()? + carry).to_string();
     let digits = format!("{digits:0>width$}", width = decimals + 1);
     let (whole, fraction) = digits.split_at(digits.len() - decimals);
+
     Some(if fraction.is_empty() {
         whole.to_owned()
     } else {
@@ -562,6 +605,7 @@ mod tests {
             separator: b';',
         }
         .infer_comma_meaning(0);
+
         cells
             .iter()
             .map(|cell| {
@@ -591,6 +635,7 @@ mod tests {
             convert_column_to_ns(&["0.30000000000000004", "92.99999999999999"]),
             [300_000, 93_000_000]
         );
+
         for text in [
             "",
             "NaN",

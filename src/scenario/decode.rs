@@ -120,6 +120,7 @@ impl<'p> Decoder<'p> {
                     .push(Spanned::new(name.span(), name.get_ref().to_string()));
             }
         }
+
         for key in keys
             .iter()
             .filter(|key| !decoded.keys.contains_key(key.name))
@@ -128,6 +129,7 @@ impl<'p> Decoder<'p> {
                 decoded.settings.set_default_value(key.name, value);
             }
         }
+
         decoded
     }
 
@@ -136,6 +138,7 @@ impl<'p> Decoder<'p> {
         let Some((name, value)) = self.root.get_key_value(section.name) else {
             return self.decode_table(section.keys, &DeTable::new(), &[]);
         };
+
         if let DeValue::Table(table) = value.get_ref() {
             let mut decoded = self.decode_table(section.keys, table, inner);
             decoded.header = name.span();
@@ -151,6 +154,7 @@ impl<'p> Decoder<'p> {
             );
             return decoded;
         }
+
         let label = format!(
             "expected one table `[{}]`, found {}",
             section.name,
@@ -161,6 +165,7 @@ impl<'p> Decoder<'p> {
             format!("`{}` is a section", section.name),
             label,
         );
+
         DecodedTable {
             header: name.span(),
             ..DecodedTable::default()
@@ -180,6 +185,7 @@ impl<'p> Decoder<'p> {
                 self.report_unknown_keys(&decoded, &names, &format!("[[{}]]", section.name));
                 decoded
             });
+
         tables.collect()
     }
 
@@ -197,9 +203,11 @@ impl<'p> Decoder<'p> {
             ),
             None => (Some(self.root), header),
         };
+
         let Some((key, value)) = table.and_then(|table| table.get_key_value(name)) else {
             return Vec::new();
         };
+
         let title = format!("`{header}` is a list of tables");
         let DeValue::Array(array) = value.get_ref() else {
             let label = format!(
@@ -210,6 +218,7 @@ impl<'p> Decoder<'p> {
                 Some(format!("write `[[{header}]]`, once for each"));
             return Vec::new();
         };
+
         let tables = array.iter().filter_map(|element| match element.get_ref() {
             DeValue::Table(table) => Some((element.span(), table)),
             other => {
@@ -218,6 +227,7 @@ impl<'p> Decoder<'p> {
                 None
             }
         });
+
         tables.collect()
     }
 
@@ -324,6 +334,7 @@ impl<'p> Decoder<'p> {
         if let Some(section) = self.describe_section_of_key(name) {
             return Some(format!("`{name}` belongs to {section}"));
         }
+
         // The report contains at most `MAX_KEPT` errors, so further errors need no suggestion.
         if self.problems.len() < MAX_KEPT && find_similar_name(name, names).is_none() {
             let keys = list_sections(self.protocols)
@@ -331,6 +342,7 @@ impl<'p> Decoder<'p> {
                 .flat_map(|entry| entry.section.keys);
             let keys = keys.chain(list_schedulable_fault_kinds().flat_map(|kind| kind.keys));
             let all: Vec<&str> = keys.map(|key| key.name).collect();
+
             if let Some(near) = find_name_within_two_edits(name, &all)
                 && let Some(section) = self.describe_section_of_key(near)
             {
@@ -339,6 +351,7 @@ impl<'p> Decoder<'p> {
                 ));
             }
         }
+
         suggest_valid_names(name, names)
     }
 
@@ -347,25 +360,31 @@ impl<'p> Decoder<'p> {
         if has_key(sections::TOP.keys) {
             return Some("the top of the file, above the first `[section]`".to_owned());
         }
+
         let sections = list_sections(self.protocols);
         if let Some(entry) = sections.iter().find(|entry| has_key(entry.section.keys)) {
             return Some(format!("`{}`", entry.header()));
         }
+
         let kind = list_schedulable_fault_kinds().find(|kind| has_key(kind.keys))?;
         Some(format!("a fault with `kind = \"{}\"`", kind.name))
     }
 
     /// The first entry of `tables` is the section of the conflicting key.
     pub(super) fn report_conflict(&mut self, problem: &KeyProblem, tables: &[&DecodedTable]) {
-        let (key, message, table) = (problem.key, problem.message.as_str(), tables[0]);
+        let key = problem.key;
+        let message = problem.message.as_str();
+        let table = tables[0];
         let tables = [&[table, &self.top], &tables[1..]].concat();
         let key_at = tables.iter().find_map(|table| table.keys.get(key)).cloned();
+
         let value_at = |other| {
             tables
                 .iter()
                 .find_map(|table| table.values.get(other))
                 .cloned()
         };
+
         let other = problem
             .against
             .and_then(|other| Some((other, value_at(other)?)));
@@ -391,6 +410,7 @@ impl<'p> Decoder<'p> {
                 &mut self.missing,
             ),
         };
+
         let related = other.and_then(|(other, span)| point_to_related_key(other, Some(&span)));
         list.push(Diagnostic {
             related,
@@ -434,10 +454,12 @@ impl<'p> Decoder<'p> {
                 if let Some(word) = number.filter(|word| valid_names.contains(word)) {
                     return Some(SettingValue::Text(word.to_owned()));
                 }
+
                 let word = self.decode_text(value, &format_alternatives(valid_names))?;
                 if !valid_names.contains(&word) {
                     return self.report_unknown_choice(value.span(), word, valid_names);
                 }
+
                 SettingValue::Text(word.to_owned())
             }
             KeyKind::Name(of) => SettingValue::Text(self.decode_and_check_name(value, of)?),
@@ -495,6 +517,7 @@ impl<'p> Decoder<'p> {
             format_duration_limit(min),
             format_duration_limit(max)
         );
+
         let text = match value.get_ref() {
             DeValue::String(text) => text,
             DeValue::Integer(_) | DeValue::Float(_) => {
@@ -505,6 +528,7 @@ impl<'p> Decoder<'p> {
             }
             _ => return self.report_wrong_type(value, &expected),
         };
+
         match parse_duration(text) {
             Ok(duration) if (min..=max).contains(&duration) => Some(duration),
             Ok(_) => self.report_unexpected_value(value, &expected),
@@ -529,6 +553,7 @@ impl<'p> Decoder<'p> {
             .as_integer()
             .or_else(|| self.report_wrong_type(value, &expected))?;
         let count = integer_to_u64(integer).filter(|count| (min..=max).contains(count));
+
         count.or_else(|| self.report_unexpected_value(value, &expected))
     }
 
@@ -552,6 +577,7 @@ impl<'p> Decoder<'p> {
             DeValue::Float(float) => float.as_str().parse().unwrap_or(f64::INFINITY),
             _ => return self.report_wrong_type(value, expected),
         };
+
         if is_valid(number) {
             Some(number)
         } else {
@@ -570,6 +596,7 @@ impl<'p> Decoder<'p> {
             },
             _ => return self.report_wrong_type(value, expected),
         };
+
         seed.or_else(|| self.report_unexpected_value(value, expected))
     }
 
@@ -577,10 +604,12 @@ impl<'p> Decoder<'p> {
         let name = self.decode_text(value, "a file in quotes, such as \"regions.csv\"")?;
         let file = self.read_referenced_file(value, name)?;
         let mut content = Digest::new();
+
         // The digest of a file does not depend on line endings.
-        file.text
-            .lines()
-            .for_each(|line| content.write(line.as_bytes()));
+        for line in file.text.lines() {
+            content.write(line.as_bytes());
+        }
+
         Some(ReferencedFile {
             name: name.to_owned(),
             content,
@@ -607,6 +636,7 @@ impl<'p> Decoder<'p> {
             }
             return self.report_wrong_type(value, "a list of texts");
         };
+
         let mut seen = BTreeSet::new();
         let names = array.iter().map(|element| match element.get_ref() {
             DeValue::String(name) if !seen.insert(name) => {
@@ -614,6 +644,7 @@ impl<'p> Decoder<'p> {
             }
             _ => self.decode_and_check_name(element, of),
         });
+
         names.collect::<Vec<_>>().into_iter().collect()
     }
 
@@ -624,6 +655,7 @@ impl<'p> Decoder<'p> {
         if is_name_protocol_specific(of) && protocol.is_none() {
             return true;
         }
+
         let valid_names =
             list_valid_names(of, protocol.map_or(self.protocols, std::slice::from_ref));
         let mut word = name;
@@ -640,16 +672,19 @@ impl<'p> Decoder<'p> {
         } else if valid_names.contains(&name) {
             return true;
         }
+
         let noun = of.name();
         let label = match protocol {
             Some(protocol) => format!("`{}` has no such {noun}", protocol.name),
             None => format!("not a known {noun}"),
         };
+
         let list = match of {
             ScenarioItem::Bug => Some("bugs"),
             ScenarioItem::Fault | ScenarioItem::SwarmFault => Some("faults"),
             _ => None,
         };
+
         let list = || list.map(|list| format!("`atropos list {list}` prints all names"));
         self.add_error(
             value.span(),
@@ -657,6 +692,7 @@ impl<'p> Decoder<'p> {
             label,
         )
         .help = suggest_valid_names(word, &valid_names).or_else(list);
+
         false
     }
 
@@ -667,11 +703,13 @@ impl<'p> Decoder<'p> {
             .as_integer()
             .or_else(|| self.report_wrong_type(value, &expected))?;
         let node = integer_to_u64(integer).filter(|id| *id < u64::from(self.nodes));
+
         if node.is_none() {
             let related = point_to_related_key("nodes", self.top.values.get("nodes"));
             self.report_value_error("invalid value for", value, &expected)
                 .related = related;
         }
+
         node.map(|id| NodeId(id as u32))
     }
 
@@ -694,10 +732,12 @@ impl<'p> Decoder<'p> {
             DeValue::String(name) if name.contains(':') => std::slice::from_ref(value),
             _ => return self.report_wrong_type(value, "a list of node ids, such as [0, 1]"),
         };
+
         if elements.is_empty() {
             return self
                 .report_invalid_value(value, "expected node ids, found an empty list".to_owned());
         }
+
         let nodes = elements.iter().map(|element| {
             let nodes = match element.get_ref().as_str() {
                 Some(name) if name.contains(':') => self.decode_node_group(element)?,
@@ -709,6 +749,7 @@ impl<'p> Decoder<'p> {
             }
         });
         let nodes: Option<Vec<Vec<NodeId>>> = nodes.collect::<Vec<_>>().into_iter().collect();
+
         nodes.map(|nodes| nodes.concat())
     }
 
@@ -730,11 +771,13 @@ impl<'p> Decoder<'p> {
             }
             _ => return self.report_wrong_type(value, expected),
         };
+
         let mut seen = BTreeSet::new();
         let groups = groups.iter().map(|group| {
             seen.retain(|_| kind != KeyKind::OverlappingNodeGroups);
             self.decode_node_list(group, &mut seen)
         });
+
         groups.collect::<Vec<_>>().into_iter().collect()
     }
 
@@ -757,11 +800,13 @@ impl<'p> Decoder<'p> {
             .ok()
             .filter(|id| *id < self.nodes);
         self.report_unknown_choice::<Target>(value.span(), word, &Target::WORDS);
+
         if let (Some(id), Some(problem)) = (id, self.problems.last_mut()) {
             problem.help = Some(format!(
                 "for the node {word}, write the number {id} without quotes"
             ));
         }
+
         None
     }
 
@@ -769,10 +814,8 @@ impl<'p> Decoder<'p> {
         let Some([one, other]) = value.get_ref().as_array().map(|pair| &pair[..]) else {
             return self.report_wrong_type(value, "two targets, such as [\"leader\", \"random\"]");
         };
-        let (one, other) = (
-            self.decode_fault_target(one),
-            self.decode_fault_target(other),
-        );
+        let one = self.decode_fault_target(one);
+        let other = self.decode_fault_target(other);
         Some([one?, other?])
     }
 
@@ -911,7 +954,8 @@ pub(super) fn describe_value(value: &DeValue<'_>) -> String {
 }
 
 pub(super) fn decode_default_value(key: &Key) -> Option<SettingValue> {
-    let (root, sources) = (DeTable::new(), ScenarioFiles::default());
+    let root = DeTable::new();
+    let sources = ScenarioFiles::default();
     let mut decoder = Decoder::new(&root, &Reader::new(&[]), &sources);
     let value = DeValue::parse(key.default?).ok();
     let value = value.and_then(|value| decoder.decode_value(key.kind, &value));

@@ -86,8 +86,11 @@ impl Diagnostics {
         list.sort_by_key(|problem| problem.span.start);
         let dropped_count = list.len().saturating_sub(MAX_KEPT);
         list.truncate(MAX_KEPT);
-        list.iter_mut()
-            .for_each(|problem| name_invisible_character(&sources, problem));
+
+        for problem in list.iter_mut() {
+            name_invisible_character(&sources, problem);
+        }
+
         Diagnostics {
             sources,
             list,
@@ -110,6 +113,7 @@ impl Diagnostics {
                 .map(|help| format!("; {help}"))
                 .collect::<String>();
             let message = format!("{}: {}{help}", problem.title, problem.label);
+
             LocatedError {
                 path: file.path.clone(),
                 line: number,
@@ -117,6 +121,7 @@ impl Diagnostics {
                 message,
             }
         };
+
         self.list.iter().map(problem).collect()
     }
 
@@ -130,6 +135,7 @@ impl Diagnostics {
         let mut out: String = shown
             .map(|error| self.render_diagnostic(&renderer, error) + "\n\n")
             .collect();
+
         let omitted = self.list.len().saturating_sub(MAX_RENDERED) + self.dropped_count;
         if omitted > 0 {
             out += &format!(
@@ -137,6 +143,7 @@ impl Diagnostics {
                 self.sources.files[0].path
             );
         }
+
         out.truncate(out.trim_end().len());
         out + "\n"
     }
@@ -149,9 +156,11 @@ impl Diagnostics {
         if let Some((span, label)) = problem.related.as_deref() {
             group = group.element(self.create_snippet(span, AnnotationKind::Context, label));
         }
+
         if let Some(by) = &self.sources.file_at_offset(problem.span.start).extended_by {
             group = group.element(Level::NOTE.message(format!("this file is extended by `{by}`")));
         }
+
         if let Some(help) = &problem.help {
             group = group.element(Level::HELP.message(help.as_str()));
         }
@@ -176,6 +185,7 @@ impl Diagnostics {
             .saturating_sub(start)
             .clamp(from, shown.len());
         let annotation = kind.span(from..to).label(label);
+
         Snippet::source(shown)
             .line_start(number)
             .path(file.path.as_str())
@@ -223,10 +233,8 @@ pub(super) fn is_invisible(c: char) -> bool {
 
 /// Without the name of an invisible character, the error would point to text that looks correct.
 fn name_invisible_character(sources: &ScenarioFiles, problem: &mut Diagnostic) {
-    let (at, length) = (
-        problem.span.start,
-        problem.span.len().clamp(1, MAX_NAME_LENGTH),
-    );
+    let at = problem.span.start;
+    let length = problem.span.len().clamp(1, MAX_NAME_LENGTH);
     let file = sources.file_at_offset(at);
     let source = file
         .text
@@ -234,12 +242,14 @@ fn name_invisible_character(sources: &ScenarioFiles, problem: &mut Diagnostic) {
         .unwrap_or_default()
         .chars()
         .take(length);
+
     // A file may begin with a byte order mark.
     let source = source.skip_while(|c| at == file.start && *c == '\u{feff}');
     let help = problem.help.iter().flat_map(|help| help.chars());
     let Some(c) = source.chain(help).find(|c| is_invisible(*c)) else {
         return;
     };
+
     let names = [
         ('\u{a0}', " no-break space"),
         ('\u{200b}', " zero-width space"),
@@ -252,6 +262,7 @@ fn name_invisible_character(sources: &ScenarioFiles, problem: &mut Diagnostic) {
         .help
         .take()
         .map_or_else(String::new, |help| help + "; ");
+
     problem.help = Some(format!(
         "{help}found the invisible character U+{:04X}{name}",
         u32::from(c)
@@ -269,6 +280,7 @@ pub fn find_similar_name<'a>(word: &str, names: &[&'a str]) -> Option<&'a str> {
         4..=8 => 2,
         length => length / 3,
     };
+
     find_nearest_name(max_distance, word, names).or_else(|| {
         let is_part = (MIN_PART_LENGTH..=MAX_NAME_LENGTH).contains(&word.len());
         let word = word.to_lowercase();
@@ -291,12 +303,14 @@ fn find_nearest_name<'a>(max_distance: usize, word: &str, names: &[&'a str]) -> 
     if word.len() > MAX_NAME_LENGTH {
         return None;
     }
+
     let word = word.to_lowercase();
     let distance = |name: &str| strsim::damerau_levenshtein(&word, &name.to_lowercase());
     let best = names
         .iter()
         .map(|&name| (distance(name), name))
         .min_by_key(|(distance, _)| *distance);
+
     best.filter(|(distance, _)| *distance <= max_distance)
         .map(|(_, name)| name)
 }
@@ -310,6 +324,7 @@ pub(super) fn suggest_valid_names(word: &str, names: &[&str]) -> Option<String> 
         }
         _ => None,
     };
+
     match (guess, list) {
         (Some(guess), Some(list)) if names.len() > 1 => Some(format!("{guess} ({list})")),
         (guess, list) => guess.or(list),
@@ -333,7 +348,8 @@ mod tests {
     use super::*;
 
     fn create_diagnostics(path: &str, text: &str, list: Vec<Diagnostic>) -> Diagnostics {
-        let (path, text) = (path.to_owned(), text.to_owned());
+        let path = path.to_owned();
+        let text = text.to_owned();
         let file = SourceFile {
             path,
             text,
@@ -341,6 +357,7 @@ mod tests {
             extended_by: None,
             is_text: true,
         };
+
         Diagnostics::new(
             ScenarioFiles {
                 files: vec![file],
@@ -384,6 +401,7 @@ mod tests {
   |
   = help: try `y`
 ";
+
         assert!(text.contains(second), "{text}");
         assert!(
             create_example_diagnostics()

@@ -32,14 +32,14 @@ impl<'p> Decoder<'p> {
         self.top = self.decode_top_level_keys();
         let liveness = self.decode_section(&LIVENESS, &[]);
         self.lengthen_run_of_preset(&liveness);
+
         let nodes = self.top.settings.count("nodes").map(|nodes| nodes as u32);
         let duration = self.top.settings.duration("duration");
-        let (placement, network) = (self.decode_topology(), self.decode_network());
+        let placement = self.decode_topology();
+        let network = self.decode_network();
         let disk_table = self.decode_section(&DISK, &[]);
-        let (clock, node) = (
-            self.decode_clock_section(),
-            self.decode_section(&sections::NODE, &[]),
-        );
+        let clock = self.decode_clock_section();
+        let node = self.decode_section(&sections::NODE, &[]);
         let disk = DiskConfig::from_settings(&disk_table.settings);
         let mut clients_table = self.decode_section(&CLIENTS, &[]);
         let context = ValidationContext {
@@ -57,6 +57,7 @@ impl<'p> Decoder<'p> {
         let links = list_tables_for_all_links(&network, nodes);
         let tables = [&links[..], &[&disk_table, &node, &placement.table]].concat();
         let own = self.decode_protocol_section(&context, &tables);
+
         if let Some(problem) = clients
             .as_ref()
             .and_then(|one| context.find_client_setting_conflict(one))
@@ -66,6 +67,7 @@ impl<'p> Decoder<'p> {
                 &[&[&clients_table, &network.table], &tables[..]].concat(),
             );
         }
+
         let rest = [
             (DISK, &disk_table),
             (CLOCK, &clock),
@@ -73,6 +75,7 @@ impl<'p> Decoder<'p> {
             (CLIENTS, &clients_table),
         ];
         self.add_settings_of_required_sections(&network, &placement, rest, own.as_ref());
+
         let node_settings = self.decode_node_settings(own.as_ref(), &context);
         let (faults, triggers, swarm) = self.decode_faults(own.as_ref(), &node_settings);
         let liveness =
@@ -81,8 +84,10 @@ impl<'p> Decoder<'p> {
         let (promises, stops_at_violation, measures) =
             self.decode_check_section(own.as_ref(), &node_settings, until);
         let (expect, sometimes) = self.decode_expect_section(&promises);
-        let (limits, warmup) = (self.decode_limits_section(), self.decode_warmup_time());
+        let limits = self.decode_limits_section();
+        let warmup = self.decode_warmup_time();
         self.check_links_and_disks(&network, &disk_table);
+
         let ForkedSeed { seed, forks } = self.top.settings.seed("seed")?;
         Some(Scenario {
             name,
@@ -135,13 +140,14 @@ impl<'p> Decoder<'p> {
     }
 
     fn decode_top_level_keys(&mut self) -> DecodedTable {
-        let (root, protocols) = (self.root, self.protocols);
+        let root = self.root;
+        let protocols = self.protocols;
         let written = root.get("protocol").map(|value| value.get_ref().as_str());
         match written {
             Some(name) => {
                 self.protocol = protocols
                     .iter()
-                    .find(|protocol| Some(protocol.name) == name)
+                    .find(|protocol| Some(protocol.name) == name);
             }
             None => {
                 let names: Vec<&str> = protocols.iter().map(|protocol| protocol.name).collect();
@@ -151,16 +157,19 @@ impl<'p> Decoder<'p> {
                     .push(problem.with_help(suggest_valid_names("", &names)));
             }
         }
+
         let mut top = self.decode_table(sections::TOP.keys, root, &[]);
         if let Some(protocol) = self.protocol {
             self.protocols = std::slice::from_ref(protocol);
             self.decode_roles(protocol, &mut top);
         }
+
         self.nodes = top
             .settings
             .count("nodes")
             .map_or(sections::MAX_NODES, |nodes| nodes as u32);
         self.report_unknown_top_level_names(&top, written.flatten());
+
         top
     }
 
@@ -171,30 +180,35 @@ impl<'p> Decoder<'p> {
             .filter(|name| !name.is_empty() && !name.contains('.'))
             .collect();
         let keys: Vec<&str> = sections::TOP.keys.iter().map(|key| key.name).collect();
+
         for key in &top.unknown_keys {
             let name = key.get_ref().as_str();
             // An unknown protocol is already an error, so its section causes no second error.
             if sections.contains(&name) || (self.protocol.is_none() && protocol == Some(name)) {
                 continue;
             }
+
             let is_section = match self.root.get(name).map(toml::Spanned::get_ref) {
                 Some(DeValue::Array(array)) => {
                     array.iter().any(|element| element.get_ref().is_table())
                 }
                 value => value.is_some_and(DeValue::is_table),
             };
+
             let what = if is_section { "section" } else { "key" };
             let help = match is_section {
                 true => suggest_nested_section(name, &all)
                     .or_else(|| suggest_valid_names(name, &sections)),
                 false => self.suggest_key(name, &keys),
             };
+
             let label = match self.protocol {
                 Some(spec) if is_section => {
                     format!("a scenario of `{}` has no such section", spec.name)
                 }
                 _ => format!("no such {what} at the top of a scenario"),
             };
+
             self.add_error(
                 key.span(),
                 format!("unknown {what} {}", quote_input(name)),
@@ -213,6 +227,7 @@ impl<'p> Decoder<'p> {
             topology: self.topology.clone(),
             ..NetworkConfig::from_settings(&table.settings, &settings)
         });
+
         DecodedNetwork {
             config,
             table,
@@ -229,16 +244,20 @@ impl<'p> Decoder<'p> {
     ) {
         self.add_section_settings("", self.top.settings.clone());
         self.add_section_settings("[network]", network.table.settings.clone());
+
         for link in &network.links {
             self.add_section_settings("[[network.link]]", link.settings.clone());
         }
+
         if self.root.contains_key(TOPOLOGY.name) {
             self.add_section_settings("[topology]", placement.table.settings.clone());
         }
+
         self.add_nonempty_section_settings("[topology.roles]", &placement.roles.settings);
         for route in &placement.routes {
             self.add_section_settings("[[topology.route]]", route.settings.clone());
         }
+
         for (section, table) in rest
             .into_iter()
             .chain(self.protocol.map(|protocol| protocol.section).zip(own))
@@ -254,12 +273,14 @@ impl<'p> Decoder<'p> {
         let Some(limit) = clock.settings.count("max_drift") else {
             return clock;
         };
+
         clock.settings.remove_setting("max_drift");
         let other_limit = clock
             .settings
             .count("drift_most")
             .filter(|other| *other != limit);
         let [new, old] = ["max_drift", "drift_most"].map(|key| clock.value_span(key));
+
         if other_limit.is_none() || self.sources.takes_precedence(&new, &old) {
             clock
                 .settings
@@ -268,6 +289,7 @@ impl<'p> Decoder<'p> {
             let problem = KeyProblem::new("drift_most", "this is the older name of `max_drift`");
             self.report_conflict(&problem.conflicting_with("max_drift"), &[&clock]);
         }
+
         clock
     }
 
@@ -282,6 +304,7 @@ impl<'p> Decoder<'p> {
         let mut config = config
             .map_err(|problem| self.report_conflict(&problem, &[table]))
             .ok()?;
+
         // The client timeout of a preset can be too short for the latency of the scenario.
         while self.is_set_by_preset(table, "timeout")
             && config.timeout < SimDuration::from_secs(1_000)
@@ -294,6 +317,7 @@ impl<'p> Decoder<'p> {
                 .settings
                 .insert_setting("timeout", SettingValue::Duration(config.timeout));
         }
+
         Some(config.set_nearest_nodes(self.topology.as_deref(), context.nodes.unwrap_or_default()))
     }
 
@@ -308,9 +332,11 @@ impl<'p> Decoder<'p> {
             // If the protocol has no section in the file, errors point to the key `protocol`.
             own.header = self.top.values["protocol"].clone();
         }
+
         if !own.is_valid {
             return None;
         }
+
         let mut problems = (protocol.validate)(&own.settings, context);
         problems.retain(|problem| {
             let at = own.keys.get(problem.key).filter(|_| problem.has_no_effect);
@@ -321,10 +347,11 @@ impl<'p> Decoder<'p> {
             }
             !is_in_base
         });
+
         let tables = [&[&own], tables].concat();
-        problems
-            .iter()
-            .for_each(|problem| self.report_conflict(problem, &tables));
+        for problem in problems.iter() {
+            self.report_conflict(problem, &tables);
+        }
         problems.is_empty().then_some(own)
     }
 
@@ -361,9 +388,11 @@ impl<'p> Decoder<'p> {
             .into_iter()
             .flatten()
             .filter_map(|fault| fault.get_ref().get("bandwidth"));
+
         if faults.next().is_some() || tables().any(|table| table.keys.contains_key("bandwidth")) {
             return;
         }
+
         for span in tables().filter_map(|table| table.keys.get("buffer")) {
             let label = "this key has no effect: no link has a `bandwidth`";
             self.add_error(span.clone(), "`buffer` needs `bandwidth`", label);

@@ -221,6 +221,7 @@ impl<'a> Effects<'a> {
             .into_iter()
             .filter(|(_, chance)| !chance.is_zero())
             .map(|(kind, _)| kind);
+
         scheduled
             .chain(by_swarm)
             .chain(by_chance)
@@ -247,6 +248,7 @@ impl<'a> Effects<'a> {
                 .is_some_and(|name| names.contains(&name)),
             _ => false,
         });
+
         is_scheduled
             || swarm
                 .as_ref()

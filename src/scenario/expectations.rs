@@ -120,12 +120,14 @@ pub static OBSERVATIONS: LazyLock<Vec<ExpectedEvent>> = LazyLock::new(|| {
             doc: "The outcome of an operation is unknown.",
         },
     ];
+
     for counter in COUNTERS.iter().filter(|counter| counter.is_fault) {
         observations.extend(counter.names.iter().map(|name| ExpectedEvent {
             name,
             doc: counter.doc,
         }));
     }
+
     observations
 });
 
@@ -140,11 +142,13 @@ impl Decoder<'_> {
             Some(DeValue::Array(_)) => self.decode_repeated_section(section),
             Some(_) => vec![self.decode_section(section, &[])],
         };
+
         let header = if tables.len() == 1 {
             "[expect]"
         } else {
             "[[expect]]"
         };
+
         if let Some(name) = self.contestant.take() {
             tables.retain(|table| {
                 table
@@ -153,7 +157,9 @@ impl Decoder<'_> {
                     .is_none_or(|all| all.contains(&name))
             });
         }
-        let (mut expect, mut sometimes) = (None, Vec::new());
+
+        let mut expect = None;
+        let mut sometimes = Vec::new();
         for table in tables.iter().filter(|table| table.is_valid) {
             self.add_section_settings(header, table.settings.clone());
             let ExpectationSettings {
@@ -164,6 +170,7 @@ impl Decoder<'_> {
                 ..
             } = ExpectationSettings::from_settings(&table.settings);
             self.report_disabled_check(table, levels);
+
             let at = |key: &str| table.keys[key].clone();
             match (verdict, sight) {
                 (Some(_), None) if target.is_some() => {
@@ -191,9 +198,11 @@ impl Decoder<'_> {
                         let label = format!("`{sight}` applies to a whole run");
                         self.add_error(at("check"), "`check` conflicts with `sometimes`", label);
                     }
+
                     if let Some(target) = &target {
                         self.report_invalid_event_target(&sight, target, table);
                     }
+
                     sometimes.push(RequiredEvent {
                         sight,
                         check,
@@ -208,6 +217,7 @@ impl Decoder<'_> {
                 }
             }
         }
+
         if let Some(expect) = &expect {
             self.report_contradictory_expectations(expect, &tables);
         }
@@ -222,6 +232,7 @@ impl Decoder<'_> {
             Target::Random | Target::Some(_) | Target::Minority | Target::Next => true,
             _ => target.depends_on_moment(),
         };
+
         if !RequiredEvent::WITH_TARGET.contains(&sight) {
             let names = format_alternatives(&RequiredEvent::WITH_TARGET);
             let label = format!("with a target, expected {names}, found `{sight}`");
@@ -244,6 +255,7 @@ impl Decoder<'_> {
         let Some(check) = table.settings.text("check") else {
             return;
         };
+
         let names = ConsistencyPromise::names().into_iter();
         let mut all = names.filter_map(|name| Some((name, ConsistencyPromise::from_name(name)?)));
         let disabled =
@@ -266,6 +278,7 @@ impl Decoder<'_> {
             let Some(sight) = table.settings.text("sometimes") else {
                 continue;
             };
+
             let is_other_verdict = VERDICTS.contains(&sight.as_str()) && sight != expect.verdict;
             if is_other_verdict && table.settings.text("check") == expect.check {
                 let label = format!("every run is expected to be {}", expect.verdict);

@@ -27,15 +27,19 @@ impl Decoder<'_> {
         node_settings: &[NodeSettings],
     ) -> (Vec<Fault>, Vec<FaultTrigger>, Option<Swarm>) {
         let has_nodes = self.top.settings.has_key("nodes");
-        let (mut faults, mut triggers, mut tables) = (Vec::new(), Vec::new(), Vec::new());
+        let mut faults = Vec::new();
+        let mut triggers = Vec::new();
+        let mut tables = Vec::new();
         for (header, table) in self.list_section_tables(&SECTION) {
             let Some((fault, decoded)) = self.decode_fault(header, table) else {
                 continue;
             };
+
             self.check_fault_is_tolerated(fault.action.kind(), decoded.value_span("kind"));
             if has_nodes && let Some(problem) = fault.explain_missing_effect(self.nodes) {
                 self.report_conflict(&problem, &[&decoded]);
             }
+
             self.reject_fault_after_run_end(&fault, &decoded);
             let mut settings = decoded.settings.clone();
             settings.insert_setting("kind", SettingValue::Text(fault.action.kind().to_owned()));
@@ -44,6 +48,7 @@ impl Decoder<'_> {
             tables.push(decoded);
             faults.push(fault);
         }
+
         let swarm = self.decode_swarm(own.map(|own| &own.settings), node_settings);
         if let Some(own) = own.filter(|_| has_nodes) {
             self.report_ineffective_admin_commands(&faults, &tables, swarm.as_ref(), own);
@@ -59,16 +64,19 @@ impl Decoder<'_> {
             self.missing
                 .push(problem.with_help("`atropos explain faults` lists all kinds".to_owned()));
         }
+
         let name = table.get("kind").and_then(|kind| kind.get_ref().as_str());
         let kind = list_schedulable_fault_kinds().find(|kind| Some(kind.name) == name);
         let mut keys = SECTION.keys.to_vec();
         let kinds = list_schedulable_fault_kinds()
             .filter(|other| kind.is_none() || Some(other.name) == name);
+
         for key in kinds.flat_map(|kind| kind.keys) {
             if keys.iter().all(|known| known.name != key.name) {
                 keys.push(*key);
             }
         }
+
         let names: Vec<&str> = keys.iter().map(|key| key.name).collect();
         let mut decoded = DecodedTable {
             header,
@@ -78,16 +86,19 @@ impl Decoder<'_> {
             .get("max_down")
             .and_then(|limit| limit.get_ref().as_str());
         let target = decoded.settings.target("target");
+
         if let (Some(Target::Role { nodes, .. }), Some("minority")) = (target, limit) {
             decoded.settings.insert_setting(
                 "max_down",
                 SettingValue::Count((nodes.len() as u64 - 1) / 2),
             );
         }
+
         let Some(kind) = kind else {
             self.report_unknown_keys(&decoded, &names, "[[faults]]");
             return None;
         };
+
         for unknown in &decoded.unknown_keys {
             let name = unknown.get_ref();
             let owners = list_schedulable_fault_kinds()
@@ -101,6 +112,7 @@ impl Decoder<'_> {
                     kind.name
                 ),
             };
+
             self.problems.push(Diagnostic::unknown_name(
                 unknown.span(),
                 "key",
@@ -109,14 +121,17 @@ impl Decoder<'_> {
                 &label,
             ));
         }
+
         if !decoded.is_valid {
             return None;
         }
+
         self.reject_targets_without_critical_moment(&decoded);
         let fault = Fault::from_settings(kind.name, &decoded.settings);
         let fault = fault
             .map_err(|problem| self.report_conflict(&problem, &[&decoded]))
             .ok()?;
+
         Some((fault, decoded))
     }
 
@@ -124,12 +139,14 @@ impl Decoder<'_> {
         if decoded.settings.has_key("when") {
             return;
         }
+
         for (key, value) in decoded.settings.iter() {
             let targets = match value {
                 SettingValue::Target(target) => std::slice::from_ref(target),
                 SettingValue::TargetPair(pair) => pair,
                 _ => continue,
             };
+
             if let Some(target) = targets.iter().find(|target| target.depends_on_moment()) {
                 let title = format!("`{target}` needs a moment");
                 let label = "without the key `when`, there is no such node";
@@ -146,15 +163,18 @@ impl Decoder<'_> {
                 .decode_and_check_name(value, ScenarioItem::Moment)
                 .map(MomentCondition::new);
         }
+
         let expected = "a moment, such as \"elected\" or { moment = \"elected\" }";
         let Some(table) = value.get_ref().as_table() else {
             return self.report_wrong_type(value, expected);
         };
+
         let decoded = self.decode_table(MOMENT_CONDITION, table, &[]);
         self.key = "when";
         let names: Vec<&str> = MOMENT_CONDITION.iter().map(|key| key.name).collect();
         for key in &decoded.unknown_keys {
-            let (name, label) = (key.get_ref(), "`when` has no such key");
+            let name = key.get_ref();
+            let label = "`when` has no such key";
             self.problems.push(Diagnostic::unknown_name(
                 key.span(),
                 "key",
@@ -163,21 +183,25 @@ impl Decoder<'_> {
                 label,
             ));
         }
+
         if !decoded.is_valid {
             return None;
         }
+
         let Some(moment) = decoded.settings.text("moment") else {
             return self.report_invalid_value(
                 value,
                 "expected the name of a moment in `moment`".to_owned(),
             );
         };
+
         let after = decoded.settings.latency("after").unwrap_or(Latency::ZERO);
         let chance = decoded
             .settings
             .probability("chance")
             .unwrap_or(Probability::ALWAYS);
         let since = SimTime::ZERO + decoded.settings.duration("since").unwrap_or_default();
+
         Some(MomentCondition {
             moment,
             nth: decoded.settings.count("nth"),
@@ -191,10 +215,12 @@ impl Decoder<'_> {
         let Some(duration) = self.top.settings.duration("duration") else {
             return;
         };
+
         let first = fault.when.find_earliest_occurrence().since(SimTime::ZERO);
         if first < duration {
             return;
         }
+
         let [first, end] = [first, duration].map(format_exact_duration);
         let label =
             format!("the first occurrence is at {first}, but the run already ends at {end}");
@@ -213,12 +239,14 @@ impl Decoder<'_> {
         let Some(protocol) = self.protocol else {
             return;
         };
+
         let is_possible = kind != "admin" || !protocol.admin_commands.is_empty();
         if is_possible && protocol.survives.contains(&kind)
             || self.root.contains_key(sections::EXPECT.name)
         {
             return;
         }
+
         let title = format!("`{}` does not tolerate `{kind}`", protocol.name);
         let label = "runs with this fault can fail, but the scenario has no `[expect]`";
         let help =
@@ -233,8 +261,10 @@ impl Decoder<'_> {
         spec: &AdminCommand,
     ) -> bool {
         let arguments: Vec<&str> = text.split_whitespace().skip(1).collect();
-        let (name, count) = (spec.name, arguments.len());
+        let name = spec.name;
+        let count = arguments.len();
         let mut problem = Diagnostic::new(span, format!("invalid value for `{}`", self.key), "");
+
         // `parse` accepts a sign, but a node id has no sign.
         let is_number = |word: &str| word.bytes().all(|byte| byte.is_ascii_digit());
         let node = |word: &str| {
@@ -242,6 +272,7 @@ impl Decoder<'_> {
                 .ok()
                 .filter(|id| is_number(word) && *id < self.nodes)
         };
+
         let mut seen = BTreeSet::new();
         let is_invalid = |argument: &&&str| node(argument).is_none_or(|node| !seen.insert(node));
         problem.label = match spec.max_arguments() {
@@ -273,6 +304,7 @@ impl Decoder<'_> {
                 let Some(invalid) = arguments.iter().find(is_invalid) else {
                     return true;
                 };
+
                 if let Some(node) = node(invalid) {
                     problem.title = format!("`{}` names node {node} twice", self.key);
                     format!("`{name}` names each node once")
@@ -289,6 +321,7 @@ impl Decoder<'_> {
                 }
             }
         };
+
         let target = "the key `target` selects the node".to_owned();
         let usage = format!("`{name}` is written `{}`", spec.usage_text());
         self.problems
@@ -297,6 +330,7 @@ impl Decoder<'_> {
             } else {
                 usage
             }));
+
         false
     }
 
@@ -311,7 +345,9 @@ impl Decoder<'_> {
         let Some(protocol) = self.protocol else {
             return;
         };
-        let (settings, nodes) = (&own.settings, self.nodes);
+
+        let settings = &own.settings;
+        let nodes = self.nodes;
         let explain_missing_effect = |fault: &Fault, has_fixed_members| {
             let Action::Admin {
                 command,
@@ -320,6 +356,7 @@ impl Decoder<'_> {
             else {
                 return None;
             };
+
             (protocol.idle)(&AdminRequest {
                 command,
                 to,
@@ -328,18 +365,22 @@ impl Decoder<'_> {
                 has_fixed_members,
             })
         };
+
         let can_change_members = |fault: &Fault| {
             let Action::Admin { command, .. } = &fault.action else {
                 return false;
             };
+
             let name = command.split_whitespace().next();
             let spec = protocol
                 .admin_commands
                 .iter()
                 .find(|spec| Some(spec.name) == name);
+
             spec.is_some_and(|spec| spec.changes_members)
                 && explain_missing_effect(fault, true).is_none()
         };
+
         let has_fixed_members = !swarm.is_some_and(|swarm| swarm.may_select_fault_kind("admin"))
             && !faults.iter().any(can_change_members);
         for (fault, table) in faults
@@ -368,9 +409,11 @@ impl Decoder<'_> {
             .chance
             .or(default)
             .filter(|chance| !chance.is_zero())?;
+
         for kind in selected.iter().flatten() {
             self.check_fault_is_tolerated(kind, table.value_span("kinds"));
         }
+
         let mut unused = own.map_or(vec![], |own| {
             find_clock_faults_unsafe_for_leases(protocol.varies, own)
         });
@@ -384,6 +427,7 @@ impl Decoder<'_> {
             ));
             unused.extend(find_unsafe_clock_faults(protocol.varies, &settings));
         }
+
         unused.extend(Swarm::list_opt_in_faults(&list_random_fault_kinds()));
         let kinds = match &selected {
             Some(selected) => {
@@ -399,12 +443,14 @@ impl Decoder<'_> {
                 .filter(|kind| !unused.contains(kind))
                 .collect(),
         };
+
         let chosen = own.and_then(|own| own.texts("moments"));
         let is_chosen = |name: &&str| {
             chosen
                 .as_ref()
                 .is_none_or(|all| all.iter().any(|one| one == name))
         };
+
         Some(Swarm {
             moments: protocol
                 .list_moments()
@@ -433,11 +479,13 @@ fn is_random_admin_command(fault: &Fault) -> bool {
     let Action::Admin { command, .. } = &fault.action else {
         return false;
     };
+
     let is_random = fault
         .when
         .every
         .as_ref()
         .is_some_and(|every| !matches!(every, Latency::Constant(_)));
     let occurs_at_moment = fault.when.first.is_none() && fault.when.every.is_none();
+
     occurs_at_moment || is_random && command.split_whitespace().count() == 1
 }

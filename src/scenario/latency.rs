@@ -31,12 +31,14 @@ impl Decoder<'_> {
             DeValue::Table(table) => table,
             _ => return self.report_wrong_type(value, EXPECTED_LATENCY),
         };
+
         let mut entries = table.iter();
         let (Some((name, parameters)), None) = (entries.next(), entries.next()) else {
             let title = format!("`{}` needs exactly one distribution", self.key);
             self.add_error(value.span(), title, format!("expected {EXPECTED_LATENCY}"));
             return None;
         };
+
         let kind: &str = name.get_ref();
         let names = match kind {
             "uniform" => return self.decode_uniform_distribution(parameters),
@@ -45,25 +47,30 @@ impl Decoder<'_> {
             "lognormal" => ["median", "sigma"],
             "pareto" => ["min", "alpha"],
             _ => {
-                let (span, label) = (name.span(), format!("expected {EXPECTED_LATENCY}"));
+                let span = name.span();
+                let label = format!("expected {EXPECTED_LATENCY}");
                 let problem =
                     Diagnostic::unknown_name(span, "distribution", kind, &DISTRIBUTIONS, &label);
                 self.problems.push(problem);
                 return None;
             }
         };
+
         let (first, second) = self.decode_distribution_parameters(parameters, kind, names)?;
         let duration = self.decode_latency_duration(first);
         if kind == "exponential" {
-            let (mean, min) = (self.decode_latency_duration(second)?, duration?);
+            let mean = self.decode_latency_duration(second)?;
+            let min = duration?;
             if mean < min {
                 let reason = format!("the mean, {mean}, is below the minimum, {min}");
                 return self.report_invalid_value(second, reason);
             }
             return Some(Latency::Exponential { min, mean });
         }
+
         let shape = self.decode_shape_parameter(second, names[1]);
-        let (duration, shape) = (duration?, shape?);
+        let duration = duration?;
+        let shape = shape?;
         match kind {
             "pareto" => Some(Latency::Pareto {
                 min: duration,
@@ -89,15 +96,16 @@ impl Decoder<'_> {
             let reason = format!("expected {expected}, found {} of them", bounds.len());
             return self.report_invalid_value(value, reason);
         };
-        let (min, max) = (
-            self.decode_latency_duration(low),
-            self.decode_latency_duration(high),
-        );
-        let (min, max) = (min?, max?);
+
+        let min = self.decode_latency_duration(low);
+        let max = self.decode_latency_duration(high);
+        let min = min?;
+        let max = max?;
         if max < min {
             let reason = format!("the maximum, {max}, is below the minimum, {min}");
             return self.report_invalid_value(high, reason);
         }
+
         Some(Latency::Uniform { min, max })
     }
 
@@ -114,6 +122,7 @@ impl Decoder<'_> {
             .as_table()
             .or_else(|| self.report_wrong_type(value, &expected))?;
         let before = self.problems.len();
+
         for name in table
             .keys()
             .filter(|name| !names.contains(&name.get_ref().as_ref()))
@@ -127,6 +136,7 @@ impl Decoder<'_> {
                 &label,
             ));
         }
+
         // A misspelt parameter is already reported as unknown, so it is not also reported as
         // missing.
         if self.problems.len() == before {
@@ -135,6 +145,7 @@ impl Decoder<'_> {
                 self.add_error(value.span(), format!("`{name}` is missing"), label);
             }
         }
+
         table
             .get(first)
             .zip(table.get(second))
@@ -179,11 +190,13 @@ fn read_latency_samples(name: &str, file: &SourceFile) -> CsvResult<LatencySampl
             .trim_start_matches(['.', ','])
             .starts_with(char::is_numeric)
     };
+
     let is_header = |row: &[CsvCell]| {
         row.iter()
             .any(|cell| cell.find_unit_in_column_name().is_some())
             && !row.iter().any(is_value)
     };
+
     let csv = CsvTable::parse(file, is_header)?;
     // In a file without a header, the first row contains a sample, which must not be ignored.
     let cells = csv
@@ -192,6 +205,7 @@ fn read_latency_samples(name: &str, file: &SourceFile) -> CsvResult<LatencySampl
         .enumerate()
         .filter(|(_, cell)| !cell.is_number());
     let units = cells.filter_map(|(index, cell)| Some((index, cell.find_unit_in_column_name()?)));
+
     let [(value, unit)] = units.collect::<Vec<_>>()[..] else {
         let label = "expected one column named after its unit, such as `latency_ms`, and \
              optionally a column `count`";
@@ -202,12 +216,14 @@ fn read_latency_samples(name: &str, file: &SourceFile) -> CsvResult<LatencySampl
             label,
         )]);
     };
+
     let count = find_column_by_name(&csv.header, "count");
     let mut problems =
         Vec::from_iter(find_misnamed_count_column(&csv, value).filter(|_| count.is_none()));
     let value_commas = csv.infer_comma_meaning(value);
     let count_commas = count.map_or(value_commas, |column| csv.infer_comma_meaning(column));
     let mut samples = Vec::new();
+
     for row in &csv.rows {
         let count = count.map_or(Ok(1), |column| row[column].parse_count(count_commas));
         match (row[value].parse_latency(unit, value_commas), count) {
@@ -215,9 +231,11 @@ fn read_latency_samples(name: &str, file: &SourceFile) -> CsvResult<LatencySampl
             (value, count) => problems.extend([value.err(), count.err()].into_iter().flatten()),
         }
     }
+
     if !problems.is_empty() {
         return Err(problems);
     }
+
     LatencySamples::new(name, &samples).ok_or_else(|| {
         let label = "expected fewer than 2^64 samples in all";
         vec![Diagnostic::new(
@@ -239,9 +257,11 @@ fn find_misnamed_count_column(csv: &CsvTable, value: usize) -> Option<Diagnostic
             || OTHER_COLUMNS
                 .iter()
                 .any(|other| name.eq_ignore_ascii_case(other));
+
         !is_other
             && (has_counts(CommaMeaning::Thousands) || has_counts(csv.infer_comma_meaning(*column)))
     };
+
     let column = (0..csv.header.len()).find(seems_count)?;
     let label = "if this column says how often each value was measured, rename it to `count`; \
          otherwise remove it";

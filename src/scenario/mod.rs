@@ -207,31 +207,32 @@ impl Scenario {
                 if table.header.is_empty() && NOT_IN_FINGERPRINT.contains(&key) {
                     continue;
                 }
+
                 if let (SettingValue::File(_), "[topology]", Some(matrix)) =
                     (value, &*table.header, matrix)
                 {
-                    matrix
-                        .list_latencies()
-                        .iter()
-                        .for_each(|latency| digest.write_u64(latency.as_ns()));
+                    for latency in matrix.list_latencies().iter() {
+                        digest.write_u64(latency.as_ns());
+                    }
                     continue;
                 }
+
                 digest.write(format!("{key} = {value}").as_bytes());
+
                 // Files with the same name can have different contents.
                 if let Some(content) = value.file_digest() {
                     digest.write_u64(content.value());
                 }
             }
         }
+
         digest
     }
 
     /// Returns a duration that few round trips exceed.
     pub fn estimate_slow_round_trip(&self) -> SimDuration {
-        let (hop, sync) = (
-            self.network.tail_latency(),
-            self.disk.sync.percentile_99_9(),
-        );
+        let hop = self.network.tail_latency();
+        let sync = self.disk.sync.percentile_99_9();
         (hop + sync) * 2 + self.service_time * u64::from(self.nodes)
     }
 

@@ -39,9 +39,9 @@ impl NodeSettings {
     /// section.
     pub fn merge_with(&self, common: &Settings) -> Settings {
         let mut settings = common.clone();
-        self.changes
-            .iter()
-            .for_each(|(key, value)| settings.insert_setting(key, value.clone()));
+        for (key, value) in self.changes.iter() {
+            settings.insert_setting(key, value.clone());
+        }
         settings
     }
 }
@@ -86,15 +86,18 @@ impl Decoder<'_> {
                 );
                 continue;
             };
+
             let since = table.settings.duration("since").unwrap_or_default();
             let why_unused = match context.duration {
                 Some(duration) if since >= duration => Some("the run ends earlier"),
                 _ if since.is_zero() || self.may_restart_nodes() => None,
                 _ => Some("no node restarts: add a fault such as `rolling_restart`"),
             };
+
             if let Some(why) = why_unused {
                 self.add_error(table.value_span("since"), "these settings never apply", why);
             }
+
             let nodes = table.settings.nodes("nodes").unwrap_or_default();
             let own = NodeSettings {
                 nodes,
@@ -107,6 +110,7 @@ impl Decoder<'_> {
                 .map(|(protocol, common)| (protocol.validate, common));
             let problems = validate
                 .map(|(validate, common)| validate(&own.merge_with(&common.settings), context));
+
             let has_effect = |key: &str| own.changes.has_key(key);
             for problem in problems
                 .into_iter()
@@ -116,9 +120,11 @@ impl Decoder<'_> {
                 let title = format!("conflicting value for `{}`", problem.key);
                 self.add_error(table.value_span("set"), title, problem.message);
             }
+
             self.add_section_settings(format!("[[{}]]", NODE_SETTINGS.name), table.settings);
             all.push(own);
         }
+
         all
     }
 
@@ -131,6 +137,7 @@ impl Decoder<'_> {
             .into_iter()
             .flatten()
             .filter_map(|fault| fault.get_ref().get("kind")?.get_ref().as_str());
+
         ["swarm", "liveness"]
             .iter()
             .any(|section| self.root.contains_key(*section))
@@ -156,6 +163,7 @@ impl Decoder<'_> {
             &keys.iter().map(|key| key.name).collect::<Vec<_>>(),
             "set",
         );
+
         for key in keys
             .iter()
             .filter(|key| belongs_to_cluster(key) && decoded.keys.contains_key(key.name))
@@ -167,6 +175,7 @@ impl Decoder<'_> {
                 "set this key in the section of the protocol",
             );
         }
+
         decoded.is_valid.then_some(decoded.settings)
     }
 }

@@ -25,12 +25,14 @@ pub(super) fn apply_override<'a>(
 ) -> Result<(), Diagnostic> {
     let (path, value) = parse_override(file)?;
     let names: Vec<&str> = path.iter().map(|name| name.get_ref().as_str()).collect();
+
     // A scenario cannot contain both `clients.rate` and `clients.think`.
     if names == ["clients", "rate"]
         && let Some(DeValue::Table(clients)) = root.get_mut("clients").map(Spanned::get_mut)
     {
         clients.remove("think");
     }
+
     if let (["faults", index, "kind"], Some(kind)) = (&names[..], value.get_ref().as_str()) {
         remove_keys_of_other_fault_kinds(root, index, kind, files_end);
     }
@@ -49,6 +51,7 @@ fn parse_override(file: &SourceFile) -> Result<(Vec<Spanned<String>>, Value<'_>)
     if path[0].get_ref() == EXTENDS {
         return Err(malformed("`extends` can be set only in a file"));
     }
+
     let at = file.start + text.len() - written.trim_start().len();
     let written = written.trim();
     match DeValue::parse(written) {
@@ -81,6 +84,7 @@ fn parse_key_path(key: &str, start: usize) -> Option<Vec<Spanned<String>>> {
         let (Some((name, value)), None) = (entries.next(), entries.next()) else {
             return None;
         };
+
         let span = name.span().start + start..name.span().end + start;
         names.push(Spanned::new(span, name.get_ref().to_string()));
         match value.get_ref() {
@@ -100,12 +104,14 @@ fn remove_keys_of_other_fault_kinds(
     let Some(DeValue::Array(faults)) = root.get_mut("faults").map(Spanned::get_mut) else {
         return;
     };
+
     let fault = index
         .parse()
         .ok()
         .and_then(|index: usize| faults.get_mut(index))
         .map(Spanned::get_mut);
     let kind = list_schedulable_fault_kinds().find(|known| known.name == kind);
+
     if let (Some(DeValue::Table(fault)), Some(kind)) = (fault, kind) {
         let has_key = |name: &str| {
             SECTION
@@ -114,6 +120,7 @@ fn remove_keys_of_other_fault_kinds(
                 .chain(kind.keys)
                 .any(|key| key.name == name)
         };
+
         let entries = std::mem::take(fault).into_iter();
         *fault = entries
             .filter(|(key, _)| key.span().start >= files_end || has_key(key.get_ref()))
@@ -130,11 +137,13 @@ fn set_table_value<'a>(
     let Some((name, rest)) = path.split_first() else {
         return Ok(());
     };
+
     let key = Spanned::new(name.span(), Cow::Owned(name.get_ref().clone()));
     if rest.is_empty() {
         // `entry` would keep the position of an existing key in the file, so remove the key first.
         table.remove(name.get_ref().as_str());
     }
+
     // A number in the key path selects an entry of a list.
     let is_index = rest
         .first()
@@ -146,6 +155,7 @@ fn set_table_value<'a>(
             DeValue::Table(DeTable::new())
         }
     };
+
     let slot = table
         .entry(key)
         .or_insert_with(|| Spanned::new(name.span(), missing()));
@@ -161,6 +171,7 @@ fn set_nested_value<'a>(
         *slot = value;
         return Ok(());
     };
+
     let entries = match slot.get_mut() {
         DeValue::Table(table) => return set_table_value(table, path, value),
         DeValue::Array(entries) => entries,
@@ -173,10 +184,12 @@ fn set_nested_value<'a>(
             return Ok(());
         }
     };
+
     let index: Option<usize> = name.get_ref().parse().ok();
     if let Some(entry) = index.and_then(|index| entries.get_mut(index)) {
         return set_nested_value(entry, rest, value);
     }
+
     // An index equal to the length of the list appends an entry.
     if index == Some(entries.len()) {
         let mut entry = Spanned::new(name.span(), DeValue::Table(DeTable::new()));
@@ -184,6 +197,7 @@ fn set_nested_value<'a>(
         entries.push(entry);
         return Ok(());
     }
+
     let count = entries.len();
     let what = if count == 1 { "entry" } else { "entries" };
     let label =

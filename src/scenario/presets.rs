@@ -119,6 +119,7 @@ pub(super) fn add_preset(sources: &mut ScenarioFiles, overrides: &[String]) {
             .as_str()
             .map(str::to_owned)
     };
+
     let name = set.or_else(|| {
         sources
             .files
@@ -126,6 +127,7 @@ pub(super) fn add_preset(sources: &mut ScenarioFiles, overrides: &[String]) {
             .filter(|file| file.is_text)
             .find_map(in_file)
     });
+
     if let Some(preset) = PRESETS
         .iter()
         .find(|preset| Some(preset.name) == name.as_deref())

@@ -107,6 +107,7 @@ impl RoundTripTime {
             service,
             latency_key,
         } = *self;
+
         // If two delays are equal, `max_by_key` returns the later one in the list.
         let all = [
             (service, "service_time"),
@@ -114,6 +115,7 @@ impl RoundTripTime {
             (transmission, "bandwidth"),
             (latency, latency_key),
         ];
+
         all.into_iter()
             .max_by_key(|(delay, _)| *delay)
             .map_or(latency_key, |(_, key)| key)
@@ -126,8 +128,11 @@ impl ValidationContext<'_> {
     /// In a topology, `latency` is the minimum round trip to a majority. `bytes` covers request and
     /// response.
     pub fn min_round_trip(&self, bytes: u64) -> Option<RoundTripTime> {
-        let (network, nodes) = (self.network?, self.nodes?);
-        let (sync, service) = (self.disk?.sync.min_sample(), self.service_time?);
+        let network = self.network?;
+        let nodes = self.nodes?;
+        let sync = self.disk?.sync.min_sample();
+        let service = self.service_time?;
+
         // Unlimited bandwidth makes the transmission time zero.
         let base = network.links.bandwidth.unwrap_or(u64::MAX);
         let bandwidths = list_effective_link_settings(network, nodes, base, |link| link.bandwidth);
@@ -135,6 +140,7 @@ impl ValidationContext<'_> {
         let transmission = SimDuration::from_ns(bytes * 1_000_000_000 / fastest);
         let topology = network.topology.as_deref();
         let has_link_latency = network.overrides.iter().any(|link| link.latency.is_some());
+
         if let Some(topology) = topology.filter(|_| !has_link_latency) {
             let latency = topology.find_min_majority_round_trip(nodes);
             return Some(RoundTripTime {
@@ -145,12 +151,14 @@ impl ValidationContext<'_> {
                 latency_key: MATRIX,
             });
         }
+
         let base = topology.map_or(network.links.latency.min_sample(), |topology| {
             topology.find_min_node_latency(nodes)
         });
         let min_latency = |link: &LinkOverride| link.latency.as_ref().map(Latency::min_sample);
         let latencies = list_effective_link_settings(network, nodes, base, min_latency);
         let latency = latencies.into_iter().min().unwrap_or_default() * 2;
+
         Some(RoundTripTime {
             latency,
             transmission,
@@ -174,6 +182,7 @@ impl ValidationContext<'_> {
                 format!("clients start to read back at {start}, but the run already ends at {end}");
             return Some(KeyProblem::new("read_back_after", message).conflicting_with("duration"));
         }
+
         let network = self.network.filter(|_| clients.clients > 0)?;
         if network.links.loss == Probability::ALWAYS {
             return Some(KeyProblem::new(
@@ -181,6 +190,7 @@ impl ValidationContext<'_> {
                 "no operation can complete: every message is lost",
             ));
         }
+
         let sites = network.topology.as_ref();
         let by_place =
             sites.and_then(|sites| sites.find_min_client_round_trip(self.nodes?, clients.clients));
@@ -190,6 +200,7 @@ impl ValidationContext<'_> {
         if clients.timeout >= latency + service {
             return None;
         }
+
         let [min, timeout] = [latency + service, clients.timeout].map(format_exact_duration);
         let why = format!("a response takes at least {min}, but clients time out after {timeout}");
         let problem = KeyProblem::new("timeout", format!("no operation can complete: {why}"));
@@ -235,6 +246,7 @@ fn list_effective_link_settings<T>(
             return values;
         }
     }
+
     values.push(base);
     values
 }
@@ -258,6 +270,7 @@ pub(super) fn list_tables_for_all_links(
     let tables = network.links.iter().zip(overrides).rev();
     let tables = tables
         .filter(|(_, link)| nodes.is_some_and(|nodes| is_override_for_all_links(link, nodes)));
+
     tables
         .map(|(table, _)| table)
         .chain([&network.table])
@@ -280,6 +293,7 @@ impl Scenario {
             .list_protocol_settings()
             .flat_map(|own| (self.settings_check.0)(&own, &context));
         let conflict = problems.find(|problem| !problem.has_no_effect);
+
         conflict.or_else(|| context.find_client_setting_conflict(&self.clients))
     }
 
@@ -288,7 +302,8 @@ impl Scenario {
         // A client may first ask every node of an unavailable minority.
         let search = self.clients.retry.min(self.clients.timeout) * u64::from(self.nodes / 2);
         let max_recovery_time = Some(limit - search - self.disk.sync.min_sample() * 20);
-        let (nodes, client_timeout) = (Some(self.nodes), Some(self.clients.timeout));
+        let nodes = Some(self.nodes);
+        let client_timeout = Some(self.clients.timeout);
         let context = ValidationContext {
             nodes,
             client_timeout,
@@ -298,6 +313,7 @@ impl Scenario {
         let mut problems = self
             .list_protocol_settings()
             .flat_map(|own| (self.settings_check.0)(&own, &context));
+
         problems.all(|problem| problem.key != "within")
     }
 
@@ -307,6 +323,7 @@ impl Scenario {
             ..ValidationContext::default()
         };
         let problems = (self.settings_check.0)(&self.protocol_settings, &context);
+
         problems
             .iter()
             .filter(|problem| problem.has_no_effect)
@@ -366,7 +383,8 @@ mod tests {
         let round_trip = |overrides, expected| {
             test_validation_with_link_overrides(overrides, |context| {
                 let trip = context.min_round_trip(100).unwrap();
-                let (latency, transmission) = (duration_from_ms(expected), SimDuration::ZERO);
+                let latency = duration_from_ms(expected);
+                let transmission = SimDuration::ZERO;
                 let expected = RoundTripTime {
                     latency,
                     transmission,
@@ -374,9 +392,11 @@ mod tests {
                     service: duration_from_ms(2),
                     latency_key: "latency",
                 };
+
                 assert_eq!(trip, expected);
             });
         };
+
         round_trip(vec![], 2);
         round_trip(vec![create_network_link(&[0], Some(50), None)], 2);
         round_trip(vec![create_network_link(&[], Some(50), None)], 100);
@@ -411,6 +431,7 @@ mod tests {
                 );
             });
         };
+
         transmission(vec![link_with(&[0], 1_000)], 0);
         transmission(vec![link_with(&[], 1_000)], 100);
         transmission(vec![link_with(&[], 1_000), link_with(&[1], 5_000)], 20);
@@ -431,6 +452,7 @@ mod tests {
             }
             .find_key_with_longest_delay()
         };
+
         assert_eq!(longest(1, 1, 2, 3), "service_time");
         assert_eq!(longest(1, 1, 3, 2), "sync");
         assert_eq!(longest(1, 4, 3, 2), "bandwidth");
@@ -442,7 +464,7 @@ mod tests {
     fn network_loses_all_messages_only_if_every_link_does() {
         let all = Some(Probability::ALWAYS);
         test_validation_with_link_overrides(vec![], |context| {
-            assert!(!context.loses_all_messages())
+            assert!(!context.loses_all_messages());
         });
         test_validation_with_link_overrides(
             vec![create_network_link(&[0, 1], None, all)],
@@ -453,12 +475,13 @@ mod tests {
         test_validation_with_link_overrides(vec![create_network_link(&[], None, all)], |context| {
             assert!(context.loses_all_messages());
         });
+
         let except_one = vec![
             create_network_link(&[], None, all),
             create_network_link(&[1], None, Some(Probability::NEVER)),
         ];
         test_validation_with_link_overrides(except_one, |context| {
-            assert!(!context.loses_all_messages())
+            assert!(!context.loses_all_messages());
         });
     }
 

@@ -70,12 +70,14 @@ impl<'a> Reader<'a> {
                     .map(|(key, _)| key.span());
                 (BTreeSet::new(), None)
             });
+
         if let Some(span) = contestants_at {
             let title = "this file contains several scenarios to compare";
             let help = "`atropos compare` runs all of them; FILE#NAME selects one".to_owned();
             let problem = Diagnostic::new(span, title, "expected one scenario").with_help(help);
             return Err(Diagnostics::new(sources, vec![problem]));
         }
+
         match scenario.filter(|_| problems.is_empty()) {
             Some(scenario) => Ok(Scenario {
                 warnings: warnings.locate(&sources, &[]),
@@ -111,7 +113,9 @@ impl<'a> Reader<'a> {
             .count();
         let (files, others) = sources.files.split_at(1 + base_count);
         let set_values = &others[..self.overrides.len()];
-        let (mut syntax, mut problems) = (SyntaxErrors::default(), Vec::new());
+        let mut syntax = SyntaxErrors::default();
+        let mut problems = Vec::new();
+
         // The reader merges the scenario file after all base files, so that the scenario takes
         // precedence.
         let tables = files.iter().rev().filter(|file| file.is_text);
@@ -121,15 +125,21 @@ impl<'a> Reader<'a> {
         for file in set_values {
             problems.extend(overrides::apply_override(file, &mut root, files_end).err());
         }
+
         root.remove(EXTENDS);
         let (names, contestant) = select(&mut root, &mut problems);
+
         // `--set` values also override the values of a contestant.
         for file in set_values {
             let _ = overrides::apply_override(file, &mut root, files_end);
         }
+
         root.remove(contestants::KEY);
         let mut decoder = Decoder::new(&root, self, sources);
-        (decoder.contestants, decoder.contestant, decoder.problems) = (names, contestant, problems);
+        decoder.contestants = names;
+        decoder.contestant = contestant;
+        decoder.problems = problems;
+
         let scenario = decoder.decode_scenario(name);
         let scenario = scenario.map(|scenario| Scenario {
             overrides: self.overrides.to_vec(),
@@ -141,6 +151,7 @@ impl<'a> Reader<'a> {
         let warnings = valid
             .map(|scenario| decoder.find_warnings(scenario))
             .unwrap_or_default();
+
         // If a base file is unreadable, the missing keys may be in that file.
         let missing = if sources.chain_error.is_none() {
             decoder.missing
@@ -150,6 +161,7 @@ impl<'a> Reader<'a> {
         decoder
             .problems
             .extend(sources.chain_error.as_deref().cloned());
+
         let problems = syntax.merge_syntax_and_decoder_errors(decoder.problems, missing);
         let attachments = decoder.attachments;
         sources.files.extend(attachments);

@@ -29,6 +29,7 @@ impl Decoder<'_> {
                 }
             })
         };
+
         let roles = || {
             protocol
                 .section
@@ -36,6 +37,7 @@ impl Decoder<'_> {
                 .iter()
                 .filter(|key| key.kind.is_role())
         };
+
         // If the only role without a number has no default, the role gets the remaining nodes.
         let takes_rest = roles().filter(|key| find_count(key).is_none()).count() == 1;
         let nodes = top
@@ -46,6 +48,7 @@ impl Decoder<'_> {
         let rest = nodes
             .saturating_sub(roles().filter_map(find_count).sum())
             .max(1);
+
         let mut total: u64 = 0;
         for key in roles() {
             let nodes = total..total + find_count(key).unwrap_or(rest);
@@ -55,9 +58,11 @@ impl Decoder<'_> {
                     .push((key.name, nodes.map(|id| NodeId(id as u32)).collect()));
             }
         }
+
         if total == 0 {
             return;
         }
+
         if total > u64::from(MAX_NODES) {
             let label = format!("expected at most {MAX_NODES} nodes in all roles, found {total}");
             self.add_error(top.values["protocol"].clone(), "too many nodes", label);
@@ -94,6 +99,7 @@ impl Decoder<'_> {
                 "conflicting value for `nodes`",
                 label,
             );
+
             problem.help =
                 Some("omit `nodes`, and set the number of nodes of each role".to_owned());
         }
@@ -109,14 +115,17 @@ impl Decoder<'_> {
         let Some(target) = Target::parse_fault_target(target) else {
             return self.report_unknown_choice(value.span(), target, &Target::WORDS);
         };
+
         if let Some((_, nodes)) = self.roles.iter().find(|(known, _)| *known == role) {
-            let (name, nodes) = (role.to_owned(), nodes.clone());
+            let name = role.to_owned();
+            let nodes = nodes.clone();
             return Some(Target::Role {
                 name,
                 nodes,
                 target: Box::new(target),
             });
         }
+
         // The decoder has already reported an unknown protocol.
         if let Some(protocol) = self.protocol {
             let known: Vec<&str> = self.roles.iter().map(|(name, _)| *name).collect();
@@ -132,6 +141,7 @@ impl Decoder<'_> {
                 }
                 _ => format!("`{}` has no such role", protocol.name),
             };
+
             self.problems.push(Diagnostic::unknown_name(
                 value.span(),
                 "role",
@@ -140,6 +150,7 @@ impl Decoder<'_> {
                 &label,
             ));
         }
+
         None
     }
 }

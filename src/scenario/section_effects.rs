@@ -142,6 +142,7 @@ fn declare_effects_of_disks_and_clocks(effects: &mut Effects<'_>) {
         "clocks are never corrected: set `poll`",
         ["clock.poll_error"],
     );
+
     let may_exceed_limit = clock.drift_most.is_none_or(|limit| clock.drift > limit)
         || clock.poll.is_some()
         || effects.may_inject(&["drift_clock"]);

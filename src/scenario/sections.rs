@@ -170,6 +170,7 @@ pub fn list_sections(protocols: &[ProtocolSpec]) -> Vec<ScenarioSection> {
         once(network::SECTION),
         many(network::LINK_SECTION),
     ];
+
     all.extend([
         once(network::topology::SECTION),
         many(network::topology::ROUTE_SECTION),
@@ -193,6 +194,7 @@ pub fn list_sections(protocols: &[ProtocolSpec]) -> Vec<ScenarioSection> {
         repeats: SectionRepetition::Maybe,
     });
     all.extend([once(COMPARE), many(CONTESTANT), once(LIMITS)]);
+
     all
 }
 

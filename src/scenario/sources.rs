@@ -75,9 +75,11 @@ impl ScenarioFiles {
             files: vec![root],
             chain_error: None,
         };
+
         if let Some(problem) = problem {
             return Err(Diagnostics::new(sources, vec![problem]));
         }
+
         while sources.chain_error.is_none() {
             match sources.open_next_base_file(open) {
                 Ok(None) => break,
@@ -90,6 +92,7 @@ impl ScenarioFiles {
                         Some(sources.last_file().path.clone()),
                         problem.is_none(),
                     );
+
                     let span =
                         |problem: &Diagnostic| sources.last_file().offset_span(&problem.span);
                     sources.chain_error = problem.map(|problem| {
@@ -101,6 +104,7 @@ impl ScenarioFiles {
                 }
             }
         }
+
         Ok(sources)
     }
 
@@ -109,6 +113,7 @@ impl ScenarioFiles {
         let Some(value) = last.find_top_level_value(EXTENDS) else {
             return Ok(None);
         };
+
         let span = last.offset_span(&value.span());
         let base = match value.get_ref() {
             DeValue::String(path) if path.is_empty() => {
@@ -131,6 +136,7 @@ impl ScenarioFiles {
                 ));
             }
         };
+
         let title = format!("cannot read {}", quote_input(base));
         let opened =
             open(base, &last.path).map_err(|why| Diagnostic::new(span.clone(), title, why))?;
@@ -142,6 +148,7 @@ impl ScenarioFiles {
                 label,
             ));
         }
+
         if self.files.len() >= MAX_CHAIN {
             let label = format!("expected a chain of at most {MAX_CHAIN} files");
             return Err(Diagnostic::new(
@@ -150,6 +157,7 @@ impl ScenarioFiles {
                 label,
             ));
         }
+
         Ok(Some(opened))
     }
 
@@ -160,7 +168,8 @@ impl ScenarioFiles {
         extended_by: Option<String>,
         is_text: bool,
     ) {
-        let (path, text) = (path.to_owned(), text.to_owned());
+        let path = path.to_owned();
+        let text = text.to_owned();
         let start = self.last_file().start_of_next_file();
         self.files.push(SourceFile {
             path,
@@ -208,12 +217,14 @@ fn decode_scenario_text(bytes: &[u8]) -> (String, Option<Diagnostic>) {
     if let Some(problem) = check_file_size(bytes) {
         return (String::new(), Some(problem));
     }
+
     // No text in UTF-8 starts with these bytes. Windows editors save "Unicode" files as UTF-16.
     if let [0 | 0xfe | 0xff, ..] | [_, 0, ..] = bytes
         && let Ok(text) = decode_text(bytes)
     {
         return (text, None);
     }
+
     match std::str::from_utf8(bytes) {
         Ok(text) => (text.to_owned(), None),
         Err(error) => {
@@ -250,6 +261,7 @@ impl Decoder<'_> {
         if name.is_empty() {
             return Err("expected a file, found an empty text".to_owned());
         }
+
         let opened = (self.open)(name, &self.sources.file_at_offset(at).path)?;
         if let Some(known) = self
             .attachments
@@ -258,19 +270,23 @@ impl Decoder<'_> {
         {
             return Ok(known.clone());
         }
+
         if self.attachments.len() >= MAX_ATTACHMENTS {
             return Err(format!(
                 "expected at most {MAX_ATTACHMENTS} files beside a scenario"
             ));
         }
+
         if let Some(problem) = check_file_size(&opened.text) {
             return Err(format!("{}: {}", problem.title, problem.label));
         }
+
         let mut text = decode_text(&opened.text)?;
         if opened.text.starts_with("\u{feff}".as_bytes()) {
             // The digest of a file includes the byte order mark.
             text.insert(0, '\u{feff}');
         }
+
         let start = self
             .attachments
             .last()
@@ -283,6 +299,7 @@ impl Decoder<'_> {
             extended_by: None,
             is_text: true,
         };
+
         self.attachments.push(file.clone());
         Ok(file)
     }

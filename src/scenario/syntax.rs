@@ -32,14 +32,14 @@ impl SyntaxErrors {
         let (duplicates, mut malformed): (Vec<Error>, Vec<Error>) = errors
             .into_iter()
             .partition(|error| error.message() == "duplicate key");
+
         for error in duplicates {
-            let (span, title) = (
-                locate_syntax_error(&error),
-                "this key or section occurs twice",
-            );
+            let span = locate_syntax_error(&error);
+            let title = "this key or section occurs twice";
             let help = explain_duplicate_key(text.get(span.clone()).unwrap_or_default());
             let problem =
                 Diagnostic::new(file.offset_span(&span), title, error.message()).with_help(help);
+
             // Finding the first occurrence of a duplicate key is slow, so only printed errors show
             // it.
             let is_rendered = self.duplicate_keys.len() < MAX_RENDERED;
@@ -51,6 +51,7 @@ impl SyntaxErrors {
                 .map(|first| Box::new((file.offset_span(&first), note)));
             self.duplicate_keys.push(Diagnostic { related, ..problem });
         }
+
         // The parser may report the same error twice for one line.
         malformed.dedup_by(|next, error| {
             let between =
@@ -58,6 +59,7 @@ impl SyntaxErrors {
             error.message() == next.message()
                 && between.is_some_and(|between| !between.contains('\n'))
         });
+
         for error in &malformed {
             let span = file.offset_span(&locate_syntax_error(error));
             let is_rendered = self.malformed.len() < MAX_RENDERED;
@@ -67,6 +69,7 @@ impl SyntaxErrors {
             self.malformed
                 .push(Diagnostic::new(span, "this is not TOML", error.message()).with_help(help));
         }
+
         let starts = malformed
             .iter()
             .map(|error| locate_syntax_error(error).start)
@@ -76,6 +79,7 @@ impl SyntaxErrors {
                 .iter()
                 .map(|at| file.offset_span(at)),
         );
+
         offset_table_spans(table.into_inner(), file.start)
     }
 
@@ -90,6 +94,7 @@ impl SyntaxErrors {
             problems.extend(missing);
             return problems;
         }
+
         let mut broken = self.broken_lines;
         broken.sort_unstable_by_key(|lines| lines.start);
         problems.retain(|problem| {
@@ -97,6 +102,7 @@ impl SyntaxErrors {
             next == 0 || broken[next - 1].end <= problem.span.start
         });
         problems.extend(self.malformed);
+
         problems
     }
 }
@@ -119,6 +125,7 @@ fn explain_missing_quotes(text: &str, error: &Error, protocols: &[ProtocolSpec])
     if word.is_empty() || word.len() > MAX_WORD_LENGTH {
         return None;
     }
+
     let mut help = format!("text needs quotes: {word:?}");
     if let Some((key, kind)) = find_key_before_value(text.get(..span.start)?, protocols) {
         let is_number = matches!(
@@ -131,6 +138,7 @@ fn explain_missing_quotes(text: &str, error: &Error, protocols: &[ProtocolSpec])
             help += &format!("; `{key}` is `true` or `false`");
         }
     }
+
     Some(help)
 }
 
@@ -155,6 +163,7 @@ fn find_key_before_value<'a>(
         .split(']')
         .next()?
         .trim();
+
     let (parent, name) = path.rsplit_once('.').unwrap_or(("", path));
     let section = if header.is_empty() { parent } else { header };
     let entries = list_sections(protocols)
@@ -164,6 +173,7 @@ fn find_key_before_value<'a>(
     let mut keys = entries
         .flat_map(|entry| entry.section.keys)
         .chain(kinds.flat_map(|kind| kind.keys));
+
     keys.find(|key| key.name == name)
         .map(|key| (name, key.kind))
 }
@@ -188,6 +198,7 @@ fn find_first_occurrence_of_key(text: &str, table: &DeTable<'_>, second: &Span) 
     if text.get(..second.start)?.ends_with('.') {
         return None;
     }
+
     let mut found: Option<Span> = None;
     let mut tables = vec![table];
     while let Some(table) = tables.pop() {
@@ -203,6 +214,7 @@ fn find_first_occurrence_of_key(text: &str, table: &DeTable<'_>, second: &Span) 
             tables.extend(entries.filter_map(|entry| entry.get_ref().as_table()));
         }
     }
+
     found.or_else(|| find_first_section_header(text, second))
 }
 
@@ -214,6 +226,7 @@ fn find_first_section_header(text: &str, second: &Span) -> Option<Span> {
         .next()?
         .trim();
     let mut start = 0;
+
     for earlier in text.get(..second.start)?.split_inclusive('\n') {
         if line.starts_with('[') && earlier.trim() == line {
             let name = text.get(second.clone())?;
@@ -222,6 +235,7 @@ fn find_first_section_header(text: &str, second: &Span) -> Option<Span> {
         }
         start += earlier.len();
     }
+
     None
 }
 
@@ -241,6 +255,7 @@ fn find_malformed_lines(text: &str, mut starts: Vec<usize>) -> Vec<Span> {
             lines.push(line);
         }
     }
+
     lines
 }
 
@@ -255,6 +270,7 @@ fn find_line_range(text: &str, at: usize) -> Span {
         .iter()
         .position(|&byte| byte == b'\n')
         .map_or(bytes.len(), |length| at + length);
+
     start..end + 1
 }
 
@@ -284,12 +300,15 @@ pub(super) fn merge_tables<'a>(mut base: DeTable<'a>, upper: DeTable<'a>) -> DeT
                     lower.remove(*conflicting);
                 }
             }
+
             for (name, value) in lower {
                 upper.entry(name).or_insert(value);
             }
         }
+
         base.insert(name, value);
     }
+
     base
 }
 
@@ -305,7 +324,8 @@ fn offset_table_spans(table: DeTable<'_>, offset: usize) -> DeTable<'_> {
 }
 
 pub(super) fn offset_value_spans(value: Value<'_>, offset: usize) -> Value<'_> {
-    let (span, shift) = (value.span(), |value| offset_value_spans(value, offset));
+    let span = value.span();
+    let shift = |value| offset_value_spans(value, offset);
     let shifted = match value.into_inner() {
         DeValue::Table(table) => DeValue::Table(offset_table_spans(table, offset)),
         DeValue::Array(array) => DeValue::Array(array.into_iter().map(shift).collect()),
@@ -328,7 +348,8 @@ fn convert_toml_value_to_json(value: &DeValue<'_>) -> Json {
         DeValue::Integer(integer) => {
             // An integer of more than 64 bits becomes `f64::MAX` or `f64::MIN`, depending on the
             // sign.
-            let (digits, radix) = (integer.as_str(), integer.radix());
+            let digits = integer.as_str();
+            let radix = integer.radix();
             let beyond = if digits.starts_with('-') {
                 f64::MIN
             } else {
@@ -336,6 +357,7 @@ fn convert_toml_value_to_json(value: &DeValue<'_>) -> Json {
             };
             let signed =
                 || i64::from_str_radix(digits, radix).map_or(Json::from(beyond), Json::from);
+
             u64::from_str_radix(digits, radix).map_or_else(|_| signed(), Json::from)
         }
         DeValue::Float(float) => Json::from(float.as_str().parse::<f64>().unwrap_or(f64::NAN)),

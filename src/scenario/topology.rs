@@ -32,6 +32,7 @@ impl<'p> Decoder<'p> {
         if !self.root.contains_key(SECTION.name) {
             return DecodedTopology::default();
         }
+
         let nested = if self.roles.is_empty() {
             &["route"][..]
         } else {
@@ -42,17 +43,20 @@ impl<'p> Decoder<'p> {
         let roles = self.decode_places_by_role();
         let is_valid =
             table.is_valid && roles.is_valid && routes.iter().all(|route| route.is_valid);
+
         let placement = DecodedTopology {
             table,
             routes,
             roles,
         };
+
         if is_valid && let Some(plan) = self.decode_places_and_latencies(&placement) {
             match plan.build_topology() {
                 Ok(topology) => self.topology = Some(Arc::new(topology)),
                 Err(gap) => self.report_topology_error(gap, &plan, &placement.table),
             }
         }
+
         placement
     }
 
@@ -63,17 +67,20 @@ impl<'p> Decoder<'p> {
             .get(SECTION.name)
             .and_then(|topology| topology.get_ref().as_table());
         let roles = topology.and_then(|topology| topology.get_key_value("roles"));
+
         let Some((key, value)) = roles.filter(|_| !self.roles.is_empty()) else {
             return DecodedTable {
                 is_valid: true,
                 ..DecodedTable::default()
             };
         };
+
         let Some(table) = value.get_ref().as_table() else {
             let label = "expected one table `[topology.roles]`";
             self.add_error(key.span(), "`topology.roles` is a section", label);
             return DecodedTable::default();
         };
+
         let names: Vec<&str> = self.roles.iter().map(|(name, _)| *name).collect();
         let keys: Vec<Key> = names
             .iter()
@@ -81,6 +88,7 @@ impl<'p> Decoder<'p> {
             .collect();
         let decoded = self.decode_table(&keys, table, &[]);
         self.report_unknown_keys(&decoded, &names, "[topology.roles]");
+
         decoded
     }
 
@@ -90,6 +98,7 @@ impl<'p> Decoder<'p> {
         if roles.iter().next().is_none() {
             return others;
         }
+
         let mut places = Vec::new();
         for (role, nodes) in &self.roles {
             let names = roles.texts(role);
@@ -98,6 +107,7 @@ impl<'p> Decoder<'p> {
             let own: &Vec<Place> = own.as_ref().unwrap_or(&others);
             places.extend(own.iter().cycle().take(nodes.len()).cloned());
         }
+
         if places.len() == self.nodes as usize {
             places
         } else {
@@ -118,6 +128,7 @@ impl<'p> Decoder<'p> {
                 .collect::<Vec<_>>()
         });
         let of_nodes = self.assign_node_locations(of_nodes, &placement.roles.settings);
+
         if of_nodes.is_empty() {
             let label = "expected the places of the nodes, such as `nodes = [\"eu-west-1/a\", \
                  \"us-east-1/a\"]`";
@@ -129,6 +140,7 @@ impl<'p> Decoder<'p> {
             ));
             return None;
         }
+
         if let Some(nodes) = self.top.settings.count("nodes")
             && let Some(extra) = self
                 .list_places_with_source_spans("nodes")
@@ -145,6 +157,7 @@ impl<'p> Decoder<'p> {
                 .related = related;
             return None;
         }
+
         let jitter = read_latency_jitter(settings)
             .map_err(|problem| self.report_conflict(&problem, &[&placement.table]));
         let distances = match self.root.get(SECTION.name)?.get_ref().get("matrix") {
@@ -152,6 +165,7 @@ impl<'p> Decoder<'p> {
             None => self.read_route_latencies(placement)?,
         };
         let within = ["same_region", "same_zone", "same_rack"].map(|key| settings.duration(key));
+
         Some(TopologyConfig {
             nodes: of_nodes,
             clients: of_clients,
@@ -187,6 +201,7 @@ impl<'p> Decoder<'p> {
             problem.related = point_to_related_key("matrix", Some(&matrix_at));
             return None;
         }
+
         let file = self.read_referenced_file(value, value.get_ref().as_str()?)?;
         let settings = &placement.table.settings;
         let column_at = placement.table.values.get("column").unwrap_or(&matrix_at);
@@ -201,6 +216,7 @@ impl<'p> Decoder<'p> {
         let regions: Vec<&str> = regions.into_iter().collect();
         let before = self.problems.len();
         let places = ["nodes", "clients"].map(|key| self.list_places_with_source_spans(key));
+
         for element in places.into_iter().flatten() {
             let place = element.get_ref().as_str().and_then(Place::parse);
             if let Some(place) = place.filter(|place| !regions.contains(&place.region())) {
@@ -211,9 +227,11 @@ impl<'p> Decoder<'p> {
                 problem.help = suggest_similar_place_name(place.region(), &regions);
             }
         }
+
         if self.problems.len() > before {
             return None;
         }
+
         let divisor = if settings
             .text("matrix_is")
             .is_none_or(|content| content == "rtt")
@@ -226,6 +244,7 @@ impl<'p> Decoder<'p> {
         let latencies = matrix
             .into_iter()
             .map(|(pair, latency)| (pair, one_way(latency)));
+
         Some(LatencySource::Matrix(latencies.collect()))
     }
 
@@ -241,6 +260,7 @@ impl<'p> Decoder<'p> {
                 );
             }
         }
+
         let mut routes = Vec::new();
         for table in &placement.routes {
             match (
@@ -266,6 +286,7 @@ impl<'p> Decoder<'p> {
                 }
             }
         }
+
         (count_errors(self) == before).then_some(LatencySource::Routes(routes))
     }
 
@@ -334,6 +355,7 @@ impl<'p> Decoder<'p> {
             ));
             return None;
         };
+
         let title = format!("unknown {noun} {}", quote_input(name));
         let Some(topology) = self.topology.clone() else {
             // If the section `[topology]` exists, the decoder has already reported its errors.
@@ -342,6 +364,7 @@ impl<'p> Decoder<'p> {
             }
             return None;
         };
+
         let place = Place::parse(name).filter(|place| place.place_level() == level);
         let nodes = place.as_ref().map_or(vec![], |place| {
             topology.list_nodes_at_place(place, self.nodes)
@@ -353,6 +376,7 @@ impl<'p> Decoder<'p> {
                 nodes,
             });
         }
+
         let mut seen = BTreeSet::new();
         let places = topology
             .list_places()
@@ -363,6 +387,7 @@ impl<'p> Decoder<'p> {
             .map(|place| place.to_string());
         let known: Vec<String> = places.filter(|name| seen.insert(name.clone())).collect();
         let known: Vec<&str> = known.iter().map(String::as_str).collect();
+
         let label = match (&place, known.as_slice()) {
             (None, _) => format!(
                 "the format is {noun}:{}",
@@ -371,6 +396,7 @@ impl<'p> Decoder<'p> {
             (_, []) => format!("no node in `[topology]` has a {noun}"),
             _ => "no node is in this place".to_owned(),
         };
+
         self.add_error(value.span(), title, label).help = suggest_similar_place_name(name, &known);
         None
     }
@@ -384,6 +410,7 @@ impl<'p> Decoder<'p> {
             return self
                 .report_invalid_value(value, format!("expected {expected}, found an empty list"));
         }
+
         let expected = "a place: `region`, `region/zone` or `region/zone/rack`";
         let names = list
             .iter()
@@ -391,6 +418,7 @@ impl<'p> Decoder<'p> {
                 name if Place::parse(name).is_some() => Some(name.to_owned()),
                 _ => self.report_unexpected_value(element, expected),
             });
+
         names.collect()
     }
 }
@@ -402,6 +430,7 @@ fn suggest_similar_place_name(name: &str, known: &[&str]) -> Option<String> {
     let Some(other) = same else {
         return suggest_valid_names(name, known);
     };
+
     let cause = "one of the names has accents as separate characters";
     Some(format!(
         "`{other}` looks the same, but {cause}: copy the name"
@@ -420,6 +449,7 @@ fn mask_accented_letters(name: &str) -> String {
         }
         masked.push(if c.is_ascii() { c } else { '?' });
     }
+
     masked
 }
 
@@ -444,23 +474,28 @@ fn parse_latency_matrix(
             label,
         )]);
     };
+
     let (latency, unit) =
         find_latency_column(&csv, [from, to], name, at).map_err(|why| vec![why])?;
     let commas = csv.infer_comma_meaning(latency);
     let mut problems = Vec::new();
     let mut matrix = LatencyMatrix::new();
     let mut seen: BTreeMap<(&str, &str), Span> = BTreeMap::new();
+
     for row in &csv.rows {
-        let (sender, receiver) = (&row[from], &row[to]);
+        let sender = &row[from];
+        let receiver = &row[to];
         let pair = (sender.text.as_str(), receiver.text.as_str());
         let span =
             sender.span.start.min(receiver.span.start)..sender.span.end.max(receiver.span.end);
+
         if let Some(first) = seen.get(&pair) {
             let label = "expected one row for each ordered pair of regions";
             let problem = Diagnostic::new(span, "duplicate pair of regions", label);
             problems.push(problem.with_related_position(first.clone(), "first occurrence"));
             continue;
         }
+
         seen.insert(pair, span);
         for cell in [sender, receiver] {
             let is_region = Place::parse(&cell.text)
@@ -473,11 +508,13 @@ fn parse_latency_matrix(
                 problems.push(problem.with_help(cell.explain_comments()));
             }
         }
+
         match row[latency].parse_latency(unit, commas) {
             Ok(latency) => drop(matrix.insert((pair.0.to_owned(), pair.1.to_owned()), latency)),
             Err(problem) => problems.push(problem),
         }
     }
+
     if problems.is_empty() {
         Ok(matrix)
     } else {
@@ -501,6 +538,7 @@ fn find_latency_column(
             .map(|at| header[*at].text.as_str())
             .collect::<Vec<_>>()
     };
+
     let has_numbers = |at: &usize| {
         header[*at].find_unit_in_column_name().is_some()
             && csv.cells_in_column(*at).any(CsvCell::is_number)
@@ -521,6 +559,7 @@ fn find_latency_column(
                 &numeric
             }));
             let label = format!("expected the column with the latencies, {expected}");
+
             Err(Diagnostic::new(
                 column_at.clone(),
                 "`column` is missing",
@@ -528,6 +567,7 @@ fn find_latency_column(
             ))
         }
     }?;
+
     header[selected]
         .find_unit_in_column_name()
         .map(|unit| (selected, unit))

@@ -46,6 +46,7 @@ impl Warnings {
                 .iter()
                 .any(|other| other.effective.contains(offset))
         };
+
         let kept = self
             .by_offset
             .iter()
@@ -96,6 +97,7 @@ impl<'p> Decoder<'p> {
         };
         let mut problems =
             context.declare_effects(|effects| declare_effects_of_sections(effects, protocol));
+
         problems.extend(self.find_unused_protocol_settings(scenario, None));
         for problem in problems {
             for span in self.locate_setting(scenario, problem.key) {
@@ -124,6 +126,7 @@ impl<'p> Decoder<'p> {
         let Some(protocol) = self.protocol else {
             return Vec::new();
         };
+
         let effects = Some(EffectScope { scenario, table });
         let context = ValidationContext {
             nodes: Some(scenario.nodes),
@@ -157,6 +160,7 @@ impl<'p> Decoder<'p> {
                 }
             }
         }
+
         unused
     }
 
@@ -173,6 +177,7 @@ impl<'p> Decoder<'p> {
         let Some(entry) = all.iter().find(|entry| entry.section.name == section) else {
             return Vec::new();
         };
+
         let declared = entry.section.keys.iter().find(|known| known.name == key);
         let default = declared.and_then(decode_default_value);
 
@@ -190,6 +195,7 @@ impl<'p> Decoder<'p> {
                 !value.is_some_and(is_switched_off)
             }
         });
+
         changed
             .filter_map(|(table, _)| locate_key(table, key))
             .collect()
@@ -248,6 +254,7 @@ impl<'p> Decoder<'p> {
             let is_common = |(key, value)| {
                 find_value(&scenario.protocol_settings, key) == Some(value) && !is_varied(key)
             };
+
             if !replaces_earlier && table.changes.iter().all(is_common) {
                 let reason = format!(
                     "it sets no value that differs from `[{}]`",
@@ -277,6 +284,7 @@ impl<'p> Decoder<'p> {
                 || list_selected_nodes(inner, scenario.nodes)
                     .is_subset(&outer.iter().copied().collect())
         };
+
         let covers = |outer: &LinkOverride, inner: &LinkOverride| {
             includes(&outer.from, &inner.from) && includes(&outer.to, &inner.to)
         };
@@ -290,6 +298,7 @@ impl<'p> Decoder<'p> {
             let keys: Vec<_> = names
                 .filter_map(|key| Some((key, locate_key(table, key)?)))
                 .collect();
+
             if keys.is_empty() {
                 warnings.add(
                     table.span(),
@@ -316,6 +325,7 @@ impl<'p> Decoder<'p> {
         let Some(healing) = scenario.liveness.healing else {
             return;
         };
+
         let tables = self
             .root
             .get("faults")
@@ -341,6 +351,7 @@ impl<'p> Decoder<'p> {
         else {
             return;
         };
+
         let kinds = self
             .root
             .get(sections::SWARM.name)
@@ -378,9 +389,11 @@ fn list_varied_settings(scenario: &Scenario) -> Vec<Settings> {
             {
                 settings.insert_setting(key, value.clone());
             }
+
             all.push(settings);
         }
     }
+
     all
 }
 
@@ -392,6 +405,7 @@ fn may_restart_any(scenario: &Scenario, nodes: &BTreeSet<NodeId>) -> bool {
         | Target::Role { nodes: listed, .. } => listed.iter().any(|node| nodes.contains(node)),
         _ => true,
     };
+
     let may_restart = |fault: &Fault| {
         CRASHES.contains(&fault.action.kind()) && fault.action.target().is_none_or(may_select)
     };

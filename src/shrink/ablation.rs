@@ -68,6 +68,7 @@ impl Ablation {
                 Edit::RemoveTables(vec![index]).apply(&shrunk.draft),
             )
         });
+
         let random = shrunk
             .random_faults
             .iter()
@@ -83,6 +84,7 @@ impl Ablation {
         let other_seeds: Vec<ForkedSeed> = (0..OTHER_SEEDS)
             .map(|i| Seed(FIRST_SEED + i).into())
             .collect();
+
         Ablation {
             faults,
             failing_seeds: count_failures(search, &shrunk.scenario, &other_seeds),
@@ -98,6 +100,7 @@ fn has_time(search: &Search<'_>) -> bool {
 
 fn measure_futures(search: &Search<'_>, case: &Case) -> Option<Vec<FailingFutures>> {
     let end = case.violation.at.unwrap_or(case.ended).as_ns();
+
     // A run that does not fail continues until its duration.
     let growth = case.scenario.duration.as_ns() / case.ended.as_ns().max(1);
     let events = Some(case.size.events.saturating_mul(growth).max(1))
@@ -113,6 +116,7 @@ fn measure_futures(search: &Search<'_>, case: &Case) -> Option<Vec<FailingFuture
             .copied()
             .filter(|fork| fork.at < at)
             .collect();
+
         let continue_with = |seed: Seed| match at {
             // A fork would keep the random choices of the start, such as the first election
             // timeouts.
@@ -122,6 +126,7 @@ fn measure_futures(search: &Search<'_>, case: &Case) -> Option<Vec<FailingFuture
                 &[&earlier[..], &[Fork { at, seed }]].concat(),
             ),
         };
+
         let seeds: Vec<ForkedSeed> = (0..runs)
             .map(|i| continue_with(Seed(FIRST_SEED + i)))
             .collect();
@@ -131,6 +136,7 @@ fn measure_futures(search: &Search<'_>, case: &Case) -> Option<Vec<FailingFuture
             failing: count_failures(search, &case.scenario, &seeds)?,
         })
     };
+
     (0..=FORK_TIMES).map(measure).collect()
 }
 
@@ -144,6 +150,7 @@ fn count_failures(search: &Search<'_>, scenario: &Scenario, seeds: &[ForkedSeed]
         (search.environment.report_progress)(Progress::Measuring);
         Ok::<_, io::Error>(())
     };
+
     in_order(seeds.len() as u64, search.environment.threads, fails, count).ok()?;
     Some(failures)
 }

@@ -17,6 +17,7 @@ pub(super) fn describe_case(case: &Case) -> String {
         let more = format!("{} more faults", faults.len() - MAX_FAULTS);
         faults.splice(MAX_FAULTS.., [more]);
     }
+
     faults.extend(case.random_faults.iter().map(RandomFault::describe));
 
     let faults = match faults.is_empty() {
@@ -36,10 +37,9 @@ pub(super) fn describe_case(case: &Case) -> String {
         };
         format!(" All faults end at {}{exception}.", at.since(SimTime::ZERO))
     });
-    let (check, detail) = (
-        case.violation.name,
-        case.violation.detail.as_deref().unwrap_or_default(),
-    );
+
+    let check = case.violation.name;
+    let detail = case.violation.detail.as_deref().unwrap_or_default();
     let detail = detail.lines().next().unwrap_or_default();
     let separator = if detail.starts_with("at ") { " " } else { ": " };
     format!(
@@ -57,6 +57,7 @@ pub(super) fn describe_fault(fault: &Settings) -> String {
             .find(|(name, _)| *name == key)
             .map(|(_, value)| format_value(value))
     };
+
     let phrase = |word: &str, key: &str| {
         value(key).map_or(String::new(), |value| format!(" {word} {value}"))
     };
@@ -92,6 +93,7 @@ pub(super) fn describe_fault(fault: &Settings) -> String {
         "crash" | "restart" | "pause" => format!("the {kind}{}", phrase("of", "target")),
         _ => format!("the `{kind}`{}{ends}", phrase("of", "target")),
     };
+
     const NAMED: [&str; 17] = [
         "kind",
         "target",
@@ -111,6 +113,7 @@ pub(super) fn describe_fault(fault: &Settings) -> String {
         "by",
         "every",
     ];
+
     let others = fault.iter().filter(|(key, _)| !NAMED.contains(key));
     let others: Vec<String> = others
         .map(|(key, value)| {
@@ -130,6 +133,7 @@ pub(super) fn describe_fault(fault: &Settings) -> String {
     } else {
         format!(" ({})", others.join(", "))
     };
+
     let start = if fault.has_key("message") || !is_explicit(fault) {
         "after"
     } else {
@@ -139,6 +143,7 @@ pub(super) fn describe_fault(fault: &Settings) -> String {
         + &phrase(start, "at")
         + &phrase("every", "every")
         + &phrase("for", "for");
+
     subject + &others + &times
 }
 
@@ -165,6 +170,7 @@ fn format_value(value: &SettingValue) -> String {
             .collect::<Vec<_>>()
             .join(", ")
     };
+
     let name = |target: &Target| {
         if let Target::Nodes(nodes) = target {
             list(nodes)
@@ -172,6 +178,7 @@ fn format_value(value: &SettingValue) -> String {
             target.to_string()
         }
     };
+
     match value {
         SettingValue::Target(target) => name(target),
         SettingValue::TargetPair([one, other]) => format!("{} and {}", name(one), name(other)),

@@ -22,6 +22,7 @@ impl Draft {
     pub(super) fn new(scenario: &Scenario) -> Self {
         let mut draft = Draft { tables: Vec::new() };
         draft.section_mut(TOP);
+
         for table in &scenario.tables {
             let SectionSettings {
                 header,
@@ -30,12 +31,14 @@ impl Draft {
             if header.contains("[expect]") || header == "[compare]" {
                 continue;
             }
+
             if header.starts_with("[[") {
                 draft.tables.push(SectionSettings {
                     header: header.clone(),
                     settings: Settings::default(),
                 });
             }
+
             for (key, value) in table
                 .list_merged_settings()
                 .filter(|(key, _)| all.is_set_by_scenario(key))
@@ -43,9 +46,10 @@ impl Draft {
                 draft.section_mut(header).insert_setting(key, value.clone());
             }
         }
-        ["description", "seed"]
-            .iter()
-            .for_each(|key| draft.section_mut(TOP).remove_setting(key));
+
+        for key in ["description", "seed"].iter() {
+            draft.section_mut(TOP).remove_setting(key);
+        }
         draft
     }
 
@@ -62,6 +66,7 @@ impl Draft {
                 });
                 self.tables.len() - 1
             });
+
         &mut self.tables[index].settings
     }
 
@@ -115,21 +120,25 @@ impl Draft {
             "target",
             "at",
         ];
+
         let rank = |key: &str| {
             FIRST_KEYS
                 .iter()
                 .position(|first| *first == key)
                 .unwrap_or(FIRST_KEYS.len())
         };
+
         let mut tables: Vec<&SectionSettings> = self.tables.iter().collect();
         tables.sort_by_key(|table| (table.header == "[expect]", table.header == FAULTS));
         let mut text = String::new();
         for SectionSettings { header, settings } in tables {
             let mut entries: Vec<_> = settings.iter().collect();
             entries.sort_by_key(|(key, _)| rank(key));
+
             if header != TOP && !entries.is_empty() {
                 let _ = write!(text, "\n{header}\n");
             }
+
             for (key, value) in entries {
                 let _ = match value {
                     // Unlike Rust's escapes, those of JSON are valid in TOML.
@@ -140,6 +149,7 @@ impl Draft {
                 };
             }
         }
+
         text
     }
 }

@@ -41,10 +41,11 @@ impl Edit {
         let mut draft = draft.clone();
         match self {
             Edit::Nothing => {}
-            Edit::RemoveTables(indices) => indices
-                .iter()
-                .rev()
-                .for_each(|i| drop(draft.tables.remove(*i))),
+            Edit::RemoveTables(indices) => {
+                for i in indices.iter().rev() {
+                    drop(draft.tables.remove(*i));
+                }
+            }
             Edit::Key {
                 table,
                 key,
@@ -79,6 +80,7 @@ impl Edit {
                 }
             }
         }
+
         draft
     }
 
@@ -96,6 +98,7 @@ impl Edit {
                 _ => true,
             }
         };
+
         match self {
             Edit::RemoveTables(tables) => tables.iter().any(|table| is_assumption(table, None)),
             Edit::Key { table, key, .. } => is_assumption(table, Some(key)),
@@ -130,6 +133,7 @@ fn keep_first_nodes(draft: &mut Draft, count: u32) {
                 }
                 settings.insert_setting(key, value);
             }
+
             has_nodes
         });
 }
@@ -142,6 +146,7 @@ fn list_node_lists(value: &mut SettingValue) -> Vec<&mut Vec<NodeId>> {
             None
         }
     }
+
     match value {
         SettingValue::Nodes(nodes) => vec![nodes],
         SettingValue::NodeGroups(groups) => groups.iter_mut().collect(),
@@ -163,6 +168,7 @@ pub(super) fn list_large_edits(case: &Case) -> Vec<Edit> {
             .map(|n| Edit::Nodes(n as u32)),
     );
     edits.extend(list_advances(case));
+
     let sections = case
         .draft
         .tables
@@ -170,6 +176,7 @@ pub(super) fn list_large_edits(case: &Case) -> Vec<Edit> {
         .enumerate()
         .filter(|(_, table)| ![TOP, FAULTS].contains(&&*table.header));
     edits.extend(sections.map(|(index, _)| Edit::RemoveTables(vec![index])));
+
     edits
 }
 
@@ -184,6 +191,7 @@ pub(super) fn list_small_edits(case: &Case) -> Vec<Edit> {
                 FAULTS => ["for", "count", "nth", "until", "max_down"].contains(&key),
                 _ => key != "stop_at_violation",
             };
+
             let is_fixed = header == TOP && key != "bugs";
             let values = if is_fixed {
                 Vec::new()
@@ -194,9 +202,11 @@ pub(super) fn list_small_edits(case: &Case) -> Vec<Edit> {
                 .then_some(None)
                 .into_iter()
                 .chain(values.into_iter().map(Some));
+
             edits.extend(values.map(|value| Edit::Key { table, key, value }));
         }
     }
+
     edits
 }
 
@@ -206,11 +216,13 @@ fn list_shorter_durations(case: &Case) -> Vec<Edit> {
     if case.ended < SimTime::ZERO + duration {
         return Vec::new();
     }
+
     let shares = [1, 4, 6, 7].map(|eighths| SimDuration::from_ns(duration.as_ns() / 8 * eighths));
     let violation = case
         .violation
         .at
         .map(|at| at.since(SimTime::ZERO) + SimDuration::from_ms(1));
+
     violation
         .into_iter()
         .chain(shares)
@@ -227,6 +239,7 @@ pub(super) fn list_fault_removals(draft: &Draft) -> Vec<Edit> {
     let mut kinds: Vec<_> = faults.iter().map(kind).collect();
     kinds.sort();
     kinds.dedup();
+
     let of_kind = |wanted| {
         faults
             .iter()
@@ -234,21 +247,21 @@ pub(super) fn list_fault_removals(draft: &Draft) -> Vec<Edit> {
             .filter(|index| kind(index) == wanted)
             .collect()
     };
+
     let mut groups: Vec<Vec<usize>> = kinds.into_iter().map(of_kind).collect();
     groups.retain(|group| group.len() > 1);
     let sizes = std::iter::successors(Some(faults.len()), |size| {
         (*size > 1).then(|| size.div_ceil(2))
     });
     groups.extend(sizes.flat_map(|size| faults.chunks(size.max(1)).rev().map(<[usize]>::to_vec)));
+
     groups.into_iter().map(Edit::RemoveTables).collect()
 }
 
 /// With fixed latencies, a change of one message does not change the latency of all later messages.
 fn list_network_edits(case: &Case) -> Vec<Edit> {
-    let (network, disk) = (
-        &case.scenario.network.links.latency,
-        &case.scenario.disk.sync,
-    );
+    let network = &case.scenario.network.links.latency;
+    let disk = &case.scenario.disk.sync;
     let mut edits = Vec::new();
     for (header, key, latency) in [("[network]", "latency", network), ("[disk]", "sync", disk)] {
         if !matches!(latency, Latency::Constant(_)) {
@@ -263,6 +276,7 @@ fn list_network_edits(case: &Case) -> Vec<Edit> {
             }));
         }
     }
+
     edits
 }
 
@@ -273,14 +287,17 @@ fn list_workload_edits(case: &Case) -> Vec<Edit> {
         key,
         value,
     };
+
     let mut edits = Vec::new();
     if case.size.operations == 0 {
         return edits;
     }
+
     for key in ["count", "keys", "reads", "writes", "cas"] {
         let counts = list_smaller_counts(clients.count(key).unwrap_or(0));
         edits.extend(counts.map(|count| set(key, SettingValue::Count(count))));
     }
+
     let ended = case.ended.since(SimTime::ZERO);
     let think = clients
         .latency("think")
@@ -298,6 +315,7 @@ fn list_workload_edits(case: &Case) -> Vec<Edit> {
             edits.extend(values.map(|think| set("think", SettingValue::Latency(think))));
         }
     }
+
     let until = clients.duration("until").unwrap_or(ended).min(ended);
     let shares =
         [1, 8, 16, 24].map(|share| round_up(SimDuration::from_ns(until.as_ns() / 32 * share), 2));
@@ -309,6 +327,7 @@ fn list_workload_edits(case: &Case) -> Vec<Edit> {
 fn list_advances(case: &Case) -> Vec<Edit> {
     /// With many faults, removals gain more than advances.
     const MAX_FAULTS: usize = 16;
+
     let faults = case.draft.list_faults().filter(|fault| is_explicit(fault));
     let healing = case
         .scenario
@@ -319,11 +338,13 @@ fn list_advances(case: &Case) -> Vec<Edit> {
         .filter_map(|fault| fault.duration("at"))
         .chain(healing)
         .collect();
+
     times.push(SimDuration::ZERO);
     times.sort_unstable();
     let mut edits = Vec::new();
     for pair in times.windows(2).filter(|_| times.len() <= MAX_FAULTS) {
-        let (since, gap) = (pair[1], (pair[1] - pair[0]).as_ns());
+        let since = pair[1];
+        let gap = (pair[1] - pair[0]).as_ns();
         let steps =
             [15, 12, 8, 4, 1].map(|share| round_down(SimDuration::from_ns(gap / 16 * share), 2));
         let steps = steps
@@ -331,6 +352,7 @@ fn list_advances(case: &Case) -> Vec<Edit> {
             .filter(|by| *by >= SimDuration::from_ms(1));
         edits.extend(steps.map(|by| Edit::Advance { since, by }));
     }
+
     edits
 }
 
@@ -347,6 +369,7 @@ fn list_smaller_counts(count: u64) -> impl Iterator<Item = u64> {
     counts.retain(|smaller| *smaller < count);
     counts.sort_unstable();
     counts.dedup();
+
     counts.into_iter()
 }
 
@@ -359,6 +382,7 @@ fn list_simpler_values(value: &SettingValue, is_fault: bool) -> Vec<SettingValue
             (1..=5).flat_map(move |digits| [round_up(time, digits), round_down(time, digits)]);
         shorter.into_iter().filter(move |_| is_fault).chain(rounded)
     };
+
     let mut values: Vec<SettingValue> = match value {
         SettingValue::Count(count) => list_smaller_counts(*count)
             .map(SettingValue::Count)
@@ -375,6 +399,7 @@ fn list_simpler_values(value: &SettingValue, is_fault: bool) -> Vec<SettingValue
         SettingValue::Texts(texts) => list_without_one(texts).map(SettingValue::Texts).collect(),
         _ => Vec::new(),
     };
+
     values.dedup();
     values.retain(|simpler| simpler != value);
     values
@@ -397,6 +422,7 @@ pub(super) fn perturb_faults(draft: &Draft, seed: Seed) -> Draft {
         .tables
         .iter_mut()
         .filter(|table| table.header == FAULTS);
+
     for (_, SectionSettings { settings, .. }) in (0..)
         .zip(faults)
         .filter(|(index, _)| chosen.contains(index))
@@ -408,6 +434,7 @@ pub(super) fn perturb_faults(draft: &Draft, seed: Seed) -> Draft {
                 4,
             )
         };
+
         for (key, value) in settings.clone().iter() {
             match (key, value) {
                 ("at", SettingValue::Duration(at)) => {
@@ -423,6 +450,7 @@ pub(super) fn perturb_faults(draft: &Draft, seed: Seed) -> Draft {
             }
         }
     }
+
     draft
 }
 

@@ -27,9 +27,11 @@ pub(super) fn make_faults_explicit(draft: &Draft, log: &InjectionLog) -> Draft {
     let schedule: Vec<&Settings> = draft.list_faults().collect();
     let mut explicit = draft.clone();
     explicit.tables.retain(|table| table.header != FAULTS);
+
     for (position, fault) in log.faults.iter().enumerate() {
         let mut fault = fault.clone();
         let template = schedule[fault.index as usize];
+
         // A repeated fault of links or of a node's speed ends its previous occurrence.
         if matches!(fault.action, Action::Links { .. } | Action::SlowNode { .. })
             && let Some(next) = log.faults[position + 1..]
@@ -39,6 +41,7 @@ pub(super) fn make_faults_explicit(draft: &Draft, log: &InjectionLog) -> Draft {
             let gap = next.at.since(fault.at);
             fault.lasts = Some(fault.lasts.map_or(gap, |lasts| lasts.min(gap)));
         }
+
         // A fault at a fixed time precedes the other events of that instant, such as the critical
         // moment.
         if template
@@ -51,18 +54,22 @@ pub(super) fn make_faults_explicit(draft: &Draft, log: &InjectionLog) -> Draft {
                 fault.lasts.map(|lasts| lasts.max(step * 2) - step),
             );
         }
-        create_fault_tables(template, &fault)
-            .into_iter()
-            .for_each(|table| explicit.add_fault(table));
+
+        for table in create_fault_tables(template, &fault) {
+            explicit.add_fault(table);
+        }
     }
+
     // The random choices of a `degrade` fault depend on its position in the schedule.
     let mut without_chance = explicit.clone();
     without_chance.retain_faults(|fault| !has_random_loss(fault));
+
     let choose_fault = |message: &RoutedMessage| match message.latency {
         Err(Loss::Degraded) => Some(("drop", None)),
         Ok(_) if message.is_duplicated_by_degrade => Some(("duplicate", None)),
         _ => None,
     };
+
     add_message_faults(without_chance, log, choose_fault).unwrap_or(explicit)
 }
 
@@ -72,6 +79,7 @@ pub(super) fn remove_rejected_faults(mut draft: Draft, is_valid: impl Fn(&Draft)
     if is_valid(&draft) {
         return draft;
     }
+
     let identify = |fault: &Settings| {
         let keys = fault
             .iter()
@@ -79,12 +87,14 @@ pub(super) fn remove_rejected_faults(mut draft: Draft, is_valid: impl Fn(&Draft)
         keys.map(|(key, value)| format!("{key} = {value}\n"))
             .collect::<String>()
     };
+
     let mut rejected: BTreeMap<String, &Settings> = draft
         .list_faults()
         .map(|one| (identify(one), one))
         .collect();
     let mut context = draft.clone();
     context.retain_faults(|_| false);
+
     // A command such as `add` may have an effect only after another command, which the first round
     // accepts.
     for _ in 0..2 {
@@ -97,6 +107,7 @@ pub(super) fn remove_rejected_faults(mut draft: Draft, is_valid: impl Fn(&Draft)
             !is_accepted
         });
     }
+
     let rejected: Vec<String> = rejected.into_keys().collect();
     draft.retain_faults(|fault| rejected.binary_search(&identify(fault)).is_err());
     draft
@@ -109,10 +120,12 @@ fn create_fault_tables(template: &Settings, fault: &InjectedFault) -> Vec<Settin
     ] {
         table.remove_setting(key);
     }
+
     table.insert_setting("at", SettingValue::Duration(fault.at.since(SimTime::ZERO)));
     if let Some(lasts) = fault.lasts {
         table.insert_setting("for", SettingValue::Latency(lasts.into()));
     }
+
     let targets = Target::Nodes(fault.targets.clone());
     for key in ["target", "isolate", "bridge", "star", "ring"] {
         // The isolation of a place also affects its clients.
@@ -123,12 +136,15 @@ fn create_fault_tables(template: &Settings, fault: &InjectedFault) -> Vec<Settin
             table.insert_setting(key, SettingValue::Target(targets.clone()));
         }
     }
+
     let mut set_ends = |keys: [&'static str; 2], ends: [Option<&Target>; 2]| {
         for (key, end) in keys.into_iter().zip(ends) {
-            end.into_iter()
-                .for_each(|end| table.insert_setting(key, SettingValue::Target(end.clone())));
+            if let Some(end) = end {
+                table.insert_setting(key, SettingValue::Target(end.clone()));
+            }
         }
     };
+
     match &fault.action {
         Action::Links { from, to, .. }
         | Action::TargetedMessages(TargetedMessageFault { from, to, .. }) => {
@@ -150,14 +166,15 @@ fn create_fault_tables(template: &Settings, fault: &InjectedFault) -> Vec<Settin
             return describe_blocked_links(&table, &fault.blocked);
         }
         Action::Crash(_) => {
-            ["times", "up"]
-                .iter()
-                .for_each(|key| table.remove_setting(key));
+            for key in ["times", "up"].iter() {
+                table.remove_setting(key);
+            }
             table.insert_setting("kind", SettingValue::Text("crash".to_owned()));
             table.insert_setting("target", SettingValue::Target(targets));
         }
         _ => {}
     }
+
     vec![table]
 }
 
@@ -174,6 +191,7 @@ fn describe_blocked_links(base: &Settings, blocked: &[Vec<NodeId>]) -> Vec<Setti
             .or_default()
             .push(sender);
     }
+
     let mut tables = Vec::new();
     for (receivers, senders) in &senders_by_receivers {
         let is_two_way = senders_by_receivers.get(senders) == Some(receivers);
@@ -187,8 +205,10 @@ fn describe_blocked_links(base: &Settings, blocked: &[Vec<NodeId>]) -> Vec<Setti
         } else {
             continue;
         }
+
         tables.push(table);
     }
+
     tables
 }
 
@@ -208,9 +228,10 @@ fn has_random_loss(table: &Settings) -> bool {
 /// message.
 pub(super) fn make_losses_explicit(draft: &Draft, log: &InjectionLog) -> Draft {
     let mut explicit = draft.clone();
-    RANDOM_LOSS
-        .iter()
-        .for_each(|key| explicit.section_mut("[network]").remove_setting(key));
+    for key in RANDOM_LOSS.iter() {
+        explicit.section_mut("[network]").remove_setting(key);
+    }
+
     add_message_faults(explicit, log, |message| match message.latency {
         Err(Loss::Chance | Loss::Burst | Loss::Corrupted) => Some(("drop", None)),
         Ok(_) if message.is_duplicated => Some(("duplicate", None)),
@@ -229,10 +250,12 @@ pub(super) fn make_delays_explicit(
 ) -> Draft {
     let mut explicit = draft.clone();
     let network = explicit.section_mut("[network]");
-    ["reorder", "reorder_by"]
-        .iter()
-        .for_each(|key| network.remove_setting(key));
+    for key in ["reorder", "reorder_by"].iter() {
+        network.remove_setting(key);
+    }
+
     network.insert_setting("latency", SettingValue::Latency(latency.into()));
+
     // The recorded latencies already contain the delays of slow links.
     explicit.retain_faults(|fault| fault.text("kind").as_deref() != Some("slow_link"));
     add_message_faults(explicit, log, |message| {
@@ -257,6 +280,7 @@ fn add_message_faults(
     if log.messages.iter().filter_map(&choose_fault).count() > MAX_MESSAGE_FAULTS {
         return None;
     }
+
     // A fault cannot name a client, so `None` selects all nodes and clients.
     let mut counts: BTreeMap<(&str, Option<NodeId>, Option<NodeId>), u64> = BTreeMap::new();
     // Nodes send their first messages before any fault begins.
@@ -269,12 +293,15 @@ fn add_message_faults(
         let mut selectors = vec![(from, to), (from, None), (None, to), (None, None)];
         selectors.sort_unstable();
         selectors.dedup();
-        selectors
-            .into_iter()
-            .for_each(|(from, to)| *counts.entry((message.kind, from, to)).or_default() += 1);
+
+        for (from, to) in selectors {
+            *counts.entry((message.kind, from, to)).or_default() += 1;
+        }
+
         let Some((kind, by)) = choose_fault(message) else {
             continue;
         };
+
         let mut table = Settings::default();
         table.insert_setting("kind", SettingValue::Text(kind.to_owned()));
         table.insert_setting("message", SettingValue::Text(message.kind.to_owned()));
@@ -282,15 +309,19 @@ fn add_message_faults(
             "nth",
             SettingValue::Count(counts[&(message.kind, from, to)]),
         );
+
         for (key, node) in [("from", from), ("to", to)] {
             let target = node.map(|node| SettingValue::Target(Target::Nodes(vec![node])));
-            target
-                .into_iter()
-                .for_each(|target| table.insert_setting(key, target));
+            if let Some(target) = target {
+                table.insert_setting(key, target);
+            }
         }
-        by.into_iter()
-            .for_each(|by| table.insert_setting("by", SettingValue::Duration(by)));
+
+        if let Some(by) = by {
+            table.insert_setting("by", SettingValue::Duration(by));
+        }
         draft.add_fault(table);
     }
+
     Some(draft)
 }

@@ -85,6 +85,7 @@ pub(crate) fn shrink(
     let seed = outcome.forked_seed();
     let unfolded = create_scenario_for_seed(&scenario.with_forks(&seed), seed.seed);
     let mut search = Search::new(environment, &unfolded, outcome)?;
+
     // A scenario with a fault that its protocol does not tolerate is valid only with `[expect]`.
     let draft = Draft::new(&unfolded);
     let drafts = [
@@ -98,6 +99,7 @@ pub(crate) fn shrink(
     let mut best = find_smallest_case(&mut search, first);
     remove_unused_settings(&mut search, &mut best);
     search.ignore_earlier_interrupt();
+
     let best = finish_case(&mut search, best);
     let kept: Vec<&str> = best
         .scenario
@@ -112,6 +114,7 @@ pub(crate) fn shrink(
         ("slow_link", "delay"),
         ("degrade", "delay"),
     ];
+
     removed_kinds.retain(|kind| {
         !kept
             .iter()
@@ -120,7 +123,9 @@ pub(crate) fn shrink(
     removed_kinds.sort_unstable();
     removed_kinds.dedup();
     search.interrupt = environment.interrupt.clone();
-    let (runs, description) = (search.runs, describe::describe_case(&best));
+
+    let runs = search.runs;
+    let description = describe::describe_case(&best);
     Some(ShrunkScenario {
         text: best
             .draft
@@ -167,23 +172,28 @@ fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Case {
     if !has_explicit_faults(&best.draft) {
         improve(search, &mut best, share(45));
     }
+
     let random = best.clone();
     best = search
         .convert(&best, explicit::make_faults_explicit, share(60))
         .unwrap_or(best);
+
     if explicit::has_random_losses(&best.draft) {
         improve_with_same_seed(search, &mut best, share(65));
         best = search
             .convert(&best, explicit::make_losses_explicit, share(70))
             .unwrap_or(best);
     }
+
     let has_converged = improve(search, &mut best, share(85));
     let with_delays = replace_random_latency(search, &best, share(92));
     if !has_converged || with_delays.is_some() {
         best = with_delays.unwrap_or(best);
         improve(search, &mut best, share(97));
     }
+
     improve_with_same_seed(search, &mut best, max_work);
+
     // One `degrade` fault is easier to read than a `drop` for each of its many lost messages.
     if best.size.faults > random.size.faults.max(MAX_READABLE_FAULTS) {
         random
@@ -228,6 +238,7 @@ fn improve(search: &mut Search<'_>, best: &mut Case, max_work: u64) -> bool {
         search.pass(best, list_small_edits, seeds / 8, max_work);
         seeds *= if best.cost > cost - LARGE_GAIN { 4 } else { 1 };
     }
+
     !search.must_stop(max_work)
 }
 
@@ -240,6 +251,7 @@ fn replace_random_latency(search: &mut Search<'_>, best: &Case, max_work: u64) -
     {
         return None;
     }
+
     let log = search.record_injections(&best.scenario, &best.seed);
     let mut latencies: Vec<SimDuration> = log
         .messages
@@ -247,7 +259,9 @@ fn replace_random_latency(search: &mut Search<'_>, best: &Case, max_work: u64) -
         .filter_map(|one| one.latency.ok())
         .collect();
     latencies.sort_unstable();
+
     let median = round_down(*latencies.get(latencies.len() / 2)?, 2);
+
     // The last variant delays all messages, and therefore repeats the run exactly.
     let slowest = (0..)
         .map(|power| 1 << power)
@@ -255,22 +269,26 @@ fn replace_random_latency(search: &mut Search<'_>, best: &Case, max_work: u64) -
     let variants =
         slowest.map(|count| (median, latencies[latencies.len() - 1 - count].max(median)));
     let exact = (latencies.len() <= MAX_DELAYS).then_some((latencies[0], latencies[0]));
+
     for (latency, limit) in variants.chain(exact) {
         let draft = explicit::make_delays_explicit(&best.draft, &log, latency, limit);
         let Some(mut case) = search.reproduce(&draft, &best.seed) else {
             continue;
         };
+
         while search.pass(
             &mut case,
             |case| list_fault_removals(&case.draft),
             0,
             max_work,
         ) {}
+
         improve_with_same_seed(search, &mut case, max_work);
         if case.cost < best.cost {
             return Some(case);
         }
     }
+
     None
 }
 
@@ -285,6 +303,7 @@ fn finish_case(search: &mut Search<'_>, mut best: Case) -> Case {
             .liveness
             .healing
             .is_some_and(|healing| healing.at <= best.ended);
+
         // Other seeds may need a little longer to fail. Validation demands enough time for an
         // election.
         let margins = [5, 8, 16, 64]
@@ -302,7 +321,9 @@ fn finish_case(search: &mut Search<'_>, mut best: Case) -> Case {
                     .retain(|table| has_healed || table.header != "[liveness]");
                 search.reproduce(&draft, &seed)
             });
+
         best = shorter.unwrap_or(best);
     }
+
     best
 }

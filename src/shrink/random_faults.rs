@@ -90,6 +90,7 @@ pub(super) fn list_random_faults(draft: &Draft, counters: &Counters) -> Vec<Rand
             faults.push(RandomFault { spec, count });
         }
     }
+
     faults
 }
 
@@ -109,6 +110,7 @@ impl RandomFault {
             nouns: [one, many],
             ..
         } = self.spec;
+
         format!(
             "{} (`{section}.{}`)",
             pluralize(self.count, one, many),
@@ -127,6 +129,7 @@ impl RandomFault {
                 table.settings.remove_setting(key);
             }
         }
+
         draft
     }
 }

@@ -31,6 +31,7 @@ impl ShrunkScenario {
             original_futures,
         } = &self.ablation;
         let mut faults = Vec::new();
+
         for fault in tested {
             let verb = if fault.needed {
                 "needs"
@@ -39,18 +40,21 @@ impl ShrunkScenario {
             };
             faults.push(format!("The failure {verb} {}.", fault.fault));
         }
+
         let untested = self.fault_sources - tested.len();
         if untested > 0 {
             faults.push(format!(
                 "Faults that were not tested one by one: {untested}."
             ));
         }
+
         if !self.removed_kinds.is_empty() {
             let kinds = self.removed_kinds.join(", ");
             faults.push(format!(
                 "The shrunk run fails without these faults of the original run: {kinds}."
             ));
         }
+
         if !self.has_explicit_faults {
             faults.push(
                 "Some faults are still random, because the search found no fixed schedule that \
@@ -58,6 +62,7 @@ impl ShrunkScenario {
                     .to_owned(),
             );
         }
+
         let mut chance = vec![match failing_seeds {
             Some(count) => {
                 format!("The shrunk scenario also fails with {count} of {OTHER_SEEDS} other seeds.")
@@ -66,6 +71,7 @@ impl ShrunkScenario {
         }];
         chance.extend(describe_turning_point("shrunk", futures));
         chance.extend(describe_turning_point("original", original_futures));
+
         let mut findings = vec![("faults".to_owned(), faults), ("chance".to_owned(), chance)];
         findings.retain(|(_, sentences)| !sentences.is_empty());
         findings
@@ -86,6 +92,7 @@ impl ShrunkScenario {
             "run",
             ["faults", "operations", "events", "nodes", "clients"],
         );
+
         for (label, size) in [("original", self.original_size), ("shrunk", self.size)] {
             let cells = [
                 size.faults,
@@ -96,6 +103,7 @@ impl ShrunkScenario {
             ];
             table.add_row(label, cells.map(|count| count.to_string()));
         }
+
         let mut text = format!("{table}\n{}\n", self.description);
         for (title, sentences) in [("explanation".to_owned(), explanation.to_vec())]
             .into_iter()
@@ -110,6 +118,7 @@ impl ShrunkScenario {
                 );
             }
         }
+
         let ablation = &self.ablation;
         if !ablation.futures.is_empty() {
             let _ = writeln!(
@@ -123,6 +132,7 @@ impl ShrunkScenario {
             text += &plot_futures("shrunk", &ablation.futures);
             text += &plot_futures("original", &ablation.original_futures);
         }
+
         text + &format!(
             "\ntook {seconds:.1} s for {}\n\n",
             pluralize(self.runs, "run", "runs")
@@ -157,6 +167,7 @@ fn plot_futures(run: &str, futures: &[FailingFutures]) -> String {
     let Some(end) = futures.last().map(|last| format_time(last.at)) else {
         return String::new();
     };
+
     format!(
         "  {run:<8}  0s {} {end}\n",
         futures.iter().flat_map(block).collect::<String>()

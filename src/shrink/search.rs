@@ -54,6 +54,7 @@ impl RunSize {
             .iter()
             .map(|fault| fault.count)
             .sum();
+
         // The replacement of a disk includes a crash.
         let is_part = |pair: &&[FaultOccurrence]| {
             (pair[0].kind, pair[1].kind, pair[0].at) == ("replace", "crash", pair[1].at)
@@ -101,12 +102,14 @@ pub(super) fn calculate_cost(draft: &Draft, scenario: &Scenario, outcome: &Outco
     let counters = &outcome.counters;
     let affected_messages =
         counters.messages_dropped + counters.messages_delayed + counters.messages_repeated;
+
     let is_random = |latency: &Latency| f64::from(!matches!(latency, Latency::Constant(_)));
     let targets = |fault: &Settings| match fault.target("target") {
         Some(Target::Nodes(nodes)) => nodes.len(),
         _ => 1,
     };
     let declared: usize = draft.list_faults().map(targets).sum();
+
     2.0 * log(1 + (faults + counters.messages_degraded).max(declared as u64))
         + log(4 + operations)
         + 0.5 * log(1 + events)
@@ -197,6 +200,7 @@ impl<'a> Search<'a> {
         search.has_control =
             !scenario.bugs.is_empty() && search.passes_without_bugs(scenario, &seed, u64::MAX);
         search.exceeds_disk_limit = search.record_injections(scenario, &seed).exceeds_disk_limit;
+
         Some(search)
     }
 
@@ -208,7 +212,8 @@ impl<'a> Search<'a> {
         seed: &ForkedSeed,
         max_events: u64,
     ) -> Option<Outcome> {
-        let (runner, scenario) = (self.environment.runner, scenario.with_forks(seed));
+        let runner = self.environment.runner;
+        let scenario = scenario.with_forks(seed);
         run_guarded(
             runner,
             &scenario,
@@ -245,7 +250,8 @@ impl<'a> Search<'a> {
     /// Returns the case if `draft` fails with `seed` for the original reason, whatever its cost.
     pub(super) fn reproduce(&mut self, draft: &Draft, seed: &ForkedSeed) -> Option<Case> {
         let trial = self.try_seeds(draft, std::slice::from_ref(seed), u64::MAX, |_| true);
-        (self.runs, self.work) = (self.runs + trial.runs, self.work + trial.work);
+        self.runs += trial.runs;
+        self.work += trial.work;
         trial.found
     }
 
@@ -265,26 +271,33 @@ impl<'a> Search<'a> {
         let Some(scenario) = (self.environment.read)(&draft.to_toml()) else {
             return trial;
         };
+
         for (index, seed) in seeds.iter().enumerate() {
             if index > 0 && self.is_cancelled() {
                 break;
             }
+
             let Some(outcome) = self.run(&scenario, seed, max_events) else {
                 break;
             };
+
             let events = outcome.counters.events;
-            (trial.runs, trial.work) = (trial.runs + 1, trial.work + events + EVENTS_PER_START);
+            trial.runs += 1;
+            trial.work = trial.work + events + EVENTS_PER_START;
+
             let is_complete = events < max_events;
             let case = (is_complete && self.has_same_reason(&outcome))
                 .then(|| Case::new(draft, &scenario, &outcome));
             let Some(case) = case.flatten().filter(&accepts) else {
                 continue;
             };
+
             let damages_disks = scenario
                 .faults
                 .iter()
                 .any(|fault| fault.action.damages_durable_data());
             let checks_disks = damages_disks && !self.exceeds_disk_limit;
+
             if !(checks_disks && self.record_injections(&scenario, seed).exceeds_disk_limit)
                 && (!self.has_control || self.passes_without_bugs(&scenario, seed, max_events))
             {
@@ -292,6 +305,7 @@ impl<'a> Search<'a> {
                 break;
             }
         }
+
         trial
     }
 
@@ -305,23 +319,27 @@ impl<'a> Search<'a> {
         new_seeds: u64,
         max_work: u64,
     ) -> bool {
-        let (cost_before, mut position) = (best.cost, 0);
+        let cost_before = best.cost;
+        let mut position = 0;
         while !self.must_stop(max_work) {
             let edits = list_edits(best);
             let edits = edits.get(position..).unwrap_or_default();
             let try_edit = |search: &Self, index: usize, first_seed: u64| {
                 search.try_edit(best, &edits[index], first_seed..first_seed + new_seeds)
             };
+
             let Some((index, smaller)) =
                 self.find_first(edits.len(), new_seeds, max_work, best.size, try_edit)
             else {
                 break;
             };
+
             let earlier = std::mem::replace(best, smaller);
             self.random_cases
                 .extend(Some(earlier).filter(|case| !has_explicit_faults(&case.draft)));
             position += index;
         }
+
         best.cost < cost_before
     }
 
@@ -343,16 +361,19 @@ impl<'a> Search<'a> {
             .into_iter()
             .chain(new_seeds.into_iter().map(Into::into))
             .collect();
+
         let accepts = |case: &Case| {
             case.cost < best.cost - MIN_GAIN && (!must_keep_run || case.digest == best.digest)
         };
         let mut trial = self.try_seeds(&draft, &seeds, limit_events(best), accepts);
+
         // Other times do not repair an invalid scenario.
         let is_valid = trial.runs > 0 || seeds.is_empty();
         for seed in perturbations {
             if !is_valid || trial.found.is_some() || self.is_cancelled() {
                 break;
             }
+
             let own_seed = std::slice::from_ref(&best.seed);
             let next = self.try_seeds(
                 &perturb_faults(&draft, seed),
@@ -366,6 +387,7 @@ impl<'a> Search<'a> {
                 ..next
             };
         }
+
         trial
     }
 
@@ -387,6 +409,7 @@ impl<'a> Search<'a> {
             );
             let is_valid = |draft: &Draft| (search.environment.read)(&draft.to_toml()).is_some();
             let converted = remove_rejected_faults(converted, is_valid);
+
             search.try_seeds(
                 &converted,
                 std::slice::from_ref(&case.seed),
@@ -394,6 +417,7 @@ impl<'a> Search<'a> {
                 |_| true,
             )
         };
+
         let try_seed = |search: &Self, _, seed: u64| {
             let trial = search.try_seeds(
                 &best.draft,
@@ -404,6 +428,7 @@ impl<'a> Search<'a> {
             let Some(case) = &trial.found else {
                 return trial;
             };
+
             let converted = try_conversion(search, case);
             Trial {
                 runs: trial.runs + converted.runs,
@@ -411,6 +436,7 @@ impl<'a> Search<'a> {
                 ..converted
             }
         };
+
         try_conversion(self, best)
             .found
             .or_else(|| {
@@ -442,12 +468,16 @@ impl<'a> Search<'a> {
         size: RunSize,
         task: impl Fn(&Self, usize, u64) -> Trial + Sync,
     ) -> Option<(usize, Case)> {
-        let (mut runs, mut work, mut tasks, mut found) = (self.runs, self.work, 0, None);
+        let mut runs = self.runs;
+        let mut work = self.work;
+        let mut tasks = 0;
+        let mut found = None;
         let Environment {
             threads,
             report_progress,
             ..
         } = *self.environment;
+
         let run_task = |index: u64| {
             task(
                 self,
@@ -455,15 +485,19 @@ impl<'a> Search<'a> {
                 self.next_seed + index * seeds_per_task,
             )
         };
+
         let _ = in_order_with_window(
             count as u64,
             threads,
             4 * threads,
             run_task,
             |index, trial: Trial| {
-                (runs, work, tasks) = (runs + trial.runs, work + trial.work, index + 1);
+                runs += trial.runs;
+                work += trial.work;
+                tasks = index + 1;
                 report_progress(Progress::Searching { runs, work, size });
                 found = trial.found.map(|case| (index as usize, case));
+
                 if found.is_some() || work >= max_work || self.is_out_of_time(max_work) {
                     Err(Done)
                 } else {
@@ -473,6 +507,7 @@ impl<'a> Search<'a> {
         );
         (self.runs, self.work, self.next_seed) =
             (runs, work, self.next_seed + tasks * seeds_per_task);
+
         found
     }
 
@@ -485,12 +520,14 @@ impl<'a> Search<'a> {
     fn is_out_of_time(&self, max_work: u64) -> bool {
         /// The measurements for the report get the remaining time.
         const SEARCH_SHARE: f64 = 0.85;
+
         let Environment {
             interrupt,
             elapsed_share,
             max_work: total,
             ..
         } = *self.environment;
+
         interrupt.is_interrupted()
             || elapsed_share() >= SEARCH_SHARE * max_work as f64 / total as f64
     }

@@ -47,10 +47,12 @@ fn assert_same_history(keys: &str, convert: impl Fn(&Draft, &InjectionLog) -> Dr
             run(&draft.to_toml(), seed).1.history == outcome.history,
             "seed {seed} of {keys}"
         );
+
         draft
     });
     let first = drafts.next().unwrap();
     drafts.for_each(drop);
+
     first
 }
 
@@ -88,6 +90,7 @@ duration = '8s'
 network.latency = '1ms'
 disk.sync = '1ms'
 clients.calm_share = 1.0";
+
     for protocol in registry::specs() {
         let swarm = try_read(&format!(
             "protocol = '{}'
@@ -95,6 +98,7 @@ clients.calm_share = 1.0";
             protocol.name
         ))
         .unwrap();
+
         let is_repeated = |seed: &u64| {
             let draft = Draft::new(&create_scenario_for_seed(&swarm, Seed(*seed)));
             let (_, random) = run(&draft.to_toml(), *seed);
@@ -103,6 +107,7 @@ clients.calm_share = 1.0";
                 remove_rejected_faults(make_faults_explicit(&draft, &random.injections), is_valid);
             run(&explicit.to_toml(), *seed).1.operations == random.operations
         };
+
         let repeated = (0..SEEDS).filter(is_repeated).count() as u64;
         assert!(
             repeated >= SEEDS * 3 / 4,
@@ -176,6 +181,7 @@ fn shrink_first_failure(text: &str, max_runs: u64, elapsed_share: f64) -> Shrunk
         "{}",
         shrunk.text
     );
+
     shrunk
 }
 
@@ -244,6 +250,7 @@ fn timeout_also_ends_the_measurements() {
         futures,
         ..
     } = shrunk.ablation;
+
     assert_eq!((faults.len(), failing_seeds, futures.len()), (0, None, 0));
     assert!(shrunk.runs < 10, "{} runs", shrunk.runs);
 }
@@ -287,6 +294,7 @@ fn reason_has_the_kind_of_contradiction_and_no_message() {
         "../../scenarios/bugs/raft/reads-unconfirmed.toml"
     ));
     assert_eq!(stale, "linearizability/overwritten-value");
+
     let failed = reason(include_str!(
         "../../scenarios/bugs/aerospike/fails-write-in-doubt.toml"
     ));

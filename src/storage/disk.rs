@@ -109,6 +109,7 @@ impl<R: Clone> Disk<R> {
                 started(journal.id, takes);
             }
         }
+
         slowed
     }
 
@@ -123,14 +124,17 @@ impl<R: Clone> Disk<R> {
         if let Some(until) = self.faults.find_end_of_stall(now) {
             return SyncResult::Stalled(until);
         }
+
         if let Some(draws) = fails {
-            (self.faults.had_fault, self.faults.broken) = (true, Some(DiskError::SyncFailed));
+            self.faults.had_fault = true;
+            self.faults.broken = Some(DiskError::SyncFailed);
             let journal = self.find_or_create_journal(journal);
             let covered = std::mem::take(&mut journal.sync_size);
             let kept = draws.below(covered as u64 + 1) as usize;
             let kept = if journal.false_reports > 0 { 0 } else { kept };
             let failed = journal.pending.split_off(journal.false_reports);
             let writes = failed.len() as u64;
+
             for (place, (ticket, write)) in failed.into_iter().enumerate() {
                 let error = if let Write::Refused(error) = write {
                     error
@@ -142,13 +146,16 @@ impl<R: Clone> Disk<R> {
                     make_write_durable(&mut journal.durable, write);
                 }
             }
+
             return SyncResult::Failed { writes };
         }
+
         let is_lying = now < self.faults.lying_until;
         let journal = self.find_or_create_journal(journal);
         let covered =
             journal.false_reports..journal.false_reports + std::mem::take(&mut journal.sync_size);
         let mut refused = 0;
+
         for (ticket, write) in journal.pending.range(covered.clone()) {
             let result = if let Write::Refused(error) = write {
                 Err(*error)
@@ -158,9 +165,11 @@ impl<R: Clone> Disk<R> {
             refused += u64::from(result == Err(DiskError::Full));
             results.push_back((*ticket, result));
         }
+
         // A correct sync writes even the records that earlier syncs falsely reported as durable.
         let durable = if is_lying { 0 } else { covered.end };
         journal.false_reports = covered.end - durable;
+
         for (_, write) in journal.pending.drain(..durable) {
             make_write_durable(&mut journal.durable, write);
         }
@@ -175,6 +184,7 @@ impl<R: Clone> Disk<R> {
     ) -> LostWriteCounts {
         let mut loss = LostWriteCounts::default();
         self.faults.broken = None;
+
         for journal in &mut self.journals {
             let pending = std::mem::take(&mut journal.pending);
             journal.sync_size = 0;
@@ -182,16 +192,17 @@ impl<R: Clone> Disk<R> {
             if pending.is_empty() {
                 continue;
             }
-            let (survivors, torn) = (
-                draws.below(pending.len() as u64 + 1),
-                draws.chance(config.torn),
-            );
+
+            let survivors = draws.below(pending.len() as u64 + 1);
+            let torn = draws.chance(config.torn);
+
             // After a lost write, a journal also loses all later writes.
             let (survivors, torn) = if false_reports > 0 {
                 (0, false)
             } else {
                 (survivors, torn)
             };
+
             for (i, (_, write)) in pending.into_iter().enumerate() {
                 match write {
                     Write::Refused(_) => {}
@@ -208,6 +219,7 @@ impl<R: Clone> Disk<R> {
                 }
             }
         }
+
         loss
     }
 
@@ -235,7 +247,8 @@ impl<R: Clone> Disk<R> {
             .iter()
             .position(|journal| journal.id == id)
             .unwrap_or_else(|| {
-                let (durable, pending) = (Vec::new(), VecDeque::new());
+                let durable = Vec::new();
+                let pending = VecDeque::new();
                 self.journals.push(Journal {
                     id,
                     durable,
@@ -243,8 +256,10 @@ impl<R: Clone> Disk<R> {
                     false_reports: 0,
                     sync_size: 0,
                 });
+
                 self.journals.len() - 1
             });
+
         &mut self.journals[place]
     }
 
@@ -254,12 +269,14 @@ impl<R: Clone> Disk<R> {
         let ActiveDiskFaults {
             had_fault, broken, ..
         } = self.faults;
+
         // The write error in `broken` remains, because the process has not received this error yet.
         self.faults = ActiveDiskFaults {
             had_fault,
             broken,
             ..ActiveDiskFaults::default()
         };
+
         let waiting = self
             .journals
             .iter()
@@ -277,6 +294,7 @@ impl<R: Clone> Disk<R> {
         if intact.is_empty() {
             return false;
         }
+
         let hit = draws.below(intact.len() as u64) as usize;
         *intact[hit] = Err(Damaged::Corrupt);
         true

@@ -57,6 +57,7 @@ impl DiskConfig {
 
     /// Stops random sync failures, and the random corruption of records by crashes.
     pub fn clear_random_faults(&mut self) {
-        (self.fail_sync, self.bit_rot) = (Probability::NEVER, Probability::NEVER);
+        self.fail_sync = Probability::NEVER;
+        self.bit_rot = Probability::NEVER;
     }
 }

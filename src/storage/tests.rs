@@ -35,12 +35,14 @@ fn sync_covers_the_writes_that_waited_at_its_start() {
     let mut disk = Disk::new();
     disk.write(NOW, LOG, Append(10), Ticket(0));
     disk.write(NOW, LOG, Append(11), Ticket(1));
+
     let mut stream = RandomStream::new(Seed(1), RandomStreamId::Network);
     let mut syncs = 0;
     disk.start_journal_syncs(NOW, &Latency::ZERO, &mut stream, |_, _| syncs += 1);
     disk.write(NOW, LOG, Append(12), Ticket(2));
     disk.start_journal_syncs(NOW, &Latency::ZERO, &mut stream, |_, _| syncs += 1);
     assert_eq!(syncs, 1, "one sync of a journal at a time");
+
     let mut results = VecDeque::new();
     disk.finish_sync(NOW, LOG, None, &mut results);
     assert_eq!(results, [(Ticket(0), Ok(())), (Ticket(1), Ok(()))]);
@@ -51,12 +53,17 @@ fn sync_covers_the_writes_that_waited_at_its_start() {
 #[test]
 fn crash_keeps_synced_writes_and_a_prefix_of_the_rest() {
     let mut stream = RandomStream::new(Seed(5), RandomStreamId::Network);
-    let (mut kept_all, mut kept_none) = (false, false);
+    let mut kept_all = false;
+    let mut kept_none = false;
     for _ in 0..200 {
         let mut disk = Disk::new();
         disk.write(NOW, LOG, Append(0), Ticket(0));
         sync_disk(&mut disk);
-        (1..4).for_each(|i| disk.write(NOW, LOG, Append(i), Ticket(i)));
+
+        for i in 1..4 {
+            disk.write(NOW, LOG, Append(i), Ticket(i));
+        }
+
         let loss = disk.simulate_crash(&DiskConfig::default(), &mut stream);
         let left = read_records(&mut disk);
         assert_eq!(
@@ -69,6 +76,7 @@ fn crash_keeps_synced_writes_and_a_prefix_of_the_rest() {
         kept_all |= loss.lost == 0;
         kept_none |= loss.survived == 0;
     }
+
     assert!(kept_all && kept_none);
 }
 
@@ -80,9 +88,13 @@ fn torn_record_is_last_and_returned_once() {
         ..DiskConfig::default()
     };
     let mut torn = 0;
+
     for _ in 0..50 {
         let mut disk = Disk::new();
-        (0..3).for_each(|i| disk.write(NOW, LOG, Append(i), Ticket(i)));
+        for i in 0..3 {
+            disk.write(NOW, LOG, Append(i), Ticket(i));
+        }
+
         disk.simulate_crash(&config, &mut stream);
         let first = read_records(&mut disk);
         let second = read_records(&mut disk);
@@ -90,6 +102,7 @@ fn torn_record_is_last_and_returned_once() {
         assert!(first.iter().rev().skip(1).all(Result::is_ok));
         assert!(second.iter().all(Result::is_ok));
     }
+
     assert!(torn > 10);
 }
 
@@ -101,15 +114,20 @@ fn prefix_length_is_uniform_and_tearing_has_its_probability() {
         torn: Probability::new(0.3).unwrap(),
         ..DiskConfig::default()
     };
-    let (mut kept, mut torn) = ([0; 4], 0);
+    let mut kept = [0; 4];
+    let mut torn = 0;
+
     for _ in 0..CRASHES {
         let mut disk = Disk::new();
-        (0..3).for_each(|i| disk.write(NOW, LOG, Append(i), Ticket(i)));
+        for i in 0..3 {
+            disk.write(NOW, LOG, Append(i), Ticket(i));
+        }
         let loss = disk.simulate_crash(&config, &mut stream);
         assert_eq!(loss.lost + loss.survived + loss.torn, 3);
         kept[loss.survived as usize] += 1;
         torn += loss.torn;
     }
+
     let is_rate = |hits: u64, tries: u64, p: f64| {
         (hits as f64 - tries as f64 * p).abs() < 3.0 * (tries as f64 * p * (1.0 - p)).sqrt()
     };
@@ -134,12 +152,14 @@ fn replacing_a_journal_is_atomic() {
         sync_disk(&mut disk);
         disk.write(NOW, LOG, Replace(vec![8, 9]), Ticket(1));
         disk.simulate_crash(&DiskConfig::default(), &mut stream);
+
         match read_records(&mut disk).as_slice() {
             [Ok(1)] => outcomes[0] = true,
             [Ok(8), Ok(9)] => outcomes[1] = true,
             other => panic!("half a replacement: {other:?}"),
         }
     }
+
     assert_eq!(outcomes, [true, true]);
 }
 
@@ -173,6 +193,7 @@ fn later_syncs_do_not_restore_writes_of_a_failed_sync() {
         let mut disk = Disk::new();
         disk.write(NOW, LOG, Append(1), Ticket(0));
         disk.write(NOW, LOG, Append(2), Ticket(1));
+
         let (results, end) = run_disk_sync(&mut disk, NOW, true, &mut stream);
         assert_eq!(
             (results, end),
@@ -181,6 +202,7 @@ fn later_syncs_do_not_restore_writes_of_a_failed_sync() {
                 SyncResult::Failed { writes: 2 }
             )
         );
+
         // The process has not yet received the error of the failed sync.
         disk.write(NOW, LOG, Append(3), Ticket(2));
         assert_eq!(
@@ -193,6 +215,7 @@ fn later_syncs_do_not_restore_writes_of_a_failed_sync() {
             run_disk_sync(&mut disk, NOW, false, &mut stream).0,
             [(3, Ok(()))]
         );
+
         let left = read_records(&mut disk);
         let prefix = left.len() - 1;
         assert_eq!(
@@ -201,6 +224,7 @@ fn later_syncs_do_not_restore_writes_of_a_failed_sync() {
         );
         kept[prefix] += 1;
     }
+
     // Each of the three prefix lengths should occur about 100 times (standard deviation 8.2).
     assert!(
         kept.iter().all(|count| (76..=124).contains(count)),
@@ -215,6 +239,7 @@ fn failed_sync_also_fails_waiting_writes() {
     disk.write(NOW, LOG, Append(1), Ticket(0));
     disk.start_journal_syncs(NOW, &Latency::ZERO, &mut stream, |_, _| ());
     disk.write(NOW, LOG, Append(2), Ticket(1));
+
     let (results, end) = run_disk_sync(&mut disk, NOW, true, &mut stream);
     assert_eq!((results.len(), end), (2, SyncResult::Failed { writes: 2 }));
     assert!(
@@ -241,6 +266,7 @@ fn crash_loses_writes_that_a_disk_falsely_reported_as_durable() {
         torn: Probability::ALWAYS,
         ..DiskConfig::default()
     };
+
     for _ in 0..50 {
         let mut disk = Disk::new();
         disk.write(NOW, LOG, Append(1), Ticket(0));
@@ -251,6 +277,7 @@ fn crash_loses_writes_that_a_disk_falsely_reported_as_durable() {
         assert_eq!(sync_disk(&mut disk), [1, 2], "acknowledged");
         assert!(!disk.has_all_synced_writes(MUCH_LATER));
         disk.write(NOW, LOG, Append(4), Ticket(3));
+
         let loss = disk.simulate_crash(&config, &mut stream);
         assert_eq!(
             loss,
@@ -295,6 +322,7 @@ fn full_disk_rejects_writes_in_order_and_keeps_old_records() {
     disk.faults.add_disk_fault(DiskFault::Full, LATER);
     disk.write(NOW, LOG, Append(2), Ticket(1));
     disk.write(NOW, LOG, Replace(vec![]), Ticket(2));
+
     // The disk has space again, but the process has not yet received the write errors.
     disk.write(LATER, LOG, Append(3), Ticket(3));
     let (results, end) = run_disk_sync(&mut disk, LATER, false, &mut stream);
@@ -321,6 +349,7 @@ fn sync_does_not_end_while_the_disk_is_stalled() {
         (vec![], SyncResult::Stalled(LATER))
     );
     disk.write(NOW, LOG, Append(2), Ticket(1));
+
     let (results, _) = run_disk_sync(&mut disk, LATER, false, &mut stream);
     assert_eq!(
         results,
@@ -335,15 +364,16 @@ fn slow_disk_delays_syncs_while_the_fault_lasts() {
     let by = SimDuration::from_ns(7);
     let mut takes = |now, active: &[DiskFault]| {
         let mut disk = Disk::new();
-        active
-            .iter()
-            .for_each(|fault| disk.faults.add_disk_fault(*fault, LATER));
+        for fault in active.iter() {
+            disk.faults.add_disk_fault(*fault, LATER);
+        }
         disk.write(NOW, LOG, Append(1), Ticket(0));
         let mut takes = SimDuration::ZERO;
         let sync = Latency::Constant(SimDuration::from_ns(100));
         let slowed = disk.start_journal_syncs(now, &sync, &mut stream, |_, it| takes = it);
         (takes.as_ns(), slowed)
     };
+
     let ten = DiskFault::Slow {
         factor: 10,
         by: SimDuration::ZERO,
@@ -365,7 +395,11 @@ fn corruption_hits_each_durable_record_equally() {
         !fresh.corrupt_record(&mut stream),
         "an empty disk has no record to corrupt"
     );
-    (0..10).for_each(|i| fresh.write(NOW, LOG, Append(i), Ticket(i)));
+
+    for i in 0..10 {
+        fresh.write(NOW, LOG, Append(i), Ticket(i));
+    }
+
     sync_disk(&mut fresh);
     let mut hits = [0u64; 10];
     for _ in 0..100_000 {
@@ -379,6 +413,7 @@ fn corruption_hits_each_durable_record_equally() {
         assert!(found.iter().filter(|record| record.is_err()).count() == 1);
         hits[place] += 1;
     }
+
     // The test should corrupt each of the ten records about 10,000 times (standard deviation 94.9).
     assert!(
         hits.iter().all(|hits| hits.abs_diff(10_000) < 285),
@@ -408,6 +443,7 @@ fn replacement_disk_with_only_a_torn_record_is_empty() {
     let mut disk: Disk<u64> = Disk::new();
     disk.replace_with_empty_disk();
     disk.write(NOW, LOG, Append(1), Ticket(0));
+
     let torn = DiskConfig {
         torn: Probability::ALWAYS,
         ..DiskConfig::default()

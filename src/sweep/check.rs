@@ -67,12 +67,14 @@ pub fn check_history(
         Verbosity::Verdict => case.sort_history_partitions_by_size(),
         Verbosity::Explanation => (0..results.len()).collect(),
     };
+
     if case.counts.total() <= SHORT_HISTORY {
         hard_partitions.retain(|&partition| {
             results[partition] = check.check_key_within_step_limit(partition);
             results[partition].is_none()
         });
     }
+
     let work = |index: u64| check.check_one_key(hard_partitions[index as usize]);
     let mut undecided = 0;
     in_order(
@@ -85,6 +87,7 @@ pub fn check_history(
             Ok::<_, io::Error>(())
         },
     )?;
+
     let mut report = case.merge_object_results(results.into_iter().flatten().collect());
     if let (Some(seconds), 1..) = (limits.seconds, undecided) {
         let note = report.note.map_or(String::new(), |note| note + "; ");
@@ -92,6 +95,7 @@ pub fn check_history(
             "{note}keys not decided within {seconds} s: {undecided}"
         ));
     }
+
     Ok(report)
 }
 
@@ -111,13 +115,16 @@ impl HistoryCheck<'_> {
         if self.limits.is_check_cancelled(self.interrupt) {
             return None;
         }
+
         let Some(mut check) = self.start_check(partition) else {
             return Some(PerObjectResult::SKIPPED);
         };
+
         let progress = check.check_object(&mut Budget::new(EASY_STEPS, self.limits.bytes));
         let Progress::Done(result) = progress else {
             return None;
         };
+
         Some(self.store_earliest_violation(result))
     }
 
@@ -149,6 +156,7 @@ impl HistoryCheck<'_> {
         if self.limits.is_check_cancelled(self.interrupt) {
             return (PerObjectResult::UNDECIDED, false);
         }
+
         // In some models, a step takes a thousand times longer than in other models.
         let mut portion = MIN_PORTION;
         let mut budget = Budget::new(portion, self.limits.bytes);
@@ -161,6 +169,7 @@ impl HistoryCheck<'_> {
             } else {
                 MIN_PORTION
             };
+
             match progress {
                 Progress::Done(result) => return (self.store_earliest_violation(result), true),
                 Progress::Exhausted if self.horizon.load(Ordering::Relaxed) == 0 => {
@@ -219,9 +228,11 @@ pub fn check_consistency(
         ladder,
         report: None,
     };
+
     if is_empty {
         return Ok(analysis);
     }
+
     let weaker = OnceCell::new();
     let mut check = LevelChecks {
         case,
@@ -232,6 +243,7 @@ pub fn check_consistency(
         interrupt,
         analysis,
     };
+
     let is_asked = |level| {
         [
             RequestedConsistency::Strongest,
@@ -239,9 +251,11 @@ pub fn check_consistency(
         ]
         .contains(&question)
     };
+
     if is_asked(Level::Linearizable) {
         check.check_linearizability(Verbosity::Explanation)?;
     }
+
     for level in Level::ALL
         .into_iter()
         .filter(|level| *level > Level::Sequential)
@@ -252,6 +266,7 @@ pub fn check_consistency(
             check.check_weak_consistency_level(level);
         }
     }
+
     if is_asked(Level::Sequential) {
         check.check_sequential_consistency()?;
     }
@@ -290,6 +305,7 @@ impl<'c> LevelChecks<'c> {
             .ladder
             .add_level_result(LevelResult::from_linearizability_report(&report));
         self.analysis.report = Some(report);
+
         Ok(())
     }
 
@@ -310,19 +326,23 @@ impl<'c> LevelChecks<'c> {
         if let Some(proof) = proof.filter(|_| self.is_consistency_level_undecided(LEVEL)) {
             self.analysis.ladder.add_level_result(proof);
         }
+
         for level in self.weak_level_checker().sort_causal_levels_by_cost() {
             if self.is_consistency_level_undecided(LEVEL) {
                 self.check_weak_consistency_level(level);
             }
         }
+
         if self.is_consistency_level_undecided(LEVEL) && self.analysis.report.is_none() {
             self.check_linearizability(Verbosity::Verdict)?;
         }
+
         if self.is_consistency_level_undecided(LEVEL) {
             self.analysis
                 .ladder
                 .add_level_result(self.search_sequential_order());
         }
+
         Ok(())
     }
 
@@ -333,6 +353,7 @@ impl<'c> LevelChecks<'c> {
             if let Some(result) = search.run(&mut budget) {
                 return result;
             }
+
             if self.limits.is_check_cancelled(self.interrupt) {
                 let mut result = search.stop_search_early(&mut budget);
                 if let Some(seconds) = self
@@ -344,6 +365,7 @@ impl<'c> LevelChecks<'c> {
                 }
                 return result;
             }
+
             budget.add_steps(MAX_PORTION);
         }
     }
@@ -371,6 +393,7 @@ mod tests {
                 );
             }
         }
+
         let case =
             CheckInput::new(&read_jsonl(text.as_bytes()).unwrap(), &Register::default()).unwrap();
         let check = |question, threads, seconds| {
@@ -380,6 +403,7 @@ mod tests {
             };
             check_history(&case, question, threads, &limits, &Interrupt::default()).unwrap()
         };
+
         let reports = [1, 4].map(|threads| check(Verbosity::Explanation, threads, None));
         assert_eq!(reports[0], reports[1]);
         assert_eq!(reports[0].verdict, Verdict::Invalid);
@@ -387,11 +411,13 @@ mod tests {
             reports[0].first_impossible.as_ref().unwrap().key,
             Some(30.into())
         );
+
         let verdict = check(Verbosity::Verdict, 4, None);
         assert_eq!(
             (verdict.verdict, verdict.first_impossible),
             (Verdict::Invalid, None)
         );
+
         for question in [Verbosity::Explanation, Verbosity::Verdict] {
             let late = check(question, 2, Some(0.0));
             assert_eq!(late.verdict, Verdict::Unknown);
@@ -408,12 +434,14 @@ mod tests {
                 "{{\"process\":{process},\"type\":\"invoke\",\"f\":\"add\",\"value\":{value}}}\n"
             )
         };
+
         // All added values are even, so the last read cannot return 1.
         let mut text: String = (1..41).map(add).collect();
         for (kind, sum) in [("invoke", 0), ("ok", 0), ("invoke", 0), ("ok", 1)] {
             text +=
                 &format!("{{\"process\":50,\"type\":\"{kind}\",\"f\":\"read\",\"value\":{sum}}}\n");
         }
+
         let history = read_jsonl(text.as_bytes()).unwrap();
         let case = CheckInput::new(&history, &Counter::default()).unwrap();
         let limits = CheckLimits {
@@ -428,6 +456,7 @@ mod tests {
             &Interrupt::default(),
         )
         .unwrap();
+
         assert_eq!(report.verdict, Verdict::Unknown);
         assert_eq!(
             report.note.unwrap(),

@@ -31,21 +31,25 @@ impl FaultCoverage {
             .iter()
             .filter(|kind| has_nonzero_fault_probability(kind, scenario))
             .map(by_chance);
+
         let is_drawn = |kind: &&&FaultKind| {
             scenario
                 .swarm
                 .iter()
                 .any(|s| s.may_select_fault_kind(kind.name))
         };
+
         let drawn = kinds
             .iter()
             .filter(is_drawn)
             .flat_map(|k| [by_chance(k), (k.name, k.counter)]);
         let mut all = Vec::new();
+
         for (kind, counter) in scheduled.chain(random).chain(drawn) {
             let coverage = counter.map(|counter| FaultCoverage { kind, counter });
             all.extend(coverage.filter(|coverage| !all.contains(coverage)));
         }
+
         all
     }
 }
@@ -54,6 +58,7 @@ fn has_nonzero_fault_probability(kind: &FaultKind, scenario: &Scenario) -> bool 
     let Some(key) = kind.probability else {
         return false;
     };
+
     let headers = [
         format!("[{}]", key.section),
         format!("[[{}.link]]", key.section),
@@ -62,6 +67,7 @@ fn has_nonzero_fault_probability(kind: &FaultKind, scenario: &Scenario) -> bool 
         .tables
         .iter()
         .filter(|table| headers.contains(&table.header));
+
     tables.any(|table| {
         table
             .settings
@@ -103,6 +109,7 @@ impl fmt::Display for EventCoverage {
         target
             .as_ref()
             .map_or(Ok(()), |target| write!(f, " of {target}"))?;
+
         check
             .as_ref()
             .map_or(Ok(()), |check| write!(f, " of `{check}`"))
@@ -155,6 +162,7 @@ mod tests {
             target: None,
             seen,
         };
+
         assert!(is_expected_violation(&[
             result("crashes", true),
             result("invalid", true)

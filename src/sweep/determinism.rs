@@ -37,24 +37,30 @@ pub(crate) fn run_twice_and_record_digests(
     interrupt: &Interrupt,
 ) -> Result<(Outcome, Option<RunDifference>, Vec<u8>), Interrupted> {
     let run = |watcher: &mut dyn Watcher| run_guarded(runner, scenario, seed, watcher, interrupt);
-    let (mut recorded, mut recorder) = (Vec::new(), EventDigestRecorder::default());
+    let mut recorded = Vec::new();
+    let mut recorder = EventDigestRecorder::default();
     let mut watcher = ObservationHasher::new(|events, all| {
         recorded.push(all);
         recorder.on_event(events)
     });
-    let (first, first_observations) = (run(&mut watcher)?, watcher.observations);
+    let first = run(&mut watcher)?;
+    let first_observations = watcher.observations;
     let trail = recorder.trail;
-    let (mut equal, mut differs) = (0, false);
+    let mut equal = 0;
+    let mut differs = false;
     let mut watcher = ObservationHasher::new(|_, all| {
         differs = recorded.get(equal) != Some(&all);
         equal += usize::from(!differs);
         !differs
     });
-    let (second, second_observations) = (run(&mut watcher)?, watcher.observations);
+    let second = run(&mut watcher)?;
+    let second_observations = watcher.observations;
+
     // If an event violates an invariant, the run ends without a call to the watcher.
     let has_other_end = (first.digest, first.counters.events, first_observations)
         != (second.digest, second.counters.events, second_observations);
     let event = (differs || equal < recorded.len() || has_other_end).then_some(equal as u64 + 1);
+
     // The memory limit ends two equal runs at different events.
     let is_prefix = !differs || equal == recorded.len();
     let is_cut_short = || {
@@ -65,9 +71,11 @@ pub(crate) fn run_twice_and_record_digests(
                 &second
             })
     };
+
     if (event.is_none() && have_same_results(&first, &second)) || is_cut_short() {
         return Ok((first, None, trail));
     }
+
     let mut traced = [Vec::new(), Vec::new()];
     if let Some(event) = event {
         for lines in &mut traced {
@@ -81,6 +89,7 @@ pub(crate) fn run_twice_and_record_digests(
             run(&mut TraceWatcher { on_line, on_event })?;
         }
     }
+
     Ok((first, Some(RunDifference { event, traced }), trail))
 }
 
@@ -99,6 +108,7 @@ impl fmt::Display for RunDifference {
         let Some(event) = self.event else {
             return f.write_str(without_event);
         };
+
         write!(f, "two runs differ first in event {event}")?;
         self.traced
             .iter()
@@ -249,8 +259,10 @@ mod tests {
                     break;
                 }
             }
+
             registry::run(scenario, seed, &mut ())
         }
+
         let (_, mismatch) = run_twice(
             run_nondeterministically,
             &read_test_scenario(),
@@ -274,13 +286,16 @@ mod tests {
     fn digest_trail_shows_first_different_event() {
         let mut recorder = EventDigestRecorder::default();
         assert!(create_digests(&[1, 2, 3, 4, 5]).all(|digest| recorder.on_event(digest)));
+
         let earlier = recorder.trail;
         assert_eq!(earlier.len(), 10);
+
         let find_first_difference = |earlier: &[u8], words: &[u64]| {
             let mut recorder = EventDigestRecorder::new(earlier.to_vec());
             assert!(create_digests(words).all(|digest| recorder.on_event(digest)));
             recorder.find_first_different_event()
         };
+
         assert_eq!(find_first_difference(&earlier, &[1, 2, 9, 4, 5]), Some(3));
         assert_eq!(find_first_difference(&earlier, &[9]), Some(1));
         assert_eq!(find_first_difference(&earlier, &[1, 2, 3]), Some(4));

@@ -39,11 +39,13 @@ impl FailureKinds {
                         seeds: Vec::new(),
                     },
                 ));
+
                 self.0.len() - 1
             });
 
         let (_, group) = &mut self.0[place];
         group.count += 1;
+
         if group.seeds.len() < MAX_SEEDS {
             group.seeds.push(seed.into());
         }
@@ -109,6 +111,7 @@ impl RegressionSeed {
                 text.to_owned()
             }
         };
+
         let version = format!("{}/{DIGEST_SCHEME}", env!("CARGO_PKG_VERSION"));
         let ForkedSeed { seed, forks } = seed.into();
         RegressionSeed {
@@ -132,6 +135,7 @@ impl RegressionSeed {
     fn parse(text: &str) -> Result<Self, String> {
         let mut words = split_line_into_fields(text).peekable();
         let first = words.next().unwrap_or_default();
+
         // A line such as `900,000` or `1;2` is rejected, because only its first number would be
         // read.
         let is_next_number = words
@@ -144,7 +148,11 @@ impl RegressionSeed {
         };
         let ForkedSeed { seed, forks } = seed.parse()?;
         let mut word = || words.next().unwrap_or(UNKNOWN_FIELD).to_owned();
-        let (check, digest, settings, version) = (word(), word(), word(), word());
+        let check = word();
+        let digest = word();
+        let settings = word();
+        let version = word();
+
         match words.next() {
             Some(word) => Err(format!(
                 "`{word}` is an unexpected field; a comment begins with `#`"
@@ -171,16 +179,14 @@ fn split_line_into_fields(text: &str) -> impl Iterator<Item = &str> {
 
 impl fmt::Display for RegressionSeed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (
-            seed,
-            RegressionSeed {
-                check,
-                digest,
-                settings,
-                version,
-                ..
-            },
-        ) = (self.forked_seed(), self);
+        let seed = self.forked_seed();
+        let RegressionSeed {
+            check,
+            digest,
+            settings,
+            version,
+            ..
+        } = self;
         write!(f, "{seed}  {check}  {digest}  {settings}  {version}")
     }
 }
@@ -211,22 +217,26 @@ impl RegressionsFile {
                 regressions.tail += &format!("{text}\n");
                 continue;
             }
+
             let found = RegressionSeed::parse(content)
                 .map_err(|why| format!("{name}:{}:1: {why}", i + 1))?;
             let mut comments = std::mem::take(&mut regressions.tail);
             if regressions.lines.is_empty() {
                 regressions.head = std::mem::take(&mut comments);
             }
+
             regressions
                 .lines
                 .entry(found.forked_seed())
                 .or_insert((found, comments + text));
         }
+
         Ok(regressions)
     }
 
     pub fn add(&mut self, regression: RegressionSeed, reason: &str) -> bool {
-        let (known, text) = (self.lines.len(), format!("{regression}  # {reason}"));
+        let known = self.lines.len();
+        let text = format!("{regression}  # {reason}");
         self.lines
             .entry(regression.forked_seed())
             .or_insert((regression, text));
@@ -250,9 +260,9 @@ impl fmt::Display for RegressionsFile {
 
 #[cfg(test)]
 mod tests {
-    use quickcheck::quickcheck;
 
     use super::*;
+    use crate::base::check_property;
 
     #[test]
     fn failures_are_grouped_by_kind_and_not_by_message() {
@@ -287,8 +297,9 @@ mod tests {
 
     const DIGEST: &str = "0123456789abcdef";
 
-    quickcheck! {
-        fn regressions_are_sorted_and_unique_after_parsing(seeds: Vec<u16>) -> bool {
+    #[test]
+    fn regressions_are_sorted_and_unique_after_parsing() {
+        fn property(seeds: Vec<u16>) -> bool {
             let mut regressions = RegressionsFile::default();
             let mut known = std::collections::BTreeSet::new();
             let mut is_correct = true;
@@ -298,8 +309,14 @@ mod tests {
                 is_correct &= regressions.add(regression, "why # not") == known.insert(seed);
                 regressions = RegressionsFile::parse("a.seeds", &regressions.to_string()).unwrap();
             }
-            is_correct && regressions.iter().map(|regression| regression.seed.0).eq(known)
+            is_correct
+                && regressions
+                    .iter()
+                    .map(|regression| regression.seed.0)
+                    .eq(known)
         }
+
+        check_property(100, property as fn(_) -> _);
     }
 
     #[test]
@@ -325,6 +342,7 @@ mod tests {
             RegressionSeed::new(Seed(1), "", DIGEST, DIGEST),
             "valid, not as expected",
         );
+
         let version = format!("{}/{DIGEST_SCHEME}", env!("CARGO_PKG_VERSION"));
         let expected = format!(
             "# Of the lost vote.\n\n\
@@ -352,11 +370,13 @@ mod tests {
                 .map(|line| (line.seed.0, line.check.clone()))
                 .collect::<Vec<_>>()
         };
+
         let of = |seed, check: &str| (seed, check.to_owned());
         assert_eq!(
             seeds("0x0,answered\n2;\n\"0x3\"\n"),
             [of(0, "answered"), of(2, "-"), of(3, "-")]
         );
+
         let line = format!("0x7  panic  {DIGEST}  -  0.1.0/4  # n1, n2; \"x\"");
         for text in [
             format!("Seed,check,digest,settings,version\n{line}\n"),

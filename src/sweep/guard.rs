@@ -20,7 +20,10 @@ pub fn run_guarded(
     watcher: &mut dyn Watcher,
     interrupt: &Interrupt,
 ) -> Result<Outcome, Interrupted> {
-    let (is_interrupted, is_checking, events, digest) = (false, false, 0, Digest::new());
+    let is_interrupted = false;
+    let is_checking = false;
+    let events = 0;
+    let digest = Digest::new();
     let memory = MemoryGuard::new(scenario.limits.memory_bytes);
     let mut progress = RunInterrupter {
         watcher,
@@ -40,9 +43,11 @@ pub fn run_guarded(
         memory,
         ..
     } = progress;
+
     if is_interrupted {
         return Err(Interrupted);
     }
+
     // A second run finds the event that caused the panic, because tracing every run would be slow.
     // The first trace line of an event names the event. Some events, such as the start of a client,
     // have no trace line.
@@ -51,25 +56,29 @@ pub fn run_guarded(
         let on_line = |line: TraceLine| {
             event = event
                 .take()
-                .or(Some(line).filter(|line| line.event > events))
+                .or(Some(line).filter(|line| line.event > events));
         };
+
         let mut watcher = TraceWatcher {
             on_line,
             on_event: |_| !interrupt.is_interrupted(),
         };
         let _ = catch_panic(|| run(scenario, seed, &mut watcher));
+
         event.map(
             |TraceLine {
                  time, kind, place, ..
              }| (time, format!("while handling {kind} {place}")),
         )
     };
+
     let panic = match result {
         Ok(mut outcome) => {
             outcome.causes.extend(memory.find_cause());
 
             let panic = outcome.causes.iter().find_map(|cause| cause.panic.as_ref());
             let check = outcome.checks.iter_mut().find(|check| check.name == PANIC);
+
             // A panic without a time occurred after the events that the digest covers.
             if let Some((panic, check)) = panic.zip(check)
                 && let Some(at) = check.at
@@ -79,10 +88,12 @@ pub fn run_guarded(
                 let event = find_event().map_or(String::new(), |(_, event)| format!(", {event}"));
                 check.detail = Some(format!("at {at}{event}: {panic}"));
             }
+
             return Ok(outcome);
         }
         Err(panic) => panic,
     };
+
     let event = if is_checking { None } else { find_event() };
     let event = event.map(|(time, event)| (Some(time), format!("; at {time}, {event}")));
     let (at, place) = event.unwrap_or_default();
@@ -92,6 +103,7 @@ pub fn run_guarded(
         &place
     };
     let detail = Some(format!("after {events} events: {panic}{place}"));
+
     Ok(Outcome {
         scenario: scenario.name.clone(),
         protocol: scenario.protocol.clone(),
@@ -148,7 +160,8 @@ impl Watcher for RunInterrupter<'_> {
     }
 
     fn on_event(&mut self, digest: Digest) -> bool {
-        (self.events, self.digest) = (self.events + 1, digest);
+        self.events += 1;
+        self.digest = digest;
         self.is_interrupted |= self.interrupt.is_interrupted();
         self.watcher.on_event(digest)
             && !self.is_interrupted
@@ -190,11 +203,13 @@ mod tests {
             &Interrupt::default(),
         )
         .unwrap();
+
         assert_eq!(
             (outcome.verdict, outcome.counters.events),
             (Verdict::Invalid, 1)
         );
         assert!(has_panicked(&outcome));
+
         let check = outcome.violation().unwrap();
         let detail = check.detail.as_deref().unwrap();
         assert_eq!(check.name, "panic");
@@ -214,6 +229,7 @@ mod tests {
             );
             panic!("one text")
         };
+
         let [first, reworded, elsewhere] = [0, 1, 2].map(|seed| {
             let outcome = run_guarded(
                 runner,
@@ -241,6 +257,7 @@ mod tests {
             &mut (),
             &interrupt,
         );
+
         assert_eq!(result.unwrap_err(), Interrupted);
     }
 }

@@ -86,25 +86,30 @@ impl Guide {
     /// Adds the runs in the order of their last seeds. Returns the number of states that no earlier
     /// run reached.
     pub fn add_run(&mut self, outcome: &Outcome) -> u64 {
-        let (run, reached) = (outcome.forked_seed(), &outcome.states);
+        let run = outcome.forked_seed();
+        let reached = &outcome.states;
         assert_eq!(
             run.last_seed().0 - self.first_seed.0,
             self.runs,
             "runs are added in order"
         );
+
         if self.runs.is_multiple_of(Self::BATCH) {
             self.states = KnownStates::default();
         }
+
         let new_states = self.coverage.add_run(&run, reached);
         let mut draws = RandomStream::new(run.last_seed(), RandomStreamId::Swarm(u32::MAX));
         let next_seed = run.last_seed().0.checked_add(Self::LAG).map(Seed);
         let run = Arc::new(run);
+
         // Forks of a failing run would mostly repeat its failure.
         if outcome.violation().is_none() {
-            reached
-                .iter()
-                .for_each(|state| self.states.add_state(&run, state, &mut draws));
+            for state in reached.iter() {
+                self.states.add_state(&run, state, &mut draws);
+            }
         }
+
         let is_in_batch = self.runs % Self::BATCH + Self::LAG < Self::BATCH;
         if let Some(seed) =
             next_seed.filter(|_| is_in_batch && draws.below(100) >= UNFORKED_PERCENT)
@@ -115,6 +120,7 @@ impl Guide {
                     .map(|run| (seed, run)),
             );
         }
+
         self.runs += 1;
         new_states
     }
@@ -129,10 +135,9 @@ impl KnownStates {
             events,
             ..
         } = *reached;
-        let (states, can_fork) = (
-            &mut self.by_view[view],
-            run.forks.len() < ForkedSeed::MAX_FORKS,
-        );
+        let states = &mut self.by_view[view];
+        let can_fork = run.forks.len() < ForkedSeed::MAX_FORKS;
+
         let Some(known) = self
             .indices
             .get(&signature)
@@ -147,10 +152,13 @@ impl KnownStates {
                     events,
                 });
             }
+
             return;
         };
+
         known.visits += 1;
         let is_shorter = events < known.events && run.forks.len() <= known.run.forks.len();
+
         // A run with other settings may replace the stored run even if it is longer: it can reveal
         // other bugs.
         let has_other_settings =
@@ -174,11 +182,13 @@ impl KnownStates {
             candidates.min_by_key(|&i| states[i].visits * (states[i].events + EVENTS_OF_FORK))?;
         let state = &mut states[best];
         state.visits += 1;
+
         let mut run = ForkedSeed::clone(&state.run);
         run.forks.push(Fork {
             at: state.at + SimDuration::from_ns(1),
             seed,
         });
+
         Some(run)
     }
 }
@@ -205,6 +215,7 @@ impl StateCoverage {
         let mut growth = self.growth.clone();
         growth.push((self.runs, self.count_states()));
         growth.dedup();
+
         let mut table = Table::default();
         let runs: Vec<String> = growth.iter().map(|(runs, _)| runs.to_string()).collect();
         table.add_heading("after runs", runs.iter().map(String::as_str));
@@ -212,6 +223,7 @@ impl StateCoverage {
             "abstract states",
             growth.iter().map(|(_, states)| states.to_string()),
         );
+
         let missing = moments
             .iter()
             .copied()
@@ -221,6 +233,7 @@ impl StateCoverage {
         let StateCoverage {
             forked_runs, runs, ..
         } = self;
+
         format!(
             "{table}{forked_runs} of {runs} runs continued an earlier run, so shares and \
              intervals are no estimates\n\
@@ -236,6 +249,7 @@ impl StateCoverage {
         self.moments.extend(new.map(|state| state.moment));
         self.runs += 1;
         self.forked_runs += u64::from(!run.forks.is_empty());
+
         if self.runs == 10u64.pow(self.runs.ilog10()) {
             self.growth.push((self.runs, self.count_states()));
         }

@@ -41,11 +41,13 @@ impl Interrupt {
         if !self.set_by_signals {
             return Ok(());
         }
+
         let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
         let is_handled = |signal: &i32| !ignores_signal(&status, *signal);
         let mut signals = Signals::new([SIGHUP, SIGINT, SIGTERM].into_iter().filter(is_handled))?;
         let interrupt = self.clone();
         let watch = super::Stopwatch::start();
+
         let handle_signals = move || {
             let mut first = None;
             for signal in signals.forever() {
@@ -57,6 +59,7 @@ impl Interrupt {
                 }
             }
         };
+
         std::thread::Builder::new()
             .name("signals".to_owned())
             .spawn(handle_signals)?;
@@ -67,6 +70,7 @@ impl Interrupt {
     pub fn listen_for_signals(&self) -> io::Result<()> {
         use signal_hook::consts::{SIGINT, SIGTERM};
         use signal_hook::flag::{register, register_conditional_shutdown};
+
         for signal in [SIGINT, SIGTERM]
             .into_iter()
             .filter(|_| self.set_by_signals)
@@ -80,6 +84,7 @@ impl Interrupt {
             )?;
             register(signal, Arc::clone(&self.is_set))?;
         }
+
         Ok(())
     }
 
@@ -141,6 +146,7 @@ mod tests {
                 .map(|now| is_second_stop_request(&mut first, *now))
                 .collect::<Vec<_>>()
         };
+
         assert_eq!(
             requests(&[5.0, 5.0, 5.001, 5.9, 6.1]),
             [false, false, false, false, true]

@@ -121,6 +121,7 @@ fn find_number(text: &str, label: &str) -> Option<u64> {
 fn find_default_limit(read: impl Fn(&str) -> String) -> u64 {
     let machine =
         find_number(&read("/proc/meminfo"), "MemTotal:").map(|kilobytes| kilobytes * 1024);
+
     // Each control group from the own group up to the root can have a limit.
     let groups = read("/proc/self/cgroup");
     let own = groups
@@ -134,6 +135,7 @@ fn find_default_limit(read: impl Fn(&str) -> String) -> u64 {
     let physical = files
         .filter_map(|file| find_number(&read(&file), ""))
         .chain(machine);
+
     // `ulimit -v` also counts reserved memory, and a growing vector reserves up to twice its size.
     let address_space =
         find_number(&read("/proc/self/limits"), "Max address space").map(|bytes| bytes / 2);
@@ -174,6 +176,7 @@ mod tests {
                 _ => String::new(),
             })
         };
+
         assert_eq!(limit("max", "unlimited"), 6 * 1024);
         assert_eq!(limit("4000", "unlimited"), 3_000);
         assert_eq!(limit("4000", "5000"), 2_500);

@@ -82,6 +82,7 @@ impl Registry {
             "the registry has no protocol `{}`",
             scenario.protocol
         );
+
         let run = |scenario: &Scenario, seed, watcher: &mut dyn Watcher| {
             self.run(scenario, seed, watcher)
         };
@@ -94,6 +95,7 @@ impl Registry {
                 &Interrupt::default(),
             )
         };
+
         let inspect = |_, outcome: Result<Outcome, Interrupted>| {
             inspect(outcome.expect("nothing interrupts the run"));
             Ok::<_, std::io::Error>(())

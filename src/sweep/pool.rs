@@ -54,6 +54,7 @@ pub(crate) fn in_order_with_window<T: Send, E: From<io::Error>>(
     let (add_index, indices) = mpsc::channel();
     let (send_result, results) = mpsc::channel();
     let indices = Mutex::new(indices);
+
     let next_index = || {
         indices
             .lock()
@@ -61,6 +62,7 @@ pub(crate) fn in_order_with_window<T: Send, E: From<io::Error>>(
             .recv()
             .ok()
     };
+
     let run_worker = || {
         while let Some(index) = next_index() {
             let result = catch_unwind(AssertUnwindSafe(|| work(index)));
@@ -69,9 +71,11 @@ pub(crate) fn in_order_with_window<T: Send, E: From<io::Error>>(
             }
         }
     };
+
     thread::scope(|scope| {
         // `thread::scope` waits for all threads. A thread stops when its channels are disconnected.
-        let (add_index, results) = (add_index, results);
+        let add_index = add_index;
+        let results = results;
         for started in 0..threads {
             match Builder::new()
                 .stack_size(STACK_BYTES)
@@ -86,6 +90,7 @@ pub(crate) fn in_order_with_window<T: Send, E: From<io::Error>>(
                 Ok(_) => {}
             }
         }
+
         let mut remaining = 0..count;
         let mut add_indices = |max: usize| {
             for index in remaining.by_ref().take(max) {
@@ -94,6 +99,7 @@ pub(crate) fn in_order_with_window<T: Send, E: From<io::Error>>(
                     .expect("the receiver outlives the scope");
             }
         };
+
         add_indices(window);
         let mut finished = BTreeMap::new();
         for index in 0..count {
@@ -106,6 +112,7 @@ pub(crate) fn in_order_with_window<T: Send, E: From<io::Error>>(
             deliver(index, result.unwrap_or_else(|panic| resume_unwind(panic)))?;
             add_indices(1);
         }
+
         Ok(())
     })
 }
@@ -140,6 +147,7 @@ mod tests {
             .unwrap();
             assert_eq!(seen, (0..1_000).collect::<Vec<_>>());
         }
+
         in_order(0, 2, |_| (), |_, ()| -> io::Result<()> { unreachable!() }).unwrap();
     }
 
@@ -152,10 +160,12 @@ mod tests {
                 Ok(())
             }
         };
+
         assert_eq!(
             in_order(u64::MAX, 2, |i| i, stop).unwrap_err().to_string(),
             "enough"
         );
+
         let panics =
             catch_unwind(|| in_order(9, 2, |i| assert!(i < 3), |_, ()| Ok::<_, io::Error>(())));
         assert!(panics.is_err());

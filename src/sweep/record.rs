@@ -189,6 +189,7 @@ impl Record {
             self.leader_terms,
             self.liveness_demanded,
         ];
+
         let counted = self
             .protocol_events
             .list_counters()
@@ -217,10 +218,12 @@ impl Record {
 
         row += &format!(",{}", quote_cell(&self.failure_kind));
         row += &format_numbers([self.violation_time.map(SimTime::as_ns)]);
+
         for cell in self.figures.format_cells() {
             row.push(',');
             row += &quote_cell(&cell);
         }
+
         row + &format_numbers(
             counters
                 .iter()
@@ -242,6 +245,7 @@ impl Record {
         cells.next()?.clone_into(&mut record.failure_kind);
         record.violation_time = parse_number(cells.next()?)?.map(SimTime::from_ns);
         record.figures = RunFigures::parse_cells(&mut cells)?;
+
         if let Some(counters) = cells.next().filter(|cell| parse_number(cell).is_none()) {
             record.figures.protocol_counters = serde_json::from_str(counters).ok()?;
         }
@@ -264,6 +268,7 @@ impl Record {
             fail: number()?,
             info: number()?,
         };
+
         let leader_terms = number()?;
         let liveness_demanded = number()?;
         let mut protocol_events = ProtocolEvents::default();
@@ -319,6 +324,7 @@ impl Record {
             election,
             ..Outcome::default()
         };
+
         self.figures.not_reported = list_unreported_figures(&outcome);
         self.figures
             .not_reported
@@ -387,6 +393,7 @@ fn format_election_fields(election: Option<&Election>) -> String {
     let Some(election) = election else {
         return ",".repeat(ELECTION_COLUMNS.len());
     };
+
     let after = if election.after_crash {
         "crash"
     } else {
@@ -402,6 +409,7 @@ fn format_election_fields(election: Option<&Election>) -> String {
         followed,
         election.split.map(u64::from),
     ];
+
     format!(",{after}{}", format_numbers(numbers))
 }
 
@@ -413,6 +421,7 @@ fn parse_election_fields(fields: [&str; ELECTION_COLUMNS.len()]) -> Option<Optio
         "start" => false,
         _ => return None,
     };
+
     Some(Some(Election {
         after_crash,
         since: SimTime::from_ns(parse_number(since)??),
@@ -429,9 +438,9 @@ fn parse_election_fields(fields: [&str; ELECTION_COLUMNS.len()]) -> Option<Optio
 
 #[cfg(test)]
 mod tests {
-    use quickcheck::quickcheck;
 
     use super::*;
+    use crate::base::check_property;
 
     fn create_test_election(mut next: impl FnMut() -> u64) -> Election {
         let mut maybe = || Some(next()).filter(|number| number % 3 > 0);
@@ -448,7 +457,8 @@ mod tests {
     fn create_test_record(numbers: &[u64], seen: Vec<bool>, ending: usize, reason: &str) -> Record {
         let mut values = numbers.iter().copied().cycle();
         let mut next = || values.next().unwrap_or(7);
-        let (mut protocol_events, mut counters) = (ProtocolEvents::default(), Counters::default());
+        let mut protocol_events = ProtocolEvents::default();
+        let mut counters = Counters::default();
         for value in protocol_events
             .values_mut()
             .into_iter()
@@ -456,6 +466,7 @@ mod tests {
         {
             *value = next();
         }
+
         counters.events = next();
         Record {
             seed: Seed(next()),
@@ -495,21 +506,29 @@ mod tests {
         }
     }
 
-    quickcheck! {
-        fn row_is_parsed_to_the_same_record(
-            numbers: Vec<u64>, seen: Vec<bool>, ending: usize, reason: String
-        ) -> bool {
+    #[test]
+    fn row_is_parsed_to_the_same_record() {
+        #[expect(clippy::needless_pass_by_value, reason = "quickcheck passes values")]
+        fn property(numbers: Vec<u64>, seen: Vec<bool>, ending: usize, reason: String) -> bool {
             let record = create_test_record(&numbers, seen, ending, &reason);
             let row = record.row();
             !row.contains('\n') && Record::parse(&row) == Some(record)
         }
 
-        fn truncated_row_never_gives_the_original_record(numbers: Vec<u64>, at: usize) -> bool {
+        check_property(100, property as fn(_, _, _, _) -> _);
+    }
+
+    #[test]
+    fn truncated_row_never_gives_the_original_record() {
+        #[expect(clippy::needless_pass_by_value, reason = "quickcheck passes values")]
+        fn property(numbers: Vec<u64>, at: usize) -> bool {
             let record = create_test_record(&numbers, vec![true], 2, "why, \"oh\" why");
             let row = record.row();
             let at = at % row.len();
             Record::parse(&row[..at]) != Some(record)
         }
+
+        check_property(100, property as fn(_, _) -> _);
     }
 
     #[test]
@@ -533,6 +552,7 @@ mod tests {
             parse_election_fields([""; ELECTION_COLUMNS.len()]),
             Some(None)
         );
+
         for (i, bad) in [
             (0, ""),
             (0, "stop"),

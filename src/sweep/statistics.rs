@@ -48,6 +48,7 @@ impl Statistics {
             Verdict::Invalid => self.invalid += 1,
             Verdict::Unknown => self.unknown += 1,
         }
+
         for (tallies, values) in self.counters.iter_mut().zip([work, events, faults]) {
             for (i, &(name, value)) in values.iter().enumerate() {
                 if i == tallies.len() {
@@ -76,6 +77,7 @@ impl Statistics {
             let names = all
                 .find(|names| names[0] == *name)
                 .unwrap_or(std::slice::from_ref(name));
+
             names
                 .iter()
                 .map(|name| (*name, tally.median().unwrap_or(0), tally.count_nonzero()))
@@ -88,6 +90,7 @@ impl Statistics {
             let tally = faults.iter().find(|(name, _)| *name == fault.counter);
             tally.map_or(0.0, |(_, tally)| tally.calculate_nonzero_share())
         };
+
         injected
             .iter()
             .filter(|fault| effect_share(fault) < FaultCoverage::MIN_SHARE)
@@ -112,11 +115,13 @@ impl Statistics {
         };
         let at = first.map_or(String::new(), |seed| format!("; {which} {seed}"));
         let seeds = pluralize(self.runs(), "seed", "seeds");
+
         if mismatches > 0 {
             return format!(
                 "{mismatches} of {seeds} not deterministic: a second run differed{at}."
             );
         }
+
         let mut text = match self.invalid {
             0 => format!("No violation in {seeds}"),
             invalid => format!("Violations in {invalid} of {seeds}"),
@@ -124,11 +129,13 @@ impl Statistics {
         if self.unknown > 0 {
             text += &format!(", {} unknown", self.unknown);
         }
+
         match expected {
             Some(Ok(())) if self.runs() > 0 => text += ", as expected",
             Some(Err(unmet)) => text += &format!(", but {unmet}"),
             _ => {}
         }
+
         text + &at + "."
     }
 
@@ -145,6 +152,7 @@ impl Statistics {
                 style_text(palette::choose_verdict_style(verdict), text)
             }
         };
+
         let Statistics {
             valid,
             invalid,
@@ -156,12 +164,11 @@ impl Statistics {
             (Verdict::Invalid, *invalid),
             (Verdict::Unknown, *unknown),
         ];
-        let (counts, elections) = (
-            counts.map(part).join(", "),
-            self.elections.create_election_table(),
-        );
+        let counts = counts.map(part).join(", ");
+        let elections = self.elections.create_election_table();
         let seeds = pluralize(runs, "seed", "seeds");
         let figures = self.figures.format_tables();
+
         format!(
             "{seeds}: {counts}\n\n{figures}\n{}{elections}",
             self.create_counter_table(injected, all_faults)
@@ -177,6 +184,7 @@ impl Statistics {
         let [work, events, faults] = &self.counters;
         let mut table = Table::default();
         table.add_heading("a run", ["median"]);
+
         for (name, tally) in work {
             let figure = OptionalFigure::from_name(&name.replace(' ', "_"));
             let is_reported = figure.is_none_or(|figure| self.figures.reports(figure));
@@ -195,6 +203,7 @@ impl Statistics {
             |name: &str| ProtocolEvents::NAMES.iter().any(|names| names[0] == name);
         let has_events = self.figures.reports(OptionalFigure::ProtocolEvents);
         table.add_heading("protocol events", ["median", "in runs"]);
+
         for (name, tally) in events {
             if !is_protocol_event(name) || tally.count_nonzero() > 0 || (all_faults && has_events) {
                 table.add_row(&label(name), median_and_share(tally));
@@ -207,11 +216,15 @@ impl Statistics {
                 || tally.count_nonzero() > 0
                 || injected.iter().any(|fault| fault.counter == *name)
         };
+
         let mut shown = faults.iter().filter(is_shown).peekable();
         if shown.peek().is_none() {
             table.add_row("  all are 0", []);
         }
-        shown.for_each(|(name, tally)| table.add_row(&label(name), median_and_share(tally)));
+
+        for (name, tally) in shown {
+            table.add_row(&label(name), median_and_share(tally));
+        }
         table
     }
 }
@@ -248,14 +261,15 @@ impl ElectionStatistics {
             &mut self.start
         };
         group.runs += 1;
-        election
-            .elected
-            .iter()
-            .for_each(|elected| group.elected.add(*elected));
-        election
-            .followed
-            .iter()
-            .for_each(|followed| group.followed.add(*followed));
+
+        if let Some(elected) = &election.elected {
+            group.elected.add(*elected);
+        }
+
+        if let Some(followed) = &election.followed {
+            group.followed.add(*followed);
+        }
+
         if let Some(split) = election.split {
             group.first_terms += 1;
             group.splits += u64::from(split);
@@ -272,6 +286,7 @@ impl ElectionStatistics {
             ("after the start", &self.start),
             ("after a leader's crash", &self.crash),
         ];
+
         for (label, group) in groups.into_iter().filter(|(_, group)| group.runs > 0) {
             let label = format!("election {label}, ms");
             table.add_heading(&label, ["runs", "mean", "± 95 %", "p50", "p99.9", "max"]);
@@ -283,6 +298,7 @@ impl ElectionStatistics {
                 "  until all follow it",
                 group.followed.format_table_cells(group.runs),
             );
+
             if group.first_terms > 0 {
                 let [from, to] = calculate_confidence_interval(group.splits, group.first_terms);
                 let shares = [calculate_ratio(group.splits, group.first_terms), from, to];
@@ -292,6 +308,7 @@ impl ElectionStatistics {
                 table.add_row("  in the first term", counts.into_iter().chain(shares));
             }
         }
+
         table
     }
 }
@@ -301,11 +318,14 @@ impl ElectionMeasurements {
         if self.runs == 0 {
             return Value::Null;
         }
-        let (splits, of) = (self.splits, self.first_terms);
+
+        let splits = self.splits;
+        let of = self.first_terms;
         let split = (of > 0).then(|| {
             let interval = calculate_confidence_interval(splits, of);
             json!({ "runs": splits, "of": of, "share": calculate_ratio(splits, of), "interval_95": interval })
         });
+
         json!({
             "runs": self.runs,
             "elected": self.elected.tally.total,
@@ -365,13 +385,15 @@ impl DurationStatistics {
                 |ms: Option<f64>| ms.map_or("unfinished".to_owned(), |ms| format!("{ms:.3}"));
             cells.extend(self.calculate_quantiles_in_ms(runs).map(text));
         }
+
         cells
     }
 }
 
 /// Returns the 95 % confidence interval of the share `hits / all` (Wilson, 1927).
 fn calculate_confidence_interval(hits: u64, all: u64) -> [f64; 2] {
-    let (n, z) = (all as f64, SIGMAS_95);
+    let n = all as f64;
+    let z = SIGMAS_95;
     let share = hits as f64 / n;
     let middle = share + z * z / (2.0 * n);
     let reach = z * (share * (1.0 - share) / n + z * z / (4.0 * n * n)).sqrt();
@@ -388,8 +410,9 @@ impl MeasurementStatistics {
     pub(crate) fn add(&mut self, cells: &RunMeasurements) {
         self.runs += 1;
         for ((tally, cell), (.., unit)) in self.columns.iter_mut().zip(cells).zip(COLUMNS) {
-            cell.iter()
-                .for_each(|value| tally.add(*value, unit.is_duration()));
+            for value in cell.iter() {
+                tally.add(*value, unit.is_duration());
+            }
         }
     }
 
@@ -410,18 +433,23 @@ impl MeasurementStatistics {
                 let convert = |value: u64| unit.convert_measure_to_json(value.into());
                 let quantiles = find_p50_p99_and_max(tally).map(|quantiles| quantiles.map(convert));
                 let [p50, p99, max] = quantiles.unwrap_or_default();
-                let (known, runs) = (tally.total, tally.count_nonzero());
+                let known = tally.total;
+                let runs = tally.count_nonzero();
                 let mut entry =
                     json!({ "known": known, "runs": runs, "p50": p50, "p99": p99, "max": max });
+
                 if unit.can_be_summed() {
                     entry["total"] = (known > 0)
                         .then(|| unit.convert_measure_to_json(tally.sum))
                         .into();
                 }
+
                 columns.insert((*json).to_owned(), entry);
             }
+
             all.insert(measure.name().to_owned(), columns.into());
         }
+
         all.into()
     }
 
@@ -443,20 +471,24 @@ impl MeasurementStatistics {
                 measure.name(),
                 self.runs
             );
+
             table.add_heading(&heading, ["in runs", "p50", "p99", "max", "total"]);
             for ((_, name, _, label, unit), tally) in self.list_columns(measure) {
                 if omitted.contains(name) {
                     continue;
                 }
+
                 let mut cells = vec!["-".to_owned()];
                 if let Some(quantiles) = find_p50_p99_and_max(tally) {
                     cells = vec![tally.count_nonzero().to_string()];
                     cells.extend(quantiles.map(|value| unit.format_value(value.into())));
                     cells.extend(unit.can_be_summed().then(|| unit.format_value(tally.sum)));
                 }
+
                 table.add_row(&format!("  {label}"), cells);
             }
         }
+
         table
     }
 }
@@ -481,6 +513,7 @@ mod tests {
                 &[("crashes", u64::from(run < 4)), ("pauses", 1)],
             );
         }
+
         let fault = |counter| FaultCoverage {
             kind: "any",
             counter,
@@ -489,6 +522,7 @@ mod tests {
             statistics.find_faults_with_low_coverage(&[fault("crashes"), fault("pauses")]),
             [fault("crashes")]
         );
+
         // The fault `admin` has an effect, but no counter.
         let text = Statistics::default().format_sweep_statistics(&[], false);
         assert!(
@@ -506,6 +540,7 @@ mod tests {
             &[("conflicts", 2)],
             &[("misses", 3)],
         );
+
         let summary: Vec<_> = statistics.summarize_counters().collect();
         assert_eq!(
             summary[..3],
@@ -530,6 +565,7 @@ mod tests {
             valid.summarize_sweep(0, None, None),
             "No violation in 1000 seeds."
         );
+
         let cut = Statistics {
             valid: 983,
             invalid: 17,
@@ -579,18 +615,23 @@ mod tests {
         for ms in [2, 4, 4, 4, 5, 5, 7, 9] {
             elections.add(&create_test_election(Some(ms * 1_000_000), Some(ms == 9)));
         }
+
         elections.add(&create_test_election(None, None));
         let json = elections.to_json();
         assert_eq!(json["crash"], Value::Null);
+
         let start = &json["start"];
         assert_eq!(
             (&start["runs"], &start["elected"], &start["followed"]),
             (&9.into(), &8.into(), &0.into())
         );
+
         let elected = |key: &str| start["elected_ms"][key].as_f64().unwrap();
         assert_eq!(elected("mean"), 5.0);
+
         // The sample variance is 32/7.
         assert!((elected("margin_95") - 1.959_964 * (32.0f64 / 56.0).sqrt()).abs() < 1e-6);
+
         // The percentiles treat an election without a leader as infinitely long.
         assert!((elected("p50") - 5.0).abs() < 0.002);
         assert_eq!(
@@ -607,6 +648,7 @@ mod tests {
             (&start["split"]["runs"], &start["split"]["of"]),
             (&1.into(), &8.into())
         );
+
         let [from, to] = calculate_confidence_interval(1, 8);
         assert!(
             (from - 0.022_4).abs() < 1e-4 && (to - 0.470_9).abs() < 1e-4,
@@ -618,7 +660,8 @@ mod tests {
     fn create_test_measurements(lost: Option<u64>, time_behind_ns: Option<u64>) -> RunMeasurements {
         let mut cells = [None; COLUMNS.len()];
         let place = |name: &str| COLUMNS.iter().position(|column| column.1 == name).unwrap();
-        (cells[place("lost")], cells[place("time_behind_ns")]) = (lost, time_behind_ns);
+        cells[place("lost")] = lost;
+        cells[place("time_behind_ns")] = time_behind_ns;
         cells
     }
 
@@ -628,9 +671,11 @@ mod tests {
         for lost in [Some(0), Some(5), None, Some(7), Some(0), Some(0)] {
             statistics.add(&create_test_measurements(lost, None));
         }
+
         let json = statistics.to_json(&Measure::ALL);
         let expected = json!({ "known": 5, "runs": 2, "p50": 0, "p99": 7, "max": 7, "total": 12 });
         assert_eq!(json["durability"]["lost"], expected);
+
         let nothing =
             json!({ "known": 0, "runs": 0, "p50": null, "p99": null, "max": null, "total": null });
         assert_eq!(json["outage"]["total_ms"], nothing);
@@ -638,12 +683,14 @@ mod tests {
             json["staleness"]["time_behind_ms"].get("total").is_none(),
             "maxima have no total"
         );
+
         let table = anstream::adapter::strip_str(
             &statistics
                 .create_measurement_table(&[Measure::Durability])
                 .to_string(),
         )
         .to_string();
+
         let words = |line: usize| {
             table
                 .lines()
@@ -652,6 +699,7 @@ mod tests {
                 .split_whitespace()
                 .collect::<Vec<_>>()
         };
+
         assert_eq!(
             words(0)[..7],
             ["durability", "(data", "from", "5", "of", "6", "runs)"]

@@ -18,7 +18,8 @@ impl Recording {
     /// Returns the steps that led to `last` and `last` itself, oldest first. A chain begins at a
     /// timer, a start, or the call of an operation.
     pub(super) fn find_causal_chain(&self, last: usize, operations: &Operations) -> Vec<usize> {
-        let (mut chain, mut messages) = (vec![last], 0);
+        let mut chain = vec![last];
+        let mut messages = 0;
         while let Some(&step) = chain.last() {
             let earlier = match self.steps[step].cause {
                 _ if step != last && operations.find_called_in(step).is_some() => None,
@@ -31,12 +32,14 @@ impl Recording {
                 Cause::Write(step) => Some(step),
                 Cause::None => None,
             };
+
             let is_message = |&step: &usize| matches!(self.steps[step].cause, Cause::Message(_));
             match earlier.filter(|step| messages < MAX_CHAIN_MESSAGES || !is_message(step)) {
                 Some(earlier) if chain.len() < 3 * MAX_CHAIN_MESSAGES => chain.push(earlier),
                 _ => break,
             }
         }
+
         chain.reverse();
         chain
     }
@@ -54,6 +57,7 @@ impl Recording {
         let Some(&[(_, call), (last, reply)]) = received.windows(2).rfind(is_round_trip) else {
             return Vec::new();
         };
+
         let mut latest_by_sender = BTreeMap::new();
         for step in call.origin.map_or(last, |origin| origin.released_in)..last {
             let is_other_reply = |other: &Message| {
@@ -66,6 +70,7 @@ impl Recording {
                 latest_by_sender.insert(other.from, step);
             }
         }
+
         latest_by_sender
             .into_values()
             .take(MAX_OTHER_REPLIES)
@@ -88,6 +93,7 @@ impl Recording {
                 && other.lane != lane
                 && self.are_in_same_group([other.lane, lane])
         };
+
         let is_newer = |other: &&RolePeriod| {
             (own.period.start..at).contains(&other.period.start) && other.term != own.term
         };
@@ -116,8 +122,10 @@ impl Recording {
             let is_of_other_key = key
                 .zip(observation.key.as_ref())
                 .is_some_and(|(key, other)| key != other);
+
             is_own && !is_role && !is_of_other_key
         };
+
         let relevant = || self.observations.iter().rev().filter(is_relevant);
 
         let applied = relevant().find(|other| other.meaning == ObservationMeaning::Applied);
@@ -129,6 +137,7 @@ impl Recording {
                 latest.push(observation);
             }
         }
+
         latest.sort_by_key(|observation| observation.origin.released_in);
         latest
     }
@@ -145,6 +154,7 @@ impl Recording {
             .map(|(_, message)| message);
         let first = || own.clone().next().map(|index| &self.messages[index]);
         let id = response.or_else(first).and_then(|message| message.request);
+
         own.filter(|&index| self.messages[index].request == id)
             .collect()
     }
@@ -166,6 +176,7 @@ impl Recording {
             .iter()
             .position(answers)
             .map(|offset| request + offset);
+
         found.filter(|_| matches!(delivery, Delivery::Handled { .. }))
     }
 }

@@ -27,7 +27,8 @@ struct TraceEventWriter<'a> {
 impl TraceEventWriter<'_> {
     fn write(&mut self, lane: usize, at: SimTime, mut event: Value) -> io::Result<()> {
         // Some viewers hide the process 0.
-        (event["pid"], event["tid"]) = ((lane + 1).into(), (lane + 1).into());
+        event["pid"] = (lane + 1).into();
+        event["tid"] = (lane + 1).into();
         event["ts"] = convert_to_microseconds(at.clamp(self.period.start, self.period.end).as_ns());
         self.count += 1;
         write!(
@@ -47,6 +48,7 @@ impl TraceEventWriter<'_> {
         if period.end < self.period.start || period.start > self.period.end {
             return Ok(());
         }
+
         let id = json!({"local": format!("{:#x}", self.count)});
         let mut begin = json!({"ph": "b", "cat": category, "name": name, "id2": id});
         begin["args"] = args;
@@ -75,6 +77,7 @@ pub(super) fn write_trace(
         count: 0,
     };
     let fault_lane = recording.lane_names.len();
+
     for (lane, name) in recording
         .lane_names
         .iter()
@@ -97,6 +100,7 @@ pub(super) fn write_trace(
             )?;
         }
     }
+
     write_steps(recording, &mut events)?;
     for (id, message) in recording.messages.iter().enumerate() {
         let name = &message.kind;
@@ -119,6 +123,7 @@ pub(super) fn write_trace(
             _ => {}
         }
     }
+
     for operation in &operations.list {
         let args = json!({"key": operation.key, "outcome": operation.describe_outcome(), "origin": operation.origin});
         let period = operation.start..operation.end.unwrap_or(SimTime::MAX);
@@ -129,6 +134,7 @@ pub(super) fn write_trace(
             args,
         )?;
     }
+
     for role in &recording.roles {
         events.write_period(
             role.lane,
@@ -137,6 +143,7 @@ pub(super) fn write_trace(
             json!({"term": role.term}),
         )?;
     }
+
     for fault in &recording.faults {
         events.write_period(
             fault_lane,
@@ -145,6 +152,7 @@ pub(super) fn write_trace(
             json!({"kind": fault.kind}),
         )?;
     }
+
     writeln!(events.out, "\n]}}")
 }
 
@@ -162,6 +170,7 @@ fn write_steps(recording: &Recording, events: &mut TraceEventWriter) -> io::Resu
         *duration
     });
     let durations: Vec<u64> = durations.collect();
+
     for (index, (step, duration)) in recording
         .steps
         .iter()
@@ -184,5 +193,6 @@ fn write_steps(recording: &Recording, events: &mut TraceEventWriter) -> io::Resu
             json!({"ph": "X", "cat": STEP_CATEGORY, "name": name, "dur": duration, "args": args}),
         )?;
     }
+
     Ok(())
 }

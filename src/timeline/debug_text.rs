@@ -35,6 +35,7 @@ pub(super) fn shorten_debug_text(text: &str) -> String {
         short += if is_hash { "…" } else { "" };
         rest = &rest[start + digits..];
     }
+
     fit_debug_text(short + rest, MAX_CHARACTERS)
 }
 
@@ -46,27 +47,32 @@ pub(super) fn fit_debug_text(mut text: String, max_characters: usize) -> String 
             .then(|| text.char_indices().nth(max_characters))
             .flatten()
     };
+
     if find_excess(&text).is_none() {
         return text;
     }
+
     let outer_depth = text
         .split('{')
         .next()
         .map_or(0, |wrappers| wrappers.matches('(').count())
         + 1;
+
     for depth in (outer_depth..outer_depth + 5).rev() {
         text = omit_nested_values(&text, depth);
         if find_excess(&text).is_none() {
             break;
         }
     }
+
     find_excess(&text)
         .map(|(end, _)| format!("{}…", &text[..end]))
         .unwrap_or(text)
 }
 
 fn omit_nested_values(text: &str, max_depth: usize) -> String {
-    let (mut short, mut depth) = (String::new(), 0_usize);
+    let mut short = String::new();
+    let mut depth = 0_usize;
     for c in text.chars() {
         depth = depth.saturating_sub(usize::from(")]}".contains(c)));
         short.extend((depth <= max_depth).then_some(c));
@@ -75,6 +81,7 @@ fn omit_nested_values(text: &str, max_depth: usize) -> String {
             depth += 1;
         }
     }
+
     short
 }
 
@@ -82,13 +89,14 @@ fn omit_nested_values(text: &str, max_depth: usize) -> String {
 pub(super) fn escape_control_characters(text: &str) -> String {
     let is_special = |c: char| c.is_control() || ['\u{2028}', '\u{2029}'].contains(&c);
     let mut escaped = String::with_capacity(text.len());
-    text.chars().for_each(|c| {
+    for c in text.chars() {
         if is_special(c) {
-            escaped.extend(c.escape_default())
+            escaped.extend(c.escape_default());
         } else {
-            escaped.push(c)
+            escaped.push(c);
         }
-    });
+    }
+
     escaped
 }
 
@@ -110,6 +118,7 @@ mod tests {
             "{ a: 148897…, b: 1234567890 }"
         );
         assert_eq!(shorten_debug_text(&"é".repeat(601)), "é".repeat(600) + "…");
+
         let append = "First(Append { entries: [Entry { term: 1 }, Entry { term: 2 }], commit: 7 })";
         assert_eq!(
             fit_debug_text(append.to_owned(), 50),

@@ -57,10 +57,10 @@ impl<'a> Explanation<'a> {
             times,
             failed_at: None,
         };
-        operations
-            .violation
-            .iter()
-            .for_each(|violation| explanation.explain_contradiction(violation));
+
+        if let Some(violation) = &operations.violation {
+            explanation.explain_contradiction(violation);
+        }
         explanation
     }
 
@@ -73,6 +73,7 @@ impl<'a> Explanation<'a> {
         let Some(check) = outcome.violation() else {
             return explanation;
         };
+
         let violating = recording
             .violations
             .iter()
@@ -80,6 +81,7 @@ impl<'a> Explanation<'a> {
         if operations.violation.is_none() {
             let at = check.at.filter(|_| check.name != LIVENESS);
             explanation.failed_at = Some(at.unwrap_or(recording.period.end));
+
             match violating {
                 Some(&(_, observation)) => explanation.explain_clash(check, observation),
                 None if recording.is_truncated => {
@@ -95,12 +97,14 @@ impl<'a> Explanation<'a> {
                 None => explanation.explain_final_state(check),
             }
         }
+
         explanation.list_faults();
         if recording.is_nondeterministic {
             let text = "The protocol is not deterministic, so these events come from a different \
                  run of the seed.";
             explanation.add(0, text.to_owned(), None);
         }
+
         explanation
     }
 
@@ -114,6 +118,7 @@ impl<'a> Explanation<'a> {
             let number = number.map_or(String::new(), |number| format!("{number}. "));
             format!("{}{number}{text}", "  ".repeat(*depth))
         };
+
         self.sentences.iter().map(format).collect()
     }
 
@@ -137,11 +142,13 @@ impl<'a> Explanation<'a> {
                 let times = [period.start, period.end]
                     .into_iter()
                     .filter(|time| Some(*time) <= self.failed_at);
+
                 self.times
                     .extend(times.filter(|_| first.is_none_or(|first| period.end >= first)));
             }
             None => {}
         }
+
         text = escape_control_characters(&text);
         self.sentences.push(Sentence {
             depth,
@@ -161,6 +168,7 @@ impl<'a> Explanation<'a> {
                 .unwrap_or_default()
                 .trim_end_matches('.');
         }
+
         self.add(0, format!("`{}` is violated: {claim}.", check.name), None);
     }
 
@@ -172,10 +180,10 @@ impl<'a> Explanation<'a> {
             .count()
             + 1;
         self.add(1, text, Some(subject));
-        self.sentences
-            .last_mut()
-            .into_iter()
-            .for_each(|sentence| sentence.number = Some(number));
+
+        if let Some(sentence) = self.sentences.last_mut() {
+            sentence.number = Some(number);
+        }
     }
 
     fn highlight_message(&mut self, index: usize) {
@@ -198,6 +206,7 @@ impl<'a> Explanation<'a> {
         let Some(last) = operations.find_by_source(*impossible) else {
             return;
         };
+
         let all: Vec<usize> = sources
             .iter()
             .filter_map(|&source| operations.find_by_source(source))
@@ -206,6 +215,7 @@ impl<'a> Explanation<'a> {
             .key
             .as_ref()
             .map_or(String::new(), |key| format!(" on key {key}"));
+
         let claim = match (is_minimal, all.len()) {
             (None, _) => reason.clone().unwrap_or_default(),
             (_, 1) => format!("no order of the operations{on_key} explains this result"),
@@ -216,7 +226,9 @@ impl<'a> Explanation<'a> {
                 )
             }
         };
+
         self.add(0, format!("`{check}` is violated: {claim}."), None);
+
         // Three operations show an overwritten value. Fewer or many more need the reason of the
         // checker.
         if let Some(reason) = reason
@@ -229,6 +241,7 @@ impl<'a> Explanation<'a> {
                 None,
             );
         }
+
         if *is_minimal == Some(false) {
             self.add(
                 0,
@@ -236,6 +249,7 @@ impl<'a> Explanation<'a> {
                 None,
             );
         }
+
         if all.len() > MAX_OPERATIONS {
             self.add(
                 0,
@@ -243,6 +257,7 @@ impl<'a> Explanation<'a> {
                 None,
             );
         }
+
         let others: Vec<usize> = all.iter().copied().filter(|&index| index != last).collect();
         let mut listed = [
             &others[others.len().saturating_sub(MAX_OPERATIONS - 1)..],
@@ -250,9 +265,11 @@ impl<'a> Explanation<'a> {
         ]
         .concat();
         listed.sort_unstable();
-        listed
-            .into_iter()
-            .for_each(|index| self.explain_operation(index, index == last));
+
+        for index in listed {
+            self.explain_operation(index, index == last);
+        }
+
         if let Some(writer) = writer.and_then(|writer| operations.find_by_source(writer)) {
             self.add(
                 0,
@@ -261,21 +278,23 @@ impl<'a> Explanation<'a> {
             );
             self.explain_operation(writer, false);
         }
-        (self.contradicting, self.failed_at) = (all, operations.list[last].end);
+
+        self.contradicting = all;
+        self.failed_at = operations.list[last].end;
     }
 
     fn explain_operation(&mut self, index: usize, is_impossible: bool) {
-        let (recording, operation) = (self.recording, &self.operations.list[index]);
+        let recording = self.recording;
+        let operation = &self.operations.list[index];
         let PlacedOperation { label, origin, .. } = operation;
-        let (lane, period) = (
-            &recording.lane_names[operation.lane],
-            self.describe_period(operation),
-        );
+        let lane = &recording.lane_names[operation.lane];
+        let period = self.describe_period(operation);
         let actor = if recording.nodes == 0 {
             String::new()
         } else {
             format!(" by {lane}")
         };
+
         let note = if is_impossible {
             " This result is impossible."
         } else {
@@ -285,21 +304,25 @@ impl<'a> Explanation<'a> {
             format!("`{label}`{actor}{period} ({origin}).{note}"),
             Subject::Operation(index),
         );
+
         let requests = recording.list_requests(operation);
         if requests.len() > 1 {
             self.explain_requests(&requests, true);
         }
-        requests
-            .last()
-            .into_iter()
-            .for_each(|&request| self.highlight_message(request));
+
+        if let Some(&request) = requests.last() {
+            self.highlight_message(request);
+        }
+
         let Some((index, response)) = operation
             .return_step
             .and_then(|step| recording.find_received_message(step))
         else {
             return;
         };
-        let (node, at) = (&recording.lane_names[response.from], response.sent);
+
+        let node = &recording.lane_names[response.from];
+        let at = response.sent;
         let role = recording
             .find_role(response.from, at)
             .map_or(String::new(), |role| format!(" as {}", describe_role(role)));
@@ -308,15 +331,18 @@ impl<'a> Explanation<'a> {
             quote(&response.text),
             format_time(at)
         );
+
         self.add(2, text, Some(Subject::Message(index)));
         let Some(origin) = response.origin else {
             return;
         };
+
         self.explain_state(
             response.from,
             origin.released_in,
             operation.key_value.as_ref(),
         );
+
         let chain = recording.find_causal_chain(origin.created_in, self.operations);
         let is_local = chain
             .iter()
@@ -343,6 +369,7 @@ impl<'a> Explanation<'a> {
             Completion::Fail => ", failed",
             Completion::Info => ", without a result",
         };
+
         let format = |time: SimTime| match self.recording.counts_history_events {
             true => format!("event {}", time.as_ns()),
             false => format_time(time),
@@ -350,6 +377,7 @@ impl<'a> Explanation<'a> {
         let end = operation
             .end
             .map_or(String::new(), |end| format!(" to {}", format(end)));
+
         format!(", from {}{end}{outcome}", format(operation.start))
     }
 
@@ -367,12 +395,15 @@ impl<'a> Explanation<'a> {
                 None,
             );
         }
+
         for &index in &unanswered[unanswered.len().saturating_sub(MAX_REQUESTS)..] {
             let request = &recording.messages[index];
-            let (node, at) = (&recording.lane_names[request.to], format_time(request.sent));
+            let node = &recording.lane_names[request.to];
+            let at = format_time(request.sent);
             let response = recording
                 .find_response(index)
                 .map(|response| &recording.messages[response]);
+
             let result = match (request.delivery, response) {
                 (Delivery::Lost { why }, _) => format!("was lost ({why})"),
                 (Delivery::Pending, _) => "was not handled".to_owned(),
@@ -389,6 +420,7 @@ impl<'a> Explanation<'a> {
                 }
                 (_, Some(response)) => format!("got the response {}", quote(&response.text)),
             };
+
             self.add(
                 2,
                 format!("The request `{}` to {node} at {at} {result}.", request.kind),
@@ -416,8 +448,10 @@ impl<'a> Explanation<'a> {
                 Some(Subject::Step(last)),
             );
         }
+
         if let Some(leader) = recording.find_newer_leader(lane, recording.steps[step].time) {
-            let (other, since) = (&recording.lane_names[leader.lane], leader.period.start);
+            let other = &recording.lane_names[leader.lane];
+            let since = leader.period.start;
             let is_election = |step: &Step| step.lane == leader.lane && step.time == since;
             let subject = recording
                 .steps
@@ -443,13 +477,16 @@ impl<'a> Explanation<'a> {
         let mut steps = [&chain[..], &others[..]].concat();
         steps.sort_unstable();
         steps.dedup();
+
         for step in steps {
             let Step { time, lane, .. } = &recording.steps[step];
-            let (node, at) = (&recording.lane_names[*lane], format_time(*time));
+            let node = &recording.lane_names[*lane];
+            let at = format_time(*time);
             let called = self
                 .operations
                 .find_called_in(step)
                 .filter(|_| step != last);
+
             let (text, subject) = match (called, recording.find_received_message(step)) {
                 (Some(operation), _) => (
                     format!("{node} called `{}`", operation.call),
@@ -464,6 +501,7 @@ impl<'a> Explanation<'a> {
                     } else {
                         String::new()
                     };
+
                     (
                         format!("{node} received {} from {from}{sent}", quote(&message.text)),
                         Subject::Message(index),
@@ -471,6 +509,7 @@ impl<'a> Explanation<'a> {
                 }
                 (None, None) => (describe_local_step(recording, step), Subject::Step(step)),
             };
+
             self.add(2, format!("At {at}, {text}."), Some(subject));
         }
     }
@@ -484,6 +523,7 @@ impl<'a> Explanation<'a> {
             .map(|message| message.ended.since(message.sent))
             .collect();
         latencies.sort_unstable();
+
         latencies
             .get(latencies.len() / 2)
             .map_or(SimDuration::ZERO, |median| *median * 4)
@@ -498,13 +538,15 @@ impl<'a> Explanation<'a> {
             .iter()
             .filter(|&&index| index < violating)
             .map(|&index| (index, ""));
+
         for (index, note) in
             earlier.chain([(violating, " This observation violates the invariant.")])
         {
             let observation = &recording.observations[index];
             let step = observation.origin.released_in;
             let Step { time, lane, .. } = recording.steps[step];
-            let (node, text) = (&recording.lane_names[lane], quote(&observation.text));
+            let node = &recording.lane_names[lane];
+            let text = quote(&observation.text);
             self.add_numbered(
                 format!("{node} reported {text} at {}.{note}", format_time(time)),
                 Subject::Step(step),
@@ -520,6 +562,7 @@ impl<'a> Explanation<'a> {
             format!("The run panicked: {}.", remove_time_prefix(check)),
             None,
         );
+
         // A panic without a time occurred while the history was checked.
         let Some(last) = recording
             .steps
@@ -529,6 +572,7 @@ impl<'a> Explanation<'a> {
         else {
             return;
         };
+
         let Step { time, lane, .. } = recording.steps[last];
         let role = recording
             .find_role(lane, time)
@@ -538,6 +582,7 @@ impl<'a> Explanation<'a> {
             recording.lane_names[lane],
             format_time(time)
         );
+
         self.add_numbered(text, Subject::Step(last));
         self.explain_state(lane, last, None);
         self.explain_chain(last);
@@ -546,8 +591,10 @@ impl<'a> Explanation<'a> {
     /// Checks such as liveness and convergence fail because of missing events, so no step is the
     /// cause.
     fn explain_final_state(&mut self, check: &CheckResult) {
-        let (recording, operations) = (self.recording, &self.operations.list);
+        let recording = self.recording;
+        let operations = &self.operations.list;
         self.add_claim(check);
+
         let mut since = recording.period.start;
         if check.name == LIVENESS {
             let is_unanswered = |index: &usize| operations[*index].outcome == Completion::Info;
@@ -557,12 +604,11 @@ impl<'a> Explanation<'a> {
                     .end
                     .is_some_and(|end| end < recording.period.end)
             });
+
             if let Some(index) = timed_out.or_else(|| unanswered().next()) {
                 let operation = &operations[index];
-                let (client, period) = (
-                    &recording.lane_names[operation.lane],
-                    self.describe_period(operation),
-                );
+                let client = &recording.lane_names[operation.lane];
+                let period = self.describe_period(operation);
                 self.add_numbered(
                     format!("`{}` by {client}{period}.", operation.label),
                     Subject::Operation(index),
@@ -571,8 +617,10 @@ impl<'a> Explanation<'a> {
                 since = operation.start;
             }
         }
-        (0..recording.nodes.min(MAX_NODES))
-            .for_each(|lane| self.explain_final_state_of_node(lane, since));
+
+        for lane in 0..recording.nodes.min(MAX_NODES) {
+            self.explain_final_state_of_node(lane, since);
+        }
     }
 
     fn explain_final_state_of_node(&mut self, lane: usize, since: SimTime) {
@@ -585,6 +633,7 @@ impl<'a> Explanation<'a> {
         else {
             return;
         };
+
         let describe = |role: &RolePeriod| {
             format!(
                 "{}, since {}",
@@ -592,32 +641,32 @@ impl<'a> Explanation<'a> {
                 format_time(role.period.start)
             )
         };
+
         let role = recording.find_role(lane, at).map(describe);
         let status = if recording.steps[last].kind == "crash" {
             Some("crashed".to_owned())
         } else {
             role
         };
-        let (node, status) = (
-            &recording.lane_names[lane],
-            status.unwrap_or_else(|| "running".to_owned()),
-        );
+        let node = &recording.lane_names[lane];
+        let status = status.unwrap_or_else(|| "running".to_owned());
         self.add(1, format!("At the end, {node} is {status}."), None);
+
         if let Some(observation) = recording.find_latest_observations(lane, last, None).last() {
             let step = observation.origin.released_in;
-            let (text, time) = (
-                quote(&observation.text),
-                format_time(recording.steps[step].time),
-            );
+            let text = quote(&observation.text);
+            let time = format_time(recording.steps[step].time);
             self.add(
                 2,
                 format!("{node} had last reported {text}, at {time}."),
                 Some(Subject::Step(step)),
             );
         }
+
         if recording.steps[last].kind == "crash" {
             return;
         }
+
         // Maps each kind of message to the number of sent messages, and to the last one.
         let mut kinds: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
         for (index, message) in recording.messages.iter().enumerate() {
@@ -629,6 +678,7 @@ impl<'a> Explanation<'a> {
                 *entry = (entry.0 + 1, index);
             }
         }
+
         let counts: Vec<String> = kinds
             .iter()
             .map(|(kind, (count, _))| format!("{count} `{kind}`"))
@@ -638,6 +688,7 @@ impl<'a> Explanation<'a> {
         } else {
             counts.join(", ")
         };
+
         let last = kinds.values().map(|(_, last)| *last).max();
         let quoted = last.map_or(String::new(), |last| {
             format!(" The last was {}.", quote(&recording.messages[last].text))
@@ -651,20 +702,20 @@ impl<'a> Explanation<'a> {
 
     /// Prefers faults that are active at the failure, and then the latest ones.
     fn list_faults(&mut self) {
-        let (faults, at) = (
-            &self.recording.faults,
-            self.failed_at.unwrap_or(SimTime::MAX),
-        );
+        let faults = &self.recording.faults;
+        let at = self.failed_at.unwrap_or(SimTime::MAX);
         let count = faults.partition_point(|fault| fault.period.start <= at);
         let mut listed: Vec<usize> = (0..count).collect();
         listed.sort_by_key(|&index| faults[index].period.end.min(at));
         listed.drain(..count.saturating_sub(MAX_FAULTS));
         listed.sort_unstable();
+
         let heading = match count {
             0 => return,
             1..=MAX_FAULTS => "Faults before the failure:".to_owned(),
             _ => format!("The last {MAX_FAULTS} of {count} faults before the failure:"),
         };
+
         self.add(0, heading, None);
         for index in listed {
             let FaultPeriod { period, text, .. } = &faults[index];
@@ -688,6 +739,7 @@ fn describe_local_step(recording: &Recording, step: usize) -> String {
         ..
     } = &recording.steps[step];
     let node = &recording.lane_names[*lane];
+
     match *kind {
         "timer" if *lane >= recording.nodes => format!("a timer of {node} fired"),
         "timer" => format!("the timer {} of {node} fired", quote(text)),

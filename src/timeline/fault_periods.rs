@@ -24,11 +24,13 @@ impl FaultPeriodRecorder {
                 self.end(now, |fault| {
                     fault.kind == "pause" && fault.lanes == [node.index()]
                 });
+
                 let lost = match writes_lost {
                     0 => String::new(),
                     1 => ", which lost 1 unsynced write".to_owned(),
                     count => format!(", which lost {count} unsynced writes"),
                 };
+
                 self.begin(
                     "crash",
                     now,
@@ -61,10 +63,10 @@ impl FaultPeriodRecorder {
                 self.end(now, |fault| fault.text == text);
             }
             RunDetail::MessageFault { link, kind, effect } => {
-                self.on_message_fault(now, link, kind, effect)
+                self.on_message_fault(now, link, kind, effect);
             }
             RunDetail::FaultsCleared => {
-                self.end(now, |fault| !["crash", "partition"].contains(&fault.kind))
+                self.end(now, |fault| !["crash", "partition"].contains(&fault.kind));
             }
             RunDetail::Unreachable(unreachable) if unreachable != self.unreachable => {
                 self.end(now, |fault| fault.kind == "partition");
@@ -94,6 +96,7 @@ impl FaultPeriodRecorder {
                 _ => periods.push(fault),
             }
         }
+
         periods
     }
 
@@ -124,6 +127,7 @@ impl FaultPeriodRecorder {
             Links { .. } | Clock { .. } => lasts,
             _ => lasts.or(Some(SimDuration::ZERO)),
         };
+
         self.begin(
             action.kind(),
             now,
@@ -148,6 +152,7 @@ impl FaultPeriodRecorder {
             MessageEffect::Delay(by) => ("delay", format!("delay of {message} by {by}")),
             MessageEffect::Duplicate => ("duplicate", format!("duplication of {message}")),
         };
+
         let mut recent = self.periods.iter_mut().rev().take(MAX_MERGED_LINKS);
         match recent
             .find(|fault| fault.text == text && now.since(fault.period.end) <= MAX_MERGED_GAP)
@@ -197,10 +202,8 @@ fn describe_action(action: &Action, targets: &[NodeId]) -> String {
 /// Returns the nodes that reach fewer nodes than the best connected node does, or else all affected
 /// nodes.
 fn describe_partition(unreachable: &[Vec<NodeId>]) -> Option<(Vec<NodeId>, String)> {
-    let (min, max) = (
-        unreachable.iter().map(Vec::len).min()?,
-        unreachable.iter().map(Vec::len).max()?,
-    );
+    let min = unreachable.iter().map(Vec::len).min()?;
+    let max = unreachable.iter().map(Vec::len).max()?;
     let mut groups: Vec<(Vec<NodeId>, &Vec<NodeId>)> = Vec::new();
     for (node, peers) in (0..).map(NodeId).zip(unreachable) {
         match groups.iter_mut().find(|(_, other)| *other == peers) {
@@ -209,6 +212,7 @@ fn describe_partition(unreachable: &[Vec<NodeId>]) -> Option<(Vec<NodeId>, Strin
             None => groups.push((vec![node], peers)),
         }
     }
+
     let describe = |(nodes, peers): &(Vec<NodeId>, &Vec<NodeId>)| {
         let is_mutual = peers.iter().all(|peer| {
             nodes
@@ -220,8 +224,10 @@ fn describe_partition(unreachable: &[Vec<NodeId>]) -> Option<(Vec<NodeId>, Strin
         } else {
             "cannot send to"
         };
+
         format!("{} {verb} {}", list_nodes(nodes), list_nodes(peers))
     };
+
     let parts: Vec<String> = groups.iter().take(MAX_LISTED_NODES).map(describe).collect();
     let nodes = groups.into_iter().flat_map(|(nodes, _)| nodes).collect();
     (max > 0).then(|| (nodes, format!("partition: {}", parts.join("; "))))
@@ -250,6 +256,7 @@ mod tests {
             describe_partition(&unreachable.iter().map(nodes).collect::<Vec<_>>())
                 .map(|(_, text)| text)
         };
+
         assert_eq!(describe(&[&[], &[], &[]]), None);
         assert_eq!(
             describe(&[&[1], &[0, 2], &[1]]).unwrap(),

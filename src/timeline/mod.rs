@@ -100,6 +100,7 @@ impl Timeline {
                     period: SimTime::ZERO..at,
                 })
             };
+
             let at = violation
                 .at
                 .filter(|at| *at < outcome.ended && violation.name != LIVENESS);
@@ -108,6 +109,7 @@ impl Timeline {
             });
             window.first_event = last.saturating_sub(MAX_EVENTS);
         }
+
         Timeline::new(record(window), scenario, outcome)
     }
 
@@ -165,12 +167,14 @@ impl Timeline {
             describe_operation_counts(outcome.operations),
         ];
         let Range { start, end } = self.recording.period;
+
         if self.recording.is_truncated || start > SimTime::ZERO {
             let [start, end] = [start, end].map(explanation::format_time);
             facts.push(format!(
                 "the page is limited to {MAX_EVENTS} events, from {start} to {end}"
             ));
         }
+
         let description = self.description.as_deref();
         let heading = Heading {
             title: &outcome.scenario,
@@ -179,6 +183,7 @@ impl Timeline {
             facts,
         };
         let explanation = Explanation::of_run(&self.recording, &self.operations, outcome);
+
         page::render_page(
             &heading,
             &self.recording,
@@ -219,12 +224,14 @@ pub(crate) fn render_history_page(checked: &CheckedHistory) -> String {
         checked.model.to_owned(),
         describe_operation_counts(checked.case.counts),
     ];
+
     if recording.is_truncated {
         facts.push(format!(
             "the page is limited to {} operations",
             operations.list.len()
         ));
     }
+
     let heading = Heading {
         title: checked.file,
         verdict: checked.verdict,
@@ -232,6 +239,7 @@ pub(crate) fn render_history_page(checked: &CheckedHistory) -> String {
         facts,
     };
     let explanation = Explanation::of_history(&recording, &operations);
+
     page::render_page(
         &heading,
         &recording,

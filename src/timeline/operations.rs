@@ -67,12 +67,14 @@ impl Operations {
         let (history, Some((scenario, model))) = (&outcome.history, &recording.setup) else {
             return Operations::default();
         };
+
         let Ok(case) = history
             .operations()
             .and_then(|all| model.case(history, all))
         else {
             return Operations::default();
         };
+
         let violation = find_violation_of_run(scenario, outcome, model, &case);
 
         let step = |event: usize| Some((*recording.history_steps.get(event)?)? as usize);
@@ -82,7 +84,9 @@ impl Operations {
                 .or_else(|| Some(recording.steps[step(event)?].time))
                 .unwrap_or_default()
         };
-        let (period, mut list) = (&recording.period, Vec::new());
+
+        let period = &recording.period;
+        let mut list = Vec::new();
         for (source, operation) in case.operations().iter().enumerate() {
             let is_in_period = time(operation.invoked) <= period.end
                 && operation
@@ -93,8 +97,9 @@ impl Operations {
                     .as_ref()
                     .is_some_and(|violation| violation.includes(source))
             {
-                let (call_step, return_step) =
-                    (step(operation.invoked), operation.returned.and_then(step));
+                let call_step = step(operation.invoked);
+                let return_step = operation.returned.and_then(step);
+
                 // The shipped clients number their processes in this way.
                 let usual = recording.nodes
                     + (operation.process % u64::from(scenario.clients.clients.max(1))) as usize;
@@ -109,6 +114,7 @@ impl Operations {
                 });
             }
         }
+
         let mut operations = Operations { list, violation };
         if outcome
             .checks
@@ -123,6 +129,7 @@ impl Operations {
                 Some(recording.steps[origin.created_in].time)
             });
         }
+
         let lanes = operations
             .list
             .iter()
@@ -134,6 +141,7 @@ impl Operations {
         recording
             .lane_names
             .extend(missing.map(|client| ClientId(client as u32).to_string()));
+
         operations
     }
 
@@ -151,6 +159,7 @@ impl Operations {
         let times: Option<Vec<SimTime>> = history.events.iter().map(|event| event.time).collect();
         let times = times.filter(|times| times.is_sorted() && times.first() < times.last());
         recording.counts_history_events = times.is_none();
+
         // A history can use the time since 1970, which the numbers of JavaScript cannot hold in
         // nanoseconds.
         let first = times.as_ref().map_or(0, |times| times[0].as_ns());
@@ -162,6 +171,7 @@ impl Operations {
                     .map_or(event as u64 + 1, |all| all[event].as_ns() - base),
             )
         };
+
         let all = case.operations();
         let last = violation
             .as_ref()
@@ -169,6 +179,7 @@ impl Operations {
         let last = last.max(MAX_OPERATIONS).min(all.len());
         let shown = last.saturating_sub(MAX_OPERATIONS)..last;
         recording.is_truncated = shown.len() < all.len();
+
         let is_shown = |source: &usize| {
             shown.contains(source) || violation.iter().any(|found| found.includes(*source))
         };
@@ -179,6 +190,7 @@ impl Operations {
             list: list.collect(),
             violation,
         };
+
         recording.lane_names = operations.assign_lanes(history, all);
         let start = operations
             .list
@@ -189,6 +201,7 @@ impl Operations {
             .iter()
             .map(|operation| operation.end.unwrap_or(operation.start))
             .max();
+
         recording.period = start..end.unwrap_or(start);
         if report.is_some() {
             operations.add_linearization_points(case, &time, &|_| None);
@@ -214,15 +227,17 @@ impl Operations {
                 .or_insert((*start, *start))
                 .1 = end.unwrap_or(*start);
         }
+
         let shares_lanes = periods.len() > MAX_PROCESS_LANES;
         let mut processes: Vec<(u64, (SimTime, SimTime))> = periods.into_iter().collect();
         if shares_lanes {
             processes.sort_by_key(|(_, period)| *period);
         }
+
         // Each lane has its first process, the number of its processes, and the end of its last
         // process.
-        let (mut lanes, mut lane_of_process) =
-            (Vec::<(u64, usize, SimTime)>::new(), BTreeMap::new());
+        let mut lanes = Vec::<(u64, usize, SimTime)>::new();
+        let mut lane_of_process = BTreeMap::new();
         for (process, (start, end)) in processes {
             let lane = lanes
                 .iter()
@@ -234,9 +249,11 @@ impl Operations {
             lanes[lane] = (lanes[lane].0, lanes[lane].1 + 1, end);
             lane_of_process.insert(process, lane);
         }
-        self.list
-            .iter_mut()
-            .for_each(|operation| operation.lane = lane_of_process[&all[operation.source].process]);
+
+        for operation in &mut self.list {
+            operation.lane = lane_of_process[&all[operation.source].process];
+        }
+
         let name = |&(first, count, _): &(u64, usize, SimTime)| {
             let name = history
                 .file_positions()
@@ -248,6 +265,7 @@ impl Operations {
                 format!("{name} +{}", count - 1)
             }
         };
+
         lanes.iter().map(name).collect()
     }
 
@@ -268,6 +286,7 @@ impl Operations {
         else {
             return;
         };
+
         for order in case.find_legal_orders(end) {
             let return_time = |operation: &HistoryOperation| {
                 operation
@@ -275,13 +294,15 @@ impl Operations {
                     .filter(|_| operation.outcome == Completion::Ok)
                     .map_or(SimTime::MAX, time)
             };
+
             let mut deadlines: Vec<SimTime> = order
                 .iter()
                 .map(|&source| return_time(&all[source]))
                 .collect();
-            (1..order.len())
-                .rev()
-                .for_each(|next| deadlines[next - 1] = deadlines[next - 1].min(deadlines[next]));
+            for next in (1..order.len()).rev() {
+                deadlines[next - 1] = deadlines[next - 1].min(deadlines[next]);
+            }
+
             let mut previous = SimTime::ZERO;
             for (source, deadline) in order.into_iter().zip(deadlines) {
                 let earliest = previous.max(time(all[source].invoked));
@@ -292,6 +313,7 @@ impl Operations {
                     deadline.max(earliest)
                 };
                 previous = SimTime::from_ns(earliest.as_ns().midpoint(latest.as_ns()));
+
                 if let Some(operation) = self
                     .find_by_source(source)
                     .map(|index| &mut self.list[index])
@@ -327,6 +349,7 @@ fn place(
     } else {
         format!(" {}", input.to_short_text())
     };
+
     let has_result =
         *outcome == Completion::Ok && (output != input || f.is_read() || f.name() == "propose");
     let result = if has_result {
@@ -336,6 +359,7 @@ fn place(
     };
     let call = format!("{}{argument}", shorten_text(f));
     let positions = history.file_positions();
+
     PlacedOperation {
         source,
         lane: 0,
@@ -365,6 +389,7 @@ fn find_writer(all: &[HistoryOperation], reader: usize) -> Option<usize> {
         returned,
         ..
     } = &all[reader];
+
     let writes_result = |other: &HistoryOperation| {
         let written = other
             .input
@@ -376,6 +401,7 @@ fn find_writer(all: &[HistoryOperation], reader: usize) -> Option<usize> {
             && other.key == *key
             && written == output
     };
+
     all.iter()
         .rposition(writes_result)
         .filter(|_| !output.is_nil() && output != input)
@@ -392,6 +418,7 @@ fn find_violation_of_run(
         .promises
         .iter()
         .find(|promise| promise.find_check_name() == check.name)?;
+
     let examples = match (*promise, &model.specification) {
         (ConsistencyPromise::Level(Level::Linearizable), _) => {
             if let Some(found) =
@@ -411,6 +438,7 @@ fn find_violation_of_run(
         }
         _ => Vec::new(),
     };
+
     let example = examples.into_iter().next().or_else(|| {
         let returns_at_violation = |operation: &HistoryOperation| {
             let time = operation
@@ -418,12 +446,14 @@ fn find_violation_of_run(
                 .and_then(|event| outcome.history.events[event].time);
             operation.outcome == Completion::Ok && time == check.at
         };
+
         let operations = vec![case.operations().iter().position(returns_at_violation)?];
         Some(LevelViolation {
             story: check.detail.clone()?,
             operations,
         })
     })?;
+
     HistoryViolation::from_example(check.name, &example)
 }
 
@@ -449,7 +479,9 @@ impl HistoryViolation {
             .explanation
             .as_ref()
             .and_then(|explanation| explanation.reason.clone());
-        let (check, is_minimal) = (LINEARIZABILITY.to_owned(), Some(found.is_minimal));
+
+        let check = LINEARIZABILITY.to_owned();
+        let is_minimal = Some(found.is_minimal);
         let writer = find_writer(case.operations(), impossible)
             .filter(|writer| !found.operations.contains(writer));
         Some(HistoryViolation {
@@ -463,9 +495,11 @@ impl HistoryViolation {
     }
 
     fn from_example(check: &str, example: &LevelViolation) -> Option<Self> {
-        let (impossible, mut sources) = (*example.operations.last()?, example.operations.clone());
+        let impossible = *example.operations.last()?;
+        let mut sources = example.operations.clone();
         sources.sort_unstable();
         sources.dedup();
+
         let reason = Some(example.story.clone());
         Some(HistoryViolation {
             check: check.to_owned(),

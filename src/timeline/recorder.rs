@@ -99,6 +99,7 @@ impl<'a> RunRecorder<'a> {
             is_stopped: false,
             may_continue,
         };
+
         let scenario = scenario.with_forks(&outcome.forked_seed());
         let again = catch_panic(|| runner(&scenario, outcome.seed, &mut recorder));
         let has_begun = recorder.first_recorded_event.is_some();
@@ -111,6 +112,7 @@ impl<'a> RunRecorder<'a> {
             is_stopped,
             ..
         } = recorder;
+
         let check = outcome.violation().map(|violation| violation.name);
         let cause = again
             .iter()
@@ -132,14 +134,17 @@ impl<'a> RunRecorder<'a> {
             now.max(outcome.ended)
         }
         .min(window.period.end);
+
         if !has_begun {
             recording.period.start = recording.period.end;
         }
+
         recording.faults = faults.finish();
         for (.., message) in due_at_crash.into_keys() {
             let why = "the receiver crashed before it handled the message";
             recording.messages[message].delivery = Delivery::Lost { why };
         }
+
         recording
     }
 
@@ -187,6 +192,7 @@ impl<'a> RunRecorder<'a> {
             cause,
             is_restart,
         });
+
         if let Some(node) = self.nodes.get_mut(lane) {
             node.last_step = Some(steps.len() - 1);
         }
@@ -207,6 +213,7 @@ impl<'a> RunRecorder<'a> {
         let current = self
             .find_current_step()
             .filter(|&step| self.recording.steps[step].lane == lane);
+
         // The engine does not report the start of a client.
         let released_in =
             current.unwrap_or_else(|| self.add_step(lane, "start", String::new(), Cause::None));
@@ -216,6 +223,7 @@ impl<'a> RunRecorder<'a> {
             .get_mut(lane)
             .filter(|_| is_sync)
             .and_then(|node| node.held_outputs.pop_front());
+
         Origin {
             created_in: held.flatten().unwrap_or(released_in),
             released_in,
@@ -231,11 +239,9 @@ impl<'a> RunRecorder<'a> {
         let [from, to] = [message.link.from, message.link.to].map(|place| self.find_lane(place));
         let text = shorten_debug_text(&(message.text)());
         let name = shorten_to_first_word(&text).filter(|_| message.kind == "message");
-        let (kind, request, sent) = (
-            name.unwrap_or(message.kind).to_owned(),
-            message.request,
-            self.now,
-        );
+        let kind = name.unwrap_or(message.kind).to_owned();
+        let request = message.request;
+        let sent = self.now;
         let messages = &mut self.recording.messages;
         messages.push(Message {
             from,
@@ -249,6 +255,7 @@ impl<'a> RunRecorder<'a> {
             ended,
             delivery: Delivery::Pending,
         });
+
         messages.len() - 1
     }
 
@@ -276,6 +283,7 @@ impl<'a> RunRecorder<'a> {
             due.find(|(_, other)| hash.is_none_or(|hash| hash == **other))
                 .map(|(key, _)| *key)
         };
+
         let due_now = self
             .in_transit
             .range(due_in(self.now, self.now))
@@ -283,12 +291,14 @@ impl<'a> RunRecorder<'a> {
             .map(|(key, _)| *key);
         let overdue =
             || find(&self.in_transit, self.now).or_else(|| find(&self.due_at_crash, self.now));
+
         // When all faults end, delayed messages arrive early.
         let early = || {
             self.are_faults_cleared
                 .then(|| find(&self.in_transit, SimTime::MAX))
                 .flatten()
         };
+
         let key = match hash {
             Some(_) => overdue().or_else(early).or(due_now),
             None => due_now.or_else(overdue).or_else(early),
@@ -296,6 +306,7 @@ impl<'a> RunRecorder<'a> {
         self.in_transit
             .remove(&key)
             .or_else(|| self.due_at_crash.remove(&key));
+
         Some(key.3)
     }
 
@@ -307,6 +318,7 @@ impl<'a> RunRecorder<'a> {
             (_, None) => "response",
             _ => "message",
         };
+
         let step = self.add_step(
             self.recording.messages[index].to,
             kind,
@@ -314,7 +326,8 @@ impl<'a> RunRecorder<'a> {
             Cause::Message(index),
         );
         let message = &mut self.recording.messages[index];
-        (message.ended, message.delivery) = (self.now, Delivery::Handled { step });
+        message.ended = self.now;
+        message.delivery = Delivery::Handled { step };
     }
 
     fn on_lost(&mut self, link: LinkId, why: &'static str) {
@@ -324,7 +337,8 @@ impl<'a> RunRecorder<'a> {
             .or_else(|| self.take_message_in_transit(link, None))
         {
             let message = &mut self.recording.messages[index];
-            (message.ended, message.delivery) = (self.now, Delivery::Lost { why });
+            message.ended = self.now;
+            message.delivery = Delivery::Lost { why };
         }
     }
 
@@ -365,11 +379,13 @@ impl<'a> RunRecorder<'a> {
             observations,
             ..
         } = &mut self.recording;
+
         for &name in violated {
             if violations.iter().all(|(known, _)| *known != name) {
                 violations.push((name, observations.len()));
             }
         }
+
         observations.push(Observation {
             origin,
             text: shorten_debug_text(text),
@@ -390,6 +406,7 @@ impl<'a> RunRecorder<'a> {
             }
             old.period.end = self.now;
         }
+
         self.nodes[lane].role = new.is_some().then_some(roles.len());
         roles.extend(new.map(|(role, term)| RolePeriod {
             lane,
@@ -410,6 +427,7 @@ impl<'a> RunRecorder<'a> {
             node.held_outputs
                 .drain(..node.held_outputs.len().saturating_sub(held_outputs));
         }
+
         node.held_outputs.resize(held_outputs, node.last_step);
         if std::mem::replace(&mut node.leads, leads) != leads && !node.reports_roles {
             self.change_role(
@@ -449,6 +467,7 @@ impl Watcher for RunRecorder<'_> {
         if self.is_stopped {
             return;
         }
+
         self.faults.record(self.now, detail);
         match detail {
             RunDetail::Setup { scenario, model } => {
@@ -514,6 +533,7 @@ impl Watcher for RunRecorder<'_> {
             || messages.len() >= MAX_MESSAGES
             || observations.len() >= MAX_OBSERVATIONS;
         self.is_stopped |= *is_truncated || *last_event > self.max_event || !(self.may_continue)();
+
         !self.is_stopped
     }
 

@@ -37,12 +37,14 @@ pub(super) fn write_log(
             }
         }
     }
+
     let sent = recording
         .messages
         .iter()
         .filter_map(|message| Some((message.origin?.released_in, message)));
     let mut sent = sent.peekable();
     let mut clocks = vec![VectorClock::new(); recording.lane_names.len()];
+
     // Maps a step to the clock of the message that the step receives.
     let mut in_transit: BTreeMap<usize, Rc<VectorClock>> = BTreeMap::new();
     for (index, step) in recording.steps.iter().enumerate() {
@@ -55,6 +57,7 @@ pub(super) fn write_log(
             let known = clock.entry(lane).or_default();
             *known = count.max(*known);
         }
+
         *clock.entry(step.lane).or_default() += 1;
         let mut text = format!("{} {}", step.time, recording.describe_step(index));
         text += history_events.get(&index).map_or("", String::as_str);
@@ -64,6 +67,7 @@ pub(super) fn write_log(
                 .iter()
                 .map(|observation| format!("; {}", observation.text)),
         );
+
         let shared = Rc::new(clock.clone());
         while let Some((_, message)) = sent.next_if(|(step, _)| *step == index) {
             text += &format!(
@@ -76,18 +80,18 @@ pub(super) fn write_log(
                 Delivery::Pending => {}
             }
         }
+
         let counts = clock
             .iter()
             .map(|(&lane, count)| format!("\"{}\":{count}", recording.lane_names[lane]));
-        let (host, counts) = (
-            &recording.lane_names[step.lane],
-            counts.collect::<Vec<_>>().join(","),
-        );
+        let host = &recording.lane_names[step.lane];
+        let counts = counts.collect::<Vec<_>>().join(",");
         writeln!(
             out,
             "{host} {{{counts}}}\n{}",
             escape_control_characters(&text)
         )?;
     }
+
     Ok(())
 }

@@ -182,6 +182,7 @@ impl OperationArrivals {
             0
         };
         let started = -i128::from(turns) * i128::from(ONE);
+
         OperationArrivals {
             rate: open.rate,
             pattern: open.pattern,
@@ -199,6 +200,7 @@ impl OperationArrivals {
             random
         };
         self.started += i128::from(interval) * i128::from(self.clients);
+
         // Both values are fixed-point numbers: `started` has nine decimal places, and `rate` has
         // six.
         let ns = self.started * 1_000_000 / i128::from(self.rate.0);
@@ -208,9 +210,9 @@ impl OperationArrivals {
 
 #[cfg(test)]
 mod tests {
-    use quickcheck::QuickCheck;
 
     use super::*;
+    use crate::base::check_property;
     use crate::base::{ClientId, RandomStream, RandomStreamId, Seed};
 
     fn list_start_times(
@@ -228,6 +230,7 @@ mod tests {
             let mut draws = RandomStream::new(Seed(9), RandomStreamId::Workload(ClientId(client)));
             (0..count).map(move |_| arrivals.next_start_time(&mut draws).as_ns())
         };
+
         let mut all: Vec<u64> = (0..clients).flat_map(of).collect();
         all.sort_unstable();
         all
@@ -261,9 +264,8 @@ mod tests {
 
     #[test]
     fn equal_operation_intervals_never_drift() {
-        QuickCheck::new()
-            .tests(500)
-            .quickcheck(has_equal_intervals as fn(u64, u8) -> bool);
+        check_property(500, has_equal_intervals as fn(u64, u8) -> bool);
+
         let third = list_start_times(
             Rate::per_second(3.0),
             ArrivalPattern::Constant,
@@ -282,6 +284,7 @@ mod tests {
                 clients,
                 200_000,
             );
+
             // Each client has 200,000 operations, of which about 190,000 start within `span`.
             let mean = 1e9 / rate;
             let span = 190_000.0 * f64::from(clients) * mean;
@@ -292,6 +295,7 @@ mod tests {
                 "{} at {rate}",
                 all.len()
             );
+
             let gaps: Vec<f64> = all
                 .windows(2)
                 .map(|pair| (pair[1] - pair[0]) as f64 / mean)
@@ -303,6 +307,7 @@ mod tests {
                     "{hits} at {rate}"
                 );
             };
+
             for times in [0.1, 1.0, 3.0] {
                 let p = libm::exp(-times);
                 share(gaps.iter().filter(|gap| **gap > times).count(), p);

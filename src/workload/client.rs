@@ -69,9 +69,11 @@ impl<P: Process, S: Service<P>> Client<P> for ServiceClient<S> {
         let Some(lane) = self.lanes.get_mut(index).filter(is_open) else {
             return;
         };
+
         if lane.balanced.is_some_and(|request| request.server == from) {
             self.router.end_balanced_request(lane, ctx.now());
         }
+
         match self.setup.service.reply(reply) {
             Reply::Done(answer) => {
                 lane.route.set_target_node(from);
@@ -114,6 +116,7 @@ impl<P: Process, S: Service<P>> Client<P> for ServiceClient<S> {
             }
             return self.start_operation(ctx);
         }
+
         let index = (timer.0 - 1) as usize / 2;
         let Some(lane) = self
             .lanes
@@ -122,9 +125,11 @@ impl<P: Process, S: Service<P>> Client<P> for ServiceClient<S> {
         else {
             return;
         };
+
         if timer == lane.calculate_timer_id(TIMEOUT) {
             return self.end_operation(index, None, ctx);
         }
+
         self.router.end_balanced_request(lane, ctx.now());
         if lane.has_sent {
             lane.choose_next_node(self.setup.nodes);
@@ -161,6 +166,7 @@ impl<S> ServiceClient<S> {
         } else {
             &[]
         };
+
         let balancer = match config.ask {
             Ask::Balanced(settings) => Some(Box::new((
                 Balancer::new(settings),
@@ -168,10 +174,12 @@ impl<S> ServiceClient<S> {
             ))),
             _ => None,
         };
+
         let client = |(client, generator): (u32, Generator)| {
             let nearest = nearest_nodes
                 .get(client as usize % nearest_nodes.len().max(1))
                 .copied();
+
             // The nearest node may have a role that serves no clients.
             let nearest = nearest.filter(|node| node.0 < nodes);
             let first = nearest.unwrap_or(NodeId(client % nodes));
@@ -193,6 +201,7 @@ impl<S> ServiceClient<S> {
                 free_processes: Vec::new(),
             }
         };
+
         (0..)
             .zip(Generator::create_generators(config))
             .map(client)
@@ -221,14 +230,18 @@ impl<S> ServiceClient<S> {
         let Some(drawn) = self.choose_operation(ctx) else {
             return;
         };
+
         if self.setup.config.open.is_some() && !self.is_reading_back {
             // In an open loop, the choice of an operation must not depend on earlier responses.
             self.generator.record_written_value(drawn);
             self.schedule_next_operation(ctx);
         }
-        let (clients, client) = (u64::from(self.setup.config.clients), u64::from(ctx.id().0));
+
+        let clients = u64::from(self.setup.config.clients);
+        let client = u64::from(ctx.id().0);
         let unique = (self.started_operations * clients + client + 1) as i64;
         self.started_operations += 1;
+
         let operation = self.setup.service.offer(drawn, unique, now);
         let value = operation.invocation_value();
         let invoke = |process| create_history_event(process, operation, Kind::Invoke, value, now);
@@ -246,6 +259,7 @@ impl<S> ServiceClient<S> {
                 .waiting
                 .push_back((operation, process, self.started_operations));
         };
+
         let lane = &mut self.lanes[index as usize];
         ctx.record(invoke(lane.process));
         lane.start(
@@ -265,6 +279,7 @@ impl<S> ServiceClient<S> {
         if self.free_lanes.len() < self.lanes.len() {
             return None; // The client chooses the next read when the last pending operation ends.
         }
+
         let config = &self.setup.config;
         let key =
             Some(self.next_read_back).filter(|key| config.reads_back && *key < config.keys)?;
@@ -273,6 +288,7 @@ impl<S> ServiceClient<S> {
             ctx.set_timer(NEXT, pause);
             return None;
         }
+
         self.is_reading_back = true;
         Some(Operation::Read { key })
     }
@@ -285,6 +301,7 @@ impl<S> ServiceClient<S> {
             .as_ref()
             .map_or(1, |open| open.in_flight.unwrap_or(u32::MAX));
         let index = self.lanes.len() as u32;
+
         (index < max_lanes).then(|| {
             let number = self.allocate_process_number();
             self.lanes.push(Lane {
@@ -315,9 +332,11 @@ impl<S> ServiceClient<S> {
         let Some(operation) = lane.operation.take() else {
             return;
         };
+
         self.router.end_balanced_request(lane, ctx.now());
         ctx.cancel_timer(lane.calculate_timer_id(RETRY));
         ctx.cancel_timer(lane.calculate_timer_id(TIMEOUT));
+
         let unknown = (Kind::Info, operation.invocation_value());
         let (kind, value) = answer.map_or(unknown, |answer| operation.completion_event(answer));
         ctx.record(create_history_event(
@@ -329,6 +348,7 @@ impl<S> ServiceClient<S> {
         ));
         self.router
             .update_preferred_node_or_leader(&lane.route, answer.is_some(), ctx.now());
+
         if let Some(answer) = answer {
             if std::mem::take(&mut self.is_reading_back) {
                 self.next_read_back += self.setup.config.clients;
@@ -341,13 +361,12 @@ impl<S> ServiceClient<S> {
             let lane = &mut self.lanes[index];
             // A new process and session are necessary, because the old operation may still take
             // effect.
-            (
-                lane.process,
-                lane.session,
-                lane.default_session,
-                lane.sequence,
-            ) = (number, None, number, 0);
+            lane.process = number;
+            lane.session = None;
+            lane.default_session = number;
+            lane.sequence = 0;
         }
+
         if let Some((operation, process, request_number)) = self.waiting.pop_front() {
             let lane = &mut self.lanes[index];
             self.free_processes
@@ -360,6 +379,7 @@ impl<S> ServiceClient<S> {
                 ctx,
             );
         }
+
         self.free_lanes.push(index as u32);
         if self.setup.config.open.is_none() {
             self.schedule_next_operation(ctx);
@@ -376,10 +396,8 @@ fn create_history_event(
     value: Value,
     now: SimTime,
 ) -> Event {
-    let (process, key) = (
-        u64::from(process),
-        Some(Value::Int(i64::from(operation.key()))),
-    );
+    let process = u64::from(process);
+    let key = Some(Value::Int(i64::from(operation.key())));
     Event {
         process,
         kind,
@@ -439,6 +457,7 @@ impl Lane {
         self.sequence += 1;
         self.request = RequestId::from_lane_and_number(self.index, request_number);
         self.route = router.start(setup.service.can_any_node_serve(operation), ctx.now());
+
         if let Some((balancer, nodes)) = router
             .balancer
             .as_deref_mut()
@@ -453,6 +472,7 @@ impl Lane {
             self.route.set_target_node(request.server);
             self.balanced = Some(request);
         }
+
         ctx.set_timer(self.calculate_timer_id(TIMEOUT), setup.config.timeout);
         self.send(setup, ctx);
     }
@@ -466,6 +486,7 @@ impl Lane {
         let Some(operation) = self.operation else {
             return;
         };
+
         let open = setup
             .service
             .open(operation)
@@ -511,7 +532,8 @@ struct OperationRoute {
 
 impl OperationRoute {
     fn set_target_node(&mut self, node: NodeId) {
-        (self.node, self.last_chosen) = (node, node);
+        self.node = node;
+        self.last_chosen = node;
     }
 }
 
@@ -545,10 +567,12 @@ impl RequestRouter {
             self.leader
         };
         let is_due = any_node && now >= self.retry_nearest_at;
+
         if let Some(nearest) = self.nearest.filter(|nearest| is_due && *nearest != first) {
             self.retry_nearest_at = now + self.retry_nearest_after;
             first = nearest;
         }
+
         OperationRoute {
             first,
             node: first,
@@ -574,10 +598,13 @@ impl RequestRouter {
         if *known != route.first && !is_back {
             return; // Another operation has found a new node meanwhile.
         }
+
         if route.any_node && self.nearest == Some(*known) && *known != route.node {
             self.retry_nearest_at = now + self.retry_nearest_after;
         }
-        (*known, self.last_chosen) = (route.node, route.last_chosen);
+
+        *known = route.node;
+        self.last_chosen = route.last_chosen;
     }
 }
 
@@ -655,6 +682,7 @@ mod tests {
             "the nearest node answers again"
         );
         assert_eq!(find_first_contacted_node(&mut router, true, 2_101, 1), 1);
+
         let mut by_turn = RequestRouter::new(NodeId(1), false, SECOND);
         find_first_contacted_node(&mut by_turn, true, 100, 2);
         assert_eq!(

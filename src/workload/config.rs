@@ -172,6 +172,7 @@ impl SettingType for Ask {
             balancing.decay = balance_decay;
             return Some(Ask::Balanced(balancing));
         }
+
         Some(if settings.text(key)? == "nearest" {
             Ask::Nearest(Arc::default())
         } else {
@@ -208,22 +209,26 @@ impl WorkloadConfig {
             let message = "`think` has no effect with `rate`: remove one of the two keys";
             return Err(KeyProblem::new("think", message).conflicting_with("rate"));
         }
+
         let policy = ClientBalancing::read(clients).balance;
         if policy.is_some() && clients.is_set_by_scenario("ask") {
             let message = "`ask` has no effect with `balance`: remove one of the two keys";
             return Err(KeyProblem::new("ask", message).conflicting_with("balance"));
         }
+
         if policy != Some(BalancingPolicy::PeakEwma) && clients.is_set_by_scenario("balance_decay")
         {
             let message = "this key has no effect without `balance = \"peak-ewma\"`";
             return Err(KeyProblem::new("balance_decay", message).conflicting_with("balance"));
         }
+
         let needs_rate = ["arrivals", "in_flight"]
             .into_iter()
             .find(|key| clients.is_set_by_scenario(key));
         let Some(key) = needs_rate.filter(|_| config.open.is_none()) else {
             return Ok(config);
         };
+
         Err(KeyProblem::new(
             key,
             "without `rate` each client has one operation at a time: set `rate`",

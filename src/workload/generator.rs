@@ -33,6 +33,7 @@ impl Generator {
             stride: i64::from(config.clients.max(1)),
             seen: HashTable::new(),
         };
+
         (0..config.clients).map(move |client| {
             let mix = if client < config.readers {
                 Mix {
@@ -47,6 +48,7 @@ impl Generator {
                 mix.sum_operation_shares() > 0,
                 "`mix` has no reads, writes or compare-and-sets"
             );
+
             Generator {
                 mix,
                 value: i64::from(client),
@@ -59,10 +61,12 @@ impl Generator {
     pub fn next(&mut self, draws: &mut impl Draw) -> Operation {
         let kind = draws.below(self.mix.sum_operation_shares());
         let key = self.pick_key(draws.next_u64());
-        let (reads, writes) = (u64::from(self.mix.reads), u64::from(self.mix.writes));
+        let reads = u64::from(self.mix.reads);
+        let writes = u64::from(self.mix.writes);
         if kind < reads {
             return Operation::Read { key };
         }
+
         self.value += self.stride;
         match self.seen.get(&key) {
             Some(&old) if kind >= reads + writes => Operation::Cas {
@@ -90,7 +94,7 @@ impl Generator {
     pub fn record_answer(&mut self, operation: Operation, answer: Answer) {
         match (operation, answer) {
             (Operation::Read { key }, Answer::Value(Some(value))) => {
-                drop(self.seen.insert(key, value))
+                self.seen.insert(key, value);
             }
             (_, Answer::Written) => self.record_written_value(operation),
             _ => {}
@@ -114,6 +118,7 @@ fn calculate_cumulative_key_weights(keys: u32, skew: f64) -> Arc<[u64]> {
     if skew == 0.0 {
         return Arc::default();
     }
+
     let weights: Vec<f64> = (1..=keys)
         .map(|rank| libm::pow(f64::from(rank), -skew))
         .collect();
@@ -123,6 +128,7 @@ fn calculate_cumulative_key_weights(keys: u32, skew: f64) -> Arc<[u64]> {
         sum += weight;
         (sum / total * 18_446_744_073_709_551_616.0) as u64
     };
+
     weights.into_iter().map(end).collect()
 }
 
@@ -167,6 +173,7 @@ mod tests {
                 all.push(operation);
             }
         }
+
         all
     }
 
@@ -209,10 +216,13 @@ mod tests {
                 .count() as f64
                 / all.len() as f64
         };
+
         assert!((share(0.0, 0) - 0.25).abs() < 0.02);
+
         // The weights of the keys are 1, 1/2, 1/3 and 1/4. Their sum is 25/12.
         assert!((share(1.0, 0) - 12.0 / 25.0).abs() < 0.02);
         assert!((share(1.0, 3) - 3.0 / 25.0).abs() < 0.02);
+
         let reads = generate_operations(0.0)
             .iter()
             .filter(|op| matches!(op, Operation::Read { .. }))

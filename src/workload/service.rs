@@ -185,6 +185,7 @@ impl Registers {
                 Answer::Written
             }
         };
+
         self.latest.insert(lane, (id, answer));
         answer
     }
@@ -208,6 +209,7 @@ mod tests {
                 operation,
             })
         };
+
         execute(0, 1, Operation::Write { key: 3, value: 10 });
         let cas = Operation::Cas {
             key: 3,
@@ -219,6 +221,7 @@ mod tests {
             [Answer::Written; 2]
         );
         assert_eq!(execute(1, 1, cas), Answer::CasFailed);
+
         // A read must not block an earlier write that arrives late: restarted nodes replay only
         // writes.
         assert_eq!(

@@ -71,6 +71,7 @@ fn canaries_are_invalid_and_their_twins_are_valid() {
             ModelName::ALL[number],
             "every model needs an entry, in the order of `ModelName::ALL`"
         );
+
         let report = check(model, "invalid");
         assert_eq!(report.verdict, Verdict::Invalid, "{model}: {error}");
         assert_eq!(
@@ -78,6 +79,7 @@ fn canaries_are_invalid_and_their_twins_are_valid() {
             Some(index),
             "{model}: {error}"
         );
+
         let twin = check(model, "valid");
         assert_eq!(twin.verdict, Verdict::Valid, "{model}");
         assert!(

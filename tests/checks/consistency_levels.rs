@@ -54,6 +54,7 @@ fn raft_and_multi_paxos_satisfy_every_consistency_level() {
             "#
         ));
         let names: Vec<&str> = outcome.checks.iter().map(|check| check.name).collect();
+
         for name in [
             "linearizability",
             "sequential",
@@ -64,6 +65,7 @@ fn raft_and_multi_paxos_satisfy_every_consistency_level() {
         ] {
             assert!(names.contains(&name), "{names:?}");
         }
+
         assert_eq!(
             outcome.verdict,
             Verdict::Valid,
@@ -71,6 +73,7 @@ fn raft_and_multi_paxos_satisfy_every_consistency_level() {
             outcome.checks
         );
         assert!(outcome.operations.ok > 1_000);
+
         let last = outcome
             .history
             .events
@@ -108,6 +111,7 @@ fn diverged_replicas_violate_convergence() {
         [check]
         levels = ["convergence"]
         "#;
+
     // A fault that ended long before the end of the run does not excuse the difference.
     for fault in [
         "",
@@ -212,6 +216,7 @@ fn stale_reads_are_checked_for_linearizable_writes() {
             [ConsistencyPromise::LinearizableWrites],
             "{protocol}"
         );
+
         let outcome = registry::run(&scenario, Seed(1), &mut ());
         assert_eq!(
             check(&outcome, "linearizable-writes").verdict,
@@ -248,6 +253,7 @@ fn stale_reads_violate_all_levels_but_linearizable_writes() {
         "\n[check]\nlevels = [\"linearizable-writes\", \"{}\"]\n",
         violated.join("\", \"")
     );
+
     let objects = Specification::new(ModelName::CasRegister, Value::Nil);
     for protocol in ["raft", "multi-paxos"] {
         let scenario = stale(protocol, &more);
@@ -263,6 +269,7 @@ fn stale_reads_violate_all_levels_but_linearizable_writes() {
                 )
                 .verdict
             };
+
             assert_eq!(
                 verdict("linearizable-writes"),
                 Verdict::Valid,
@@ -273,11 +280,14 @@ fn stale_reads_violate_all_levels_but_linearizable_writes() {
                 Verdict::Invalid,
                 "{protocol} {seed}"
             );
+
             for (count, level) in invalid.iter_mut().zip(violated) {
                 *count += u32::from(verdict(level) == Verdict::Invalid);
             }
+
             let operations = outcome.history.operations().unwrap();
             let found = Staleness::of(&outcome.history, &operations, &objects).unwrap();
+
             // Partitioned nodes keep answering, so reads are stale for longer than a heartbeat
             // interval.
             let max_behind = found.worst.and_then(|worst| worst.time).unwrap();
@@ -291,6 +301,7 @@ fn stale_reads_violate_all_levels_but_linearizable_writes() {
             );
             assert_eq!(found.impossible, 0, "{detail}");
         }
+
         assert!(
             invalid.iter().all(|&count| count > 0),
             "{protocol}: {invalid:?}"
@@ -315,6 +326,7 @@ fn isolated_nodes_answer_only_stale_reads() {
             "#
         ));
         let is_answer = |event: &&Event| (event.kind, &event.f) == (Kind::Ok, &Function::Read);
+
         // Operations from before the partition have completed by then.
         let since = SimTime::ZERO + SimDuration::from_ms(2_100);
         outcome
@@ -325,6 +337,7 @@ fn isolated_nodes_answer_only_stale_reads() {
             .filter(|event| event.time >= Some(since))
             .count()
     };
+
     let others: [(&str, &[&str]); 2] = [
         ("raft", &["read-index", "log", "follower"]),
         ("multi-paxos", &["confirm", "slot"]),
@@ -334,6 +347,7 @@ fn isolated_nodes_answer_only_stale_reads() {
             reads_on_isolated_nodes(protocol, "stale") > 500,
             "{protocol}"
         );
+
         for reads in others {
             assert_eq!(
                 reads_on_isolated_nodes(protocol, reads),
@@ -351,9 +365,11 @@ fn write_applied_twice_is_invalid_with_stale_reads() {
     let bug_scenario = bug_scenario + "\n[raft]\nreads = \"stale\"\n";
     let bug = "bugs = [\"raft/repeats-commands\"]";
     assert!(bug_scenario.contains(bug));
+
     let outcome = run(&bug_scenario);
     let found = check(&outcome, "linearizable-writes");
     assert_eq!(found.verdict, Verdict::Invalid);
+
     // The detail refers to the violating event by its process and line in the history.
     let detail = found.detail.as_deref().unwrap();
     let event = outcome
@@ -389,6 +405,7 @@ fn stale_reads_need_explicit_linearizable_level() {
              check = \"linearizability\"\n"
         )
     };
+
     let found = scenario(&text("stale", "")).unwrap_err();
     assert!(
         found.contains("only violations of `linearizable` can stop a run: add it to `levels`"),

@@ -49,6 +49,7 @@ fn offline_and_online(text: &str, set: &[&str]) -> [Scenario; 2] {
             text: text.as_bytes(),
         };
         let scenario = Reader::new(&registry::specs()).set(&set).read(source);
+
         scenario.unwrap_or_else(|found| panic!("{}", found.render(false)))
     })
 }
@@ -69,8 +70,10 @@ fn online_check_stops_at_first_impossible_operation() {
         {
             continue;
         }
+
         let stopped = run(&run_without_invariants, &online, seed);
         assert_eq!(stopped.verdict, Verdict::Invalid);
+
         let first = complete.report.first_impossible.unwrap();
         assert_eq!(
             stopped.report.first_impossible.as_ref(),
@@ -78,6 +81,7 @@ fn online_check_stops_at_first_impossible_operation() {
             "seed {seed}"
         );
         assert!(stopped.counters.events < complete.counters.events);
+
         let check = stopped.violation().unwrap();
         let detail = format!(
             "first impossible operation: {first}; the run was stopped at {}",
@@ -85,8 +89,10 @@ fn online_check_stops_at_first_impossible_operation() {
         );
         assert_eq!(check.detail, Some(detail));
         assert!(check.at.unwrap() <= stopped.ended && stopped.ended < complete.ended);
+
         let events = &stopped.history.events;
         assert_eq!(events[..], complete.history.events[..events.len()]);
+
         let repeated = run(&run_without_invariants, &online, seed);
         assert_eq!(
             (repeated.digest, repeated.checks),
@@ -94,6 +100,7 @@ fn online_check_stops_at_first_impossible_operation() {
         );
         found += 1;
     }
+
     assert!(
         found >= 5,
         "only {found} of 30 runs violate linearizability"

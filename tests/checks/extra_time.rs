@@ -125,6 +125,7 @@ fn extra_time_changes_no_figure() {
         let outcome = atropos::registry::run(&scenario, Seed(1), &mut spy);
         (outcome, (spy.events, spy.last_line))
     };
+
     let (extended, seen) = watch(u64::MAX);
     let (interrupted, seen_without) = watch(0);
 
@@ -144,6 +145,7 @@ fn extra_time_changes_no_figure() {
             ..
         } = outcome;
         let history = (outcome.operations, outcome.history);
+
         format!(
             "{:?}",
             (
@@ -158,6 +160,7 @@ fn extra_time_changes_no_figure() {
             )
         )
     };
+
     assert_eq!(list_figures(extended), list_figures(interrupted));
 }
 
@@ -356,11 +359,13 @@ fn stall_names_a_timeout_below_a_round_trip() {
     };
 
     assert_eq!(last_line(""), "n0 is running");
+
     let hint = last_line("clients.retry = '15ms'\nnetwork.latency = '10ms'\ndisk.sync = '0s'");
     assert_eq!(
         hint,
         "`clients.retry` is 15ms, but a round trip may take 20ms"
     );
+
     let hint = last_line("clients.retry = '500ms'\nnetwork.latency = '80ms'\ndisk.sync = '0s'");
     assert_eq!(
         hint,
@@ -402,6 +407,7 @@ fn stopped_clients_must_have_been_served_after_the_faults() {
         let clients = ServiceClient::all(DirectService, &scenario.clients, 1)
             .into_iter()
             .map(StoppingClient);
+
         Simulation::<Server, _, _>::new(Mistake::None)
             .with_clients(clients.collect())
             .run(&scenario, Seed(1), &mut ())

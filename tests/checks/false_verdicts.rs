@@ -100,6 +100,7 @@ fn convergence_compares_learners_but_no_spare_nodes() {
     };
 
     assert_eq!(judge(""), Verdict::Valid);
+
     let learner =
         "faults = [{ kind = 'admin', command = 'add-learner 3', target = 'leader', at = '1s' }]";
     assert_eq!(judge(learner), Verdict::Invalid);

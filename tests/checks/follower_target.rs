@@ -19,6 +19,7 @@ fn list_crashed_nodes(settings: &str, target: &str) -> BTreeSet<u32> {
         );
         faults[0].node.0
     });
+
     crashed.collect()
 }
 

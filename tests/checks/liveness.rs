@@ -101,6 +101,7 @@ fn cluster_recovers_after_all_faults_are_cleared() {
                 "seed {seed} {core}: {:?}",
                 outcome.checks
             );
+
             let late =
                 |event: &&atropos::history::Event| event.time.unwrap().as_ns() > 16_000_000_000;
             let ok = outcome
@@ -145,6 +146,7 @@ within = "5s"
         detail.contains("has no leader") || detail.contains("is a candidate"),
         "{detail}"
     );
+
     let sound = text.replace("\"raft/stands-once\"", "");
     for seed in 0..20 {
         assert_eq!(
@@ -169,6 +171,7 @@ fn liveness_is_checked_after_the_last_scheduled_fault() {
              until = \"10s\"\n"
         )
     };
+
     assert_eq!(judged(&run(&text(""), 1)), (Verdict::Valid, ""));
     assert_eq!(
         judged(&run(&text("[network]\nloss = 0.01\n"), 1)),
@@ -199,6 +202,7 @@ fn liveness_is_not_checked_without_a_quorum() {
             3,
         )
     };
+
     let all = "operations need 3 of the voting members n0, n1, n2, n3 and n4, and ";
     let crashed = format!("{all}n0 has crashed, n2 has crashed, n4 has crashed; ");
     assert!(why_not(&crash("[0, 2, 4]")).starts_with(&crashed));
@@ -212,12 +216,14 @@ fn liveness_is_not_checked_without_a_quorum() {
             3,
         )
     };
+
     let shapes = [
         ("groups = [[0, 1], [2, 3], [4]]", "n0 and n1"),
         ("star = 1", "n0 and n1"),
         ("chain = [0, 1, 2, 3, 4]", "n0 and n1"),
     ];
     let members = all.strip_suffix(", and ").unwrap();
+
     for (shape, connected) in shapes {
         let outcome = cut(shape);
         let why = why_not(&outcome);
@@ -226,6 +232,7 @@ fn liveness_is_not_checked_without_a_quorum() {
         );
         assert!(why.starts_with(&expected), "{shape}: {why}");
     }
+
     assert_eq!(
         judged(&cut("groups = [[0, 1], [2, 3, 4]]")),
         (Verdict::Valid, "")
@@ -274,6 +281,7 @@ fn clearing_slow_faults_releases_delayed_work() {
              at = \"2s\"\n\
              {fault}\n"
         );
+
         for seed in 0..3 {
             assert_eq!(judged(&run(&text, seed)), (Verdict::Valid, ""), "{fault}");
         }
@@ -319,13 +327,16 @@ fn liveness_needs_clients_that_retry_on_other_nodes() {
              target = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]\n\
              at = \"2s\"\n"
         );
+
         run(&text, 1)
     };
+
     // A client may try all ten crashed nodes first.
     assert_eq!(
         judged(&run("timeout = \"1s\"\nretry = \"900ms\"")),
         (Verdict::Valid, "")
     );
+
     // With `retry` = `timeout` a client never tries a second node.
     assert!(
         why_not(&run("timeout = \"1s\"\nretry = \"1s\""))
@@ -355,6 +366,7 @@ kind = "partition"
 isolate = "region:eu"
 at = "2s"
 "#;
+
     for seed in 0..3 {
         assert_eq!(
             judged(&run(text, seed)),
@@ -382,7 +394,9 @@ until = "5s"
 "#
         )
     };
+
     assert_eq!(judged(&run(&text(20), 1)), (Verdict::Valid, ""));
+
     let text = format!("protocol = \"raft\"\n{}", text(15));
     let source = Source {
         path: "test.toml",
@@ -413,6 +427,7 @@ target = 0
 at = "5s"
 back = "4500ms"
 "#;
+
     for seed in 0..5 {
         assert_eq!(
             judged(&run(text, seed)),

@@ -40,14 +40,17 @@ fn parse(text: &str) -> Vec<HistoryOperation> {
             "r" => (Function::Read, Value::Nil, numbers[0].clone()),
             _ => (Function::Cas, numbers.clone().into(), numbers.into()),
         };
+
         let kind = match word.chars().last() {
             Some('?') => Kind::Info,
             Some('!') => Kind::Fail,
             _ => Kind::Ok,
         };
+
         events.push(create_event(process, Kind::Invoke, &f, &input));
         events.push(create_event(process, kind, &f, &output));
     }
+
     History::new(events).operations().unwrap()
 }
 
@@ -66,6 +69,7 @@ fn rollbacks_count_and_stale_reads_do_not() {
         ("w1 w2 r1 r2 w3 r2 w4 r4", &[], &[]),
         ("w1 w2 r1 r2 w3 r2", &[4], &[]),
     ];
+
     for (text, lost, dirty_reads) in cases {
         let found = prove(&parse(text));
         assert_eq!(
@@ -83,6 +87,7 @@ fn simulate(seed: u64, has_stale_reads: bool) -> (Vec<HistoryOperation>, BTreeSe
     let mut log = vec![Value::Nil];
     let mut rolled_back = BTreeSet::new();
     let mut events = Vec::new();
+
     // The open operation of each client, and its completion as soon as the register has executed
     // it.
     let mut clients: [Option<(Event, Option<Event>)>; 3] = [None, None, None];
@@ -104,6 +109,7 @@ fn simulate(seed: u64, has_stale_reads: bool) -> (Vec<HistoryOperation>, BTreeSe
                     }
                     _ => (Function::Write, Value::Int(step)),
                 };
+
                 let invocation = create_event(process, Kind::Invoke, &f, &input);
                 events.push(invocation.clone());
                 Some((invocation, None))
@@ -115,6 +121,7 @@ fn simulate(seed: u64, has_stale_reads: bool) -> (Vec<HistoryOperation>, BTreeSe
                 } else {
                     Kind::Ok
                 };
+
                 match (&invocation.f, invocation.value.as_pair()) {
                     (Function::Read, _) => {
                         let lag = if has_stale_reads {
@@ -128,6 +135,7 @@ fn simulate(seed: u64, has_stale_reads: bool) -> (Vec<HistoryOperation>, BTreeSe
                     (_, Some((_, new))) => log.push(new.clone()),
                     (_, None) => log.push(invocation.value.clone()),
                 }
+
                 Some((invocation, Some(completion)))
             }
             Some((_, Some(completion))) => {
@@ -136,6 +144,7 @@ fn simulate(seed: u64, has_stale_reads: bool) -> (Vec<HistoryOperation>, BTreeSe
             }
         };
     }
+
     (History::new(events).operations().unwrap(), rolled_back)
 }
 
@@ -177,6 +186,7 @@ impl Oracle<'_> {
             .filter(is_evidence)
             .filter_map(|one| one.returned)
             .min();
+
         if value.is_nil() {
             -1
         } else {
@@ -235,13 +245,16 @@ impl Oracle<'_> {
                 .filter(survives)
                 .chain([returned])
                 .collect();
+
             let is_newer = |value: &&Value| {
                 survivors
                     .iter()
                     .all(|old| self.start(value) > self.confirmation(old))
             };
+
             rolled_back.extend(self.list_earlier_values(read).filter(is_newer));
         }
+
         rolled_back
     }
 }
@@ -272,6 +285,7 @@ fn proven_losses_equal_their_definition() {
         assert_eq!(prove(&operations), expected, "seed {seed}");
         with_losses += u32::from(!expected.lost.is_empty());
     }
+
     assert!(with_losses > 100, "{with_losses}");
 }
 
@@ -294,5 +308,6 @@ fn proven_losses_are_real_if_reads_are_current() {
         );
         proven += found.lost.len();
     }
+
     assert!(proven > 1_000, "{proven}");
 }

@@ -52,6 +52,7 @@ fn cluster_without_leader_is_invalid_after_18_seconds() {
         detail.contains("\nn0 has crashed\nn1 has crashed\nn2 is a pre-candidate"),
         "{detail}"
     );
+
     // Without the bug, votes are split as often, but a leader is eventually elected.
     assert_eq!(
         violations(
@@ -112,19 +113,23 @@ fn liveness_does_not_require_spare_nodes_or_learners() {
              target = {target}\n\
              at = \"5s\"\n"
         );
+
         run(&text, 1)
     };
+
     let learners = "[[faults]]\n\
          kind = \"admin\"\n\
          command = \"add-learner 3\"\n\
          target = \"leader\"\n\
          at = \"2s\"\n";
+
     for more in ["", learners] {
         let outcome = crash(more, "[2, 3, 4]");
         assert_eq!(
             (judged(&outcome), outcome.was_liveness_checked()),
             ((Verdict::Valid, ""), true)
         );
+
         // Three of five nodes are available, but only one of three voters.
         let outcome = crash(more, "[1, 2]");
         let why = "operations need 2 of the voting members n0, n1 and n2, and n1 has crashed, n2 \
@@ -156,6 +161,7 @@ fn liveness_does_not_require_removed_nodes() {
             "protocol = \"{protocol}\"\nnodes = 7\nduration = \"30s\"\n{SCALED_IN}target = {last}\n"
         )
     };
+
     for (protocol, role) in [("raft", "voting members"), ("multi-paxos", "members")] {
         for seed in 0..5 {
             let outcome = run_any(&text(protocol, "\"leader\""), seed);
@@ -164,6 +170,7 @@ fn liveness_does_not_require_removed_nodes() {
                 ((Verdict::Valid, ""), true),
                 "{protocol}"
             );
+
             let outcome = run_any(&text(protocol, "[0, 1]"), seed);
             let why = format!(
                 "operations need 2 of the {role} n0, n1 and n2, and n0 has crashed, n1 has \
@@ -201,6 +208,7 @@ within = "9s"
     assert_eq!(verdict, Verdict::Invalid);
     assert!(detail.starts_with("there is no leader"), "{detail}");
     assert!(failure_kind(&outcome).ends_with("/no-leader"));
+
     // Without a leader, the membership change was never applied: four of seven members have
     // crashed.
     assert!(
@@ -262,6 +270,7 @@ at = "10s"
 "#;
     let why = "operations need 2 of the voting members n0 and n2, and n0 has crashed; the last \
          write completed 21.";
+
     assert!(
         why_not(&run(text, 1)).starts_with(why),
         "{}",
@@ -284,8 +293,10 @@ fn liveness_requires_primary_without_supervisors() {
              target = {target}\n\
              at = \"5s\"\n"
         );
+
         run_any(&text, 1)
     };
+
     let alone = "form = \"asynchronous\"\nsupervisors = 0";
     assert!(
         why_not(&crash(3, alone, "0", "20s"))
@@ -295,6 +306,7 @@ fn liveness_requires_primary_without_supervisors() {
         judged(&crash(3, alone, "[1, 2]", "20s")),
         (Verdict::Valid, "")
     );
+
     // An existing primary does not need supervisors to serve requests.
     assert_eq!(
         judged(&crash(6, "", "[3, 4]", "150s")),
@@ -304,6 +316,7 @@ fn liveness_requires_primary_without_supervisors() {
         judged(&crash(6, "", "[0, 1]", "150s")),
         (Verdict::Valid, "")
     );
+
     let outcome = crash(6, "", "[0, 3, 4]", "150s");
     assert!(
         why_not(&outcome)
@@ -330,6 +343,7 @@ fn liveness_requires_min_in_sync_replicas() {
              at = \"5s\"\n"
         )
     };
+
     let why =
         "operations need 2 of the replicas n0, n1 and n2, and n1 has crashed, n2 has crashed; ";
     let outcome = run_any(&text("[1, 2]"), 1);
@@ -362,6 +376,7 @@ fn presets_over_slow_links_do_not_violate_liveness() {
             seed,
         )
     };
+
     for (protocol, latency, seed) in [
         ("raft", "60ms", 6),
         ("primary-secondary", "150ms", 0),
@@ -427,6 +442,7 @@ fn liveness_violation_lists_partitioned_nodes() {
     let outcome = run(text, 0);
     let (verdict, detail) = judged(&outcome);
     assert_eq!(verdict, Verdict::Invalid, "{detail}");
+
     let is_cut_off = detail
         .lines()
         .skip(1)
@@ -445,6 +461,7 @@ fn liveness_violation_lists_partitioned_nodes() {
 fn overload_does_not_violate_liveness() {
     let text =
         "duration = \"20s\"\n[node]\nservice_time = \"1ms\"\n[clients]\ncount = 8\nrate = 600.0\n";
+
     // With `until`, clients stop early and the leader completes the queued requests.
     for until in ["", "until = \"17s\"\n"] {
         let outcome = run(&format!("{text}{until}"), 1);
@@ -478,11 +495,13 @@ for = "1ms"
 "#
         )
     };
+
     let verdicts = |until| -> Vec<Verdict> {
         (0..12)
             .map(|seed| run_any(&text(until), seed).verdict)
             .collect()
     };
+
     let with_late_faults = verdicts("");
     assert!(
         !with_late_faults.contains(&Verdict::Invalid)
@@ -505,8 +524,10 @@ fn convergence_is_unknown_while_random_loss_continues() {
             .iter()
             .find(|check| check.name == "convergence")
             .unwrap();
+
         (check.verdict, check.detail.clone().unwrap_or_default())
     };
+
     let bursts = "burst_loss = 0.7\nburst_every = \"500ms\"\nburst_lasts = \"2s\"";
     for within in ["", "[liveness]\nwithin = \"19s\""] {
         let (verdict, why) = judge(4, bursts, within);
@@ -516,11 +537,13 @@ fn convergence_is_unknown_while_random_loss_continues() {
             "{why}"
         );
     }
+
     assert_eq!(
         judge(0, bursts, "").0,
         Verdict::Valid,
         "the replicas hold the same data"
     );
+
     // One cut link does not change how the other links are judged.
     let cut = "[[network.link]]\nfrom = [4]\nto = [5]\nloss = 1.0";
     for seed in 0..8 {

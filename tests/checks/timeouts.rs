@@ -21,20 +21,26 @@ fn report(end: &str) -> Report {
             r#"{{"process":{process},"type":"{kind}","f":"{f}","value":{value}}}"#
         );
     };
+
     for number in 0..30 {
-        let (process, old, new) = (100 + number, number % 5, number * 3 % 5);
+        let process = 100 + number;
+        let old = number % 5;
+        let new = number * 3 % 5;
         let change = if number % 3 == 0 {
             format!("write {new}")
         } else {
             format!("cas [{old},{new}]")
         };
         event(&format!("{process} invoke {change}"));
+
         if number % 6 == 0 {
             event(&format!("{} invoke read null", number % 4));
             event(&format!("{} ok read {new}", number % 4));
         }
+
         event(&format!("{process} info {change}"));
     }
+
     end.split(';').for_each(event);
     let history = read_jsonl(text.as_bytes()).expect("the history is valid JSON Lines");
     let specification = Specification::new(ModelName::CasRegister, Value::Nil);
@@ -42,6 +48,7 @@ fn report(end: &str) -> Report {
     let case = specification
         .case(&history, operations)
         .expect("the model has these operations");
+
     // An exhaustive search would exceed this number of steps.
     judge(&case, &mut Budget::new(100_000, 1 << 30))
 }
@@ -50,6 +57,7 @@ fn report(end: &str) -> Report {
 fn impossible(end: &str) -> (Value, String) {
     let report = report(end);
     assert_eq!(report.verdict, Verdict::Invalid, "{end}");
+
     let first = report.first_impossible.expect("an operation is named");
     (
         first.value,
@@ -82,24 +90,30 @@ fn sets_with_repeated_adds_are_checked_without_search() {
                 r#"{{"process":{process},"type":"{kind}","f":"{f}","value":{value}}}"#
             );
         };
+
         for element in 0..30 {
             event(100 + element, "invoke", "add", &element.to_string());
             event(100 + element, "info", "add", &element.to_string());
         }
+
         event(1, "invoke", "add", "0");
         event(1, "ok", "add", "0");
+
         for read in reads {
             event(2, "invoke", "read", "null");
             event(2, "ok", "read", read);
         }
+
         let history = read_jsonl(text.as_bytes()).expect("the history is valid JSON Lines");
         let operations = history.operations().expect("each answer has an invocation");
         let specification = Specification::new(ModelName::Set, Value::Nil);
         let case = specification
             .case(&history, operations)
             .expect("the model has these operations");
+
         judge(&case, &mut Budget::new(10_000, 1 << 30)).verdict
     };
+
     assert_eq!(verdict(&["[0]", "[0,1]"]), Verdict::Valid);
     assert_eq!(verdict(&["[0,3]", "[0]"]), Verdict::Invalid);
     assert_eq!(verdict(&["[1]"]), Verdict::Invalid);
@@ -150,9 +164,14 @@ fn picture_includes_the_operation_named_in_the_reason() {
             );
         }
     };
+
     step(0, "write", "1");
     step(1, "write", "2");
-    (0..40).for_each(|_| step(3, "read", "2"));
+
+    for _ in 0..40 {
+        step(3, "read", "2");
+    }
+
     step(2, "read", "1");
     let history = read_jsonl(text.as_bytes()).expect("the history is valid JSON Lines");
     let operations = history.operations().expect("each answer has an invocation");
@@ -163,6 +182,7 @@ fn picture_includes_the_operation_named_in_the_reason() {
     let explanation = judge(&case, &mut Budget::new(100_000, 1 << 30))
         .explanation
         .expect("it is invalid");
+
     assert!(
         explanation
             .reason

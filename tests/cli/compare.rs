@@ -37,6 +37,7 @@ fn compare_prints_and_saves_the_faster_contestant() {
         ended.out
     );
     assert!(ended.closing().contains(&"results"));
+
     let results = "results/raft/contest";
     let files = [
         "compare.csv",
@@ -48,20 +49,24 @@ fn compare_prints_and_saves_the_faster_contestant() {
     let files = files.into_iter().chain(["outages.svg", "runs.csv"]);
     let files: Vec<String> = files.map(|name| format!("{results}/{name}")).collect();
     assert_eq!(folder.files("results"), files);
+
     let document: Value = serde_json::from_str(&folder.read(&files[2])).unwrap();
     assert_eq!(document["seeds"].as_array().unwrap().len(), 8);
+
     let names = document["contestants"]
         .as_array()
         .unwrap()
         .iter()
         .map(|one| one["name"].as_str().unwrap());
     assert_eq!(names.collect::<Vec<_>>(), ["raft", "slow"]);
+
     let mean = document["contrasts"]
         .as_array()
         .unwrap()
         .iter()
         .find(|one| one["measure"] == "latency_mean_ms");
     assert_eq!(mean.unwrap()["detected"], true);
+
     let page = folder.read(&files[1]);
     assert!(page.contains("<svg") && page.contains("Mean latency: raft ran "));
     assert_eq!(folder.read(&files[6]).lines().count(), 1 + 2 * 8);
@@ -91,6 +96,7 @@ fn compare_runs_a_scenario_with_other_protocols() {
         "scenarios/raft/calm.toml",
         "protocol = \"raft\"\nduration = \"1s\"\n[raft]\nreads = \"log\"\n",
     );
+
     let ended = folder
         .atropos("compare raft/calm --protocols raft,raft --seeds 0..5")
         .with(0);
@@ -101,6 +107,7 @@ fn compare_runs_a_scenario_with_other_protocols() {
         "{}",
         ended.out
     );
+
     let ended = folder
         .atropos("compare raft/calm --protocols raft,multi-pacos")
         .with(2);
@@ -109,6 +116,7 @@ fn compare_runs_a_scenario_with_other_protocols() {
         "{}",
         ended.err
     );
+
     let ended = folder.atropos("compare raft/calm").with(2);
     assert!(
         ended.err.contains("fewer than two contestants") && ended.err.contains("--protocols"),
@@ -133,14 +141,17 @@ fn commands_accept_a_single_contestant() {
         ended.err
     );
     folder.atropos("run raft/contest#slow --seed 3").with(0);
+
     let ended = folder.atropos("replay raft/contest#slow --seed 3").with(0);
     assert!(
         ended.out.contains("the same run") || ended.closing().contains(&"verdict"),
         "{}",
         ended.out
     );
+
     let ended = folder.atropos("run raft/contest#slov").with(2);
     assert!(ended.err.contains("did you mean `slow`?"), "{}", ended.err);
+
     // A sweep runs all contestants.
     let ended = folder
         .atropos("sweep scenarios/raft --seeds 0..3 --json")
@@ -164,6 +175,7 @@ fn regression_against_the_baseline_fails() {
         folder.0.join("before.json"),
     )
     .unwrap();
+
     let ended = folder
         .atropos("compare raft/contest --seeds 0..8 --baseline before.json")
         .with(0);
@@ -172,6 +184,7 @@ fn regression_against_the_baseline_fails() {
         "{}",
         ended.out
     );
+
     let slower =
         "compare raft/contest --seeds 0..8 --baseline before.json --set network.latency=2ms";
     let ended = folder.atropos(slower).with(1);
@@ -180,6 +193,7 @@ fn regression_against_the_baseline_fails() {
         "{}",
         ended.out
     );
+
     let verdict = ended
         .out
         .lines()
@@ -198,6 +212,7 @@ fn regression_against_the_baseline_fails() {
     );
     folder.atropos(&format!("{slower} --bound 10000%")).with(0);
     folder.write("broken.json", "{}");
+
     let ended = folder
         .atropos("compare raft/contest --baseline broken.json")
         .with(2);
@@ -230,10 +245,12 @@ fn failed_seeds_are_excluded_from_the_comparison() {
          target = \"leader\"\n\
          every = \"2s\"\n\
          for = \"1s\"\n";
+
     folder.write(
         "scenarios/raft/wrong.toml",
         format!("duration = \"10s\"\n{faults}{bug}"),
     );
+
     let ended = folder.atropos("compare raft/wrong --seeds 0..10").with(1);
     assert!(ended.out.contains("hasty failed in"), "{}", ended.out);
     assert!(
@@ -257,6 +274,7 @@ fn increasing_load_saturates_the_cluster() {
         "{}",
         ended.out
     );
+
     let rows = folder.read("results/raft/contest/load.csv");
     let served: Vec<f64> = rows
         .lines()

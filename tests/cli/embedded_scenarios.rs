@@ -37,16 +37,19 @@ fn shipped_scenarios_run_by_name_and_by_path() {
             "{named}: the README has the digest of this run"
         );
     }
+
     // This scenario needs further embedded files: its base and its latency matrix.
     folder
         .atropos("run raft/wide-area --set duration=11s")
         .with(0);
+
     let sweep = folder.atropos("sweep paxos --seeds 0..1 --json");
     assert!(
         sweep.out.lines().count() > 3,
         "a folder name selects all scenarios in it: {}",
         sweep.err
     );
+
     let missing = folder.atropos("run raft/leader-partitoin").with(2);
     assert!(
         missing
@@ -55,6 +58,7 @@ fn shipped_scenarios_run_by_name_and_by_path() {
         "{}",
         missing.err
     );
+
     let bare = folder.atropos("run leader-partition").with(2);
     assert!(
         bare.err
@@ -79,6 +83,7 @@ fn local_scenario_overrides_shipped_one() {
             .out
             .contains("raft/leader-partition  ")
     );
+
     let list: Value =
         serde_json::from_str(&folder.atropos("list scenarios --json").with(0).out).unwrap();
     let scenarios = list["scenarios"].as_array().unwrap();
@@ -100,10 +105,12 @@ fn local_scenarios_do_not_hide_shipped_ones() {
     for name in ["paxos", "raft"] {
         fs::create_dir_all(folder.0.join("scenarios").join(name)).unwrap();
     }
+
     let own = "protocol = \"paxos\"\nduration = \"4s\"\n";
     for name in ["paxos/mine", "paxos/steady", "raft/leader-partition"] {
         folder.write(&format!("scenarios/{name}.toml"), own);
     }
+
     let sweep = folder.atropos("sweep paxos --seeds 0..1 --json");
     let name = |line: &str| serde_json::from_str::<Value>(line).unwrap()["scenario"].to_string();
     let names: BTreeSet<String> = sweep.out.lines().map(name).collect();
@@ -116,6 +123,7 @@ fn local_scenarios_do_not_hide_shipped_ones() {
         "{names:?}"
     );
     assert!(names.contains("\"paxos/mine\""), "{names:?}");
+
     // The path of a folder selects only the files in this folder.
     assert_eq!(
         folder
@@ -125,8 +133,10 @@ fn local_scenarios_do_not_hide_shipped_ones() {
             .count(),
         2
     );
+
     // The shipped scenario `raft/wide-area` extends the shipped `raft/leader-partition`.
     folder.atropos("validate raft/wide-area").with(0);
+
     // A file named `scenarios` hides nothing.
     fs::remove_dir_all(folder.0.join("scenarios")).unwrap();
     folder.write("scenarios", "notes");
@@ -149,6 +159,7 @@ fn copied_scenario_has_same_digest() {
             fs::remove_file(folder.0.join(copy)).unwrap();
         }
     }
+
     folder.atropos("new --from raft/storm").with(0);
     let text = folder.read("storm.toml");
     let source = Source {

@@ -95,11 +95,13 @@ fn assert_tables_have_each_figure(folder: &Folder, results: &[Value]) {
     let sweep_rows = read_rows(folder, "swept/wiped/wc1/sweep.csv");
     let mut compare_rows = read_rows(folder, "compared/wiped/runs.csv");
     compare_rows.retain(|row| row["contestant"] == "wc1");
+
     for (seed, run) in results.iter().enumerate() {
         let mut leaves = Vec::new();
         for name in SHARED_OBJECTS {
             collect_leaves(format!("/{name}"), &run[name], &mut leaves);
         }
+
         assert!(leaves.len() > 45, "{leaves:?}");
 
         for (pointer, value) in leaves {
@@ -111,6 +113,7 @@ fn assert_tables_have_each_figure(folder: &Folder, results: &[Value]) {
                 );
             }
         }
+
         assert!(is_cell_equal(
             &compare_rows[seed]["lost_writes"],
             &run["losses"]["lost"]
@@ -134,6 +137,7 @@ fn run_sweep_merge_and_compare_report_equal_figures() {
     let swept = folder
         .atropos("sweep wiped.toml#wc1 --seeds 0..2 --out swept")
         .with(0);
+
     for shard in 0..2 {
         folder
             .atropos(&format!(
@@ -141,6 +145,7 @@ fn run_sweep_merge_and_compare_report_equal_figures() {
             ))
             .with(0);
     }
+
     let merged = folder.atropos("merge shards --out merged").with(0);
     let compared = folder
         .atropos("compare wiped.toml --seeds 0..2 --out compared")
@@ -158,16 +163,19 @@ fn run_sweep_merge_and_compare_report_equal_figures() {
             folder.read(&format!("swept/wiped/wc1/{name}"))
         );
     }
+
     let sweep = read_json(&folder, "swept/wiped/wc1/sweep.json");
     let contestants = &read_json(&folder, "compared/wiped/compare.json")["contestants"];
     for name in SHARED_OBJECTS {
         assert_eq!(contestants[0][name], sweep[name], "{name}");
     }
+
     let of_runs = |pointer| {
         results
             .each_ref()
             .map(|run| run.pointer(pointer).unwrap().as_f64().unwrap())
     };
+
     for pointer in [
         "/losses/lost",
         "/outages/writes/count",
@@ -181,6 +189,7 @@ fn run_sweep_merge_and_compare_report_equal_figures() {
             "{pointer}"
         );
     }
+
     for pointer in [
         "/outages/writes/longest_ms",
         "/protocol_counters/longest_shard_outage_ms",
@@ -197,6 +206,7 @@ fn run_sweep_merge_and_compare_report_equal_figures() {
             "maxima have no sum"
         );
     }
+
     assert_eq!(contestants[1]["losses"]["lost"]["total"], 0);
 
     // The texts have one count of lost writes, and close with it and the level.
@@ -227,6 +237,7 @@ fn run_sweep_merge_and_compare_report_equal_figures() {
         "{} of {} acknowledged writes lost, in 2 of 2 runs",
         losses["lost"]["total"], losses["acknowledged"]["total"]
     );
+
     for text in [&swept.out, &merged.out] {
         assert!(
             find_closing_sentence(text).starts_with(&format!(
@@ -239,6 +250,7 @@ fn run_sweep_merge_and_compare_report_equal_figures() {
             "{text}"
         );
     }
+
     assert!(
         compared.out.contains(&format!("\n  wc1: {total}; ")),
         "{}",
@@ -277,11 +289,13 @@ fn winner_of_a_comparison_is_named_with_its_losses() {
     let mut baseline = read_json(&folder, "results/wiped/compare.json");
     let contestant = baseline["contestants"][0].as_object_mut().unwrap();
     contestant.retain(|name, _| !SHARED_OBJECTS.contains(&name.as_str()));
+
     let mut measures = contestant["measures"].as_array_mut().unwrap().iter_mut();
     measures
         .find(|measure| measure["name"] == "lost_writes")
         .unwrap()["by_seed"] = json!([0, 0, 0, 0, 0]);
     folder.write("earlier.json", baseline.to_string());
+
     let out = folder
         .atropos("compare wiped.toml --seeds 0..1 --baseline earlier.json")
         .with(0)
@@ -355,6 +369,7 @@ fn comparison_has_the_events_of_protocols_that_report_them() {
         "calm.toml",
         "protocol = \"raft\"\nduration = \"500ms\"\nclients.cas = 0\n",
     );
+
     let out = folder
         .atropos("compare calm.toml --protocols raft,abd --seeds 0..1")
         .with(0)
@@ -394,6 +409,7 @@ fn convert_to_earlier_release(shard: &str) -> String {
         .split(',')
         .position(|name| name == "failure_kind")
         .unwrap();
+
     for line in &mut lines[heading..] {
         *line = line.split(',').take(columns).collect::<Vec<_>>().join(",");
     }
@@ -402,6 +418,7 @@ fn convert_to_earlier_release(shard: &str) -> String {
     for line in &lines {
         digest.write(line.as_bytes());
     }
+
     format!(
         "{}\nend,{},{digest}\n",
         lines.join("\n"),
@@ -413,11 +430,13 @@ fn convert_to_earlier_release(shard: &str) -> String {
 fn figures_that_old_shards_lack_are_not_reported() {
     let folder = Folder::new("old-shards");
     folder.write("calm.toml", "protocol = \"arangodb\"\nduration = \"4s\"\n");
+
     for shard in 0..2 {
         folder
             .atropos(&format!("sweep calm.toml --seeds 0..2 --shard {shard}/2"))
             .with(0);
     }
+
     let merge_with_old_shard = |shard: u32| {
         let path = format!("results/calm/shards/{shard}-of-2.shard");
         folder.write(&path, convert_to_earlier_release(&folder.read(&path)));
@@ -429,6 +448,7 @@ fn figures_that_old_shards_lack_are_not_reported() {
         out.contains("\nlosses (1 of 2 runs) ") && out.contains(" are not reported for 1 run "),
         "{out}"
     );
+
     let rows = read_rows(&folder, "results/calm/sweep.csv");
     for column in [
         "losses_lost",
@@ -447,6 +467,7 @@ fn figures_that_old_shards_lack_are_not_reported() {
             .any(|line| line.starts_with("losses ") && line.ends_with(" not reported")),
         "{out}"
     );
+
     let summary = read_json(&folder, "results/calm/sweep.json");
     assert!(
         summary["losses"].is_null() && summary["outages"].is_null(),
@@ -492,6 +513,7 @@ fn unreported_terms_and_bytes_are_not_shown_as_numbers() {
     outcome.counters.bytes_sent = 64 * outcome.counters.messages_sent;
     let (results, lines) = report(&scenario, &outcome);
     assert_eq!(results["not_reported"][2], "bytes_sent");
+
     for line in [
         "leader terms not reported",
         "bytes sent not reported",
@@ -499,6 +521,7 @@ fn unreported_terms_and_bytes_are_not_shown_as_numbers() {
     ] {
         assert!(lines.iter().any(|own| own == line), "{line}: {lines:#?}");
     }
+
     assert!(
         !lines.iter().any(|line| line.starts_with("elections")),
         "{lines:#?}"
@@ -529,11 +552,13 @@ fn lower_bound_of_losses_says_at_least() {
         results["losses"],
         json!({ "acknowledged": 90, "lost": 3, "dirty_reads": 1, "lower_bound": true })
     );
+
     let losses = "losses at least 3 of 90 acknowledged writes lost, at least 1 dirty read; ";
     assert!(
         lines.iter().any(|line| line.starts_with(losses)),
         "{lines:#?}"
     );
+
     let sentence = summarize_run(&outcome, None);
     assert!(
         sentence.starts_with("At least 3 of 90 acknowledged writes lost; the level"),
@@ -565,6 +590,7 @@ fn warnings_of_the_scenario_are_in_the_results() {
         column: 1,
         message,
     });
+
     let expected = json!([{ "path": "a.toml", "line": 2, "column": 1, "message": "no effect" }]);
     assert_eq!(report(&scenario, &outcome).0["warnings"], expected);
 }

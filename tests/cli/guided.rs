@@ -30,11 +30,13 @@ fn run_guided(name: &str, count: u64) -> (Scenario, Vec<Outcome>) {
         ..shipped::scenario(name, &[])
     };
     let mut guide = Guide::new(Seed(0));
+
     let next = |seed| {
         let outcome = run(&scenario, &guide.choose_run(Seed(seed)));
         guide.add_run(&outcome);
         outcome
     };
+
     let outcomes = (0..count).map(next).collect();
     (scenario, outcomes)
 }
@@ -64,18 +66,21 @@ fn forked_run_repeats_its_parent_up_to_the_rare_state() {
             registry::run(&scenario.with_forks(seed), seed.seed, &mut digests);
             digests.0
         };
+
         let children = outcomes
             .iter()
             .rev()
             .filter(|outcome| !outcome.forks.is_empty())
             .take(8);
         assert_eq!(children.clone().count(), 8, "{name}");
+
         for child in children {
             let (fork, earlier) = child.forks.split_last().unwrap();
             let parent = ForkedSeed::new(child.seed, earlier);
             let states = &outcomes[parent.last_seed().0 as usize].states;
             let state = states.iter().rfind(|state| state.at < fork.at).unwrap();
             assert_eq!(fork.at.since(state.at), SimDuration::from_ns(1));
+
             let [old, new] = [parent, child.forked_seed()].map(|seed| list_digests(&seed));
             let equal = old
                 .iter()
@@ -88,6 +93,7 @@ fn forked_run_repeats_its_parent_up_to_the_rare_state() {
                 child.forked_seed()
             );
         }
+
         let failure = outcomes
             .iter()
             .find_map(|outcome| Some((outcome.forked_seed(), outcome.violation()?)));
@@ -128,6 +134,7 @@ fn forks_of_a_scenario_apply_only_to_its_seed() {
     assert_ne!(digest(&forked, 1), digest(&plain, 1));
     assert_eq!(digest(&forked, 2), digest(&plain, 2));
     assert_eq!(run(&forked, &Seed(1).into()).digest, digest(&plain, 1));
+
     let late = ForkedSeed::new(
         Seed(1),
         &[Fork {
@@ -150,6 +157,7 @@ fn fork_keeps_the_faults_and_settings_of_the_file() {
             &"1+2@1s".parse().unwrap(),
         )
     };
+
     assert!(outcome("").ended < time(10_000));
     assert!(
         outcome("faults = [{ kind = 'pause', target = 0, at = '10s', for = '1s' }]").ended
@@ -178,9 +186,12 @@ fn guided_sweep_does_not_depend_on_threads() {
             "{}",
             sweep.out
         );
+
         folder.read(&format!("out-{threads}/bug/sweep.csv"))
     });
+
     assert_eq!(tables[0], tables[1]);
+
     let last_seeds = tables[0].lines().skip(1).map(|row| {
         row.split(',')
             .next()
@@ -200,14 +211,17 @@ fn failure_with_forks_is_saved_and_replayed() {
     folder
         .atropos("sweep bug.toml --guided --seeds 0..300")
         .with(1);
+
     let saved = folder.read("regressions/bug.seeds");
     let line = saved
         .lines()
         .find(|line| line.starts_with("0x") && line.contains('@'))
         .expect(&saved);
+
     let [seed, check, digest, ..] = line.split_whitespace().collect::<Vec<_>>()[..] else {
         panic!("{line}")
     };
+
     let exported = format!("run results/bug/{seed}/scenario.toml");
     for command in [
         format!("replay bug.toml --seed {seed}"),
@@ -220,6 +234,7 @@ fn failure_with_forks_is_saved_and_replayed() {
             "{command}: {json}"
         );
     }
+
     let sweep = folder.atropos("sweep bug.toml --seeds 0..1 --json").with(1);
     assert!(
         sweep
@@ -238,13 +253,16 @@ fn guided_shards_give_the_table_of_one_sweep() {
         "tiny.toml",
         "protocol = 'abd'\nnodes = 1\nduration = '70ms'\nclients = { count = 1, think = '2ms' }",
     );
+
     let sweep = format!("sweep tiny.toml --guided --seeds 5..{}", Guide::BATCH + 205);
     folder.atropos(&format!("{sweep} --out whole")).with(0);
+
     for shard in 0..2 {
         folder
             .atropos(&format!("{sweep} --shard {shard}/2 --out shards"))
             .with(0);
     }
+
     folder.atropos("merge shards --out merged").with(0);
     let table = folder.read("whole/tiny/sweep.csv");
     assert!(table.lines().rev().take(100).any(|row| row.contains('@')));
@@ -253,6 +271,7 @@ fn guided_shards_give_the_table_of_one_sweep() {
         folder.read("whole/tiny/sweep.json"),
         folder.read("merged/tiny/sweep.json")
     );
+
     let too_many = folder.atropos(&format!("{sweep} --shard 0/3")).with(2);
     assert!(
         too_many.err.contains("3 shards need at least 40001 seeds"),
@@ -274,6 +293,7 @@ fn run_stops_only_after_the_cluster_has_recovered() {
             &Seed(1).into(),
         )
     };
+
     let recovered = outcome("");
     assert!(recovered.verdict == Verdict::Valid && recovered.was_liveness_checked());
     assert!(
@@ -281,6 +301,7 @@ fn run_stops_only_after_the_cluster_has_recovered() {
         "{}",
         recovered.ended
     );
+
     // With equal timeouts and latencies, every election has a split vote.
     let stuck =
         outcome("bugs = ['raft/fixed-timeout']\nnetwork.latency = '1ms'\ndisk.sync = '1ms'");
@@ -288,6 +309,7 @@ fn run_stops_only_after_the_cluster_has_recovered() {
         (stuck.violation().map(|check| check.name), stuck.ended),
         (Some("liveness"), time(20_000))
     );
+
     let without_quorum = outcome("[[faults]]\nkind = 'replace'\ntarget = [0, 1, 2]\nat = '1.5s'");
     assert!(!without_quorum.was_liveness_checked() && without_quorum.ended < time(3_000));
     assert_eq!(outcome("clients.until = '15s'").ended, time(20_000));
@@ -302,10 +324,8 @@ fn clients_skip_operations_only_while_the_cluster_is_calm() {
     let share = |faults: &str| {
         operations(&format!("{faults}\nclients.calm_share = 0.1")) / operations(faults)
     };
-    let (calm, disturbed) = (
-        share(""),
-        share("faults = [{ kind = 'crash', target = 4, at = '1ms' }]"),
-    );
+    let calm = share("");
+    let disturbed = share("faults = [{ kind = 'crash', target = 4, at = '1ms' }]");
     assert!(
         (0.1..0.2).contains(&calm) && disturbed == 1.0,
         "{calm} {disturbed}"
@@ -326,17 +346,17 @@ fn every_setting_meets_every_compatible_fault() {
             .filter(|kind| swarm.may_select_fault_kind(kind))
             .collect();
         let mut pairs: BTreeMap<(&str, String, &str), u64> = BTreeMap::new();
+
         for seed in (0..1_000).map(Seed) {
-            let (drawn, selected) = (
-                create_scenario_for_seed(&scenario, seed),
-                swarm.select_fault_kinds(seed),
-            );
+            let drawn = create_scenario_for_seed(&scenario, seed);
+            let selected = swarm.select_fault_kinds(seed);
             let is_varied = |key: &str| {
                 swarm
                     .variations
                     .iter()
                     .any(|variation| variation.key == key)
             };
+
             for (key, value) in drawn
                 .protocol_settings
                 .iter()
@@ -348,6 +368,7 @@ fn every_setting_meets_every_compatible_fault() {
                 }
             }
         }
+
         let restricts = |key: &str, kind: &str| {
             let variations = swarm
                 .variations
@@ -357,6 +378,7 @@ fn every_setting_meets_every_compatible_fault() {
                 .flat_map(|one| [one.unless, one.requiring_faults, one.excluded_faults])
                 .any(|all| all.contains(&kind))
         };
+
         pairs.retain(|(key, _, kind), count| *count > 0 || !restricts(key, kind));
         let mut rarest: Vec<_> = pairs.iter().map(|(pair, count)| (*count, pair)).collect();
         rarest.sort();
@@ -367,6 +389,7 @@ fn every_setting_meets_every_compatible_fault() {
             &rarest[..4]
         );
         assert!(rarest[0].0 >= 3, "{protocol}: {:?}", rarest[0]);
+
         for kind in ["drift_clock", "slow_link", "partition"]
             .into_iter()
             .filter(|_| protocol.ends_with("raft") || protocol == "multi-paxos")

@@ -26,6 +26,7 @@ fn queue_is_an_alias_of_unordered_queue() {
          1\t:ok\t:dequeue\t2\n\
          1\t:invoke\t:drain\tnil\n\
          1\t:ok\t:drain\t[1]\n";
+
     folder.write("queue.txt", log);
     assert!(
         folder
@@ -64,6 +65,7 @@ fn only_the_owner_may_release_an_owned_mutex() {
     let line = |(process, kind, f)| {
         format!("{{:process {process}, :type :{kind}, :f :{f}, :value nil}}\n")
     };
+
     folder.write("lock.edn", events.map(line).concat());
     folder.atropos("check lock.edn --model mutex").with(0);
     let ended = folder.atropos("check lock.edn --model owned-mutex").with(1);
@@ -85,6 +87,7 @@ fn export_converts_between_edn_and_jsonl() {
         .atropos("export jepsen.edn --to jsonl --independent")
         .with(0);
     assert_eq!((lines.out.as_str(), lines.err.as_str()), (JSONL, ""));
+
     let ended = folder
         .atropos("export jepsen.edn --to jsonl --independent -o out.jsonl")
         .with(0);
@@ -93,6 +96,7 @@ fn export_converts_between_edn_and_jsonl() {
         "out.jsonl is written: 2 events of jepsen.edn as jsonl\n"
     );
     assert_eq!(folder.read("out.jsonl"), JSONL);
+
     // Input and output can be the same file.
     assert_eq!(
         folder
@@ -131,6 +135,7 @@ fn histories_with_old_mac_line_ends_are_read() {
         let text = fs::read_to_string(histories.join(name)).unwrap();
         assert_eq!(export(&text.replace('\n', "\r")), export(&text), "{name}");
     }
+
     folder.write("damaged.jsonl", format!("{JSONL}x\n").replace('\n', "\r"));
     let ended = folder.atropos("check damaged.jsonl").with(2);
     assert!(
@@ -161,6 +166,7 @@ fn export_reads_stdin_and_writes_to_devices() {
         Ended::new(child.wait_with_output().unwrap()).with(0).out,
         WRITTEN_EDN
     );
+
     if cfg!(unix) {
         folder.write("a.jsonl", JSONL);
         folder
@@ -175,6 +181,7 @@ fn failed_export_keeps_the_existing_output_file() {
     folder.write("cut.edn", &EDN[..EDN.len() - 3]);
     folder.write("there.edn", WRITTEN_EDN);
     folder.write("plain.edn", WRITTEN_EDN.replace(":key 7,", ""));
+
     let cases = [
         (
             "export cut.edn --to edn -o there.edn",
@@ -211,6 +218,7 @@ fn failed_export_keeps_the_existing_output_file() {
             "error: there.edn:1:2: expected a string, found `:`",
         ),
     ];
+
     for (arguments, expected) in cases {
         let ended = folder.atropos(arguments).with(2);
         assert!(
@@ -219,6 +227,7 @@ fn failed_export_keeps_the_existing_output_file() {
             ended.err
         );
     }
+
     assert_eq!(folder.read("there.edn"), WRITTEN_EDN);
     assert_eq!(folder.files(""), ["cut.edn", "plain.edn", "there.edn"]);
 }
@@ -234,6 +243,7 @@ const TWO_KEYS: &str = "\
 fn edn_export_of_several_keys_needs_a_key_or_a_folder() {
     let folder = Folder::new("keys");
     folder.write("keys.jsonl", TWO_KEYS);
+
     for output in ["", "-o out.edn"] {
         let failed = folder
             .atropos(&format!("export keys.jsonl --to edn {output}"))
@@ -251,10 +261,12 @@ fn edn_export_of_several_keys_needs_a_key_or_a_folder() {
             failed.err
         );
     }
+
     folder.write("spaces.jsonl", TWO_KEYS.replace("\"x\"", "\"x y\""));
     let failed = folder.atropos("export spaces.jsonl --to edn").with(2);
     assert!(failed.err.contains("`--key 'x y'`"), "{}", failed.err);
     fs::remove_file(folder.0.join("spaces.jsonl")).unwrap();
+
     // The completion of `x` also has the key, although the source omits it.
     let [x, seven] = ["\"x\", :value 1", "7, :value 2"].map(|rest| {
         let process = u64::from(rest.starts_with('7'));
@@ -277,6 +289,7 @@ fn edn_export_of_several_keys_needs_a_key_or_a_folder() {
             .out,
         seven
     );
+
     let failed = folder.atropos("export keys.jsonl --to edn --key y").with(2);
     assert!(
         failed
@@ -295,6 +308,7 @@ fn edn_export_of_several_keys_needs_a_key_or_a_folder() {
         (folder.read("out/x.edn"), folder.read("out/7.edn")),
         (x, seven)
     );
+
     // An existing folder needs no trailing slash.
     folder
         .atropos("export keys.jsonl --to jsonl -o out")
@@ -310,6 +324,7 @@ fn edn_export_of_several_keys_needs_a_key_or_a_folder() {
         ]
     );
     folder.atropos("check out/x.edn").with(0);
+
     // A JSON Lines file can hold several keys.
     folder.atropos("export keys.jsonl --to jsonl").with(0);
 }
@@ -343,6 +358,7 @@ fn contradictory_events_are_reported_with_their_position() {
     };
     let log: Write =
         |process, kind, f| format!("INFO  jepsen.util - {process}\t:{kind}\t:{f}\tnil");
+
     let formats = [
         ("jsonl", json, "", "\n  ", ""),
         ("elle-json", json, "[", ", ", "]"),
@@ -353,6 +369,7 @@ fn contradictory_events_are_reported_with_their_position() {
         ("porcupine", edn, "", " ", "\n"),
         ("jepsen-log", log, "", "\r\n", "\n"),
     ]);
+
     let folder = Folder::new("contradictions");
     for (format, write, open, between, close) in formats {
         let first = write(7, "invoke", "get");
@@ -374,22 +391,23 @@ fn contradictory_events_are_reported_with_their_position() {
                 "the model `kv` has no `gett`: expected one of ",
             ),
         ];
+
         for (event, message) in cases {
             let before = format!("{open}{first}{between}");
             folder.write("history", format!("{before}{event}{close}"));
+
             // The position of an event in a log is that of its process.
             let logged = event
                 .find(|c: char| c.is_ascii_digit())
                 .filter(|_| format == "jepsen-log");
-            let (line, start) = (
-                before.lines().count() + usize::from(before.ends_with('\n')),
-                before.rfind('\n'),
-            );
+            let line = before.lines().count() + usize::from(before.ends_with('\n'));
+            let start = before.rfind('\n');
             let column =
                 before.len() - start.map_or(0, |start| start + 1) + logged.unwrap_or(0) + 1;
             let ended = folder
                 .atropos(&format!("check history --model kv --format {format}"))
                 .with(2);
+
             let expected = format!("error: history:{line}:{column}: {message}");
             assert!(
                 ended.err.starts_with(&expected),

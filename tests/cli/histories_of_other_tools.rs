@@ -58,13 +58,16 @@ fn lines(events: &str) -> String {
         } else {
             format!(",\"time\":{time}")
         };
+
         let [process, kind, f, value] = fields[..] else {
             panic!("{event}")
         };
+
         format!(
             "{{\"process\":{process},\"type\":\"{kind}\",\"f\":\"{f}\",\"value\":{value}{time}}}\n"
         )
     };
+
     events.split(';').map(line).collect()
 }
 
@@ -206,6 +209,7 @@ fn error_values_of_failed_operations_are_not_parsed() {
         );
         check(vec![row("error.edn", content, &[("", 0, &["1 info"])])]);
     }
+
     let json = "[{\"process\":0,\"type\":\"invoke\",\"f\":\"write\",\"value\":2,\"time\":-1},\n\
         {\"process\":0,\"value\":5.5,\"type\":\"fail\",\"f\":\"write\",\"time\":1e400}]";
     check(vec![row("error.json", json, &[("", 3, &["1 fail"])])]);
@@ -242,6 +246,7 @@ fn initial_value_is_not_suggested_for_a_failed_write() {
              :ok :f :read :value 7}}"
         )
     };
+
     let failed_write =
         "{:process 0 :type :invoke :f :write :value 7} {:process 0 :type :fail :f :write :value 7}";
     let folder = Folder::new("proposed");
@@ -333,6 +338,7 @@ fn long_values_are_truncated_in_text_but_not_json() {
     ));
     let folder = Folder::new("long");
     folder.write("long.jsonl", stale);
+
     for options in [
         "",
         "--level causal",
@@ -350,6 +356,7 @@ fn long_values_are_truncated_in_text_but_not_json() {
             checked.out.len()
         );
     }
+
     let json = folder.atropos("check long.jsonl --json").with(1).out;
     let json: serde_json::Value = serde_json::from_str(&json).unwrap();
     assert_eq!(
@@ -369,9 +376,11 @@ fn utf16_and_byte_order_marks_are_decoded() {
             .flat_map(bytes)
             .collect()
     };
+
     folder.write("little.jsonl", utf16(u16::to_le_bytes));
     folder.write("big.jsonl", utf16(u16::to_be_bytes));
     folder.write("mark.jsonl", format!("\u{feff}{text}"));
+
     for file in ["little", "big", "mark"] {
         let output = folder.atropos(&format!("check {file}.jsonl")).with(1).out;
         assert!(
@@ -379,6 +388,7 @@ fn utf16_and_byte_order_marks_are_decoded() {
             "{file}: {output}"
         );
     }
+
     let cut = utf16(u16::to_le_bytes);
     folder.write("cut.jsonl", &cut[..cut.len() - 1]);
     assert!(
@@ -406,6 +416,7 @@ fn timestamps_in_fractional_seconds_keep_their_order() {
         .iter()
         .map(|(event, hundredths)| second(event, *hundredths))
         .collect();
+
     check(vec![row(
         "seconds.jsonl",
         lines(&events.join("; ")),
@@ -447,6 +458,7 @@ fn error_messages_truncate_long_values() {
         lines(&format!("0 invoke read 1; 0 ok {long} 1")),
     );
     folder.write("argument.jsonl", lines(&format!("0 invoke add \"{long}\"")));
+
     for arguments in [
         "function.jsonl",
         "return.jsonl",

@@ -34,8 +34,10 @@ fn edn(operations: &str) -> String {
         let event = |kind: &str, value| {
             format!("{{:process {process} :type :{kind} :f :{f} :value {value}}}\n")
         };
+
         event("invoke", input) + &event(kind.trim(), output)
     };
+
     operations.split(';').enumerate().map(convert).collect()
 }
 
@@ -63,6 +65,7 @@ fn history_without_a_success_is_unknown() {
             "{options}"
         );
     }
+
     check(&edn("enqueue 1 info 1"), "--model fifo-queue", 3);
 }
 
@@ -174,6 +177,7 @@ fn final_reads_of_a_counter_contain_all_adds() {
             "add 4 ok 4; add -3 ok -3; add 10 info 10; {reads}"
         ))
     };
+
     for (reads, code, lost, unexpected) in [
         ("read nil ok 0; read nil ok 1 :final? true", 0, 0, 0),
         ("read nil ok 0; read nil ok 11", 0, 0, 0),

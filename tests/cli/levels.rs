@@ -15,6 +15,7 @@ fn history(operations: &[(u64, &str, &str, &str)]) -> String {
             "{{\"process\":{process},\"type\":\"{kind}\",\"f\":\"{f}\",\"key\":\"{key}\",\"value\":{value},\"time\":{time}}}\n"
         )
     };
+
     let both = |(place, operation)| {
         event(operation, "invoke", 2 * place) + &event(operation, "ok", 2 * place + 1)
     };
@@ -49,6 +50,7 @@ fn json(folder: &Folder, command: &str, code: i32) -> Value {
 fn check_supports_every_consistency_level() {
     let folder = Folder::new("levels");
     folder.write("back.jsonl", non_monotonic_reads());
+
     for (level, code) in [
         ("linearizable", 1),
         ("sequential", 1),
@@ -64,6 +66,7 @@ fn check_supports_every_consistency_level() {
             .atropos(&format!("check back.jsonl --level {level}"))
             .with(code);
     }
+
     let output = folder
         .atropos("check back.jsonl --level monotonic-reads")
         .with(1);
@@ -74,12 +77,14 @@ fn check_supports_every_consistency_level() {
         "{}",
         output.out
     );
+
     let output = folder.atropos("check back.jsonl --level causall").with(2);
     assert!(
         output.err.contains("did you mean `causal`?"),
         "{}",
         output.err
     );
+
     let found = json(&folder, "check back.jsonl --level causal", 1);
     assert_eq!(
         (&found["level"], &found["violations"]),
@@ -95,6 +100,7 @@ fn summary_line_agrees_with_the_verdict() {
     let write = (0, "write", "x", "1");
     folder.write("write.jsonl", history(&[write]));
     folder.write("unwritten.jsonl", history(&[write, (1, "read", "x", "7")]));
+
     for (arguments, code, line) in [
         (
             "write.jsonl",
@@ -143,6 +149,7 @@ fn summary_line_agrees_with_the_verdict() {
 fn list_says_which_levels_check_rejects() {
     let folder = Folder::new("listed-levels");
     folder.write("back.jsonl", non_monotonic_reads());
+
     for level in json(&folder, "list levels", 0)["levels"]
         .as_array()
         .unwrap()
@@ -168,6 +175,7 @@ fn strongest_option_reports_levels_and_counterexample() {
     ];
     folder.write("stale.jsonl", history(&stale));
     folder.write("empty.jsonl", "");
+
     let found = json(&folder, "check back.jsonl --strongest", 0);
     assert_eq!(
         found["strongest"],
@@ -175,18 +183,22 @@ fn strongest_option_reports_levels_and_counterexample() {
     );
     assert_eq!(found["witness"]["level"], "monotonic-writes");
     assert_eq!(found["levels"].as_array().unwrap().len(), 9);
+
     let found = json(&folder, "check stale.jsonl --strongest", 0);
     assert_eq!(found["strongest"], serde_json::json!(["sequential"]));
+
     let story = found["witness"]["examples"][0]["story"].as_str().unwrap();
     assert!(
         story.starts_with("no legal order explains read 1 by process 1"),
         "{story}"
     );
+
     // The check of linearizability stops at the first stale read.
     folder.write(
         "twice.jsonl",
         history(&[stale[0], stale[1], stale[2], stale[2], stale[3]]),
     );
+
     let text = folder.atropos("check twice.jsonl --strongest").with(0).out;
     assert!(
         text.contains("\nat least 1 operation violates it\n"),
@@ -196,9 +208,11 @@ fn strongest_option_reports_levels_and_counterexample() {
         text.contains("  linearizable         invalid    at least 1\n"),
         "{text}"
     );
+
     let text = folder.atropos("check back.jsonl --strongest").with(0).out;
     assert!(text.contains("\n1 operation violates it\n"), "{text}");
     folder.atropos("check empty.jsonl --strongest").with(3);
+
     let late = folder
         .atropos("check back.jsonl --strongest --timeout 0")
         .out;
@@ -220,25 +234,30 @@ fn check_reports_stale_reads_and_lost_writes() {
     ];
     folder.write("lost.jsonl", history(&lost));
     folder.write("back.jsonl", non_monotonic_reads());
+
     let found = json(&folder, "check lost.jsonl --durability --staleness", 1);
     assert_eq!(found["durability"]["lost"][0]["value"], 2);
     assert_eq!(found["staleness"]["stale"], 2);
     assert_eq!(found["staleness"]["k_most"], 2);
+
     let output = folder.atropos("check lost.jsonl --durability").with(1);
     assert!(
         output.out.contains("lost                1"),
         "{}",
         output.out
     );
+
     let output = folder.atropos("check back.jsonl --staleness").with(0);
     let verdict = "verdict  valid (linearizability not checked, 1 stale read measured)\n";
     assert!(output.out.ends_with(verdict), "{}", output.out);
+
     let output = folder.atropos("check lost.jsonl --staleness").with(0);
     assert!(
         output.out.ends_with(", 2 stale reads measured)\n"),
         "{}",
         output.out
     );
+
     let output = folder
         .atropos("check back.jsonl --durability --model counter")
         .with(2);
@@ -256,6 +275,7 @@ fn staleness_and_durability_do_not_imply_linearizability() {
     ];
     folder.write("stale.jsonl", history(&stale));
     folder.atropos("check stale.jsonl").with(1);
+
     let note = "linearizability was not checked; add --level linearizable";
     for option in ["--staleness", "--durability"] {
         let output = folder
@@ -267,6 +287,7 @@ fn staleness_and_durability_do_not_imply_linearizability() {
             json(&folder, &format!("check stale.jsonl {option}"), 0)["remarks"][0],
             note
         );
+
         let quiet = folder
             .atropos(&format!("check stale.jsonl {option} --quiet"))
             .with(0)
@@ -275,6 +296,7 @@ fn staleness_and_durability_do_not_imply_linearizability() {
             quiet.starts_with("verdict  valid (linearizability not checked"),
             "{quiet}"
         );
+
         let checked = folder
             .atropos(&format!("check stale.jsonl {option} --level linearizable"))
             .with(1)

@@ -58,7 +58,9 @@ fn raft_loses_no_writes_and_is_out_for_one_election() {
             failed_seen,
             ..
         } = losses(&outcome);
+
         assert_eq!((lost, dirty_reads, resurrected, failed_seen), (0, 0, 0, 0));
+
         let ReadStaleness {
             reads,
             stale,
@@ -75,11 +77,14 @@ fn raft_loses_no_writes_and_is_out_for_one_election() {
             acknowledged > 300 && reads > 300,
             "{acknowledged} writes, {reads} reads"
         );
+
         let election = outcome.election.unwrap();
         assert!(election.after_crash);
+
         // Operations in flight at the crash can still complete, and clients look for the new leader
         // every 200 ms.
-        let (elected, slack) = (election.elected.unwrap(), SimDuration::from_ms(20));
+        let elected = election.elected.unwrap();
+        let slack = SimDuration::from_ms(20);
         let Outage {
             total,
             writes,
@@ -92,6 +97,7 @@ fn raft_loses_no_writes_and_is_out_for_one_election() {
         assert!(writes.unwrap() >= total && reads.unwrap() >= total);
         longest = longest.max(total);
     }
+
     let without_crash = outage(&run(
         &format!(
             "{}{MEASURE}",
@@ -111,7 +117,8 @@ fn measures_do_not_change_the_run() {
         CRASH,
         include_str!("../../scenarios/bugs/raft/reads-unconfirmed.toml"),
     ] {
-        let (plain, measured) = (run(scenario, 0), run(&format!("{scenario}{MEASURE}"), 0));
+        let plain = run(scenario, 0);
+        let measured = run(&format!("{scenario}{MEASURE}"), 0);
         assert_eq!(
             (plain.digest, plain.verdict),
             (measured.digest, measured.verdict)
@@ -149,10 +156,12 @@ fn staleness_counts_stale_reads_of_a_deposed_leader() {
         versions_behind,
         delta,
     } = lags(&outcome);
+
     assert!(
         outcome.verdict == Verdict::Invalid && stale > 10 && stale < reads / 10,
         "{stale} of {reads}"
     );
+
     // Each partition lasts 600 ms.
     let ms = SimDuration::from_ms;
     assert!(time_behind > Some(ms(100)) && time_behind < Some(ms(700)) && versions_behind > 1);
@@ -175,8 +184,10 @@ fn unavailable_measures_state_the_reason() {
                 .outage
                 .map(|measured| (measured.found.is_some(), measured.note)),
         ];
+
         notes.map(|note| note.expect("the measure was requested"))
     };
+
     // A violation ends the first run, and `[limits]` the second.
     let scenario = include_str!("../../scenarios/bugs/raft/truncates-always.toml");
     let limited = format!("{CRASH}[limits]\nevents = 4000\n");
@@ -192,12 +203,14 @@ fn unavailable_measures_state_the_reason() {
             );
         }
     }
+
     // The model `consensus` has no registers, but its outage can be measured.
     let paxos = run(
         &format!("protocol = \"paxos\"\nduration = \"4s\"\n{MEASURE}"),
         1,
     );
     let [durability, staleness, outage] = reasons(&paxos);
+
     for (is_taken, note) in [durability, staleness] {
         let note = note.unwrap();
         assert!(
@@ -205,7 +218,9 @@ fn unavailable_measures_state_the_reason() {
             "{note}"
         );
     }
+
     assert_eq!(outage, (true, None));
+
     // A workload without reads, and one without clients.
     let write_only = CRASH.replace("[clients]\n", "[clients]\nreads = 0\ncas = 0\n");
     let outcome = run(&format!("{write_only}{MEASURE}"), 1);
@@ -219,8 +234,10 @@ fn unavailable_measures_state_the_reason() {
         staleness,
         (false, Some("no read has a known result".to_owned()))
     );
+
     let Outage { writes, reads, .. } = self::outage(&outcome);
     assert!(writes.is_some() && reads.is_none());
+
     let idle = CRASH.replace("[clients]\n", "[clients]\ncount = 0\n");
     let [_, _, outage] = reasons(&run(&format!("{idle}{MEASURE}"), 1));
     assert_eq!(outage, (false, Some("no operation completed".to_owned())));
@@ -244,18 +261,21 @@ fn measures_agree_in_csv_json_summary_and_merge() {
         "late.toml",
         format!("{scenario}\n[limits]\nevents = 9470\n{MEASURE}"),
     );
+
     let summary_of = |out: &str| {
         let from = out
             .find("durability (data from ")
             .expect("the measure was requested");
         out[from..].split("\n\n").next().unwrap().to_owned()
     };
+
     let one = folder.atropos("sweep late.toml --seeds 0..40 --threads 2");
     let text = summary_of(&one.out);
     let table = sweep_table(&folder);
     let files =
         ["sweep.csv", "sweep.json"].map(|name| folder.read(&format!("results/late/{name}")));
     let json: Value = serde_json::from_str(&files[1]).unwrap();
+
     let column = |name: &str| -> Vec<Option<u64>> {
         let place = table[0].iter().position(|column| column == name).unwrap();
         let cell = |row: &csv::StringRecord| match &row[place] {
@@ -264,29 +284,33 @@ fn measures_agree_in_csv_json_summary_and_merge() {
         };
         table[1..].iter().map(cell).collect()
     };
+
     let stale = column("stale_reads");
     let known: Vec<u64> = stale.iter().flatten().copied().collect();
     assert!(
         known.len() < 40 && known.len() > 5,
         "some are cut short: {stale:?}"
     );
-    let (runs, total) = (
-        known.iter().filter(|&&stale| stale > 0).count(),
-        known.iter().sum::<u64>(),
-    );
+
+    let runs = known.iter().filter(|&&stale| stale > 0).count();
+    let total = known.iter().sum::<u64>();
     assert!(runs > 0);
+
     let entry = &json["measures"]["staleness"]["stale"];
     assert_eq!(
         (&entry["known"], &entry["runs"], &entry["total"]),
         (&known.len().into(), &runs.into(), &total.into())
     );
+
     let outages = column("outage_ns");
     assert_eq!(outages.iter().flatten().count(), known.len());
+
     let longest = outages.iter().flatten().max().unwrap();
     assert_eq!(
         json["measures"]["outage"]["total_ms"]["max"],
         *longest as f64 / 1e6
     );
+
     let line = text
         .lines()
         .find(|line| line.starts_with("  stale reads"))
@@ -297,11 +321,13 @@ fn measures_agree_in_csv_json_summary_and_merge() {
         (&*runs.to_string(), &*total.to_string()),
         "{text}"
     );
+
     // Merged shards produce identical files.
     fs::remove_dir_all(folder.0.join("results")).unwrap();
     for shard in [2, 0, 1] {
         folder.atropos(&format!("sweep late.toml --seeds 0..40 --shard {shard}/3"));
     }
+
     let merged = folder.atropos("merge results");
     assert_eq!(summary_of(&merged.out), text);
     assert_eq!(
@@ -316,11 +342,14 @@ fn measures_are_reported_only_on_request() {
     folder.write("late.toml", CRASH);
     let run = folder.atropos("run late.toml").with(0);
     assert!(!run.out.contains("measures"), "{}", run.out);
+
     let results: Value =
         serde_json::from_str(&folder.read("results/late/0x0/results.json")).unwrap();
     assert!(results.get("measures").is_none());
+
     let sweep = folder.atropos("sweep late.toml --seeds 0..3").with(0);
     assert!(!sweep.out.contains("(data from "), "{}", sweep.out);
+
     let table = sweep_table(&folder);
     let first = table[0]
         .iter()
@@ -331,8 +360,10 @@ fn measures_are_reported_only_on_request() {
             .iter()
             .all(|row| row.iter().skip(first).take(14).all(str::is_empty))
     );
+
     let summary: Value = serde_json::from_str(&folder.read("results/late/sweep.json")).unwrap();
     assert!(summary.get("measures").is_none());
+
     // With one requested measure, only that one is reported.
     let run = folder
         .atropos("run late.toml --set check.measure=[\"outage\"] --json")

@@ -47,6 +47,7 @@ network.loss: a key
   [network]
   loss = 0.05
 ";
+
     assert_eq!(run_ok(&folder, "explain network.loss"), expected);
     for (name, words) in [
         ("nodes", "nodes: a key"),
@@ -81,6 +82,7 @@ network.loss: a key
         let longest = text.lines().map(|line| line.chars().count()).max();
         assert!(longest <= Some(100), "{name}: {text}");
     }
+
     // The description contains the default.
     for name in ["clients.arrivals", "swarm.settings", "raft.voters"] {
         let text = run_ok(&folder, &format!("explain {name}"));
@@ -102,6 +104,7 @@ fn explain_without_a_name_lists_all_keys() {
     ] {
         assert!(text.contains(line), "{line}: {text}");
     }
+
     assert!(
         text.lines().all(|line| line.chars().count() <= 100),
         "{text}"
@@ -116,6 +119,7 @@ fn explain_suggests_the_nearest_name() {
         err.starts_with("error: unknown name `network.los`; did you mean `network.loss`?\n"),
         "{err}"
     );
+
     let err = run_rejected(&folder, "explain xyzzy-plugh-plover");
     assert!(
         !err.contains("did you mean") && err.contains("atropos list"),
@@ -130,6 +134,7 @@ fn list_prints_all_names_and_marks_invalid_scenarios() {
         run_ok(&folder, "list scenarios").contains("\n  raft/leader-partition "),
         "built-in scenarios are listed"
     );
+
     let write = |name: &str, text: &str| folder.write(&format!("scenarios/{name}"), text);
     write(
         "raft/good.toml",
@@ -138,6 +143,7 @@ fn list_prints_all_names_and_marks_invalid_scenarios() {
     write("bad.toml", "protocol = \"raft\"\nnodes = 0\nseed = -1\n");
     write("layered.toml", "extends = \"raft/good.toml\"\n");
     write("notes.txt", "no scenario");
+
     let text = run_ok(&folder, "list");
     for heading in [
         "scenarios",
@@ -155,6 +161,7 @@ fn list_prints_all_names_and_marks_invalid_scenarios() {
         let alone = run_ok(&folder, &format!("list {heading}"));
         assert!(text.contains(&alone), "{heading}: {alone}");
     }
+
     let line = |name: &str| {
         let lines = text
             .lines()
@@ -166,13 +173,16 @@ fn list_prints_all_names_and_marks_invalid_scenarios() {
             .unwrap()
             .to_owned()
     };
+
     assert_eq!([line("raft/good"), line("layered")], ["It is good."; 2]);
     assert!(
         line("bad").starts_with("invalid: line 2: ") && line("bad").contains("and 1 more"),
         "{text}"
     );
+
     let json: Value = serde_json::from_str(&run_ok(&folder, "list --json")).unwrap();
     assert_eq!(json.as_object().unwrap().len(), 7);
+
     let scenarios = json["scenarios"].as_array().unwrap().iter();
     let scenarios: Vec<&Value> = scenarios
         .filter(|scenario| !scenario["file"].is_null())
@@ -191,6 +201,7 @@ fn list_prints_all_names_and_marks_invalid_scenarios() {
             .iter()
             .any(|nemesis| nemesis["name"] == "network.loss")
     );
+
     let one: Value = serde_json::from_str(&run_ok(&folder, "list models --json")).unwrap();
     assert_eq!(one["models"][1]["name"], "cas-register");
     assert!(
@@ -201,6 +212,7 @@ fn list_prints_all_names_and_marks_invalid_scenarios() {
             .any(|check| check["name"] == "causal")
     );
     assert!(run_ok(&folder, "list --help").contains("Checks of a run: consistency levels,"));
+
     // Scripts count lines, so long descriptions do not wrap.
     let bugs = json["bugs"].as_array().unwrap().len();
     assert_eq!(run_ok(&folder, "list bugs").lines().count(), 1 + bugs);
@@ -223,6 +235,7 @@ fn new_scenario_runs_and_never_overwrites_a_file() {
     let out = run_ok(&folder, "new raft");
     assert!(out.contains("atropos run raft.toml"), "{out}");
     assert_eq!(run_ok(&folder, "validate raft.toml"), "raft.toml: valid\n");
+
     let run = folder
         .atropos("run raft.toml --set duration=15s --json")
         .with(0)
@@ -232,6 +245,7 @@ fn new_scenario_runs_and_never_overwrites_a_file() {
         (&run["verdict"], &run["faults"]["crashes"]),
         (&"valid".into(), &1.into())
     );
+
     let starter = run_ok(&folder, "new raft -o -");
     assert_eq!(starter, folder.read("raft.toml"));
     assert!(starter.lines().count() < 40, "{starter}");
@@ -249,6 +263,7 @@ fn new_scenario_runs_and_never_overwrites_a_file() {
             .contains("cannot write `none/raft.toml`")
     );
     run_ok(&folder, "new raft --output other.toml");
+
     let mut names: Vec<_> = fs::read_dir(&folder.0)
         .unwrap()
         .map(|entry| entry.unwrap().file_name())
@@ -259,6 +274,7 @@ fn new_scenario_runs_and_never_overwrites_a_file() {
         ["other.toml", "raft.toml", "results", "scenarios"],
         "no temporary file is left"
     );
+
     let named = folder
         .command("new raft -o")
         .arg("with space.toml")
@@ -269,6 +285,7 @@ fn new_scenario_runs_and_never_overwrites_a_file() {
         out.ends_with("\n  atropos run 'with space.toml'\n"),
         "{out}"
     );
+
     // A file with several contestants is not a scenario for `atropos run`.
     for (from, command) in [
         ("compare/lan", "compare lan.toml"),
@@ -278,6 +295,7 @@ fn new_scenario_runs_and_never_overwrites_a_file() {
         let out = run_ok(&folder, &format!("new --from {from}"));
         assert!(out.ends_with(&format!("\n  atropos {command}\n")), "{out}");
     }
+
     let err = run_rejected(&folder, "new rafft");
     assert!(
         err.starts_with("error: there is no protocol `rafft`; did you mean `raft`?\n"),
@@ -302,8 +320,10 @@ fn new_protocol_is_the_package_in_examples() {
         .unwrap();
     let out = String::from_utf8(out.stdout).unwrap();
     assert!(out.contains("cd my-protocol && cargo run"), "{out}");
+
     let files = folder.files("scenarios/my-protocol");
     assert_eq!(files.len(), 5, "{files:?}");
+
     let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples");
     for file in files {
         let text = folder.read(&file);
@@ -311,6 +331,7 @@ fn new_protocol_is_the_package_in_examples() {
         if std::env::var_os("ATROPOS_BLESS").is_some() {
             fs::write(&committed, &text).unwrap();
         }
+
         let expected = fs::read_to_string(&committed)
             .unwrap()
             .replace("\r\n", "\n");
@@ -320,6 +341,7 @@ fn new_protocol_is_the_package_in_examples() {
             committed.display()
         );
     }
+
     let again = run_rejected(
         &folder,
         "new --protocol my-protocol -o scenarios/my-protocol",
@@ -328,6 +350,7 @@ fn new_protocol_is_the_package_in_examples() {
         again.contains("cannot create the folder `scenarios/my-protocol`"),
         "{again}"
     );
+
     for (name, why) in [
         ("raft", "already have a key or section"),
         ("faults", "already have"),
@@ -357,6 +380,7 @@ fn library_of_new_protocol_is_a_folder_or_git_address() {
         "{default}"
     );
     fs::remove_dir_all(folder.0.join("mine")).unwrap();
+
     for (library, address) in [
         ("file:///srv/atropos", "file:///srv/atropos"),
         ("git@host:owner/name.git", "ssh://git@host/owner/name.git"),
@@ -370,6 +394,7 @@ fn library_of_new_protocol_is_a_folder_or_git_address() {
         );
         fs::remove_dir_all(folder.0.join("mine")).unwrap();
     }
+
     folder.write("scenarios/Cargo.toml", "[package]\nname = \"other\"\n");
     for library in ["missing", "scenarios", "C:\\atropos"] {
         let err = run_rejected(&folder, &format!("new --protocol mine --library {library}"));
@@ -378,6 +403,7 @@ fn library_of_new_protocol_is_a_folder_or_git_address() {
             "{err}"
         );
     }
+
     assert!(!folder.0.join("mine").exists());
 }
 
@@ -393,6 +419,7 @@ fn results_page_documents_every_field() {
     folder.atropos("run run.toml --seeds 0..2").with(0);
     folder.atropos("run run.toml --seed 7").with(0);
     folder.atropos("replay run.toml --seed 7").with(0);
+
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs");
     let page = ["results.md", "sweeps.md"]
         .map(|page| fs::read_to_string(docs.join(page)).unwrap())
@@ -404,6 +431,7 @@ fn results_page_documents_every_field() {
             .iter()
             .any(|counter| counter.names.contains(&name.as_str()))
     });
+
     for name in names {
         let named = page.contains(&format!("`{name}`")) || page.contains(&format!("\"{name}\""));
         assert!(
@@ -411,9 +439,11 @@ fn results_page_documents_every_field() {
             "docs/results.md and docs/sweeps.md do not name `{name}`"
         );
     }
+
     for code in [0, 1, 2, 3, 4, 130] {
         assert!(page.contains(&format!("\n| {code} | ")), "{code}");
     }
+
     // `docs/scenario.md` says that these files contain both names of a counter.
     for (file, counters) in [
         ("run/0x7/results.json", "faults"),
@@ -437,6 +467,7 @@ fn explain_knows_every_name_in_the_output() {
     folder.atropos("replay run.toml --seed 7").with(0);
     folder.atropos("run run.toml --seeds 0..2").with(0);
     folder.atropos("compare run.toml --protocols raft,abd --seeds 0..5");
+
     let mut names = list_names_in_results(&folder);
     for options in ["--strongest --staleness --durability", "--level causal"] {
         let checked = folder.atropos(&format!(
@@ -444,6 +475,7 @@ fn explain_knows_every_name_in_the_output() {
         ));
         collect_fields(&serde_json::from_str(&checked.out).unwrap(), &mut names);
     }
+
     names.extend(
         COUNTERS
             .iter()
@@ -460,8 +492,10 @@ fn explain_knows_every_name_in_the_output() {
         ]
         .map(str::to_owned),
     );
+
     let names: BTreeSet<String> = names.into_iter().collect();
     let reference = Reference::new(registry::specs());
+
     // A scenario key with the same name does not describe the output.
     let is_output = |topic: &Topic<'_>| {
         matches!(
@@ -469,16 +503,19 @@ fn explain_knows_every_name_in_the_output() {
             Topic::OutputNames(_) | Topic::Counter(_) | Topic::Observation(_)
         )
     };
+
     let is_unknown = |name: &&String| !reference.find_topics(name).iter().any(is_output);
     let unknown: Vec<&String> = names.iter().filter(is_unknown).collect();
     assert!(names.len() > 150 && unknown.is_empty(), "{unknown:?}");
     assert!(!run_ok(&folder, "explain linearizable").contains("Herlihy"));
+
     for no_output in ["drain", ":x"] {
         assert!(
             run_rejected(&folder, &format!("explain {no_output}")).contains("unknown name"),
             "{no_output}"
         );
     }
+
     assert!(run_ok(&folder, "explain messages_sent").contains("messages_sent"));
     assert!(
         run_rejected(&folder, "explain mesages_sent").contains("did you mean `messages_sent`?")
@@ -496,6 +533,7 @@ fn list_names_in_results(folder: &Folder) -> Vec<String> {
         {
             continue;
         }
+
         let text = folder.read(&file);
         let first = text.lines().next().unwrap();
         if file.ends_with(".json") {
@@ -506,6 +544,7 @@ fn list_names_in_results(folder: &Folder) -> Vec<String> {
             names.extend(first.split(',').map(str::to_owned));
         }
     }
+
     names
 }
 
@@ -518,7 +557,11 @@ fn collect_fields(value: &Value, names: &mut Vec<String>) {
                 collect_fields(value, names);
             }
         }
-        Value::Array(values) => values.iter().for_each(|value| collect_fields(value, names)),
+        Value::Array(values) => {
+            for value in values.iter() {
+                collect_fields(value, names);
+            }
+        }
         _ => {}
     }
 }
@@ -535,16 +578,19 @@ fn completions_and_man_pages_cover_all_commands() {
             page.contains(&format!("atropos\\-{command}(1)")),
             "{command}: {page}"
         );
+
         let own = run_ok(&folder, &format!("man {command}"));
         assert!(
             own.contains(&format!("atropos\\-{command} \\- ")),
             "{command}: {own}"
         );
+
         for shell in ["bash", "zsh", "fish", "elvish", "powershell"] {
             let script = run_ok(&folder, &format!("completions {shell}"));
             assert!(script.contains(command), "{shell} {command}");
         }
     }
+
     let own = run_ok(&folder, "man run");
     let title = format!(
         ".TH atropos-run 1 2026-12-21 \"atropos {}\"",
@@ -554,6 +600,7 @@ fn completions_and_man_pages_cover_all_commands() {
         own.contains(&title) && own.contains("even if the bug is planted"),
         "{own}"
     );
+
     let script = run_ok(&folder, "completions bash");
     let new = script
         .lines()
@@ -564,6 +611,7 @@ fn completions_and_man_pages_cover_all_commands() {
         new.ends_with(" raft paxos multi-paxos primary-secondary abd sharded arangodb aerospike\""),
         "{new}"
     );
+
     let models = atropos::check::ModelName::NAMES.join(" ");
     assert!(
         script.contains(&format!("compgen -W \"{models}\"")),
@@ -576,7 +624,8 @@ fn completions_and_man_pages_cover_all_commands() {
 #[test]
 fn version_includes_the_digest_scheme() {
     let folder = Folder::new("version");
-    let (version, scheme) = (env!("CARGO_PKG_VERSION"), atropos::base::DIGEST_SCHEME);
+    let version = env!("CARGO_PKG_VERSION");
+    let scheme = atropos::base::DIGEST_SCHEME;
     let expected = format!("atropos {version} (digest scheme {scheme})\n");
     assert_eq!(run_ok(&folder, "--version"), expected);
     assert_eq!(run_ok(&folder, "-V"), expected);
@@ -603,6 +652,7 @@ fn closed_stdout_pipe_is_not_an_error() {
         let mut out = BufReader::with_capacity(16, child.stdout.take().unwrap());
         out.fill_buf().unwrap();
         drop(out);
+
         let output = child.wait_with_output().unwrap();
         let err = String::from_utf8(output.stderr).unwrap();
         assert_eq!(

@@ -62,8 +62,10 @@ fn sweep_runs_recorded_regression_seeds_first() {
         "{}",
         sweep.out
     );
+
     let kept = entries(&folder);
     assert_eq!(kept.len(), found.len());
+
     for (line, found) in kept.iter().zip(&found) {
         let words: Vec<&str> = line.split_whitespace().collect();
         assert_eq!(
@@ -73,11 +75,13 @@ fn sweep_runs_recorded_regression_seeds_first() {
         assert_eq!((words[2].len(), words[3].len()), (16, 16), "{line}");
         assert!(words[4].starts_with(env!("CARGO_PKG_VERSION")), "{line}");
     }
+
     // The same sweep does not change the file. A sweep of other seeds runs the recorded ones first
     // and counts them separately.
     let before = folder.read(SEEDS);
     folder.atropos("sweep raft/broken --seeds 0..60").with(1);
     assert_eq!(folder.read(SEEDS), before);
+
     let json = folder
         .atropos("sweep raft/broken --seeds 1000..1001 --json")
         .with(1);
@@ -95,6 +99,7 @@ fn sweep_runs_recorded_regression_seeds_first() {
         json.out
     );
     assert!(lines[found.len()].get("regression").is_none());
+
     let expected = format!("; regression seeds: {0} of {0} failed\n", found.len());
     assert!(
         json.err.contains(&expected) && json.err.contains("\n1 seed: "),
@@ -105,6 +110,7 @@ fn sweep_runs_recorded_regression_seeds_first() {
         folder.read("results/raft/broken/sweep.csv").lines().count(),
         2
     );
+
     // The text agrees with the exit code, also if a regression seed ends the sweep before its first
     // seed.
     assert!(
@@ -112,6 +118,7 @@ fn sweep_runs_recorded_regression_seeds_first() {
         "{}",
         json.err
     );
+
     let first = found[0].split(' ').next().unwrap();
     let stopped = folder
         .atropos("sweep raft/broken --seeds 0..60 --max-failures 1")
@@ -122,7 +129,9 @@ fn sweep_runs_recorded_regression_seeds_first() {
          \n\
          verdict  invalid; regression seeds: 1 of 1 failed; "
     );
+
     assert!(stopped.out.contains(&expected), "{expected}{}", stopped.out);
+
     // Only the first shard runs the regression seeds.
     let shard = folder.atropos("sweep raft/broken --seeds 1000..1002 --shard 1/2");
     assert!(!shard.out.contains("regression"), "{}", shard.out);
@@ -138,6 +147,7 @@ fn failed_regression_seed_makes_sweep_and_merge_invalid() {
     folder
         .atropos("sweep votes.toml --seeds 0..4 --regressions regressions --out whole")
         .with(1);
+
     let whole = folder.read("whole/votes/sweep.json");
     let summary: Value = serde_json::from_str(&whole).unwrap();
     assert_eq!(summary["verdict"], "invalid");
@@ -150,6 +160,7 @@ fn failed_regression_seed_makes_sweep_and_merge_invalid() {
             .atropos(&format!("sweep votes.toml --seeds 0..4 {options}"))
             .with(code);
     }
+
     let merged = folder.atropos("merge shards --out merged").with(1);
     assert!(
         merged
@@ -181,12 +192,14 @@ fn seeds_file_keeps_comments_and_reports_invalid_lines() {
     folder
         .atropos("sweep raft/broken --seeds 0..60 --max-failures 1")
         .with(1);
+
     let text = folder.read(SEEDS);
     assert!(
         text.starts_with("# Mine.\n\n# Of 1998.\n0x") && text.ends_with("\n900000\n"),
         "{text}"
     );
     folder.write(SEEDS, "7\nseven\n");
+
     for command in [
         "sweep raft/broken --seeds 0..2",
         "replay raft/broken --seed 7",
@@ -209,11 +222,13 @@ fn expected_failures_are_not_recorded_as_regressions() {
         fs::create_dir_all(folder.0.join("scenarios").join(name)).unwrap();
         folder.write(&format!("scenarios/{name}/broken.toml"), BROKEN);
     }
+
     folder.write(
         "scenarios/raft/expects.toml",
         format!("{BROKEN}[expect]\nverdict = \"invalid\"\n"),
     );
     folder.write(SCENARIO, BROKEN);
+
     let others = ["canary/broken", "bugs/broken", "raft/expects"];
     for arguments in others
         .into_iter()
@@ -227,6 +242,7 @@ fn expected_failures_are_not_recorded_as_regressions() {
             "{arguments}"
         );
     }
+
     folder.write("broken.toml", BROKEN);
     folder
         .atropos("sweep broken.toml --seeds 0..60 --max-failures 1 --regressions mine")
@@ -235,11 +251,13 @@ fn expected_failures_are_not_recorded_as_regressions() {
     folder
         .atropos("sweep broken.toml --set nodes=3 --regressions mine")
         .with(2);
+
     // Here a failure is unexpected.
     folder.write(
         "scenarios/raft/expects.toml",
         format!("{BROKEN}[expect]\nverdict = \"valid\"\n"),
     );
+
     let kept = folder
         .atropos("sweep raft/expects --seeds 0..60 --max-failures 1")
         .with(1)
@@ -262,21 +280,23 @@ fn replay_by_a_changed_program_names_first_different_event() {
     let folder = Folder::new("changed");
     folder.write(SCENARIO, BROKEN);
     folder.atropos("run raft/broken --seed 1");
-    let (results, trail) = (
-        "results/raft/broken/0x1/results.json",
-        "results/raft/broken/0x1/trail.bin",
-    );
+
+    let results = "results/raft/broken/0x1/results.json";
+    let trail = "results/raft/broken/0x1/trail.bin";
     let before = folder.read(results);
     let digest = serde_json::from_str::<Value>(&before).unwrap()["digest"]
         .as_str()
         .unwrap()
         .to_owned();
     folder.write(results, before.replace(&digest, "0123456789abcdef"));
+
     let mut bytes = fs::read(folder.0.join(trail)).unwrap();
     assert!(bytes.len() > 1_000);
+
     for byte in &mut bytes[2 * 39..] {
         *byte ^= 0x55;
     }
+
     folder.write(trail, &bytes);
     let replay = folder.atropos("replay raft/broken --seed 1").with(4);
     let expected =
@@ -286,6 +306,7 @@ fn replay_by_a_changed_program_names_first_different_event() {
         .lines()
         .find_map(|line| line.strip_prefix(&expected))
         .unwrap_or_else(|| panic!("{replay:#?}"));
+
     // The trace contains the same event with the same time.
     let traced = replay
         .out
@@ -298,6 +319,7 @@ fn replay_by_a_changed_program_names_first_different_event() {
         "{line}, {traced}"
     );
     assert_eq!(fs::read(folder.0.join(trail)).unwrap(), bytes);
+
     // A changed scenario is reported as such, not as a changed program.
     folder.write(SCENARIO, BROKEN.replace("130ms", "131ms"));
     let replay = folder.atropos("replay raft/broken --seed 1");
@@ -307,6 +329,7 @@ fn replay_by_a_changed_program_names_first_different_event() {
         "{}",
         replay.out
     );
+
     // The first crash is now 1 ms later, and is the first event that differs.
     let line = replay
         .out
@@ -327,11 +350,13 @@ fn replay_of_a_regression_seed_reports_a_changed_run() {
     folder
         .atropos("sweep raft/broken --seeds 0..60 --max-failures 1 --out swept")
         .with(1);
+
     let line = entries(&folder)[0].clone();
     let words: Vec<&str> = line.split_whitespace().collect();
     let replay = format!("replay raft/broken --seed {} --out {{}}", words[0]);
     let replay = |out: &str| folder.atropos(&replay.replace("{}", out));
     assert!(!replay("one").with(1).out.contains("The replay differs"));
+
     let text = folder.read(SEEDS);
     folder.write(SEEDS, text.replace(words[2], "0123456789abcdef"));
     let changed = replay("two").with(4);
@@ -341,7 +366,9 @@ fn replay_of_a_regression_seed_reports_a_changed_run() {
         )),
         "{changed:#?}"
     );
-    let (version, scheme) = (env!("CARGO_PKG_VERSION"), atropos::base::DIGEST_SCHEME);
+
+    let version = env!("CARGO_PKG_VERSION");
+    let scheme = atropos::base::DIGEST_SCHEME;
     let since =
         format!("so the program has changed since version {version} (digest scheme {scheme}): ");
     assert!(changed.out.contains(&since), "{changed:#?}");
@@ -362,6 +389,7 @@ fn replay_of_a_regression_seed_reports_a_changed_run() {
         text.replace(words[2], "0123456789abcdef")
             .replace(words[3], "fedcba9876543210"),
     );
+
     let changed = replay("three").with(1);
     assert!(
         changed
@@ -369,6 +397,7 @@ fn replay_of_a_regression_seed_reports_a_changed_run() {
             .contains("The scenario has changed since: the seed may no longer violate "),
         "{changed:#?}"
     );
+
     let sweep = folder
         .atropos("sweep raft/broken --seeds 1000..1001")
         .with(1);

@@ -61,6 +61,7 @@ fn run_prints_verdict_last_and_writes_result_files() {
         "{}",
         run.out
     );
+
     for word in [
         "\n  linearizability       valid\n",
         "\nleader terms  ",
@@ -70,27 +71,29 @@ fn run_prints_verdict_last_and_writes_result_files() {
     ] {
         assert!(run.out.contains(word), "no {word:?} in {}", run.out);
     }
+
     let names = ["history.jsonl", "ops.csv", "results.json", "trail.bin"];
     assert_eq!(
         folder.files("results"),
         names.map(|name| format!("results/raft/cut/0x2a/{name}"))
     );
+
     let csv = folder.read("results/raft/cut/0x2a/ops.csv");
     assert!(
         csv.starts_with("process,f,key,input,output,outcome,invoke_ns,return_ns,latency_ms\n"),
         "{csv}"
     );
+
     let again = folder.atropos("run raft/cut --seed 42 --out again").with(0);
     assert!(
         again.out.contains("--seed 0x2a --out again\n"),
         "{}",
         again.out
     );
+
     for name in names {
-        let (one, other) = (
-            format!("results/raft/cut/0x2a/{name}"),
-            format!("again/raft/cut/0x2a/{name}"),
-        );
+        let one = format!("results/raft/cut/0x2a/{name}");
+        let other = format!("again/raft/cut/0x2a/{name}");
         let [one, other] = [one, other].map(|name| fs::read(folder.0.join(name)).unwrap());
         assert!(one == other, "{name}");
     }
@@ -103,6 +106,7 @@ fn json_output_has_stable_fields() {
     let run = folder.atropos("run calm.toml --json").with(0);
     assert_eq!(run.out.lines().count(), 1);
     assert!(run.err.contains("verdict  valid"), "{}", run.err);
+
     let json: Value = serde_json::from_str(&run.out).unwrap();
     for (field, expected) in [
         ("scenario", "calm"),
@@ -112,6 +116,7 @@ fn json_output_has_stable_fields() {
     ] {
         assert_eq!(json[field], expected);
     }
+
     assert_eq!(json["digest"].as_str().unwrap().len(), 16);
     assert_eq!(json["sim_seconds"], 1.0);
     assert!(json["wall_seconds"].is_f64() && json["events"].as_u64().unwrap() > 100);
@@ -120,15 +125,18 @@ fn json_output_has_stable_fields() {
         keys(&json["latency_ms"]),
         ["max", "mean", "p50", "p90", "p99"]
     );
+
     for counter in ["crashes", "partitions", "messages_sent", "messages_lost"] {
         assert!(json["faults"][counter].is_u64(), "{counter}");
     }
+
     let check = json["checks"].as_array().unwrap().last().unwrap();
     assert_eq!(
         (&check["name"], &check["detail"]),
         (&Value::from("linearizability"), &Value::Null)
     );
     assert!(json.get("expected").is_none() && json.get("deterministic").is_none());
+
     // `wall_seconds` differs between runs, so the file omits it.
     let file: Value = serde_json::from_str(&folder.read("results/calm/0x7/results.json")).unwrap();
     let mut printed = json;
@@ -148,11 +156,13 @@ fn exit_code_depends_on_expectations_and_limits() {
         format!("{NO_FAULTS}[expect]\nverdict = \"valid\"\n"),
     )
     .with(0);
+
     assert!(
         met.out.contains("\"verdict\":\"valid\",\"expected\":true"),
         "{}",
         met.out
     );
+
     let unmet = run(
         "unmet.toml",
         format!("{NO_FAULTS}[expect]\nverdict = \"invalid\"\ncheck = \"election-safety\"\n"),
@@ -172,22 +182,26 @@ fn exit_code_depends_on_expectations_and_limits() {
         format!("{IDLE}[expect]\nverdict = \"unknown\"\n"),
     )
     .with(0);
+
     let limited = run(
         "limited.toml",
         format!("{NO_FAULTS}[limits]\nevents = 500\n"),
     )
     .with(3);
     assert!(limited.out.contains("\"events\":500,"), "{}", limited.out);
+
     for (seeds, code) in [("unmet", 1), ("met", 0), ("idle", 3)] {
         let sweep = folder
             .atropos(&format!("run {seeds}.toml --seeds 0..3 -v"))
             .with(code);
         assert_eq!(sweep.closing()[0], "verdict", "{}", sweep.out);
+
         // Only failures get a result folder and a replay command.
         assert_eq!(
             folder.files(&format!("results/{seeds}/0x2")).len(),
             if code == 1 { 4 } else { 0 }
         );
+
         let replays = sweep
             .out
             .matches(&format!("atropos replay {seeds}.toml --seed 0x2\n"))
@@ -200,6 +214,7 @@ fn exit_code_depends_on_expectations_and_limits() {
 fn sweep_output_is_independent_of_thread_count() {
     let folder = Folder::new("threads");
     folder.write("cut.toml", PARTITIONED);
+
     let json = |threads| {
         let run = folder
             .atropos(&format!(
@@ -219,10 +234,14 @@ fn sweep_output_is_independent_of_thread_count() {
                 .unwrap();
             line
         });
+
         (without_clock.collect::<Vec<_>>(), table)
     };
-    let (one, two) = (json(1), json(2));
+
+    let one = json(1);
+    let two = json(2);
     assert_eq!(one, two);
+
     let seeds: Vec<&str> = one
         .0
         .iter()
@@ -255,6 +274,7 @@ fn sweep_output_is_independent_of_thread_count() {
             .read("results/cut/sweep.json")
             .contains("\"liveness_demanded\":")
     );
+
     let partitions = text
         .out
         .lines()
@@ -277,11 +297,13 @@ fn replay_command_of_sweep_reproduces_failure() {
         "{}",
         sweep.out
     );
+
     let failure = sweep.out.lines().next().unwrap();
     assert!(
         failure.starts_with("seed 0x") && failure.contains("  election-safety: at "),
         "{failure}"
     );
+
     let replay = sweep
         .out
         .lines()
@@ -290,6 +312,7 @@ fn replay_command_of_sweep_reproduces_failure() {
         .strip_prefix("replay   atropos ")
         .unwrap();
     assert!(failure.ends_with(replay), "{failure}");
+
     let again = folder.atropos(replay).with(1);
     assert!(
         again.out.contains("\n  election-safety       invalid  at "),
@@ -304,6 +327,7 @@ fn low_fault_coverage_fails_only_with_require_coverage() {
     let folder = Folder::new("coverage");
     let restart = "[[faults]]\nkind = \"restart\"\ntarget = \"random\"\nat = \"500ms\"\n";
     folder.write("idle.toml", format!("{NO_FAULTS}{restart}"));
+
     let note = "low coverage: `restart` had an effect in under 5 % of the runs\n";
     let strict = format!("verdict  unknown; no violation, but {note}");
     let summary =
@@ -318,6 +342,7 @@ fn low_fault_coverage_fails_only_with_require_coverage() {
             summary()["low_coverage_faults"],
             serde_json::json!(["restart"])
         );
+
         let run = folder
             .atropos(&format!("{command} idle.toml --seeds 0..20"))
             .with(0);
@@ -330,6 +355,7 @@ fn low_fault_coverage_fails_only_with_require_coverage() {
             serde_json::json!(["restart"])
         );
         assert_eq!(summary()["verdict"], "valid");
+
         let run = folder
             .atropos(&format!(
                 "{command} idle.toml --seeds 0..2 --json --require-coverage"
@@ -341,6 +367,7 @@ fn low_fault_coverage_fails_only_with_require_coverage() {
         );
         assert_eq!(summary()["verdict"], "unknown");
     }
+
     folder
         .atropos("sweep idle.toml --seeds 0..20 --shard 0/1")
         .with(0);
@@ -355,11 +382,13 @@ fn low_fault_coverage_fails_only_with_require_coverage() {
     folder
         .atropos("sweep idle.toml --shard 0/2 --require-coverage")
         .with(2);
+
     // `--require-coverage` does not apply to a scenario with `[expect]`.
     folder.write(
         "idle.toml",
         format!("{NO_FAULTS}{restart}[expect]\nverdict = \"valid\"\n"),
     );
+
     let run = folder
         .atropos("run idle.toml --seeds 0..20 --require-coverage")
         .with(0);
@@ -376,6 +405,7 @@ fn each_kind_of_fault_is_printed_once() {
     let duplicate =
         "[network]\nduplicate = 0.000000001\n[[faults]]\nkind = \"duplicate\"\nnth = 1000000000\n";
     folder.write("duplicate.toml", format!("{NO_FAULTS}{duplicate}"));
+
     let sweep = folder
         .atropos("run duplicate.toml --seeds 0..20")
         .with(0)
@@ -384,6 +414,7 @@ fn each_kind_of_fault_is_printed_once() {
         sweep.contains("\nlow coverage: `duplicate` had an effect"),
         "{sweep}"
     );
+
     let swarm = "protocol = \"raft\"\n\
          duration = \"5s\"\n\
          [swarm]\n\
@@ -391,6 +422,7 @@ fn each_kind_of_fault_is_printed_once() {
          kinds = [\"crash\"]\n\
          settings = false\n";
     folder.write("swarm.toml", swarm);
+
     let run = folder.atropos("run swarm.toml").out;
     assert!(
         run.contains("\nfaults selected by this seed: crash\n"),
@@ -407,17 +439,20 @@ fn sweep_groups_identical_failures() {
         "unmet.toml",
         format!("{NO_FAULTS}[expect]\nverdict = \"invalid\"\n"),
     );
+
     let sweep = |options: &str| {
         folder
             .atropos(&format!("sweep unmet.toml --seeds 0..60 {options}"))
             .with(1)
     };
+
     let failures = |text: &str| text.matches("atropos replay unmet.toml").count();
     let normal = sweep("").out;
     assert!(
         normal.starts_with("seed 0x0  valid, not as expected  atropos replay "),
         "{normal}"
     );
+
     let row: Vec<&str> = normal
         .lines()
         .find(|line| line.starts_with("  unexpected/valid"))
@@ -425,8 +460,10 @@ fn sweep_groups_identical_failures() {
         .split_whitespace()
         .collect();
     assert_eq!(row[row.len() - 2..], ["60", "0x0"], "{normal}");
+
     // The last line repeats the replay command.
     assert_eq!(failures(&normal), 2, "{normal}");
+
     let quiet = sweep("-q").out;
     assert!(
         quiet.contains("\n60 seeds failed in this way, first 0x0\n") && quiet.lines().count() == 3,
@@ -441,11 +478,13 @@ fn replay_reproduces_run_or_reports_difference() {
     let folder = Folder::new("replay");
     folder.write("cut.toml", PARTITIONED);
     folder.atropos("run cut.toml --seed 3").with(0);
+
     let before = folder.read("results/cut/0x3/results.json");
     let replay = folder
         .atropos("replay cut.toml --seed 3 --from 600ms --until 0.61s")
         .with(0);
     assert_eq!(replay.closing(), ["verdict", "results", "replay"]);
+
     let trace: Vec<&str> = replay
         .out
         .lines()
@@ -461,6 +500,7 @@ fn replay_reproduces_run_or_reports_difference() {
         "{trace:#?}"
     );
     assert_eq!(folder.read("results/cut/0x3/results.json"), before);
+
     let whole = folder.read("results/cut/0x3/trace.jsonl");
     let first: Value = serde_json::from_str(whole.lines().next().unwrap()).unwrap();
     assert_eq!(keys(&first), ["event", "kind", "place", "text", "time"]);
@@ -472,6 +512,7 @@ fn replay_reproduces_run_or_reports_difference() {
         .to_owned();
     let tampered = before.replace(&digest, "0123456789abcdef");
     folder.write("results/cut/0x3/results.json", &tampered);
+
     let other = folder.atropos("replay cut.toml --seed 3 --json").with(4);
     assert!(
         other.err.contains("The replay differs from the run in"),
@@ -499,6 +540,7 @@ fn results_of_another_scenario_are_not_a_replay_mismatch() {
     for name in ["one", "other"] {
         fs::create_dir_all(folder.0.join(name)).unwrap();
     }
+
     folder.write("one/cut.toml", PARTITIONED);
     folder.write("other/cut.toml", PARTITIONED.replace("0.01", "0.02"));
     let note = "results/cut/0x0/results.json is from a run with other settings";
@@ -509,20 +551,25 @@ fn results_of_another_scenario_are_not_a_replay_mismatch() {
             .out
             .contains(note)
     );
+
     let replay = folder.atropos("replay other/cut.toml").with(0);
     assert!(replay.out.contains(note), "{}", replay.out);
+
     let run = folder.atropos("run one/cut.toml --json").with(0);
     assert!(run.err.contains(note), "{}", run.err);
+
     // Equivalent settings make the same scenario, even if they are written differently.
     folder.write("other/cut.toml", format!("{PARTITIONED}until = \"9s\"\n"));
     folder
         .atropos("run one/cut.toml --set nodes=4 --set seed=0")
         .with(0);
+
     let replay = folder
         .atropos("replay one/cut.toml --set seed=0 --set nodes=4")
         .with(0);
     assert!(!replay.out.contains("results.json"), "{}", replay.out);
     folder.write("results/cut/0x0/results.json", "{}");
+
     let run = folder.atropos("run one/cut.toml").with(0);
     assert!(
         run.out.contains("is not a result of a run and is replaced"),
@@ -536,6 +583,7 @@ fn replay_prints_trace_if_results_cannot_be_written() {
     let folder = Folder::new("unwritten");
     folder.write("cut.toml", PARTITIONED);
     folder.write("taken", "");
+
     let replay = folder
         .atropos("replay cut.toml --from 600ms --until 610ms --out taken")
         .with(2);
@@ -550,6 +598,7 @@ fn replay_prints_trace_if_results_cannot_be_written() {
         "{}",
         replay.err
     );
+
     let json = folder.atropos("replay cut.toml --json --out taken").with(2);
     assert_eq!(json.out.lines().count(), 1, "{}", json.out);
 }
@@ -558,6 +607,7 @@ fn replay_prints_trace_if_results_cannot_be_written() {
 fn replay_prints_selected_kinds_and_nodes() {
     let folder = Folder::new("selected");
     folder.write("cut.toml", PARTITIONED);
+
     let replay = |options: &str| {
         let replay = folder
             .atropos(&format!("replay cut.toml {options}"))
@@ -568,6 +618,7 @@ fn replay_prints_selected_kinds_and_nodes() {
             folder.read("results/cut/0x0/trace.jsonl"),
         )
     };
+
     let (_, whole) = replay("");
     let (faults, file) = replay("--kind fault --kind crash,connectivity");
     let mut kinds: Vec<&str> = faults
@@ -577,19 +628,23 @@ fn replay_prints_selected_kinds_and_nodes() {
     kinds.dedup();
     assert_eq!(kinds, ["fault", "connectivity"], "{faults:#?}");
     assert!(file == whole, "the file has all events");
+
     let (messages, _) = replay("--kind message --node n1");
     assert!(
         messages.len() > 10 && messages.iter().all(|line| line.contains(" n1 ")),
         "{messages:#?}"
     );
+
     let (both, _) = replay("--kind message --node 1,n2");
     assert!(
         both.len() > messages.len() && both.iter().any(|line| !line.contains(" n1 ")),
         "{both:#?}"
     );
+
     let [clear, settle] =
         ["clear", "settle"].map(|kind| replay(&format!("--set liveness.after=1s --kind {kind}")).0);
     assert!(clear == settle && clear.len() == 1, "{clear:#?}");
+
     for (options, message) in [
         ("--kind mesage", "a similar value exists: 'message'"),
         ("--node n3", "there is no node n3: the last node is n2"),
@@ -623,11 +678,13 @@ fn replay_prints_entries_of_a_restarted_node_as_one_line() {
     let crash =
         "[[faults]]\nkind = \"crash\"\ntarget = \"random\"\nat = \"800ms\"\nfor = \"10ms\"\n";
     folder.write("crash.toml", format!("{NO_FAULTS}{crash}"));
+
     let count_entries = |text: &str| {
         text.lines()
             .filter(|line| line.contains("Appended {"))
             .count()
     };
+
     let short = folder
         .atropos("replay crash.toml --from 800ms --until 811ms")
         .with(0)
@@ -640,6 +697,7 @@ fn replay_prints_entries_of_a_restarted_node_as_one_line() {
         line.contains("  observe  ") && line.contains(" (last of "),
         "{line}"
     );
+
     let verbose = folder
         .atropos("replay crash.toml --from 800ms --until 811ms --verbose")
         .with(0)
@@ -663,8 +721,10 @@ fn run_stops_at_configured_limits() {
          sync = \"0s\"\n\
          [clients]\n\
          think = \"0s\"\n";
+
     folder.write("zero.toml", zero);
     folder.write("cut.toml", PARTITIONED);
+
     for (arguments, message) in [
         (
             "zero.toml --set limits.events_at_once=20000",
@@ -705,6 +765,7 @@ fn check_determinism_confirms_identical_runs() {
         run.out
     );
     folder.atropos("run cut.toml --out plain").with(0);
+
     let [checked, plain] = ["checked", "plain"].map(|out| {
         let file = folder
             .files(out)
@@ -728,6 +789,7 @@ fn invalid_usage_and_input_exit_with_code_2() {
     folder.write("typo.toml", NO_FAULTS.replace("nodes", "noddes"));
     folder.write("latin1.toml", b"protocol = \"r\xe4ft\"\n");
     folder.write("huge.toml", "#".repeat(3 << 20));
+
     for (arguments, message) in [
         ("", "Usage: atropos"),
         ("walk", "unrecognized subcommand"),
@@ -764,6 +826,7 @@ fn invalid_usage_and_input_exit_with_code_2() {
             "{ended:?}"
         );
     }
+
     assert!(folder.files("results").is_empty());
     folder.atropos("--version").with(0);
     folder.atropos("run --help").with(0);
@@ -774,6 +837,7 @@ fn unwritable_result_files_are_reported() {
     let folder = Folder::new("unwritable");
     folder.write("calm.toml", NO_FAULTS);
     folder.write("taken", "");
+
     for arguments in [
         "run calm.toml",
         "run calm.toml --seeds 0..2",
@@ -787,6 +851,7 @@ fn unwritable_result_files_are_reported() {
         );
         assert!(ended.err.contains("not saved"), "{}", ended.err);
     }
+
     // If the final rename fails, no partial file remains.
     fs::create_dir_all(folder.0.join("results/calm/0x7/results.json/in-the-way")).unwrap();
     for command in ["run", "replay"] {
@@ -800,12 +865,14 @@ fn unwritable_result_files_are_reported() {
             "{left:?}"
         );
     }
+
     folder.write(
         "unmet.toml",
         format!("{NO_FAULTS}[expect]\nverdict = \"invalid\"\n"),
     );
     fs::create_dir_all(folder.0.join("results/unmet")).unwrap();
     folder.write("results/unmet/0x0", "");
+
     let ended = folder.atropos("run unmet.toml --seeds 0..2").with(2);
     assert!(
         ended.out.starts_with("seed 0x0  valid, not as expected"),
@@ -820,6 +887,7 @@ fn closed_output_pipe_does_not_change_exit_code() {
     folder.write("cut.toml", PARTITIONED);
     folder.write("broken.toml", BROKEN);
     folder.write("stale.jsonl", STALE);
+
     let sweep = folder.atropos("run broken.toml --seeds 0..300").with(1);
     let seed = sweep.out.split_whitespace().nth(1).unwrap();
     for (arguments, code) in [
@@ -840,6 +908,7 @@ fn closed_output_pipe_does_not_change_exit_code() {
             .spawn()
             .unwrap();
         drop(child.stdout.take());
+
         let mut err = String::new();
         child
             .stderr
@@ -854,6 +923,7 @@ fn closed_output_pipe_does_not_change_exit_code() {
         );
         assert!(!err.contains("panic") && !err.contains("error"), "{err}");
     }
+
     assert!(
         folder
             .files("results")
@@ -878,10 +948,13 @@ fn check_reports_verdict_of_history() {
     folder.write("valid.jsonl", VALID);
     folder.write("stale.jsonl", VALID.replacen("1}", "2}", 2));
     folder.write("empty.jsonl", "");
+
     let valid = folder.atropos("check valid.jsonl").with(0);
     assert_eq!(valid.closing(), ["verdict"]);
+
     let stale = folder.atropos("check stale.jsonl").with(1);
     assert!(stale.out.contains("<- impossible"), "{}", stale.out);
+
     let json: Value =
         serde_json::from_str(&folder.atropos("check stale.jsonl --json").with(1).out).unwrap();
     assert_eq!(
@@ -896,12 +969,16 @@ fn check_reports_verdict_of_history() {
         json["operations"],
         serde_json::json!({"ok": 2, "fail": 0, "info": 0})
     );
+
     let first = serde_json::json!({"index": 3, "line": 4, "process": 1, "f": "read", "key": "x", "value": 1});
     assert_eq!(json["first_impossible"], first);
+
     for seconds in ["load_seconds", "wall_seconds"] {
         assert!(json[seconds].is_f64(), "{seconds}");
     }
+
     assert!(json["peak_memory_bytes"].is_u64());
+
     let verdict = folder
         .atropos("check stale.jsonl --verdict-only --json")
         .with(1);
@@ -911,12 +988,14 @@ fn check_reports_verdict_of_history() {
         (&"invalid".into(), &Value::Null)
     );
     folder.atropos("check valid.jsonl --verdict-only").with(0);
+
     let empty = folder.atropos("check empty.jsonl --json").with(3);
     assert!(
         empty.out.contains("the history has no operations"),
         "{}",
         empty.out
     );
+
     // A non-empty file without operations is an error, not a valid history.
     folder.write("other.log", "\nGET / 200\n");
     let other = folder.atropos("check other.log --json").with(2);
@@ -927,6 +1006,7 @@ fn check_reports_verdict_of_history() {
         "{}",
         other.err
     );
+
     let late = folder.atropos("check valid.jsonl --timeout 0").with(3);
     assert!(late.out.contains("not decided within 0 s"), "{}", late.out);
 }
@@ -941,6 +1021,7 @@ fn check_accepts_model_and_initial_value() {
             .map(|line| line.replace("1}", value) + "\n")
             .collect::<String>()
     };
+
     folder.write("five.jsonl", read("5}"));
     folder.atropos("check five.jsonl").with(1);
     folder.atropos("check five.jsonl --initial 5").with(0);
@@ -951,6 +1032,7 @@ fn check_accepts_model_and_initial_value() {
         "cas.jsonl",
         VALID.replace("write", "cas").replacen("1}", "[1,2]}", 2),
     );
+
     let refused = folder.atropos("check cas.jsonl --model register").with(2);
     assert!(
         refused
@@ -968,6 +1050,7 @@ fn malformed_history_is_rejected_with_line_and_column() {
         "junk.jsonl",
         format!("{VALID}\n{{\"process\":0,\"type\":\"okk\",\"f\":\"read\"}}\n"),
     );
+
     let junk = folder.atropos("check junk.jsonl --json").with(2);
     assert!(
         junk.err.contains("junk.jsonl:6:21: unknown type `okk`"),
@@ -983,12 +1066,14 @@ fn malformed_history_is_rejected_with_line_and_column() {
             .map(|line| format!("{line}\n{line}\n"))
             .collect::<String>(),
     );
+
     let twice = folder.atropos("check twice.jsonl").with(2);
     assert!(
         twice.err.contains("twice.jsonl:2:1: process 0 invokes"),
         "{}",
         twice.err
     );
+
     let mut piped = folder
         .command("check -")
         .stdin(Stdio::piped())

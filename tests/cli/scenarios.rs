@@ -23,6 +23,7 @@ fn validate_checks_all_files_and_writes_no_results() {
         "child.toml",
         "extends = \"scenarios/raft/../raft/calm.toml\"\n",
     );
+
     let (code, out, err) = atropos(
         &folder,
         &[
@@ -43,6 +44,7 @@ fn validate_checks_all_files_and_writes_no_results() {
         err.contains("cannot read the scenario `gone.toml`: there is no such file"),
         "{err}"
     );
+
     let (code, out, err) = atropos(&folder, &["validate", "raft/calm", "child.toml"]);
     assert_eq!((code, err.as_str()), (0, ""), "{out}");
     assert!(!folder.0.join("results").exists());
@@ -54,6 +56,7 @@ fn validate_json_reports_line_and_column() {
     let folder = Folder::new("json");
     folder.write("calm.toml", CALM);
     folder.write("broken.toml", "protocol = \"raft\"\nnodes = 0\n");
+
     let (code, out, err) = atropos(
         &folder,
         &[
@@ -66,6 +69,7 @@ fn validate_json_reports_line_and_column() {
         ],
     );
     assert_eq!((code, err.matches("error: ").count()), (2, 3), "{err}");
+
     let lines: Vec<Value> = out
         .lines()
         .map(|line| serde_json::from_str(line).unwrap())
@@ -75,6 +79,7 @@ fn validate_json_reports_line_and_column() {
         (&lines[0]["valid"], &lines[0]["problems"]),
         (&Value::from(true), &Value::Array(Vec::new()))
     );
+
     let problem = &lines[1]["problems"][0];
     let place = [&problem["path"], &problem["line"], &problem["column"]];
     assert_eq!(
@@ -103,6 +108,7 @@ fn validate_json_reports_line_and_column() {
 fn missing_scenario_suggests_the_nearest_path() {
     let folder = Folder::new("nearest");
     folder.write("scenarios/raft/steady.toml", CALM);
+
     for (path, nearest) in [
         ("scenarios/raft/stedy.toml", "scenarios/raft/steady.toml"),
         ("raft/steaddy", "scenarios/raft/steady.toml"),
@@ -111,6 +117,7 @@ fn missing_scenario_suggests_the_nearest_path() {
         assert_eq!(code, 2);
         assert!(err.contains(&format!("did you mean `{nearest}`?")), "{err}");
     }
+
     folder.write("child.toml", "extends = \"scenarios/raft/steadi.toml\"\n");
     let (code, _, err) = atropos(&folder, &["run", "child.toml"]);
     assert_eq!(code, 2);
@@ -141,6 +148,7 @@ fn extends_suggestion_is_relative_to_the_scenario() {
     fs::create_dir_all(folder.0.join("ext")).unwrap();
     folder.write("ext/base.toml", CALM);
     folder.write("ext/home.toml", CALM);
+
     for (extended, suggested) in [
         ("bse.toml", Some("base.toml")),
         ("base", Some("base.toml")),
@@ -152,6 +160,7 @@ fn extends_suggestion_is_relative_to_the_scenario() {
         folder.write("ext/child.toml", format!("extends = \"{extended}\"\n"));
         let (code, _, err) = atropos(&folder, &["validate", "ext/child.toml"]);
         assert_eq!(code, 2);
+
         match suggested {
             Some(suggested) => assert!(
                 err.contains(&format!("did you mean `{suggested}`?")),
@@ -169,6 +178,7 @@ fn replay_command_escapes_a_leading_dash() {
     folder.write("-x.toml", CALM);
     let (code, out, _) = atropos(&folder, &["run", "--out=-dir", "--", "-x.toml"]);
     assert_eq!(code, 0, "{out}");
+
     let replay = out
         .lines()
         .last()
@@ -176,6 +186,7 @@ fn replay_command_escapes_a_leading_dash() {
         .strip_prefix("replay   atropos ")
         .unwrap();
     assert_eq!(replay, "replay ./-x.toml --seed 0x7 --out=-dir");
+
     let words: Vec<&str> = replay.split(' ').collect();
     assert_eq!(atropos(&folder, &words).0, 0);
 }
@@ -223,10 +234,13 @@ fn set_options_are_recorded_and_replayed() {
             latency,
         ],
     );
+
     assert_eq!(code, 0, "{out}");
+
     let replay =
         format!("atropos replay calm.toml --set network.loss=0.05 --set '{latency}' --seed 0x7\n");
     assert!(out.ends_with(&replay), "{out}");
+
     let results = folder.0.join("results/calm/0x7/results.json");
     let json: Value = serde_json::from_slice(&fs::read(&results).unwrap()).unwrap();
     assert_eq!(
@@ -234,6 +248,7 @@ fn set_options_are_recorded_and_replayed() {
         serde_json::json!(["network.loss=0.05", latency])
     );
     assert!(json["faults"]["messages_lost"].as_u64().unwrap() > 0);
+
     // Without `--set` the settings differ, so the second replay is not compared with the recorded
     // run.
     let (code, ..) = atropos(
@@ -249,8 +264,10 @@ fn set_options_are_recorded_and_replayed() {
         ],
     );
     assert_eq!(code, 0);
+
     let (code, ..) = atropos(&folder, &["replay", "calm.toml", "--json"]);
     assert_eq!(code, 0);
+
     let json: Value = serde_json::from_slice(&fs::read(&results).unwrap()).unwrap();
     assert_eq!(
         (&json["set"], &json["faults"]["messages_lost"]),
@@ -262,6 +279,7 @@ fn set_options_are_recorded_and_replayed() {
 fn invalid_set_option_is_rejected_before_any_output() {
     let folder = Folder::new("slip");
     folder.write("calm.toml", CALM);
+
     for command in ["run", "replay", "validate"] {
         let (code, out, err) = atropos(
             &folder,
@@ -273,6 +291,7 @@ fn invalid_set_option_is_rejected_before_any_output() {
             "{err}"
         );
     }
+
     assert!(!folder.0.join("results").exists());
 }
 
@@ -281,6 +300,7 @@ fn folders_and_oversized_files_are_rejected() {
     let folder = Folder::new("none");
     folder.write("huge.toml", " ".repeat(3 << 20));
     folder.write("endless.toml", "# x\n".repeat(17 << 20));
+
     for (file, why) in [
         ("scenarios", "it is a folder"),
         ("huge.toml", "too large for a scenario"),
@@ -295,6 +315,7 @@ fn folders_and_oversized_files_are_rejected() {
             "{file}: {err}"
         );
     }
+
     assert!(!folder.0.join("results").exists());
 }
 
@@ -321,12 +342,14 @@ fn sweep_fails_if_an_expected_event_never_occurs() {
             .map(|observation| format!("[[expect]]\nsometimes = {observation}\n"));
         format!("{BROKEN}{}", expect.collect::<String>())
     };
+
     folder.write(
         "seen.toml",
         scenario(&["\"crashes\"", "\"invalid\"\ncheck = \"election-safety\""]),
     );
     folder.write("never.toml", scenario(&["\"invalid\"", "\"pauses\""]));
     folder.write("unasked.toml", scenario(&["\"crashes\""]));
+
     let (code, out, _) = atropos(&folder, &["run", "seen.toml", "--seeds", "0..60"]);
     assert_eq!(code, 0, "{out}");
     assert!(
@@ -334,8 +357,10 @@ fn sweep_fails_if_an_expected_event_never_occurs() {
             && out.contains("invalid of election-safety"),
         "{out}"
     );
+
     // Expected violations are not reported as failures.
     assert!(!out.contains("atropos replay"), "{out}");
+
     let (code, out, _) = atropos(&folder, &["run", "never.toml", "--seeds", "0..60"]);
     assert_eq!(code, 1, "{out}");
     assert!(out.contains("but never observed: `pauses`\n"), "{out}");
@@ -343,9 +368,11 @@ fn sweep_fails_if_an_expected_event_never_occurs() {
         out.contains(", but `pauses` was never observed.\n"),
         "{out}"
     );
+
     let (code, out, _) = atropos(&folder, &["run", "unasked.toml", "--seeds", "0..60"]);
     assert_eq!(code, 1, "{out}");
     assert!(out.contains("atropos replay unasked.toml"), "{out}");
+
     // `sometimes` applies to sweeps. A single run only reports its observations.
     let (_, out, _) = atropos(&folder, &["run", "never.toml", "--json"]);
     let json: Value = serde_json::from_str(&out).unwrap();
@@ -365,6 +392,7 @@ fn impossible_admin_command_is_rejected_before_the_run() {
              command = \"{command}\"\ntarget = \"leader\"\nat = \"1s\"\n"
         )
     };
+
     for (command, expected) in [
         ("add 5", "a node id from 0 to 4"),
         ("add 2", "node 2 is already a voter"),
@@ -383,6 +411,7 @@ fn impossible_admin_command_is_rejected_before_the_run() {
             );
         }
     }
+
     folder.write("order.toml", scenario("add 4"));
     assert_eq!(atropos(&folder, &["validate", "order.toml"]).0, 0);
 }

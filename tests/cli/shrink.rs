@@ -41,6 +41,7 @@ fn shrunk_scenario_is_small_and_fails_on_its_own() {
         shrunk("faults") * 5 < original("faults") && shrunk("events") * 5 < original("events"),
         "{report:#}"
     );
+
     let text = folder.read(report["file"].as_str().unwrap());
     assert!(
         !["every", "when", "preset", "swarm"]
@@ -48,6 +49,7 @@ fn shrunk_scenario_is_small_and_fails_on_its_own() {
             .any(|key| text.contains(&format!("\n{key}"))),
         "{text}"
     );
+
     let faults = report["ablation"]["faults"].as_array().unwrap();
     assert_eq!(faults.len(), text.matches("[[faults]]").count());
     assert!(
@@ -56,6 +58,7 @@ fn shrunk_scenario_is_small_and_fails_on_its_own() {
             .all(|fault| text.contains(fault["fault"].as_str().unwrap())),
         "{text}"
     );
+
     let futures = report["ablation"]["futures"].as_array().unwrap();
     let failing = |point: Option<&Value>| point.unwrap()["failing"].as_u64().unwrap();
     assert!(
@@ -71,11 +74,13 @@ fn shrunk_scenario_is_small_and_fails_on_its_own() {
         (&run["verdict"], &run["digest"]),
         (&"invalid".into(), &report["digest"])
     );
+
     let fixed = other.atropos("run small.toml --set bugs=[] --json").out;
     assert!(
         fixed.contains("\"verdict\"") && !fixed.contains("\"invalid\""),
         "{fixed}"
     );
+
     let page = folder.read(&format!("results/bug/shrunk-{seed}/timeline.html"));
     assert!(page.contains("The failure needs"));
 }
@@ -95,6 +100,7 @@ fn result_does_not_depend_on_threads() {
         ["scenario.toml", "shrink.json"]
             .map(|file| folder.read(&format!("{threads}/bug/shrunk-{seed}/{file}")))
     });
+
     assert_eq!(one, three);
 }
 
@@ -147,6 +153,7 @@ fn unfinished_search_keeps_a_smaller_saved_result() {
         count_operations(&small) < count_operations(&large),
         "{small:#}"
     );
+
     let saved = read_files();
 
     let kept = shrink(&folder, "--for 1ns");
@@ -154,6 +161,7 @@ fn unfinished_search_keeps_a_smaller_saved_result() {
         (&kept["kept_saved_result"], &kept["shrunk"]),
         (&true.into(), &small["shrunk"])
     );
+
     let text = folder.atropos("shrink bug.toml --for 1ns").with(0).out;
     assert!(
         text.contains("is smaller than the result of this search"),
@@ -194,6 +202,7 @@ prompt_handover = true
 schedulers = 1
 secondaries = 5
 timers = 'fast'";
+
     folder.write("bug.toml", text);
 
     let report = shrink(&folder, "--for 1ns --set check.levels=['linearizable']");
@@ -250,9 +259,11 @@ fn changed_run_shows_the_first_different_event() {
         "results/good/0x0/results.json",
         results.replace(run["digest"].as_str().unwrap(), &"0".repeat(16)),
     );
+
     let mut trail = std::fs::read(folder.0.join("results/good/0x0/trail.bin")).unwrap();
     trail[2 * 99] ^= 1;
     folder.write("results/good/0x0/trail.bin", trail);
+
     let ended = folder.atropos("shrink good.toml").with(4);
     assert!(
         ended

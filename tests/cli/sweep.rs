@@ -57,6 +57,7 @@ fn results_do_not_depend_on_threads_or_shards() {
         "{}",
         one.out
     );
+
     // The replay command starts shortly before the violation.
     let replay = one.out.lines().last().unwrap();
     assert!(
@@ -64,11 +65,13 @@ fn results_do_not_depend_on_threads_or_shards() {
         "{replay}"
     );
     assert_eq!(expected.1[0].lines().count(), 61);
+
     let two = folder
         .atropos("sweep broken.toml --seeds 5..=64 --threads 2 --regressions two")
         .with(1);
     assert_eq!((stable_output(&two), results(&folder, "broken")), expected);
     fs::remove_dir_all(folder.0.join("results")).unwrap();
+
     for shard in [6, 0, 3, 1, 5, 2, 4] {
         let ended = folder.atropos(&format!(
             "sweep broken.toml --seeds 5..=64 --shard {shard}/7"
@@ -81,6 +84,7 @@ fn results_do_not_depend_on_threads_or_shards() {
             "{}",
             ended.out
         );
+
         // Running a shard again produces the same file.
         if shard == 3 {
             let name = "results/broken/shards/3-of-7.shard";
@@ -89,12 +93,15 @@ fn results_do_not_depend_on_threads_or_shards() {
             assert_eq!(folder.read(name), before);
         }
     }
+
     assert!(!folder.0.join("results/broken/sweep.csv").exists());
+
     let merged = folder.atropos("merge results").with(1);
     assert_eq!(
         (stable_output(&merged), results(&folder, "broken")),
         expected
     );
+
     let json = folder.atropos("merge results/broken --json").with(1);
     let json: Value = serde_json::from_str(&json.out).unwrap();
     assert_eq!(json, serde_json::from_str::<Value>(&expected.1[1]).unwrap());
@@ -109,11 +116,13 @@ fn results_do_not_depend_on_threads_or_shards() {
 fn merge_lists_missing_shards() {
     let folder = Folder::new("missing");
     folder.write("cut.toml", CUT);
+
     for shard in [0, 2] {
         folder
             .atropos(&format!("sweep cut.toml --seeds 0..9 --shard {shard}/4"))
             .with(0);
     }
+
     let ended = folder.atropos("merge results").with(3);
     assert!(
         ended
@@ -130,11 +139,13 @@ fn merge_lists_missing_shards() {
         ended.out
     );
     assert!(!folder.0.join("results/cut/sweep.csv").exists());
+
     for shard in [1, 3] {
         folder
             .atropos(&format!("sweep cut.toml --seeds 0..9 --shard {shard}/4"))
             .with(0);
     }
+
     folder.atropos("merge results").with(0);
     assert_eq!(folder.read("results/cut/sweep.csv").lines().count(), 10);
 }
@@ -144,11 +155,13 @@ fn merge_rejects_shards_with_different_settings() {
     let folder = Folder::new("mixed");
     folder.write("cut.toml", CUT);
     folder.write("other.toml", CUT);
+
     let make = |arguments: &str| {
         folder.atropos(&format!("sweep {arguments}")).with(0);
     };
     make("cut.toml --seeds 0..6 --shard 0/2");
     make("cut.toml --seeds 0..6 --shard 1/2");
+
     let path = |shard| format!("results/cut/shards/{shard}.shard");
     let whole = folder.read(&path("1-of-2"));
     let rejects = |message: &str| {
@@ -157,6 +170,7 @@ fn merge_rejects_shards_with_different_settings() {
         assert!(!folder.0.join("results/cut/sweep.csv").exists());
         folder.write(&path("1-of-2"), &whole);
     };
+
     make("cut.toml --seeds 0..8 --shard 1/2");
     rejects("have different ranges of seeds");
     make("cut.toml --seeds 0..6 --shard 1/2 --set network.loss=0.02");
@@ -170,6 +184,7 @@ fn merge_rejects_shards_with_different_settings() {
     );
     rejects("have different scenarios");
     folder.write(&path("2-of-3"), folder.read(&path("1-of-2")));
+
     let ended = folder.atropos("merge results/cut").with(2);
     assert!(ended.err.contains("it contains shard 1/2"), "{ended:#?}");
     fs::remove_file(folder.0.join(path("2-of-3"))).unwrap();
@@ -184,6 +199,7 @@ fn merge_rejects_shards_with_different_settings() {
         format!("{CUT}[[expect]]\nsometimes = \"crashes\"\n"),
     );
     rejects("the scenario `cut.toml` has changed since the shard");
+
     let ended = folder.atropos("merge scenarios").with(2);
     assert!(
         ended.err.contains("`scenarios` contains no shards"),
@@ -204,12 +220,17 @@ fn merge_rejects_shards_of_another_version() {
     folder
         .atropos("sweep cut.toml --seeds 0..2 --shard 0/1")
         .with(0);
+
     let path = "results/cut/shards/0-of-1.shard";
     let text = of_version(&folder.read(path), "9");
     let rows: Vec<&str> = text.lines().collect();
     let (_, rows) = rows.split_last().unwrap();
     let mut digest = atropos::base::Digest::new();
-    rows.iter().for_each(|row| digest.write(row.as_bytes()));
+
+    for row in rows.iter() {
+        digest.write(row.as_bytes());
+    }
+
     folder.write(path, format!("{}\nend,2,{digest}\n", rows.join("\n")));
     let ended = folder.atropos("merge results").with(2);
     assert!(
@@ -231,6 +252,7 @@ fn killed_sweeps_leave_complete_files_and_can_be_rerun() {
     folder
         .atropos("sweep broken.toml --seeds 0..45 --out calm")
         .with(1);
+
     let calm = ["sweep.csv", "sweep.json"].map(|name| folder.read(&format!("calm/broken/{name}")));
     let kill = |arguments: &str, after: u64| {
         let mut command = folder.command(arguments);
@@ -243,6 +265,7 @@ fn killed_sweeps_leave_complete_files_and_can_be_rerun() {
         child.kill().unwrap();
         child.wait().unwrap();
     };
+
     let sweep = |shard| format!("sweep broken.toml --seeds 0..45 --shard {shard}/3");
     for (attempt, after) in [0, 3, 10, 25, 60, 120, 250, 500, 5, 40]
         .into_iter()
@@ -258,14 +281,17 @@ fn killed_sweeps_leave_complete_files_and_can_be_rerun() {
             "{merged:#?}"
         );
     }
+
     for shard in 0..3 {
         folder.atropos(&sweep(shard));
     }
+
     for after in [0, 1, 2, 4, 6, 8, 12, 20] {
         kill("merge results", after);
         let table = fs::read_to_string(folder.0.join("results/broken/sweep.csv"));
         assert!(table.is_err() || table.unwrap() == calm[0]);
     }
+
     folder.atropos("merge results").with(1);
     assert_eq!(results(&folder, "broken"), calm);
 }
@@ -279,6 +305,7 @@ fn sweep_interleaves_scenarios_and_reports_each() {
         "scenarios/idle.toml",
         format!("{CUT}[clients]\ncount = 0\n"),
     );
+
     let ended = folder.atropos("sweep scenarios/raft --seeds 0..30").with(1);
     assert!(
         ended.out.contains("\nraft/broken: raft, seeds 0..30\n"),
@@ -290,6 +317,7 @@ fn sweep_interleaves_scenarios_and_reports_each() {
         "{}",
         ended.out
     );
+
     let last = ended.out.lines().last().unwrap();
     assert!(
         last.starts_with("together 2 scenarios, 60 runs in "),
@@ -300,9 +328,11 @@ fn sweep_interleaves_scenarios_and_reports_each() {
         "{last}"
     );
     assert!(!ended.out.contains("seeds a second"), "{}", ended.out);
+
     for scenario in ["raft/cut", "raft/broken"] {
         assert_eq!(results(&folder, scenario)[0].lines().count(), 31);
     }
+
     let json = folder
         .atropos("sweep raft/cut scenarios/idle.toml --seeds 0..2 --json")
         .with(3);
@@ -315,6 +345,7 @@ fn sweep_interleaves_scenarios_and_reports_each() {
         .iter()
         .map(|line| (line["scenario"].as_str().unwrap(), &line["seed"]))
         .collect();
+
     let seeds = ["0x0", "0x1"].map(Value::from);
     let expected = [
         ("raft/cut", &seeds[0]),
@@ -324,6 +355,7 @@ fn sweep_interleaves_scenarios_and_reports_each() {
     ];
     assert_eq!(order, expected);
     folder.write("cut.toml", CUT);
+
     let twice = folder
         .atropos("sweep raft/cut scenarios/raft/cut.toml")
         .with(2);
@@ -332,6 +364,7 @@ fn sweep_interleaves_scenarios_and_reports_each() {
         "{}",
         twice.err
     );
+
     let none = folder.atropos("sweep results").with(2);
     assert!(
         none.err
@@ -346,6 +379,7 @@ fn sweep_stops_at_max_failures_or_time_limit() {
     let folder = Folder::new("ends");
     folder.write("broken.toml", BROKEN);
     folder.write("cut.toml", CUT);
+
     for threads in [1, 2] {
         let ended = folder.atropos(&format!(
             "sweep broken.toml --seeds 0..1000000 --max-failures 2 --threads {threads}"
@@ -356,6 +390,7 @@ fn sweep_stops_at_max_failures_or_time_limit() {
             .lines()
             .find(|line| line.starts_with("  election-safety/"))
             .unwrap();
+
         assert_eq!(
             row.split_whitespace().rev().nth(1),
             Some("2"),
@@ -367,6 +402,7 @@ fn sweep_stops_at_max_failures_or_time_limit() {
             "{}",
             ended.out
         );
+
         // The sweep stops directly after the last failure.
         let table = folder.read("results/broken/sweep.csv");
         assert!(
@@ -378,6 +414,7 @@ fn sweep_stops_at_max_failures_or_time_limit() {
             "{table}"
         );
     }
+
     let ended = folder
         .atropos("sweep cut.toml --for 1s --seeds 7..900000")
         .with(0);
@@ -390,13 +427,16 @@ fn sweep_stops_at_max_failures_or_time_limit() {
     let expected: Vec<String> = (7..7 + seeds.len())
         .map(|seed| format!("{seed:#x}"))
         .collect();
+
     assert_eq!(seeds, expected);
+
     let range = format!("cut: raft, seeds 7..{}\n", 7 + seeds.len());
     assert!(
         !seeds.is_empty() && ended.out.contains(&range),
         "{range}{}",
         ended.out
     );
+
     for arguments in [
         "--shard 0/2 --for 1s",
         "--shard 2/2",
@@ -418,6 +458,7 @@ fn interrupted_shard_does_not_replace_a_complete_one() {
     use std::os::unix::process::ExitStatusExt;
     let folder = Folder::new("interrupted-shard");
     folder.write("cut.toml", CUT);
+
     let interrupted = |arguments: &str| {
         let mut command = folder.command(arguments);
         let mut sweep = command
@@ -427,6 +468,7 @@ fn interrupted_shard_does_not_replace_a_complete_one() {
             .unwrap();
         let mut out = BufReader::new(sweep.stdout.take().unwrap());
         out.read_line(&mut String::new()).unwrap();
+
         let kill = format!("kill -TERM {}", sweep.id());
         assert!(
             std::process::Command::new("sh")
@@ -436,10 +478,13 @@ fn interrupted_shard_does_not_replace_a_complete_one() {
                 .success()
         );
         std::io::copy(&mut out, &mut std::io::sink()).unwrap();
+
         sweep.wait().unwrap().signal()
     };
+
     let signal = interrupted("sweep cut.toml --seeds 0..1000000 --shard 0/2 --json --threads 1");
     assert_eq!(signal, Some(15));
+
     let path = "results/cut/shards/0-of-2.shard";
     let text = folder.read(path);
     let rows: u64 = text
@@ -451,6 +496,7 @@ fn interrupted_shard_does_not_replace_a_complete_one() {
         .unwrap()
         .parse()
         .unwrap();
+
     let merged = folder.atropos("merge results").with(3);
     let message = format!(
         "missing  shard 0/2: interrupted after {rows} of 500000 seeds\nmissing  shard 1/2\n"
@@ -464,7 +510,9 @@ fn interrupted_shard_does_not_replace_a_complete_one() {
     folder
         .atropos("sweep cut.toml --seeds 0..120 --shard 0/2 --out whole")
         .with(0);
+
     let whole = folder.read("whole/cut/shards/0-of-2.shard");
+
     // The sweep may finish before the signal arrives. The shard is then complete as well.
     let signal =
         interrupted("sweep cut.toml --seeds 0..120 --shard 0/2 --json --threads 1 --out whole");

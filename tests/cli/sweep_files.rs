@@ -59,6 +59,7 @@ fn interrupted(folder: &Folder, arguments: &str) -> Output {
             .success()
     );
     std::io::copy(&mut out, &mut std::io::sink()).unwrap();
+
     child.wait_with_output().unwrap()
 }
 
@@ -70,6 +71,7 @@ fn rows(folder: &Folder, table: &str) -> usize {
 fn concurrent_sweeps_save_all_regression_seeds() {
     let folder = Folder::new("parallel");
     folder.write("stale.toml", STALE);
+
     let sweep = |index: u64| {
         let seeds = format!("{}..{}", 12 * index, 12 * (index + 1));
         let sweep = format!("sweep stale.toml --seeds {seeds} --out {index} --regressions kept");
@@ -79,22 +81,26 @@ fn concurrent_sweeps_save_all_regression_seeds() {
             .spawn()
             .unwrap()
     };
+
     let sweeps: Vec<Child> = (0..6).map(sweep).collect();
     for mut sweep in sweeps {
         assert_eq!(sweep.wait().unwrap().code(), Some(1));
     }
+
     let failed = |index: u64| {
         folder
             .read(&format!("{index}/stale/sweep.csv"))
             .matches(",failed,")
             .count()
     };
+
     let failed: Vec<usize> = (0..6).map(failed).collect();
     // A sweep saves at most ten seeds for each kind of failure.
     assert!(
         failed.iter().all(|count| (1..=10).contains(count)),
         "{failed:?}"
     );
+
     let kept = folder.read("kept/stale.seeds");
     let seeds = kept.lines().filter(|line| !line.starts_with('#')).count();
     assert_eq!(seeds, failed.iter().sum::<usize>(), "{kept}");
@@ -107,10 +113,12 @@ fn interrupted_sweep_does_not_replace_complete_results() {
     let folder = Folder::new("part");
     folder.write("calm.toml", CALM);
     folder.atropos("sweep calm.toml --seeds 0..20").with(0);
+
     let names = ["results/calm/sweep.csv", "results/calm/sweep.json"];
     let whole = names.map(|name| folder.read(name));
     let json = |name: &str| serde_json::from_str::<Value>(&folder.read(name)).unwrap();
     assert_eq!(json(names[1])["complete"], true);
+
     let ended = interrupted(&folder, "sweep calm.toml --seeds 5..1000000 --json");
     let message = "results/calm/sweep.csv is complete and is kept; \
                    the finished seeds are in results/calm/sweep-part.csv\n";
@@ -119,6 +127,7 @@ fn interrupted_sweep_does_not_replace_complete_results() {
     assert_eq!(names.map(|name| folder.read(name)), whole);
     assert!(rows(&folder, "results/calm/sweep-part.csv") > 0);
     assert_eq!(json("results/calm/sweep-part.json")["complete"], false);
+
     // The next complete sweep replaces both tables.
     let part = rows(&folder, "results/calm/sweep-part.csv");
     let short = folder.atropos("sweep calm.toml --seeds 0..3").with(0);
@@ -126,10 +135,12 @@ fn interrupted_sweep_does_not_replace_complete_results() {
     assert!(short.out.contains(&note), "{note}{}", short.out);
     assert_eq!(folder.files("results"), names);
     assert_eq!(rows(&folder, names[0]), 3);
+
     // An interrupted shard does not replace a complete shard of another sweep.
     folder
         .atropos("sweep calm.toml --seeds 0..6 --shard 0/2")
         .with(0);
+
     let shard = folder.read("results/calm/shards/0-of-2.shard");
     let ended = interrupted(
         &folder,
@@ -141,6 +152,7 @@ fn interrupted_sweep_does_not_replace_complete_results() {
         "{err}"
     );
     assert_eq!(folder.read("results/calm/shards/0-of-2.shard"), shard);
+
     // A complete shard does, with a message.
     let other = folder
         .atropos("sweep calm.toml --seeds 6..12 --shard 0/2")
@@ -174,12 +186,14 @@ fn interrupted_merge_leaves_no_partial_files() {
 fn sweep_that_ends_early_does_not_replace_complete_results() {
     let folder = Folder::new("early");
     folder.write("stale.toml", STALE);
+
     // With `--set`, a sweep runs no regression seeds.
     let sweep = |options: &str| {
         folder.atropos(&format!(
             "sweep stale.toml --set network.loss=0.06 {options}"
         ))
     };
+
     let names = ["results/stale/sweep.csv", "results/stale/sweep.json"];
     let is_complete =
         |name: &str| serde_json::from_str::<Value>(&folder.read(name)).unwrap()["complete"] == true;
@@ -190,6 +204,7 @@ fn sweep_that_ends_early_does_not_replace_complete_results() {
     );
     sweep("--seeds 0..20").with(1);
     assert!(is_complete(names[1]));
+
     let complete = names.map(|name| folder.read(name));
     for options in [
         "--seeds 0..1000 --max-failures 1",
@@ -208,6 +223,7 @@ fn sweep_that_ends_early_does_not_replace_complete_results() {
         assert!(rows(&folder, "results/stale/sweep-part.csv") > 0);
         assert!(!is_complete("results/stale/sweep-part.json"));
     }
+
     // A sweep is complete if the last failure is in the last seed.
     let failures = complete[0].matches(",failed,").count();
     let last = complete[0]
@@ -232,10 +248,12 @@ fn incomplete_sweep_replaces_outdated_results() {
         "mine.toml",
         STALE.replace("bugs = [\"abd/reads-without-write-back\"]", ""),
     );
+
     let valid = folder
         .atropos("sweep mine.toml --set nodes=5 --for 300ms")
         .with(0);
     assert!(!valid.out.contains(" is kept"), "{}", valid.out);
+
     let names = ["results/mine/sweep.csv", "results/mine/sweep.json"];
     let summary = folder.read(names[1]);
     assert!(
@@ -248,6 +266,7 @@ fn incomplete_sweep_replaces_outdated_results() {
         names,
         "failures of the earlier scenario are removed"
     );
+
     // The settings are the same if the program was changed, but then a seed that failed passes.
     let kind = "\"kinds\":[{\"count\":1,\"kind\":\"panic\",\"seeds\":[\"0x0\"]}]";
     let failed = summary
@@ -265,9 +284,10 @@ fn incomplete_sweep_replaces_outdated_results() {
 #[test]
 fn each_scenario_saves_its_own_table() {
     let folder = Folder::new("one-unwritable");
-    ["a.toml", "b.toml", "c.toml"]
-        .iter()
-        .for_each(|name| folder.write(name, CALM));
+    for name in ["a.toml", "b.toml", "c.toml"].iter() {
+        folder.write(name, CALM);
+    }
+
     fs::create_dir_all(folder.0.join("results/b/sweep.csv")).unwrap();
     let ended = folder
         .atropos("sweep a.toml b.toml c.toml --seeds 0..3")
@@ -284,12 +304,14 @@ fn each_scenario_saves_its_own_table() {
 #[test]
 fn unwritable_regressions_folder_does_not_discard_the_table() {
     let folder = Folder::new("unwritable-seeds");
+
     // The first failure is in the 78th run.
     let rare = STALE
         .replace("count = 10", "count = 5")
         .replace("\"1ms\"\nkeys", "\"20ms\"\nkeys");
     folder.write("rare.toml", rare.replace("300ms", "100ms"));
     folder.write("notes", "");
+
     let refused = folder
         .atropos("sweep rare.toml --seeds 2970..3050 --regressions notes")
         .with(2);
@@ -307,6 +329,7 @@ fn unwritable_regressions_folder_does_not_discard_the_table() {
         refused.out.is_empty() && folder.files("results").is_empty(),
         "{refused:#?}"
     );
+
     // The pipe is too small for the output of 78 runs, so the sweep waits until the folder is
     // unwritable.
     let (child, mut out) = start(
@@ -315,6 +338,7 @@ fn unwritable_regressions_folder_does_not_discard_the_table() {
     );
     folder.write("kept", "");
     std::io::copy(&mut out, &mut std::io::sink()).unwrap();
+
     let ended = Ended::new(child.wait_with_output().unwrap()).with(2);
     assert!(ended.err.contains("cannot write `kept`"), "{}", ended.err);
     assert!(
@@ -337,14 +361,17 @@ fn sweep_keeps_ignoring_an_ignored_signal() {
         .args(["-c", "trap '' INT; exec \"$0\" \"$@\""])
         .arg(sweep.get_program())
         .args(sweep.get_args());
+
     let mut child = shell
         .current_dir(&folder.0)
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
     let mut out = BufReader::new(child.stdout.take().unwrap());
+
     // The pipe is too small for the output of 90 runs, so the sweep is still active.
     assert!(out.read_line(&mut String::new()).unwrap() > 0);
+
     let kill = format!("kill -INT {}", child.id());
     assert!(
         std::process::Command::new("sh")
@@ -362,6 +389,7 @@ fn sweep_keeps_ignoring_an_ignored_signal() {
 fn incomplete_sweep_does_not_replace_further_seeds() {
     let folder = Folder::new("shorter");
     folder.write("stale.toml", STALE);
+
     let sweep = |loss: f64, seeds: &str, failures: u64| {
         let options =
             format!("--set network.loss={loss} --seeds {seeds} --max-failures {failures}");
@@ -369,9 +397,11 @@ fn incomplete_sweep_does_not_replace_further_seeds() {
             .atropos(&format!("sweep stale.toml {options}"))
             .with(1)
     };
+
     let table = "results/stale/sweep.csv";
     sweep(0.05, "0..1000", 20);
     let longest = folder.read(table);
+
     // Results of other seeds and of other settings are kept, too.
     for (loss, seeds, part) in [
         (0.05, "0..1000", "sweep-part.csv"),
@@ -386,10 +416,12 @@ fn incomplete_sweep_does_not_replace_further_seeds() {
         assert_eq!(folder.read(table), longest);
         assert!(part.is_empty() || rows(&folder, &format!("results/stale/{part}")) > 0);
     }
+
     // A longer table replaces a shorter one with the same seeds, and a complete table replaces all.
     sweep(0.05, "0..1000", 21);
     assert!(folder.read(table).starts_with(&longest) && folder.read(table).len() > longest.len());
     folder.atropos("sweep stale.toml --seeds 0..3");
+
     let files = folder.files("results");
     assert!(files.iter().all(|name| !name.contains("part")), "{files:?}");
 }
@@ -418,6 +450,7 @@ fn latency_matrix_saved_by_a_spreadsheet_has_the_same_settings() {
     let folder = Folder::new("matrix");
     let topology = "[topology]\nnodes = [\"Rome\", \"Oslo\", \"Bern\"]\nmatrix = \"rtt.csv\"\n";
     folder.write("wide.toml", CALM.replace("300ms", "1s") + topology);
+
     let pairs = ["Rome", "Oslo", "Bern"]
         .map(|from| ["Rome", "Oslo", "Bern"].map(|to| (from, to)))
         .concat();
@@ -428,6 +461,7 @@ fn latency_matrix_saved_by_a_spreadsheet_has_the_same_settings() {
         .atropos("sweep wide.toml --seeds 0..4 --shard 0/2")
         .with(0);
     folder.atropos("run wide.toml --seed 9").with(0);
+
     let compare = "compare wide.toml --protocols raft,raft --seeds 0..2";
     folder.atropos(&format!("{compare} --out before"));
     folder.write(
@@ -441,18 +475,22 @@ fn latency_matrix_saved_by_a_spreadsheet_has_the_same_settings() {
         .atropos("sweep wide.toml --seeds 0..4 --shard 1/2")
         .with(0);
     folder.atropos("merge results").with(0);
+
     let replay = folder.atropos("replay wide.toml --seed 9").with(0);
     assert!(!replay.out.contains("other settings"), "{}", replay.out);
+
     let compared = folder.atropos(&format!("{compare} --baseline before/wide/compare.json"));
     assert!(
         compared.out.contains("\nagainst the baseline\n"),
         "{compared:#?}"
     );
     assert!(!compared.out.contains("other settings"), "{}", compared.out);
+
     // Shards and runs of early versions have only a hash that depends on the text of the file.
     folder
         .atropos("sweep wide.toml --seeds 0..2 --shard 0/1 --out early")
         .with(0);
+
     let path = "early/wide/shards/0-of-1.shard";
     let text = folder.read(path);
     let settings: Vec<&str> = text
@@ -462,7 +500,11 @@ fn latency_matrix_saved_by_a_spreadsheet_has_the_same_settings() {
     let early = text.replacen(&format!("settings {}\n", settings[0]), "", 1);
     let (lines, _) = early.rsplit_once("end,").unwrap();
     let mut digest = atropos::base::Digest::new();
-    lines.lines().for_each(|line| digest.write(line.as_bytes()));
+
+    for line in lines.lines() {
+        digest.write(line.as_bytes());
+    }
+
     folder.write(path, format!("{lines}end,2,{digest}\n"));
     folder.atropos("merge early").with(0);
     let results = folder.read("results/wide/0x9/results.json");
@@ -471,6 +513,7 @@ fn latency_matrix_saved_by_a_spreadsheet_has_the_same_settings() {
         "results/wide/0x9/results.json",
         results.replace(settings[0], settings[1]),
     );
+
     let replay = folder.atropos("replay wide.toml --seed 9").with(0);
     assert!(!replay.out.contains("other settings"), "{}", replay.out);
 }
@@ -481,11 +524,13 @@ fn results_of_another_program_are_kept() {
     let folder = Folder::new("programs");
     folder.write("calm.toml", CALM);
     folder.atropos("run calm.toml --seed 3").with(0);
+
     let path = "results/calm/0x3/results.json";
     let other = folder
         .read(path)
         .replace("\"protocol\": \"raft\"", "\"protocol\": \"chain\"");
     folder.write(path, &other);
+
     let note = "results/calm has results of the protocol `chain`, which this program lacks: new \
          results go to results/calm/raft\n";
     for command in [
@@ -497,6 +542,7 @@ fn results_of_another_program_are_kept() {
         assert!(ended.err.contains(note), "{ended:#?}");
         assert_eq!(folder.read(path), other);
     }
+
     assert!(
         folder
             .files("results/calm/raft")
@@ -510,6 +556,7 @@ fn results_of_another_program_are_kept() {
 fn finished_results_are_saved_if_stdout_is_closed() {
     let folder = Folder::new("closed");
     folder.write("calm.toml", CALM);
+
     for (out, options) in [("text", "-v"), ("json", "--json")] {
         let ended = first_line_only(
             &folder,
@@ -519,6 +566,7 @@ fn finished_results_are_saved_if_stdout_is_closed() {
             ended.err.contains("the output was closed after "),
             "{ended:#?}"
         );
+
         let finished = rows(&folder, &format!("{out}/calm/sweep.csv"));
         assert!(
             finished > 0 && ended.err.contains(&format!(" after {finished} ")),
@@ -530,13 +578,16 @@ fn finished_results_are_saved_if_stdout_is_closed() {
             "the verdict is unknown: seeds are missing"
         );
     }
+
     let ended = first_line_only(&folder, "replay calm.toml --seed 3 --out replayed").with(0);
     assert_eq!(ended.err, "");
     folder
         .atropos("replay calm.toml --seed 3 --out expected")
         .with(0);
+
     let files = folder.files("replayed");
     assert_eq!(files.len(), 6, "{files:?}");
+
     for file in files {
         let expected = fs::read(folder.0.join(file.replace("replayed", "expected"))).unwrap();
         assert!(
@@ -544,6 +595,7 @@ fn finished_results_are_saved_if_stdout_is_closed() {
             "{file}"
         );
     }
+
     // The output must exceed the buffer of the pipe.
     folder.write("other.toml", CALM);
     for scenario in ["calm", "other"] {
@@ -553,6 +605,7 @@ fn finished_results_are_saved_if_stdout_is_closed() {
             ))
             .with(0);
     }
+
     first_line_only(&folder, "merge shards -v --out merged");
     assert_eq!(rows(&folder, "merged/calm/sweep.csv"), 1_500);
     assert_eq!(rows(&folder, "merged/other/sweep.csv"), 1_500);
@@ -562,6 +615,7 @@ fn finished_results_are_saved_if_stdout_is_closed() {
 fn merge_rejects_shards_of_different_sweeps() {
     let folder = Folder::new("two-sweeps");
     folder.write("calm.toml", CALM);
+
     for (seeds, out) in [("0..6", "shards/a"), ("6..9", "shards/b")] {
         for shard in 0..2 {
             folder
@@ -571,6 +625,7 @@ fn merge_rejects_shards_of_different_sweeps() {
                 .with(0);
         }
     }
+
     let refused = folder.atropos("merge shards --out merged").with(2);
     assert!(
         refused
@@ -579,6 +634,7 @@ fn merge_rejects_shards_of_different_sweeps() {
         "{refused:#?}"
     );
     assert!(!folder.0.join("merged").exists());
+
     // Shards of one sweep may be in several folders, with duplicates.
     folder
         .atropos("sweep calm.toml --seeds 0..6 --shard 0/2 --out shards/b")
@@ -593,11 +649,13 @@ fn merge_rejects_shards_of_different_sweeps() {
 fn outdated_failures_are_removed() {
     let folder = Folder::new("outdated");
     folder.write("mine.toml", STALE);
+
     let sweep = |seeds: &str| {
         folder.atropos(&format!(
             "sweep mine.toml --seeds {seeds} --regressions kept"
         ))
     };
+
     sweep("0..12").with(1);
     let failures: Vec<String> = folder
         .files("results")
@@ -605,11 +663,13 @@ fn outdated_failures_are_removed() {
         .filter(|name| name.ends_with("results.json"))
         .collect();
     assert!(failures.len() > 2, "{failures:?}");
+
     // Failures stay valid while the scenario is unchanged, even if the table has other seeds.
     assert!(
         !sweep("0..12").out.contains("of earlier failures"),
         "the table contains these seeds"
     );
+
     let other = sweep("105..106");
     let count = failures.len();
     let note = format!(
@@ -617,6 +677,7 @@ fn outdated_failures_are_removed() {
     );
     assert!(other.out.contains(&note), "{note}{}", other.out);
     assert!(failures.iter().all(|name| folder.0.join(name).exists()));
+
     // A run that reaches a limit is unknown, so its seed has not passed.
     let limited = folder
         .atropos("sweep mine.toml --seeds 0..12 --set limits.events=50")
@@ -627,6 +688,7 @@ fn outdated_failures_are_removed() {
         limited.out
     );
     assert!(failures.iter().all(|name| folder.0.join(name).exists()));
+
     // Files that atropos did not create are kept.
     let note = failures[0].replace("results.json", "note.txt");
     folder.write(&note, "Look at this again.");
@@ -634,6 +696,7 @@ fn outdated_failures_are_removed() {
         "mine.toml",
         STALE.replace("bugs = [\"abd/reads-without-write-back\"]", ""),
     );
+
     let valid = sweep("0..2").with(0);
     assert!(
         valid
@@ -657,6 +720,7 @@ fn only_abandoned_partial_files_are_removed() {
         .atropos("sweep calm.toml --seeds 0..2 --shard 0/2")
         .with(0);
     fs::create_dir_all(folder.0.join("regressions")).unwrap();
+
     let expected = folder.files("results");
     let abandoned = [
         "results/calm/sweep.csv.1.partial",
@@ -664,7 +728,11 @@ fn only_abandoned_partial_files_are_removed() {
         "results/calm/shards/1-of-2.shard.4194304.partial",
         "regressions/calm.seeds.1.partial",
     ];
-    abandoned.iter().for_each(|name| folder.write(name, "cut"));
+
+    for name in abandoned.iter() {
+        folder.write(name, "cut");
+    }
+
     let (mut child, out) = start(&folder, "sweep calm.toml --seeds 0..1000000 --json");
     let partial: Vec<String> = folder
         .files("results")
@@ -697,9 +765,11 @@ fn run_removes_partial_files_of_killed_replays() {
     let folder = Folder::new("killed-replay");
     folder.write("calm.toml", CALM);
     folder.atropos("run calm.toml --seed 3").with(0);
+
     let expected = folder.files("results");
     folder.write("results/calm/0x3/trace.jsonl.4194304.0.partial", "cut");
     folder.atropos("replay calm.toml --seed 5").with(0);
+
     let files = folder.files("results");
     assert!(
         files.iter().all(|name| !name.ends_with("partial")),
@@ -716,6 +786,7 @@ fn failing_seeds_are_saved_next_to_the_scenario() {
     let folder = Folder::new("beside");
     fs::create_dir_all(folder.0.join("my/own")).unwrap();
     folder.write("my/own/stale.toml", STALE);
+
     let sweep = |arguments: &str| {
         folder.atropos(&format!("sweep {arguments} --seeds 0..40 --max-failures 2"))
     };
@@ -727,6 +798,7 @@ fn failing_seeds_are_saved_next_to_the_scenario() {
         "{}",
         swept.out
     );
+
     // Later sweeps run the saved seeds first.
     let again = folder.atropos("sweep my/own --seeds 9000..9001").with(1);
     assert!(
@@ -741,6 +813,7 @@ fn failing_seeds_are_saved_next_to_the_scenario() {
             .out
             .contains("\nadded 2 failing seeds to regressions/here.seeds\n")
     );
+
     // If the seeds cannot be saved, the sweep prints the reason and does not fail.
     let set = sweep("here.toml --set network.loss=0.06").with(1);
     assert!(
@@ -752,6 +825,7 @@ fn failing_seeds_are_saved_next_to_the_scenario() {
     fs::create_dir_all(folder.0.join("full")).unwrap();
     folder.write("full/stale.toml", STALE);
     folder.write("full/regressions", "a file");
+
     let full = sweep("full/stale.toml").with(1);
     assert!(
         full.out

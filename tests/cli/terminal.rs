@@ -22,9 +22,11 @@ fn color_follows_the_flag_and_the_environment() {
         "{}",
         plain.out
     );
+
     let coloured = folder.atropos("run cut.toml --color always").with(0);
     let verdict = "\x1b[2mverdict  \x1b[0m\x1b[32mvalid\x1b[0m\n";
     assert!(coloured.out.contains(verdict), "{:?}", coloured.out);
+
     let stripped = anstream::adapter::strip_str(&coloured.out).to_string();
     let untimed = |text: &str| {
         text.lines()
@@ -32,7 +34,9 @@ fn color_follows_the_flag_and_the_environment() {
             .collect::<Vec<_>>()
             .join("\n")
     };
+
     assert_eq!(untimed(&stripped), untimed(&plain.out));
+
     let json = folder.atropos("--color=always run cut.toml --json").with(0);
     assert!(
         !json.out.contains('\x1b') && json.err.contains(verdict),
@@ -45,6 +49,7 @@ fn color_follows_the_flag_and_the_environment() {
             .out
             .contains('\x1b')
     );
+
     for (name, value, colour) in [
         ("CLICOLOR_FORCE", "1", true),
         ("NO_COLOR", "1", false),
@@ -57,6 +62,7 @@ fn color_follows_the_flag_and_the_environment() {
             .unwrap();
         assert_eq!(forced.stdout.contains(&0x1b), colour, "{name}");
     }
+
     assert!(
         folder
             .atropos("run cut.toml --color blue")
@@ -87,6 +93,7 @@ fn run_prints_timeline_summary_and_verdict() {
         "{}",
         run.out
     );
+
     // There is no throughput while the leader is isolated and before the next election.
     assert!(
         rows[1].starts_with("  throughput  ") && rows[1].chars().count() == 14 + 40,
@@ -107,6 +114,7 @@ fn run_prints_timeline_summary_and_verdict() {
         rows[7]
     );
     assert_eq!(rows[8..10], ["", "verdict  valid"]);
+
     let sweep = folder.atropos("run cut.toml --seeds 0..3").with(0);
     assert!(
         sweep
@@ -142,17 +150,21 @@ fn quiet_and_verbose_change_the_text_but_not_the_json() {
         folder.atropos("replay cut.toml -q").with(0).out,
         "verdict  valid\n"
     );
+
     let unmet = "valid, but invalid was expected\nreplay   atropos replay unmet.toml --seed 0x0\n";
     assert_eq!(
         folder.atropos("run unmet.toml -q").with(1).out,
         format!("verdict  {unmet}")
     );
+
     let sweep = folder.atropos("run unmet.toml -q --seeds 0..2").with(1).out;
     assert_eq!(sweep.lines().count(), 3, "{sweep}");
+
     let last = "\n\
          2 seeds failed in this way, first 0x0\n\
          verdict  valid, but invalid was expected in every run: 2 of 2 are not\n";
     assert!(sweep.ends_with(last), "{sweep}");
+
     let stale = folder.atropos("check stale.jsonl -q").with(1).out;
     assert_eq!(
         stale,
@@ -169,6 +181,7 @@ fn quiet_and_verbose_change_the_text_but_not_the_json() {
     ] {
         assert!(verbose.contains(text), "no {text:?} in {verbose}");
     }
+
     let sweep = folder.atropos("run cut.toml -v --seeds 0..3").with(0).out;
     assert_eq!(
         sweep
@@ -178,6 +191,7 @@ fn quiet_and_verbose_change_the_text_but_not_the_json() {
         3
     );
     assert!(sweep.contains("bytes sent"), "{sweep}");
+
     let json = |arguments: &str| {
         let run = folder.atropos(arguments).with(0);
         let line: serde_json::Value = serde_json::from_str(&run.out).unwrap();
@@ -187,6 +201,7 @@ fn quiet_and_verbose_change_the_text_but_not_the_json() {
             run.out.lines().count(),
         )
     };
+
     assert_eq!(
         json("run cut.toml --json -q"),
         json("run cut.toml --json -v")
@@ -201,6 +216,7 @@ fn failed_write_to_stdout_is_an_error() {
     let Ok(full) = File::options().write(true).open("/dev/full") else {
         return;
     };
+
     for arguments in [
         "run cut.toml",
         "run cut.toml --json",
@@ -220,6 +236,7 @@ fn failed_write_to_stdout_is_an_error() {
             "{arguments}: {err}"
         );
     }
+
     assert!(
         folder
             .files("results")
@@ -235,6 +252,7 @@ fn failed_write_of_help_is_an_error() {
     let Ok(full) = File::options().write(true).open("/dev/full") else {
         return;
     };
+
     for arguments in ["--help", "--version", "run --help"] {
         let mut command = folder.command(arguments);
         let ended = command
@@ -259,6 +277,7 @@ fn description_is_one_line_without_control_characters() {
         "scenarios/raft/odd.toml",
         format!("description = \"\\u001b[31mred\\u0007\\nand more\"\n{CUT}"),
     );
+
     for arguments in [
         "run raft/odd --color always",
         "list scenarios --color always",
@@ -283,6 +302,7 @@ fn control_sequences_in_files_are_not_printed() {
     let odd = "\u{9b}31m\u{202e}";
     folder.write("odd.toml", format!("description = \"{odd}\"\n{CUT}"));
     folder.write("bad.toml", format!("{odd} = 1\nprotocol = \"{odd}\"\n"));
+
     let event = |kind: &str, value: &str| {
         format!("{{\"process\":0,\"type\":\"{kind}\",\"f\":\"read\",\"value\":{value}}}\n")
     };
@@ -290,6 +310,7 @@ fn control_sequences_in_files_are_not_printed() {
         "h.jsonl",
         event("invoke", "null") + &event("ok", &format!("\"{odd}\"")),
     );
+
     for (arguments, code) in [
         ("run odd.toml", 0),
         ("validate bad.toml", 2),
@@ -304,6 +325,7 @@ fn control_sequences_in_files_are_not_printed() {
             "{arguments}: {shown:?}"
         );
     }
+
     // Programs that read the escape sequences get the same characters.
     for (arguments, code) in [
         ("check h.jsonl --json", 1),
@@ -315,6 +337,7 @@ fn control_sequences_in_files_are_not_printed() {
             printed.contains("\\u009b31m\\u202e") && !printed.contains(['\u{9b}', '\u{202e}']),
             "{printed}"
         );
+
         if arguments.contains("export") {
             folder.write("again", &printed);
             let again = folder
@@ -344,15 +367,18 @@ fn sweep_reports_the_first_unexpected_verdict() {
          for = \"20ms\"\n\
          [expect]\n\
          verdict = \"invalid\"\n";
+
     folder.write("bug.toml", bug);
     let sweep = folder.atropos("run bug.toml --seeds 0..60 -v").with(1).out;
     let valid = sweep
         .matches("valid, not as expected  atropos replay")
         .count();
     assert!(valid > 0 && valid < 60, "{sweep}");
+
     let verdict =
         format!("verdict  invalid, but invalid was expected in every run: {valid} of 60 are not\n");
     assert!(sweep.contains(&verdict), "{sweep}");
+
     let first = sweep
         .lines()
         .find(|line| line.contains("valid, not as expected"))
@@ -374,6 +400,7 @@ fn failed_sweep_reports_its_progress() {
         format!("{CUT}[expect]\nverdict = \"invalid\"\n"),
     );
     fs::create_dir_all(folder.0.join("results/unmet")).unwrap();
+
     // A file blocks the result folder of seed 1.
     folder.write("results/unmet/0x1", "");
     let ended = folder.atropos("run unmet.toml --seeds 0..3").with(2);
@@ -387,12 +414,14 @@ fn failed_sweep_reports_its_progress() {
         "{}",
         ended.err
     );
+
     let verdict = "verdict  valid, but invalid was expected in every run: ";
     assert!(
         ended.out.contains(verdict) && ended.out.contains("; given up after "),
         "{}",
         ended.out
     );
+
     // The files are those of seed 0, the file that blocks seed 1, and the table.
     assert_eq!(
         folder.files("results/unmet").len(),
@@ -412,6 +441,7 @@ fn interrupted_sweep_saves_complete_rows() {
     use std::io::{BufRead, BufReader, Read};
     let folder = Folder::new("interrupt");
     folder.write("cut.toml", CUT);
+
     let mut sweep = folder.command("run cut.toml --seeds 0..1000000 --json");
     let mut sweep = sweep
         .stdout(Stdio::piped())
@@ -422,9 +452,11 @@ fn interrupted_sweep_saves_complete_rows() {
     let mut first = String::new();
     out.read_line(&mut first).unwrap();
     assert!(first.starts_with("{\"scenario\":\"cut\""), "{first}");
+
     // Like `timeout`, which signals the process and then its group.
     interrupt(sweep.id(), &["-TERM", "-TERM", "-INT"]);
-    let (mut rest, mut err) = (String::new(), String::new());
+    let mut rest = String::new();
+    let mut err = String::new();
     out.read_to_string(&mut rest).unwrap();
     sweep
         .stderr
@@ -432,8 +464,10 @@ fn interrupted_sweep_saves_complete_rows() {
         .unwrap()
         .read_to_string(&mut err)
         .unwrap();
+
     // If two signals are pending, either can arrive first.
     assert!(matches!(signal(sweep), Some(2 | 15)), "{err}");
+
     let rows = 1 + rest.lines().count();
     assert!(
         err.contains(&format!("\ninterrupted after {rows} of 1000000 seeds\n")),
@@ -443,8 +477,10 @@ fn interrupted_sweep_saves_complete_rows() {
         folder.files("results"),
         ["results/cut/sweep.csv", "results/cut/sweep.json"]
     );
+
     let table = folder.read("results/cut/sweep.csv");
     assert_eq!(table.lines().count(), 1 + rows);
+
     let commas = |line: &str| line.matches(',').count();
     assert!(
         table.ends_with('\n')
@@ -461,6 +497,7 @@ fn interrupted_run_ends_by_signal_and_saves_nothing() {
     use std::io::{BufRead, BufReader, Read};
     let folder = Folder::new("interrupted");
     folder.write("endless.toml", ENDLESS);
+
     // If a script runs the tests in the background, `atropos` ignores SIGINT.
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
@@ -480,6 +517,7 @@ fn interrupted_run_ends_by_signal_and_saves_nothing() {
         out.read_line(&mut String::new()).unwrap();
         interrupt(replay.id(), &[name]);
         std::io::copy(&mut out, &mut std::io::sink()).unwrap();
+
         let mut err = String::new();
         replay
             .stderr

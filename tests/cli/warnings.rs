@@ -106,6 +106,7 @@ fn every_command_prints_a_warning_once() {
             "{command}: {err}"
         );
     }
+
     assert_eq!(
         folder.atropos("validate a.toml").with(0).out,
         "a.toml: valid (1 warning)\n"
@@ -194,6 +195,7 @@ fn a_setting_with_a_warning_does_not_change_the_run() {
 
         assert_eq!(warn_about(&text).len(), 1, "{text}");
         assert_eq!(find_digest(&text), find_digest(&base), "{text}");
+
         if !cure.is_empty() {
             assert_eq!(
                 warn_about(&format!("{text}{cure}")),
@@ -307,6 +309,7 @@ fn duration_of_a_preset_gives_way_to_the_liveness_settings() {
         "a.toml",
         "protocol='abd'\npreset='hell'\nliveness.within='365d'",
     );
+
     let error = folder.atropos("validate a.toml").with(2).err;
     assert!(error.contains("this run ends after 20s"), "{error}");
 }

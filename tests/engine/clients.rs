@@ -76,6 +76,7 @@ impl Process for RandomServer {
             opened: 0,
         }
     }
+
     fn on_request(
         &mut self,
         client: ClientId,
@@ -109,15 +110,20 @@ impl Process for RandomServer {
             ) => Reply::Done(Answer::Value(Some(7))),
             _ => Reply::Done(Answer::Written),
         };
+
         ctx.reply(client, id, Response(reply));
     }
+
     fn on_message(&mut self, _: NodeId, message: Infallible, _: &mut Context<Self>) {
         match message {}
     }
+
     fn on_timer(&mut self, (): (), _: &mut Context<Self>) {}
+
     fn on_admin(&mut self, command: Infallible, _: &mut Context<Self>) {
         match command {}
     }
+
     fn on_durable(&mut self, _: Ticket, _: Result<(), DiskError>, _: &mut Context<Self>) {}
 }
 
@@ -133,12 +139,15 @@ impl Service<RandomServer> for RandomService {
             operation,
         }
     }
+
     fn open(&self, operation: Operation) -> Option<Request> {
         (!matches!(operation, Operation::Read { .. })).then_some(Request::Open)
     }
+
     fn can_any_node_serve(&self, operation: Operation) -> bool {
         matches!(operation, Operation::Read { .. })
     }
+
     fn reply(&self, Response(reply): Response) -> Reply {
         reply
     }
@@ -156,6 +165,7 @@ impl Observer<RandomServer> for Recorder {
     fn on_operation(&mut self, event: Event) {
         self.events.push(event);
     }
+
     fn on_happening(&mut self, _: SimTime, happening: &Happening<RandomServer>) {
         if let Happening::Request {
             client,
@@ -183,6 +193,7 @@ impl Recorder {
                 event.time, event.f, event.key, event.value
             )
         };
+
         invoked.map(describe).collect()
     }
 
@@ -200,6 +211,7 @@ impl Recorder {
                 latencies.push(0);
             }
         }
+
         latencies
     }
 }
@@ -251,6 +263,7 @@ fn run(
         outcomes,
         ServiceClient::all(RandomService, clients, 3),
     );
+
     assert!(
         world.run_until(end, 10_000_000, &mut recorder),
         "the event limit was reached"
@@ -266,6 +279,7 @@ fn random_clients(seed: u64) -> WorkloadConfig {
     let rate = [50.0, 700.0, 5_000.0][draws.below(3) as usize];
     let open = at_rate(rate, pattern, in_flight).filter(|_| draws.below(4) > 0);
     let nearest: Arc<[NodeId]> = [NodeId(2), NodeId(0)].into();
+
     WorkloadConfig {
         until: Some(MS(300)),
         reads_back: draws.below(3) > 0,
@@ -287,12 +301,14 @@ fn histories_are_well_formed_for_random_responses() {
         let mut open: BTreeMap<u64, &Event> = BTreeMap::new();
         let mut retired = BTreeSet::new();
         let mut read_back = Vec::new();
+
         for event in &recorder.events {
             let at = event.time.unwrap();
             assert!(
                 !retired.contains(&event.process),
                 "seed {seed}: a process continues after `info`: {event:?}"
             );
+
             if event.kind == Kind::Invoke {
                 assert!(
                     open.insert(event.process, event).is_none(),
@@ -300,12 +316,14 @@ fn histories_are_well_formed_for_random_responses() {
                 );
                 continue;
             }
+
             let invoked = open.remove(&event.process).unwrap();
             assert_eq!(
                 (&invoked.f, &invoked.key),
                 (&event.f, &event.key),
                 "seed {seed}"
             );
+
             match event.kind {
                 Kind::Info => drop(retired.insert(event.process)),
                 _ if invoked.time.unwrap() >= SimTime::ZERO + MS(300) => {
@@ -316,12 +334,15 @@ fn histories_are_well_formed_for_random_responses() {
                 }
                 _ => {}
             }
+
             assert!(at >= invoked.time.unwrap());
         }
+
         assert!(
             open.is_empty(),
             "seed {seed}: operations never complete: {open:?}"
         );
+
         let expected = if clients.reads_back { 0..5 } else { 0..0 };
         read_back.sort();
         assert_eq!(
@@ -339,17 +360,22 @@ fn sequence_numbers_are_unique_and_sessions_bounded() {
         let clients = random_clients(seed);
         let max_in_flight = clients.open.as_ref().map_or(Some(1), |open| open.in_flight);
         let recorder = run(seed, &clients, 12, SimDuration::ZERO, SimTime::MAX);
-        let (mut commands, mut latest) = (BTreeMap::new(), BTreeMap::new());
+        let mut commands = BTreeMap::new();
+        let mut latest = BTreeMap::new();
+
         for (client, _, id, request) in &recorder.requests {
-            let (lane, number) = (id.0 >> 40, id.0 & ((1 << 40) - 1));
+            let lane = id.0 >> 40;
+            let number = id.0 & ((1 << 40) - 1);
             assert!(
                 max_in_flight.is_none_or(|max| lane < u64::from(max)),
                 "seed {seed}: lane {lane} of {max_in_flight:?}"
             );
+
             // All messages have the same latency, so requests arrive in the order of invocation.
             let latest = latest.entry((client, lane)).or_insert(0);
             assert!(number >= *latest, "seed {seed}: {number} after {latest}");
             *latest = number;
+
             if let Request::Do {
                 session,
                 sequence,
@@ -380,6 +406,7 @@ fn open_loop_arrivals_are_independent_of_responses() {
                 )
                 .invocations(3)
             };
+
             let expected = invocations(1_000_000, None, SimDuration::ZERO);
             assert!(expected.len() > 800, "{}", expected.len());
             assert_eq!(
@@ -416,6 +443,7 @@ fn latencies_of_one_client(open: Option<OpenLoop>, seconds: u64) -> Vec<u64> {
         until: Some(SimDuration::from_secs(seconds)),
         ..config(1, open)
     };
+
     run(4, &clients, 1_000_000_000, MS(2), SimTime::MAX).latencies()
 }
 

@@ -124,6 +124,7 @@ fn overlap(observations: &[(NodeId, SimTime, LeaseState)]) -> SimDuration {
 fn clock_errors_cause_overlapping_leases() {
     let overlap_with = |faults| overlap(&run(ClockConfig::default(), faults).0);
     assert_eq!(overlap_with(vec![]), SimDuration::ZERO);
+
     // Each of these clock errors exceeds the margin of 500 ms.
     assert_eq!(
         overlap_with(vec![fault(0, 100, ClockChange::Stop, Some(900))]),
@@ -159,6 +160,7 @@ fn timers_follow_clock_drift_steps_and_stops() {
             fault(0, 700, ClockChange::Stop, Some(5_000)),
         ],
     );
+
     // Local time stays at 650 ms from 700 ms to 5,700 ms. The timer needs another 350 ms.
     assert_eq!(fired(&observations, 0), (at(6_050), at(1_000)));
     assert_eq!(
@@ -202,6 +204,7 @@ fn clock_errors_do_not_change_random_numbers() {
             .map(|(_, _, (_, _, number))| number)
             .collect()
     };
+
     let wrong = ClockConfig {
         offset: ms(70),
         drift: 400_000,
@@ -242,6 +245,7 @@ fn drifting_clock_shifts_timers_by_its_rate() {
         },
         vec![],
     );
+
     for (node, asked) in [(0, 1_000.0), (1, 1_500.0)] {
         let (true_time, local_time) = fired(&observations, node);
         let rate = asked * 1e6 / true_time.as_ns() as f64;
@@ -255,6 +259,7 @@ fn drifting_clock_shifts_timers_by_its_rate() {
             "the timer is on time by its local clock"
         );
     }
+
     assert!(counters.timers_skewed >= 2);
 }
 
@@ -270,6 +275,7 @@ fn clock_synchronization_corrects_offset() {
         let (true_time, local_time) = fired(&observations, 0);
         SimDuration::from_ns(local_time.as_ns().abs_diff(true_time.as_ns()))
     };
+
     assert!(clock_error(wrong) > ms(200), "{}", clock_error(wrong));
     assert!(
         clock_error(ClockConfig {

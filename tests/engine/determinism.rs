@@ -22,6 +22,7 @@ fn world(seed: u64) -> RaftWorld {
         duplicate: Probability::new(0.05).unwrap(),
         ..LinkConfig::default()
     };
+
     let clients = WorkloadConfig {
         clients: 3,
         think: uniform(1_000, 20_000),
@@ -52,6 +53,7 @@ fn world(seed: u64) -> RaftWorld {
         },
         ..WorldConfig::new(Seed(seed), 3)
     };
+
     World::new(
         config,
         RaftConfig::with_node_count(3),
@@ -74,6 +76,7 @@ fn cloned_world_reaches_the_same_digest() {
     let middle = run(&mut original, 1_500);
     let mut copy = original.clone();
     assert_eq!(copy.digest().value(), middle);
+
     let end = run(&mut original, 3_000);
     assert_eq!(run(&mut copy, 3_000), end);
     assert_eq!(
@@ -100,11 +103,13 @@ fn one_changed_decision_changes_the_digest() {
         );
         run(&mut copy, 2_000)
     };
+
     assert_eq!(
         scripted(0),
         end,
         "a script does not change decisions made before the clone"
     );
+
     let changing = (0..2_000).find(|nth| scripted(*nth) != end);
     assert!(
         changing.is_some(),

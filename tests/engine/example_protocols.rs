@@ -20,14 +20,16 @@ fn count_violations(protocol: Protocol, text: &str, bugs: &str) -> usize {
         name: "new".to_owned(),
         text: text.as_bytes(),
     };
-    let (specs, set) = (registry.specs(), [format!("bugs=[{bugs}]")]);
+    let specs = registry.specs();
+    let set = [format!("bugs=[{bugs}]")];
     let scenario = Reader::new(&specs)
         .set(&set)
         .read(source)
         .unwrap_or_else(|problems| panic!("{problems}"));
+
     let mut violations = 0;
     registry.sweep(&scenario, 0..6, |outcome| {
-        violations += usize::from(outcome.verdict == Verdict::Invalid)
+        violations += usize::from(outcome.verdict == Verdict::Invalid);
     });
     violations
 }
@@ -46,6 +48,7 @@ fn new_scenarios_find_the_planted_bugs_of_examples() {
             "jobs are neither read nor written: {starter}"
         );
         assert_eq!(count_violations(protocol, &starter, ""), 0, "{}", spec.name);
+
         // The scenario suggests the first bug.
         let violations = count_violations(protocol, &starter, &format!("'{}'", spec.bugs[0].name));
         assert!(violations >= 3, "{}: {violations}", spec.name);

@@ -51,19 +51,23 @@ impl Process for PairedNode {
         ctx.set_timer((), MS(1));
         PairedNode
     }
+
     fn on_message(&mut self, _: NodeId, message: u64, ctx: &mut Context<Self>) {
         let word = ctx.random().next_u64();
         ctx.observe((message, word));
     }
+
     fn on_timer(&mut self, (): (), ctx: &mut Context<Self>) {
         let word = ctx.random().next_u64();
         ctx.persist(word);
         ctx.send(NodeId(ctx.id().0 ^ 1), word);
         ctx.set_timer((), MS(1));
     }
+
     fn on_admin(&mut self, command: u64, ctx: &mut Context<Self>) {
         ctx.send(NodeId(ctx.id().0 ^ 1), command);
     }
+
     fn on_durable(
         &mut self,
         write: Ticket,
@@ -72,6 +76,7 @@ impl Process for PairedNode {
     ) {
         ctx.observe((write.0, u64::from(result.is_ok())));
     }
+
     fn on_request(
         &mut self,
         _: ClientId,
@@ -91,6 +96,7 @@ impl Observer<PairedNode> for Pairs {
     fn listens(&self) -> bool {
         true
     }
+
     fn on_observation(&mut self, at: SimTime, node: NodeId, observation: &Observation) {
         self.0[node.index() / 2].push((at, node, *observation));
     }
@@ -113,6 +119,7 @@ fn run(fault: Option<Fault>) -> (Pairs, Counters) {
         lasts: Some(MS(9).into()),
         max_down: None,
     };
+
     let links = LinkConfig {
         latency: Latency::Uniform {
             min: MS(1),
@@ -160,6 +167,7 @@ fn run(fault: Option<Fault>) -> (Pairs, Counters) {
     let mut world: World<PairedNode> = World::new(config, (), Vec::new());
     let mut pairs = Pairs::default();
     assert!(world.run_until(SimTime::ZERO + MS(2_000), u64::MAX, &mut pairs));
+
     (pairs, *world.counters())
 }
 
@@ -168,7 +176,8 @@ fn faults() -> Vec<Action> {
     let target = || Target::Nodes(vec![NodeId(1)]);
     let one = |id| Target::Nodes(vec![NodeId(id)]);
     let message = |effect| {
-        let (from, to) = (Some(NodeId(0)), None);
+        let from = Some(NodeId(0));
+        let to = None;
         Action::Messages(MessageFault {
             message: None,
             from,
@@ -178,6 +187,7 @@ fn faults() -> Vec<Action> {
             effect,
         })
     };
+
     let nodes = vec![
         Action::Crash(target()),
         Action::Restart(target()),
@@ -226,6 +236,7 @@ fn faults() -> Vec<Action> {
         ailment: fault,
         target: target(),
     });
+
     let half = chance(0.5);
     let effects = [
         LinkEffect::Clog,
@@ -241,6 +252,7 @@ fn faults() -> Vec<Action> {
         to: Some(one(1)),
         effect,
     });
+
     let drift = ClockChange::Drift(DriftRate(100_000_000));
     let changes = [
         ClockChange::Ahead(MS(5)),
@@ -252,6 +264,7 @@ fn faults() -> Vec<Action> {
         target: target(),
         change,
     });
+
     nodes
         .into_iter()
         .chain(disks)
@@ -264,6 +277,7 @@ fn faults() -> Vec<Action> {
 fn fault_on_one_pair_does_not_change_the_other_pair() {
     let (baseline, _) = run(None);
     assert!(baseline.0[1].len() > 5_000);
+
     for action in faults() {
         let name = format!("{action}");
         let when = When {
@@ -277,6 +291,7 @@ fn fault_on_one_pair_does_not_change_the_other_pair() {
             lasts: Some(MS(40).into()),
             max_down: None,
         }));
+
         assert_eq!(baseline.0[1], pairs.0[1], "{name} changes the other pair");
         assert!(
             baseline.0[0] != pairs.0[0] || name == "restart",

@@ -60,11 +60,12 @@ impl Process for Scripted {
             .chain(boot.take(JournalId(1)));
         let records = records.map(|record| record.unwrap()).collect();
         ctx.observe(Event::Booted(boot.kind, boot.incarnation, records));
+
         if ctx.id() == NodeId(0) && boot.kind == BootKind::First {
             for step in script {
                 match *step {
                     Persist(journal, record) => {
-                        drop(ctx.persist_in_journal(JournalId(journal), record))
+                        ctx.persist_in_journal(JournalId(journal), record);
                     }
                     Write(record) => drop(ctx.write(record)),
                     Compact(record) => drop(ctx.compact(vec![record])),
@@ -76,15 +77,18 @@ impl Process for Scripted {
                 }
             }
         }
+
         Scripted
     }
 
     fn on_message(&mut self, _: NodeId, message: u64, ctx: &mut Context<Self>) {
         ctx.observe(Event::Got(message));
     }
+
     fn on_timer(&mut self, timer: u32, ctx: &mut Context<Self>) {
         ctx.observe(Event::Fired(timer));
     }
+
     fn on_request(
         &mut self,
         _: ClientId,
@@ -94,12 +98,14 @@ impl Process for Scripted {
     ) {
         match request {}
     }
+
     fn on_admin(&mut self, command: u64, ctx: &mut Context<Self>) {
         ctx.observe(Event::Custom(command));
         if command == 7 {
             ctx.send(NodeId(1), command);
         }
     }
+
     fn on_durable(
         &mut self,
         write: Ticket,
@@ -122,10 +128,12 @@ impl Observer<Scripted> for EventLog {
     fn listens(&self) -> bool {
         true
     }
+
     fn on_observation(&mut self, at: SimTime, node: NodeId, event: &Event) {
         self.events
             .push((at.as_ns() / 1_000_000, node.0, event.clone()));
     }
+
     fn on_happening(&mut self, _: SimTime, happening: &Happening<Scripted>) {
         if let Happening::Lost { why, .. } = happening {
             self.lost.push(*why);
@@ -235,6 +243,7 @@ fn zero_latency_sync_completes_within_the_handler() {
         (0, 0, Event::Durable(0)),
         (1, 1, Event::Got(1)),
     ];
+
     assert_eq!(events(world, &script), expected);
 }
 
@@ -251,10 +260,12 @@ fn crash_drops_held_messages_and_keeps_durable_writes() {
             .iter()
             .any(|(_, _, event)| matches!(event, Event::Got(1) | Event::Fired(5)))
     );
+
     let reboot = log.events.iter().find(|(at, _, _)| *at == 15);
     assert!(
         matches!(reboot, Some((15, 0, Event::Booted(BootKind::Restart, 1, records))) if records.len() <= 1)
     );
+
     // Crash after the sync: the record is durable.
     let log = run(
         config(vec![fault(12, Action::Crash(node(0)), Some(10))]),
@@ -293,6 +304,7 @@ fn paused_node_receives_messages_in_order_after_the_pause() {
         fault(0, Action::Pause(node(1)), Some(50)),
         fault(35, Action::Pause(node(0)), Some(100)),
     ];
+
     let expected = [
         (50, 1, Event::Got(1)),
         (50, 1, Event::Got(2)),
@@ -348,13 +360,16 @@ fn message_faults_and_random_faults_have_own_counters() {
         world.run_until(SimTime::ZERO + MS(1), 100, &mut ());
         world.send_command(NodeId(0), 7);
         world.run_until(SimTime::ZERO + MS(50), 100, &mut ());
+
         *world.counters()
     };
+
     let repeated = counters(MessageEffect::Duplicate);
     assert_eq!(
         (repeated.messages_repeated, repeated.messages_duplicated),
         (1, 0)
     );
+
     let dropped = counters(MessageEffect::Drop);
     assert_eq!(
         (
@@ -364,6 +379,7 @@ fn message_faults_and_random_faults_have_own_counters() {
         ),
         (1, 0, 0)
     );
+
     let delayed = counters(MessageEffect::Delay(MS(3)));
     assert_eq!(
         (delayed.messages_delayed, delayed.messages_delivered),
@@ -410,10 +426,12 @@ fn scripted_decision_controls_message_loss() {
             },
             word,
         );
+
         let mut log = EventLog::default();
         world.run_until(SimTime::ZERO + MS(100), 1_000, &mut log);
         log.events.contains(&(1, 1, Event::Got(2)))
     };
+
     assert!(
         !arrives(0),
         "word 0 makes every random fault occur, so the message is lost"
@@ -434,15 +452,19 @@ impl OutputWrapper<Host, Scripted> for Inner {
     fn wrap_message(&self, inner: u64) -> u64 {
         inner * 10 + self.0
     }
+
     fn wrap_record(&self, inner: u64) -> u64 {
         inner * 10 + self.0
     }
+
     fn wrap_timer(&self, inner: u32) -> (u64, u32) {
         (self.0, inner)
     }
+
     fn wrap_response(&self, inner: Infallible) -> Infallible {
         inner
     }
+
     fn wrap_observation(&self, inner: Event) -> Option<(u64, Event)> {
         Some((self.0, inner))
     }
@@ -472,13 +494,15 @@ impl Process for Host {
         let index = message % 10;
         let process = &mut self.processes[index as usize];
         ctx.run_process(&Inner(index), |ctx| {
-            process.on_message(from, message / 10, ctx)
+            process.on_message(from, message / 10, ctx);
         });
     }
+
     fn on_timer(&mut self, (index, timer): (u64, u32), ctx: &mut Context<Self>) {
         let process = &mut self.processes[index as usize];
         ctx.run_process(&Inner(index), |ctx| process.on_timer(timer, ctx));
     }
+
     fn on_request(
         &mut self,
         _: ClientId,
@@ -488,9 +512,11 @@ impl Process for Host {
     ) {
         match request {}
     }
+
     fn on_admin(&mut self, command: Infallible, _: &mut Context<Self>) {
         match command {}
     }
+
     fn on_durable(&mut self, _: Ticket, _: Result<(), DiskError>, _: &mut Context<Self>) {}
 }
 
@@ -501,6 +527,7 @@ impl Observer<Host> for HostLog {
     fn listens(&self) -> bool {
         true
     }
+
     fn on_observation(&mut self, at: SimTime, node: NodeId, (index, event): &(u64, Event)) {
         self.0
             .push((at.as_ns() / 1_000_000, node.0, *index, event.clone()));
@@ -520,8 +547,10 @@ fn host_separates_the_state_of_its_inner_processes() {
         vec![Persist(0, 7), Send(1), Timer(4, 20)],
         Vec::new(),
     );
+
     let mut log = HostLog::default();
     world.run_until(SimTime::ZERO + MS(100), 1_000, &mut log);
+
     for index in [0, 1] {
         assert!(
             log.0.contains(&(11, 1, index, Event::Got(1))),
@@ -531,6 +560,7 @@ fn host_separates_the_state_of_its_inner_processes() {
             log.0.contains(&(20, 0, index, Event::Fired(4))),
             "each inner process has its own timer"
         );
+
         let booted = Event::Booted(BootKind::Restart, 1, vec![7]);
         assert!(
             log.0.contains(&(60, 0, index, booted)),
@@ -562,7 +592,8 @@ fn fault_on_an_unknown_node_is_an_error() {
 #[test]
 #[should_panic(expected = "fault 1 (`pause`) names n9, but the cluster has 3 nodes, from n0")]
 fn fault_on_a_role_with_an_unknown_node_is_an_error() {
-    let (name, nodes) = ("server".to_owned(), vec![NodeId(9)]);
+    let name = "server".to_owned();
+    let nodes = vec![NodeId(9)];
     let action = Action::Pause(Target::Role {
         name,
         nodes,
@@ -579,7 +610,7 @@ fn trigger_of_an_unknown_fault_is_an_error() {
         config.triggers = vec![FaultTrigger {
             fault: 0,
             condition,
-        }]
+        }];
     });
 }
 

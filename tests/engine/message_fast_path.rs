@@ -38,6 +38,7 @@ fn fault(draws: &mut RandomStream, nodes: u32) -> Fault {
         2 => Target::Nodes(vec![NodeId(draws.below(u64::from(nodes)) as u32)]),
         _ => Target::Minority,
     };
+
     let action = match draws.below(8) {
         0 => Action::Crash(target),
         1 => Action::Restart(target),
@@ -54,7 +55,9 @@ fn fault(draws: &mut RandomStream, nodes: u32) -> Fault {
                 1 => MessageEffect::Delay(US(3_000)),
                 _ => MessageEffect::Duplicate,
             };
-            let (nth, count) = (1 + draws.below(3), 1 + draws.below(20));
+
+            let nth = 1 + draws.below(3);
+            let count = 1 + draws.below(20);
             Action::Messages(MessageFault {
                 nth,
                 count,
@@ -62,12 +65,14 @@ fn fault(draws: &mut RandomStream, nodes: u32) -> Fault {
             })
         }
     };
+
     let every = (draws.below(2) == 0).then(|| SimDuration::from_ms(50 + draws.below(400)));
     let when = When {
         first: Some(at(100 + draws.below(1_500))),
         every: every.map(Into::into),
         until: at(3_000),
     };
+
     Fault {
         when,
         action,
@@ -87,7 +92,9 @@ fn world(seed: u64) -> RaftWorld {
     } else {
         uniform(500, 5_000)
     };
-    let (loss, duplicate) = (share(&mut draws), share(&mut draws));
+
+    let loss = share(&mut draws);
+    let duplicate = share(&mut draws);
     let links = LinkConfig {
         latency,
         loss,
@@ -104,6 +111,7 @@ fn world(seed: u64) -> RaftWorld {
     } else {
         Vec::new()
     };
+
     let clients = WorkloadConfig {
         clients: 3,
         think: uniform(100, 5_000),
@@ -150,6 +158,7 @@ fn world(seed: u64) -> RaftWorld {
         admin: RaftAdmin::parse,
         ..WorldConfig::new(Seed(seed), nodes)
     };
+
     let clients = ServiceClient::all(KvService::default(), &clients, nodes);
     World::new(config, RaftConfig::with_node_count(nodes), clients)
 }
@@ -181,6 +190,7 @@ fn all_execution_paths_produce_the_same_digest() {
             fast,
             "seed {seed}, slow path from the start"
         );
+
         let mut middle = world(seed);
         middle.run_until(at(900), u64::MAX, &mut ());
         let clone = middle.clone();
@@ -191,6 +201,7 @@ fn all_execution_paths_produce_the_same_digest() {
             "seed {seed}, slow path from 900 ms on"
         );
         assert_eq!(run_to_end(clone), fast, "seed {seed}, cloned at 900 ms");
+
         let mut stepped = world(seed);
         for ms in 0..3_500 {
             stepped.run_until(at(ms), u64::MAX, &mut ());

@@ -38,13 +38,16 @@ impl Process for Sender {
         }
         Sender
     }
+
     fn on_timer(&mut self, (): (), ctx: &mut Context<Self>) {
         ctx.send(NodeId(1), 0);
         ctx.set_timer((), MS(10));
     }
+
     fn on_message(&mut self, from: NodeId, _: u64, ctx: &mut Context<Self>) {
         ctx.report_moment(&RECEIVED, Some(from));
     }
+
     fn on_request(
         &mut self,
         _: ClientId,
@@ -84,12 +87,14 @@ fn crashes_at_moment(target: Target, condition: MomentCondition) -> Vec<(u64, u3
         }],
         ..WorldConfig::new(Seed(1), 2)
     };
+
     let mut crashes = Crashes::default();
     World::<Sender>::new(config, (), Vec::new()).run_until(
         SimTime::ZERO + MS(55),
         u64::MAX,
         &mut crashes,
     );
+
     crashes.0
 }
 
@@ -110,16 +115,19 @@ fn fault_hits_the_nodes_of_its_moment() {
         crashes_at_moment(Target::Itself, condition.clone()),
         [(11, 1), (21, 1), (31, 1), (41, 1)]
     );
+
     let second = MomentCondition {
         nth: Some(2),
         ..condition.clone()
     };
     assert_eq!(crashes_at_moment(Target::Peer, second.clone()), [(21, 0)]);
+
     let later = MomentCondition {
         after: MS(7).into(),
         ..second
     };
     assert_eq!(crashes_at_moment(Target::Itself, later), [(28, 1)]);
+
     let never = MomentCondition {
         chance: Probability::NEVER,
         ..condition
@@ -138,6 +146,7 @@ impl Watcher for Trace {
     fn traces(&self) -> bool {
         true
     }
+
     fn on_line(&mut self, line: TraceLine) {
         if ["moment", "crash"].contains(&line.kind) {
             self.0.push(line);
@@ -155,6 +164,7 @@ fn trace(text: &str, seed: u64) -> Vec<TraceLine> {
         scenario::read(source, &registry::specs()).unwrap_or_else(|problems| panic!("{problems}"));
     let mut trace = Trace::default();
     registry::run(&scenario, Seed(seed), &mut trace);
+
     trace.0
 }
 
@@ -216,6 +226,7 @@ fn protocols_reach_all_their_moments() {
             .unwrap();
         let declared: BTreeSet<&str> = spec.list_moments().map(|moment| moment.name).collect();
         assert!(!declared.is_empty(), "{} has no moments", section.name);
+
         let mut reached = BTreeSet::new();
         for seed in 0..400 {
             let nodes = match name {
@@ -223,6 +234,7 @@ fn protocols_reach_all_their_moments() {
                 "arangodb" => 8,
                 _ => 5,
             };
+
             let text = format!(
                 "protocol = \"{name}\"\n\
                  preset = \"hunt\"\n\
@@ -230,16 +242,19 @@ fn protocols_reach_all_their_moments() {
                  [swarm]\n\
                  moments = 1.0\n"
             );
+
             for line in trace(&text, seed)
                 .iter()
                 .filter(|line| line.kind == "moment")
             {
                 reached.insert(line.text.split(',').next().unwrap().to_owned());
             }
+
             if reached.len() == declared.len() {
                 break;
             }
         }
+
         let reached: BTreeSet<&str> = reached.iter().map(String::as_str).collect();
         assert_eq!(reached, declared, "{name}");
     }

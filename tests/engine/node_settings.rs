@@ -43,6 +43,7 @@ fn list_pre_vote_requests(tables: &str) -> Vec<(String, &'static str)> {
         read(&to_toml(&scenario)).node_settings,
         scenario.node_settings
     );
+
     let mut requests = PreVoteRequests::default();
     registry::run(&scenario, Seed(1), &mut requests);
     requests.0.into_iter().collect()
@@ -55,18 +56,22 @@ fn node_reads_its_own_settings_when_it_starts() {
             .map(|(node, at)| (node.to_string(), *at))
             .collect::<Vec<_>>()
     };
+
     assert_eq!(list_pre_vote_requests(""), []);
+
     let of_one_node = "[[node_settings]]\nnodes = [2]\nset = { pre_vote = true }";
     assert_eq!(
         list_pre_vote_requests(of_one_node),
         requests(&[("n2", "after"), ("n2", "before")])
     );
+
     // Node 2 never restarts.
     let upgrade = "[[node_settings]]\nsince = '500ms'\nset = { pre_vote = true }";
     assert_eq!(
         list_pre_vote_requests(upgrade),
         requests(&[("n0", "after"), ("n1", "after")])
     );
+
     let exception =
         format!("{upgrade}\n[[node_settings]]\nnodes = [0]\nset = {{ max_entries = 1 }}");
     assert_eq!(

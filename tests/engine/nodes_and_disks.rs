@@ -57,14 +57,17 @@ impl Process for Writer {
         let next = found.len() as u64;
         ctx.observe(Booted(boot.kind, found));
         ctx.set_timer((), MS(1));
+
         Writer {
             next,
             config: *config,
         }
     }
+
     fn on_message(&mut self, _: NodeId, message: u64, ctx: &mut Context<Self>) {
         ctx.observe(Got(message));
     }
+
     fn on_timer(&mut self, (): (), ctx: &mut Context<Self>) {
         if self.next < self.config.max_writes {
             if self.config.compacts {
@@ -72,13 +75,16 @@ impl Process for Writer {
             } else {
                 ctx.persist(self.next);
             }
+
             if ctx.id() != NodeId(1) {
                 ctx.send(NodeId(1), self.next);
             }
+
             self.next += 1;
             ctx.set_timer((), MS(1));
         }
     }
+
     fn on_request(
         &mut self,
         _: ClientId,
@@ -88,9 +94,11 @@ impl Process for Writer {
     ) {
         match request {}
     }
+
     fn on_admin(&mut self, command: Infallible, _: &mut Context<Self>) {
         match command {}
     }
+
     fn on_durable(
         &mut self,
         write: Ticket,
@@ -115,10 +123,12 @@ impl Observer<Writer> for EventLog {
     fn listens(&self) -> bool {
         true
     }
+
     fn on_observation(&mut self, at: SimTime, node: NodeId, event: &Event) {
         self.events
             .push((at.as_ns() / 1_000, node.0, event.clone()));
     }
+
     fn on_happening(&mut self, at: SimTime, happening: &Happening<Writer>) {
         match happening {
             Happening::Disk { node, trouble } => {
@@ -142,6 +152,7 @@ impl EventLog {
             .filter(move |(_, by, _)| *by == node)
             .map(|(at, _, event)| (*at, event))
     }
+
     fn boots(&self, node: u32) -> Vec<(u64, BootKind, Vec<Option<u64>>)> {
         let boot = |(at, event): (u64, &Event)| match event {
             Booted(kind, found) => Some((at, *kind, found.clone())),
@@ -149,6 +160,7 @@ impl EventLog {
         };
         self.of(node).filter_map(boot).collect()
     }
+
     fn got(&self) -> Vec<u64> {
         self.of(1)
             .filter_map(|(_, event)| if let Got(it) = event { Some(*it) } else { None })
@@ -210,7 +222,8 @@ fn count(world: WorldConfig<Writer>, config: WriterConfig, ms: u64) -> Counters 
 
 /// Whether `hits` of `tries` is within 3 sigma of the probability `p`.
 fn matches_rate(hits: u64, tries: u64, p: f64) -> bool {
-    let (hits, tries) = (hits as f64, tries as f64);
+    let hits = hits as f64;
+    let tries = tries as f64;
     (hits - tries * p).abs() < 3.0 * (tries * p * (1.0 - p)).sqrt()
 }
 
@@ -234,6 +247,7 @@ fn stalled_disk_completes_syncs_only_after_the_stall() {
             .any(|(at, event)| stalled(at) && matches!(event, Written(..))),
         "the disk of node 1 does not stall"
     );
+
     // The result of the first write waits behind the writes that followed during the stall.
     assert!(
         log.of(0)
@@ -269,10 +283,12 @@ fn slow_disk_multiplies_and_extends_sync_latency() {
             WRITER,
             100,
         );
+
         for (at, event) in log.of(0).filter(|(_, event)| matches!(event, Written(..))) {
             let expected = if at < 50_000 { takes } else { 100 };
             assert_eq!(at % 1_000, expected, "{at}: {event:?}");
         }
+
         assert_eq!(counters.syncs_slowed, 49);
     }
 }
@@ -287,6 +303,7 @@ fn failed_sync_returns_an_error_and_drops_held_messages() {
         if instant {
             world.disk.sync = Latency::ZERO;
         }
+
         let (log, counters) = run(world, WRITER, 60);
         let failed: Vec<&Event> = log
             .of(0)
@@ -298,11 +315,13 @@ fn failed_sync_returns_an_error_and_drops_held_messages() {
             [&Written(9, SYNC_FAILED), &Written(10, SYNC_FAILED)]
         );
         assert_eq!((counters.syncs_failed, counters.writes_failed), (2, 2));
+
         let got = log.got();
         assert!(
             got.contains(&8) && !got.contains(&9) && !got.contains(&10) && got.contains(&11),
             "{got:?}"
         );
+
         // Later writes survive the crash. The failed ones may or may not.
         let (_, _, found) = &log.boots(0)[1];
         assert!(
@@ -321,6 +340,7 @@ fn each_write_of_a_failed_sync_returns_an_error() {
         None,
     )]);
     world.disk.sync = Latency::Constant(SimDuration::from_us(5_500));
+
     let (log, counters) = run(world, WRITER, 60);
     let failed = log
         .of(0)
@@ -355,7 +375,9 @@ fn full_disk_rejects_writes_with_an_error() {
         .of(0)
         .filter(|(_, event)| matches!(event, Written(_, FULL)))
         .count() as u64;
+
     assert_eq!((rejected, counters.writes_refused), (20, 20));
+
     let kept: Vec<u64> = (0..9).chain(29..58).collect();
     assert_eq!(log.got(), kept);
 }
@@ -365,6 +387,7 @@ fn crash_loses_writes_acknowledged_by_a_lying_disk() {
     let lies = fault(10, disk(DiskFault::Lies, node(0)), Some(20));
     let crash = |at| fault(at, Action::Crash(node(0)), Some(5));
     let (log, counters) = run(config(vec![lies.clone(), crash(25)]), WRITER, 60);
+
     // Node 1 received the message, so the disk had acknowledged the write.
     assert!(log.got().contains(&20));
     assert_eq!(log.boots(0)[1].2, (0..9).map(Some).collect::<Vec<_>>());
@@ -373,6 +396,7 @@ fn crash_loses_writes_acknowledged_by_a_lying_disk() {
         log.faults
             .contains(&(25_000, 0, DiskFaultEffect::Forgot { writes: 15 }))
     );
+
     // The first sync after the fault also makes the earlier writes durable.
     let (log, counters) = run(config(vec![lies, crash(40)]), WRITER, 60);
     assert_eq!(log.boots(0)[1].2, (0..39).map(Some).collect::<Vec<_>>());
@@ -412,6 +436,7 @@ fn records_rot_with_the_configured_probability() {
     };
     let mut world = config(vec![crash]);
     world.disk.bit_rot = Probability::new(0.2).unwrap();
+
     let counters = count(
         world,
         WriterConfig {
@@ -448,6 +473,7 @@ fn node_boots_as_replacement_until_its_first_write() {
         (41_000, BootKind::Restart, all),
         (67_000, BootKind::Replacement, vec![]),
     ];
+
     assert_eq!(log.boots(0), expected);
     assert_eq!(counters.disks_lost, 2);
 }
@@ -506,6 +532,7 @@ fn power_loss_restarts_all_nodes_with_synced_records() {
         (log.peak_down, counters.crashes, counters.restarts),
         (5, 5, 5)
     );
+
     for node in 0..5 {
         let boot = &log.boots(node)[1];
         assert!(
@@ -541,12 +568,15 @@ fn random_targets_are_distinct_and_equally_likely() {
         },
         200_005,
     );
+
     assert_eq!((counters.crashes, log.peak_down), (40_000, 2));
+
     let mut pairs = [0u64; 25];
     for pair in log.crashes.chunks_exact(2) {
         assert_eq!(pair[0].0, pair[1].0);
         pairs[(pair[0].1 * 5 + pair[1].1) as usize] += 1;
     }
+
     for (a, b) in (0..5).flat_map(|a| (a + 1..5).map(move |b| (a, b))) {
         assert!(
             matches_rate(pairs[a * 5 + b], 20_000, 0.1),
@@ -579,7 +609,9 @@ fn slow_node_handles_one_message_per_service_time() {
         .filter(|(_, event)| matches!(event, Got(_)))
         .map(|(at, _)| at)
         .collect();
+
     assert_eq!(got.len(), 160, "no message is lost");
+
     let slow: Vec<u64> = got
         .iter()
         .copied()
@@ -589,6 +621,7 @@ fn slow_node_handles_one_message_per_service_time() {
         slow.windows(2).all(|pair| pair[1] - pair[0] >= 2_000),
         "{slow:?}"
     );
+
     let last = got.last().unwrap();
     assert!(
         *last < 45_000,
@@ -606,6 +639,7 @@ fn damage_limit_does_not_apply_to_explicit_targets() {
         every: Some(MS(1).into()),
         until: SimTime::MAX,
     };
+
     let damaged = |action: Action| {
         let fault = Fault {
             when: every.clone(),
@@ -624,10 +658,12 @@ fn damage_limit_does_not_apply_to_explicit_targets() {
             .iter()
             .map(|(_, node, _)| *node)
             .collect();
+
         hit.sort_unstable();
         hit.dedup();
         hit.len()
     };
+
     for target in [
         Target::Random,
         Target::Minority,
@@ -641,6 +677,7 @@ fn damage_limit_does_not_apply_to_explicit_targets() {
         );
         assert_eq!(damaged(Action::Replace(target.clone())), 2, "{target:?}");
     }
+
     assert_eq!(damaged(disk(DiskFault::Rots, Target::All)), 5);
     assert_eq!(
         damaged(Action::Replace(Target::Nodes(vec![
@@ -671,6 +708,7 @@ fn repaired_disk_no_longer_counts_as_damaged() {
         damaged_most: 1,
         ..config(vec![fault])
     };
+
     let hit = |config| {
         let mut hit: Vec<u32> = run(world.clone(), config, 1_000)
             .0
@@ -682,6 +720,7 @@ fn repaired_disk_no_longer_counts_as_damaged() {
         hit.dedup();
         hit.len()
     };
+
     assert_eq!(hit(WRITER), 1, "the corrupt record stays in the journal");
     assert_eq!(
         hit(WriterConfig {
@@ -704,11 +743,14 @@ fn random_disk_faults_use_their_own_random_stream() {
             max: MS(3),
         };
         world.disk.torn = Probability::new(0.5).unwrap();
-        (world.disk.fail_sync, world.disk.bit_rot) = (never, never);
+        world.disk.fail_sync = never;
+        world.disk.bit_rot = never;
+
         let mut world: World<Writer> = World::new(world, WRITER, Vec::new());
         world.run_until(SimTime::ZERO + MS(500), u64::MAX, &mut ());
         world.digest()
     };
+
     let hardly_ever = Probability::new(1e-18).unwrap();
     assert!(!hardly_ever.is_zero());
     assert_eq!(digest(Probability::NEVER), digest(hardly_ever));
@@ -737,6 +779,7 @@ fn crashes_during_each_fault_are_deterministic() {
         .iter()
         .map(|fault| disk(*fault, Target::Random))
         .collect();
+
     actions.push(Action::SlowNode {
         target: Target::Random,
         service_time: MS(3),
@@ -747,6 +790,7 @@ fn crashes_during_each_fault_are_deterministic() {
         times: 2,
         up: MS(3),
     });
+
     for action in actions {
         for instant in [false, true] {
             let end = |seed| {
@@ -773,15 +817,18 @@ fn crashes_during_each_fault_are_deterministic() {
                         max_down: None,
                     },
                 ]);
+
                 world.seed = Seed(seed);
                 if instant {
                     world.disk.sync = Latency::ZERO;
                 }
+
                 let mut world: World<Writer> = World::new(world, WRITER, Vec::new());
                 world.run_until(SimTime::ZERO + MS(1_000), u64::MAX, &mut ());
                 assert!(world.counters().crashes > 50);
                 world.digest()
             };
+
             assert_eq!(end(3), end(3), "{action:?}");
             assert_ne!(end(3), end(4), "{action:?}");
         }

@@ -43,6 +43,7 @@ fn invocations(outcome: &Outcome, clients: u64) -> Vec<String> {
         .events
         .iter()
         .filter(|event| event.kind == Kind::Invoke);
+
     let describe = |event: &Event| {
         format!(
             "{:?} {} {} {:?} {:?}",
@@ -53,6 +54,7 @@ fn invocations(outcome: &Outcome, clients: u64) -> Vec<String> {
             event.value
         )
     };
+
     invoked.map(describe).collect()
 }
 
@@ -73,8 +75,10 @@ fn open_loop_requests_are_identical_across_protocols() {
             "{protocol}: {:?}",
             outcome.checks
         );
+
         (invocations(&outcome, 5), outcome.digest)
     };
+
     for (arrivals, seed) in [("poisson", 1), ("poisson", 2), ("constant", 3)] {
         let (raft_requests, raft_digest) = requests("raft", arrivals, seed);
         let (paxos_requests, paxos_digest) = requests("multi-paxos", arrivals, seed);
@@ -93,7 +97,8 @@ fn open_loop_requests_are_identical_across_protocols() {
 fn raft_is_valid_with_open_loop_clients_under_faults() {
     let storm =
         without_thinking(STORM, "rate = 60").replace("duration = \"60s\"", "duration = \"10s\"");
-    let (mut ok, mut info) = (0, 0);
+    let mut ok = 0;
+    let mut info = 0;
     for seed in 0..40 {
         let outcome = run(&storm, seed);
         assert_eq!(
@@ -105,6 +110,7 @@ fn raft_is_valid_with_open_loop_clients_under_faults() {
         ok += outcome.operations.ok;
         info += outcome.operations.info;
     }
+
     assert!(ok > 40 * 200 && info > 40 * 20, "{ok} ok, {info} info");
 }
 
@@ -119,6 +125,7 @@ fn multi_paxos_batching_survives_crashes_and_loss() {
         run(&batching, 0).digest,
         "`max_in_flight_messages` has an effect"
     );
+
     let mut ok = 0;
     for seed in 0..36 {
         let outcome = run(&batching, seed);
@@ -130,6 +137,7 @@ fn multi_paxos_batching_survives_crashes_and_loss() {
         );
         ok += outcome.operations.ok;
     }
+
     assert!(ok > 36 * 100, "{ok} ok");
 }
 
@@ -140,6 +148,7 @@ fn violations_are_found_with_open_loop_clients() {
         (0..20).any(|seed| run(&canary, seed).verdict == Verdict::Invalid),
         "the planted bug was not found"
     );
+
     let stale = without_thinking(STALE, "rate = 200") + "\n[check]\nlevels = [\"linearizable\"]";
     let outcome = run(&stale, 1);
     let found = outcome
@@ -185,6 +194,7 @@ fn mean_latency_by_half(outcome: &Outcome) -> [f64; 2] {
             );
         }
     }
+
     sums.map(|(sum, count)| sum / count)
 }
 
@@ -226,8 +236,10 @@ fn liveness_is_checked_for_concurrent_operations() {
             .find(|check| check.name == LIVENESS)
             .expect("a liveness check")
             .clone();
+
         (check.verdict, check.detail.unwrap_or_default())
     };
+
     let crash =
         "[[faults]]\nkind = \"crash\"\ntarget = \"leader\"\nevery = \"1s\"\nfor = \"500ms\"";
     assert_eq!(liveness(crash), (Verdict::Valid, String::new()));

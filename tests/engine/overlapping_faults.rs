@@ -91,6 +91,7 @@ impl Observer<Relay> for Recorder {
     fn listens(&self) -> bool {
         true
     }
+
     fn on_observation(&mut self, at: SimTime, node: NodeId, event: &Event) {
         self.0.push((at.as_ns() / 1_000_000, node.0, *event));
     }
@@ -158,6 +159,7 @@ fn overlapping_pauses_end_with_the_longer_one() {
             1,
         )
     };
+
     assert_eq!(
         two_pauses(pause(1, 0, 50), pause(1, 10, 5)),
         [(50, Got(100)), (91, Got(101))]
@@ -180,6 +182,7 @@ fn messages_queued_in_pause_take_their_service_time() {
         admin(0, 1, 100),
         admin(0, 2, 101),
     ];
+
     assert_eq!(
         events_on(world(faults), 1),
         [(43, Got(100)), (46, Got(101))]
@@ -202,6 +205,7 @@ fn message_at_end_of_pause_is_handled_after_inbox() {
         latency: Latency::Constant(MS(10)),
         ..NetworkConfig::default().links
     };
+
     let faults = vec![
         fault_at(0, Action::Messages(late), None),
         pause(1, 0, 25),
@@ -215,6 +219,7 @@ fn message_at_end_of_pause_is_handled_after_inbox() {
         },
         ..config(faults)
     };
+
     assert_eq!(events_on(world, 1), [(25, Got(100)), (25, Got(101))]);
 }
 
@@ -243,6 +248,7 @@ fn crash_cancels_scheduled_wakeup_of_node() {
         service_time: MS(20),
         ..config(faults)
     };
+
     // The message is sent at 20 ms and arrives at 21 ms. Without the crash, it would be handled at
     // 41 ms.
     let faults = vec![admin(0, 0, 100), crash(1, 25, 5), admin(1, 32, 50)];
@@ -292,6 +298,7 @@ fn partition_drops_messages_in_flight() {
         network: network.clone(),
         ..config(faults)
     };
+
     let sent = |partition| {
         events_on(
             world(vec![
@@ -301,6 +308,7 @@ fn partition_drops_messages_in_flight() {
             1,
         )
     };
+
     assert_eq!(sent(8), [], "the partition drops the message, due at 10 ms");
     assert_eq!(sent(5), [(10, Got(100))]);
 }
@@ -316,6 +324,7 @@ fn fifo_link_preserves_order_of_duplicated_messages() {
         duplicate: Probability::ALWAYS,
         ..NetworkConfig::default().links
     };
+
     let faults = (0..80).map(|i| admin(0, i, 100 + i)).collect();
     let network = NetworkConfig {
         links,
@@ -339,12 +348,15 @@ fn fifo_link_preserves_order_of_duplicated_messages() {
             }
         })
         .collect();
+
     assert_eq!(got.len(), 160);
+
     // The first copies arrive in the order of sending, and so do the last copies.
     let firsts: Vec<usize> = (100..180)
         .map(|i| got.iter().position(|message| *message == i).unwrap())
         .collect();
     assert!(firsts.is_sorted(), "{got:?}");
+
     let lasts: Vec<usize> = (100..180)
         .map(|i| got.iter().rposition(|message| *message == i).unwrap())
         .collect();
@@ -366,6 +378,7 @@ fn link_override_applies_without_link_faults() {
         network: network.clone(),
         ..config(faults)
     };
+
     assert_eq!(
         events_on(world(vec![admin(0, 0, 100)]), 1),
         [(50, Got(100))]
@@ -390,6 +403,7 @@ fn overlapping_slow_node_faults_end_independently() {
             Some(lasts),
         )
     };
+
     let both = vec![
         slow(0, 30, 500),
         slow(10, 2, 20),
@@ -409,6 +423,7 @@ struct Failures(Vec<u64>);
 
 impl Observer<Relay> for Failures {
     fn on_observation(&mut self, _: SimTime, _: NodeId, _: &Event) {}
+
     fn on_happening(&mut self, at: SimTime, happening: &Happening<Relay>) {
         if let Happening::Disk {
             trouble: DiskFaultEffect::Failed { .. },
@@ -432,12 +447,14 @@ fn stalled_sync_does_not_change_which_syncs_fail() {
         assert!(world.run_until(SimTime::ZERO + MS(1_000), 10_000, &mut failures));
         (failures.0, world.counters().syncs_stalled)
     };
+
     // The sync of the fifth write ends at 113 ms instead of 110.
     let stall = Action::Disk {
         ailment: DiskFault::Stalled,
         target: node(0),
     };
-    let (without_stall, with_stall) = (failed(None), failed(Some(fault_at(105, stall, Some(8)))));
+    let without_stall = failed(None);
+    let with_stall = failed(Some(fault_at(105, stall, Some(8))));
     assert_eq!((without_stall.1, with_stall.1), (0, 1));
     assert!(without_stall.0.len() > 10);
     assert_eq!(without_stall.0, with_stall.0);

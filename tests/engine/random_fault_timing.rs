@@ -32,8 +32,10 @@ impl Process for Idle {
             fail_stopped: Some(ctx.id()) == *fail_stopped,
         }
     }
+
     fn on_message(&mut self, _: NodeId, _: u64, _: &mut Context<Self>) {}
     fn on_timer(&mut self, (): (), _: &mut Context<Self>) {}
+
     fn on_request(
         &mut self,
         _: ClientId,
@@ -43,10 +45,13 @@ impl Process for Idle {
     ) {
         match request {}
     }
+
     fn on_admin(&mut self, command: Infallible, _: &mut Context<Self>) {
         match command {}
     }
+
     fn on_durable(&mut self, _: Ticket, _: Result<(), DiskError>, _: &mut Context<Self>) {}
+
     fn takes_part(&self) -> bool {
         !self.fail_stopped
     }
@@ -126,6 +131,7 @@ fn random_fault(action: Action, every: u64, lasts: u64) -> Fault {
         every: Some(tail(every)),
         until: SimTime::MAX,
     };
+
     Fault {
         when,
         action,
@@ -142,6 +148,7 @@ fn random_faults_match_configured_rate_and_duration() {
     let fault_occurrences = log.of_kind("partition");
     let count = fault_occurrences.len() as f64;
     assert!((count - 40_000.0).abs() < 3.0 * 200.0, "{count}");
+
     let lasted: f64 = fault_occurrences
         .iter()
         .map(|occurrence| occurrence.3.unwrap().as_ms_f64())
@@ -151,6 +158,7 @@ fn random_faults_match_configured_rate_and_duration() {
         (lasted - 40.0).abs() < 3.0 * 40.0 / count.sqrt(),
         "{lasted}"
     );
+
     // A share of 1/e of exponentially distributed intervals is longer than the mean.
     let long = fault_occurrences
         .windows(2)
@@ -161,6 +169,7 @@ fn random_faults_match_configured_rate_and_duration() {
         (long - count * share).abs() < 3.0 * (count * share * (1.0 - share)).sqrt(),
         "{long}"
     );
+
     for node in (0..5).map(NodeId) {
         let hits = fault_occurrences
             .iter()
@@ -171,6 +180,7 @@ fn random_faults_match_configured_rate_and_duration() {
             "{node}: {hits}"
         );
     }
+
     assert_eq!(counters.partitions, fault_occurrences.len() as u64);
 }
 
@@ -186,6 +196,7 @@ fn random_faults_draw_independent_random_numbers() {
     let (beside, _) = run(vec![crash, random_fault(slow, 30, 30)], None, 60);
     assert!(alone.of_kind("crash").len() > 1_000);
     assert_eq!(alone.of_kind("crash"), beside.of_kind("crash"));
+
     let slowed = beside.of_kind("slow_link");
     assert!(slowed.len() > 1_500);
 }
@@ -209,11 +220,13 @@ fn max_down_limits_unavailable_nodes_across_faults() {
         .map(|fault| Fault { max_down, ..fault })
         .to_vec()
     };
+
     let (log, counters) = run(frequent_faults(None), None, 100);
     assert_eq!(
         log.max_unavailable, 5,
         "without `max_down`, all nodes are unavailable at some time"
     );
+
     let (limited_log, limited) = run(frequent_faults(Some(2)), None, 100);
     assert_eq!(limited_log.max_unavailable, 2);
     assert!(
@@ -221,17 +234,21 @@ fn max_down_limits_unavailable_nodes_across_faults() {
         "{limited:?}"
     );
     assert!(limited.crashes + limited.pauses < counters.crashes + counters.pauses);
+
     // A fail-stopped node already counts as unavailable, but may still be a target.
     let (log, counters) = run(frequent_faults(Some(2)), Some(NodeId(3)), 100);
     assert!(counters.crashes > 500);
+
     let hits_others = |log: &Log| {
         log.fault_occurrences
             .iter()
             .flat_map(|occurrence| &occurrence.2)
             .any(|node| *node != NodeId(3))
     };
+
     assert!(hits_others(&log));
     assert_eq!(log.max_unavailable, 2);
+
     let (none, counters) = run(frequent_faults(Some(0)), None, 10);
     assert_eq!(
         (none.max_unavailable, counters.crashes, counters.pauses),

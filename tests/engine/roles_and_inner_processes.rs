@@ -45,10 +45,13 @@ impl Process for Server {
     fn start(_: &(), _: Boot<u64>, _: &mut Context<Self>) -> Self {
         Server
     }
+
     fn on_message(&mut self, from: NodeId, message: u64, ctx: &mut Context<Self>) {
         ctx.observe((from, message));
     }
+
     fn on_timer(&mut self, (): (), _: &mut Context<Self>) {}
+
     fn on_request(
         &mut self,
         client: ClientId,
@@ -60,9 +63,11 @@ impl Process for Server {
         ctx.send_now(NodeId(1 - ctx.id().0), request);
         ctx.reply(client, id, request + 1);
     }
+
     fn on_admin(&mut self, command: Infallible, _: &mut Context<Self>) {
         match command {}
     }
+
     fn on_durable(&mut self, _: Ticket, _: Result<(), DiskError>, _: &mut Context<Self>) {}
 }
 
@@ -93,22 +98,29 @@ impl OutputWrapper<Host, Server> for ServerScope {
     fn wrap_message(&self, inner: u64) -> Packet {
         Packet::Inner(inner)
     }
+
     fn wrap_record(&self, inner: u64) -> u64 {
         inner
     }
+
     fn wrap_timer(&self, (): ()) {}
+
     fn wrap_response(&self, inner: u64) -> u64 {
         inner
     }
+
     fn wrap_observation(&self, (from, message): (NodeId, u64)) -> Option<(NodeId, Packet)> {
         Some((from, Packet::Inner(message)))
     }
+
     fn to_cluster_node_id(&self, inner: NodeId) -> NodeId {
         NodeId(inner.0 + FIRST_SERVER)
     }
+
     fn to_nested_node_id(&self, outer: NodeId) -> NodeId {
         NodeId(outer.0 - FIRST_SERVER)
     }
+
     fn route_response(
         &self,
         client: ClientId,
@@ -140,12 +152,14 @@ impl Process for Host {
                 Packet::Request(u64::from(ctx.id().0) * 100 + 7),
             );
         }
+
         let server = is_server.then(|| {
             let inner = boot.select_nested_process_records(Some, |record| Some(*record));
             ctx.run_process(&ServerScope, |ctx| Server::start(&(), inner, ctx))
         });
         Host { server }
     }
+
     fn on_message(&mut self, from: NodeId, message: Packet, ctx: &mut Context<Self>) {
         match (message, &mut self.server) {
             (Packet::Request(id), Some(server)) => {
@@ -161,11 +175,14 @@ impl Process for Host {
             (message, _) => ctx.observe((from, message)),
         }
     }
+
     fn on_timer(&mut self, (): (), _: &mut Context<Self>) {}
     fn on_request(&mut self, _: ClientId, _: RequestId, _: u64, _: &mut Context<Self>) {}
+
     fn on_admin(&mut self, command: Infallible, _: &mut Context<Self>) {
         match command {}
     }
+
     fn on_durable(&mut self, _: Ticket, _: Result<(), DiskError>, _: &mut Context<Self>) {}
 }
 
@@ -176,6 +193,7 @@ impl Observer<Host> for EventLog {
     fn listens(&self) -> bool {
         true
     }
+
     fn on_observation(&mut self, at: SimTime, node: NodeId, (from, message): &(NodeId, Packet)) {
         self.0
             .push((at.as_ns() / 1_000_000, node.0, from.0, *message));
@@ -197,6 +215,7 @@ fn inner_processes_serve_other_nodes_as_clients() {
     world.run_until(SimTime::ZERO + MS(100), 1_000, &mut log);
     log.0
         .sort_by_key(|(at, node, _, message)| (*at, *node, format!("{message:?}")));
+
     let expected = [
         (2, 3, 0, Packet::Inner(107)),
         (2, 3, 0, Packet::Inner(7)),
@@ -224,7 +243,9 @@ impl<M: Payload, const ANSWER: u64> Process for Adder<M, ANSWER> {
     fn start((): &(), _: Boot<()>, _: &mut Context<Self>) -> Self {
         Adder(PhantomData)
     }
+
     fn on_message(&mut self, _: NodeId, _: M, _: &mut Context<Self>) {}
+
     fn on_request(
         &mut self,
         client: ClientId,
@@ -256,12 +277,14 @@ impl Process for Caller {
         ctx.send(*second, Call::Request(id, Either::Second(1)));
         Caller
     }
+
     fn on_message(&mut self, from: NodeId, message: Self::Message, ctx: &mut Context<Self>) {
         let Call::Response(_, response) = message else {
             panic!("only responses arrive: {message:?}")
         };
         ctx.observe((from, response));
     }
+
     fn on_request(&mut self, _: ClientId, _: RequestId, (): (), _: &mut Context<Self>) {}
 }
 
@@ -274,6 +297,7 @@ impl Observer<TwoRoles<Caller, Behind>> for Responses {
     fn listens(&self) -> bool {
         true
     }
+
     fn on_observation(
         &mut self,
         _: SimTime,
@@ -294,6 +318,7 @@ fn run_three_roles(called_node: NodeId) -> Responses {
         nodes,
         config: (),
     };
+
     let behind = RoleConfig {
         name: "groups",
         nodes: 5,
@@ -309,6 +334,7 @@ fn run_three_roles(called_node: NodeId) -> Responses {
     );
     let mut world: World<TwoRoles<Caller, Behind>> =
         World::new(WorldConfig::new(Seed(1), 7), config, Vec::new());
+
     let mut responses = Responses::default();
     world.run_until(SimTime::ZERO + MS(100), 1_000, &mut responses);
     responses
@@ -374,6 +400,7 @@ fn own_clients_follow_rate_and_until() {
         .events
         .iter()
         .filter(|event| event.kind == Kind::Invoke);
+
     // One operation starts every 100 ms, and the last one before 6 s.
     assert_eq!(invoked.count(), 59);
 }
@@ -389,11 +416,13 @@ fn faults_select_nodes_by_role() {
         assert_eq!(scenario.nodes, 5);
         find_places(&scenario, "crash", "")
     };
+
     assert_eq!(crash("role:front-end"), ["n0", "n1"]);
     assert_eq!(crash("role:front-end/next"), ["n0", "n1"]);
     assert_eq!(crash("role:server"), ["n2", "n3", "n4"]);
     assert_eq!(crash("role:server/random"), ["n2", "n3", "n4"]);
     assert_eq!(crash("zone:eu/b"), ["n3"]);
+
     let leaders = crash("role:server/leader");
     assert!(
         leaders.len() >= 2 && leaders.iter().all(|node| node.as_str() >= "n2"),
@@ -412,13 +441,16 @@ fn message_faults_select_nodes_by_role() {
             "lost",
             "dropped by a fault",
         );
+
         links
             .iter()
             .map(|link| link.split(" -> ").map(str::to_owned).collect())
             .collect::<Vec<Vec<String>>>()
     };
+
     let to_leader = dropped("from = 'role:front-end', to = 'role:server/leader'");
     assert!(!to_leader.is_empty());
+
     for link in &to_leader {
         assert!(
             ["n0", "n1"].contains(&&*link[0]) && link[1].as_str() >= "n2",
@@ -426,6 +458,7 @@ fn message_faults_select_nodes_by_role() {
         );
         assert_eq!(link[1], to_leader[0][1], "only one server is the leader");
     }
+
     let to_front_ends = dropped("to = 'role:front-end'");
     assert!(
         to_front_ends
@@ -459,12 +492,14 @@ fn max_down_counts_only_nodes_of_the_role() {
             max_down = 'minority'
             at = '3s'"
         );
+
         Registry::builtin()
             .with(locks::LOCKS)
             .run(&read_lock_scenario(&lines).unwrap(), Seed(1), &mut ())
             .counters
             .crashes
     };
+
     // A minority of two front ends is no node, and a minority of three servers is one node.
     assert_eq!(crashes("role:front-end"), 3);
     assert_eq!(crashes("role:server/next"), 1);
@@ -495,6 +530,7 @@ fn links_and_expectations_select_nodes_by_role() {
         (&link.from[..], &link.to[..]),
         (&[0, 1].map(NodeId)[..], &[0, 2, 3, 4].map(NodeId)[..])
     );
+
     let outcome = Registry::builtin()
         .with(locks::LOCKS)
         .run(&scenario, Seed(1), &mut ());
@@ -505,6 +541,7 @@ fn links_and_expectations_select_nodes_by_role() {
             .collect::<Vec<_>>(),
         [true, false]
     );
+
     let election = outcome.election.expect("the servers elect leaders");
     assert!(
         election.after_crash && election.followed.is_some(),
@@ -587,6 +624,7 @@ fn errors_explain_roles() {
         let error = read_lock_scenario(&lines).expect_err(&lines);
         assert!(error.contains(words), "{lines}: {error}");
     }
+
     assert_eq!(
         read_lock_scenario("nodes = 7\nlocks.server = 5")
             .unwrap()

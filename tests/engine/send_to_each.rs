@@ -42,11 +42,14 @@ impl Process for Announcer {
             if message.is_multiple_of(3) {
                 ctx.persist(message);
             }
+
             match self.uses_send_to_each {
                 true => ctx.send_to_each(&RECEIVERS, &message, when),
-                false => RECEIVERS
-                    .iter()
-                    .for_each(|to| ctx.send_message(*to, message, when)),
+                false => {
+                    for to in RECEIVERS.iter() {
+                        ctx.send_message(*to, message, when);
+                    }
+                }
             }
         }
     }
@@ -76,6 +79,7 @@ fn run(seed: u64, uses_send_to_each: bool) -> (u64, Counters) {
         duplicate: share,
         ..NetworkConfig::default().links
     };
+
     let partition = Fault {
         when: When {
             first: Some(SimTime::ZERO + MS(50)),
@@ -101,6 +105,7 @@ fn run(seed: u64, uses_send_to_each: bool) -> (u64, Counters) {
     };
     let mut world = World::<Announcer>::new(config, uses_send_to_each, Vec::new());
     world.run_until(SimTime::ZERO + MS(200), u64::MAX, &mut ());
+
     (world.digest().value(), *world.counters())
 }
 

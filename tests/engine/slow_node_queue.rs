@@ -35,14 +35,17 @@ impl Process for Source {
         }
         Source
     }
+
     fn on_message(&mut self, _: NodeId, sent: u64, ctx: &mut Context<Self>) {
         ctx.observe(ctx.now().as_ns() - sent);
     }
+
     fn on_timer(&mut self, (): (), ctx: &mut Context<Self>) {
         ctx.send(NodeId(1), ctx.now().as_ns());
         let gap = GAP.sample(&mut ctx.random());
         ctx.set_timer((), gap);
     }
+
     fn on_request(
         &mut self,
         _: ClientId,
@@ -52,9 +55,11 @@ impl Process for Source {
     ) {
         match request {}
     }
+
     fn on_admin(&mut self, command: Infallible, _: &mut Context<Self>) {
         match command {}
     }
+
     fn on_durable(&mut self, _: Ticket, _: Result<(), DiskError>, _: &mut Context<Self>) {}
 }
 
@@ -68,6 +73,7 @@ impl Observer<Source> for Mean {
     fn listens(&self) -> bool {
         true
     }
+
     fn on_observation(&mut self, _: SimTime, _: NodeId, latency_ns: &u64) {
         self.sum += latency_ns;
         self.count += 1;
@@ -93,10 +99,12 @@ fn slow_node_wait_time_matches_md1_queue() {
     };
     let network = world.network.links.latency.clone();
     assert_eq!(network.min_sample(), MS(1));
+
     let mut world: World<Source> = World::new(world, (), Vec::new());
     let mut mean = Mean::default();
     world.run_until(SimTime::ZERO + MS(1_250_000), u64::MAX, &mut mean);
     assert!(mean.count > 990_000);
+
     let wait_ms = mean.sum as f64 / mean.count as f64 / 1e6 - 2.0;
     assert!((wait_ms - 2.0).abs() < 0.04, "{wait_ms}");
 }

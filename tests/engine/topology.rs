@@ -51,9 +51,12 @@ impl Process for Gossip {
         ctx.set_timer(rounds, MS(1));
         Gossip { nodes }
     }
+
     fn on_message(&mut self, _: NodeId, _: u64, _: &mut Context<Self>) {}
+
     fn on_timer(&mut self, rounds: u64, ctx: &mut Context<Self>) {
-        let (own, now) = (ctx.id(), ctx.now().as_ns());
+        let own = ctx.id();
+        let now = ctx.now().as_ns();
         for to in (0..self.nodes).map(NodeId).filter(|to| *to != own) {
             ctx.send(to, now);
         }
@@ -61,6 +64,7 @@ impl Process for Gossip {
             ctx.set_timer(rounds - 1, MS(1));
         }
     }
+
     fn on_request(
         &mut self,
         _: ClientId,
@@ -70,9 +74,11 @@ impl Process for Gossip {
     ) {
         match request {}
     }
+
     fn on_admin(&mut self, command: Infallible, _: &mut Context<Self>) {
         match command {}
     }
+
     fn on_durable(&mut self, _: Ticket, _: Result<(), DiskError>, _: &mut Context<Self>) {}
 }
 
@@ -104,6 +110,7 @@ impl Observer<Gossip> for Watch {
             _ => {}
         }
     }
+
     fn on_observation(&mut self, _: SimTime, _: NodeId, (): &()) {}
 }
 
@@ -142,6 +149,7 @@ fn gossip(
         u64::MAX,
         &mut watch
     ));
+
     (world, watch)
 }
 
@@ -164,6 +172,7 @@ fn link_latencies_match_the_matrix() {
     );
     let (_, watch) = gossip(scenario(&text).network, 10, 2_000, Vec::new());
     let mut worst = 0f64;
+
     for from in 0..10 {
         for to in (0..10).filter(|to| *to != from) {
             let took: Vec<u64> = watch
@@ -173,11 +182,13 @@ fn link_latencies_match_the_matrix() {
                 .map(|(.., ns)| *ns)
                 .collect();
             assert_eq!(took.len(), 2_000);
+
             let mean_ms = took.iter().sum::<u64>() as f64 / took.len() as f64 / 1e6;
             let expected = measured(REGIONS[from as usize % 5], REGIONS[to as usize % 5]) / 2.0;
             worst = worst.max((mean_ms / expected - 1.0).abs());
         }
     }
+
     assert!(worst < 0.01, "{worst}");
     println!(
         "90 pairs, 180,000 messages: at most {:.3} % off",
@@ -197,6 +208,7 @@ fn uniform_topology(base: SimDuration, jitter: Jitter) -> Arc<Topology> {
         within: [None; 3],
         jitter,
     };
+
     Arc::new(plan.build_topology().unwrap())
 }
 
@@ -215,6 +227,7 @@ fn topology_changes_only_latency_draws() {
         topology,
         ..NetworkConfig::default()
     };
+
     let digest = |network: NetworkConfig| gossip(network, 4, 500, Vec::new()).0.digest();
     let other = Latency::Constant(MS(77));
     let constant = network(Latency::Constant(MS(5)), None);
@@ -225,6 +238,7 @@ fn topology_changes_only_latency_draws() {
             Some(uniform_topology(MS(5), Jitter::None))
         ))
     );
+
     let uniform = network(
         Latency::Uniform {
             min: MS(4),
@@ -237,6 +251,7 @@ fn topology_changes_only_latency_draws() {
         digest(uniform.clone()),
         digest(network(other.clone(), Some(uniform_topology(MS(5), share))))
     );
+
     let added = Jitter::Added(Latency::Uniform {
         min: MS(1),
         max: MS(3),
@@ -261,6 +276,7 @@ fn link_override_takes_precedence_over_topology() {
         duplicate: Some(Probability::NEVER),
         ..LinkOverride::default()
     };
+
     let overrides = vec![
         special(0, Some(Latency::Constant(MS(20)))),
         special(1, None),
@@ -276,6 +292,7 @@ fn link_override_takes_precedence_over_topology() {
         10,
         Vec::new(),
     );
+
     let took = |from: u32| {
         watch
             .took
@@ -283,6 +300,7 @@ fn link_override_takes_precedence_over_topology() {
             .filter(move |(f, ..)| *f == from)
             .map(|(.., ns)| *ns / 1_000_000)
     };
+
     assert!(took(0).all(|ms| ms == 20) && took(0).count() == 20);
     assert!(
         took(1).chain(took(2)).all(|ms| ms == 5),
@@ -344,10 +362,12 @@ fn region_faults_hit_all_nodes_of_the_region() {
     let (world, watch) = gossip(network, 4, 100, once(isolate, Some(MS(20))));
     let across = |from: u32, to: u32| from % 2 != to % 2;
     assert!(watch.blocked.iter().all(|(_, from, to)| across(*from, *to)));
+
     // Eight directed links with one message per ms for 20 ms, and the messages in flight.
     let blocked = world.counters().messages_blocked;
     assert_eq!(blocked, watch.blocked.len() as u64);
     assert!((160..=176).contains(&blocked), "{blocked}");
+
     let during = |at: &SimTime| (MS(50)..=MS(70)).contains(&at.since(SimTime::ZERO));
     assert!(watch.blocked.iter().all(|(at, ..)| during(at)));
 }

@@ -24,6 +24,7 @@ impl Folder {
         );
         let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
         fs::create_dir_all(path.join("scenarios/raft")).unwrap();
+
         Folder(path)
     }
 
@@ -71,6 +72,7 @@ impl Folder {
                 }
             }
         }
+
         names.sort();
         names
     }

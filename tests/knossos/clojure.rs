@@ -54,6 +54,7 @@ fn read(rest: &mut &str) -> Option<Edn> {
         );
         return Some(Edn::Set(set));
     }
+
     match rest.chars().next()? {
         ']' | '}' => None,
         '[' => Some(Edn::Vector(items(&rest[1..], ']', rest))),
@@ -68,6 +69,7 @@ fn read(rest: &mut &str) -> Option<Edn> {
                 values.len(),
                 "Clojure rejects duplicate keys in a map: {values:?}"
             );
+
             Some(Edn::Map(pairs))
         }
         '"' => {
@@ -83,6 +85,7 @@ fn read(rest: &mut &str) -> Option<Edn> {
                 .unwrap_or(rest.len());
             let (token, after) = rest.split_at(end);
             *rest = after;
+
             Some(match token {
                 "nil" => Edn::Nil,
                 "true" => Edn::Bool(true),

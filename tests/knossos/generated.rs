@@ -59,6 +59,7 @@ impl Object {
                     // nil.
                     return (draws.below(12) == 0).then_some(Value::Nil);
                 }
+
                 let any = draws.below(all.len() as u64) as usize;
                 let is_first = self.model == ModelName::FifoQueue && draws.below(6) > 0;
                 let element = all.remove(if is_first { 0 } else { any });
@@ -76,6 +77,7 @@ impl Object {
             }
             _ => unreachable!("no object has {f}"),
         }
+
         Some(input.clone())
     }
 
@@ -124,6 +126,7 @@ impl HistoryGenerator {
                         _ => vec!["write".into(), register, self.value(draws.below(4))].into(),
                     }
                 };
+
                 (0..=draws.below(2))
                     .map(|_| step(draws))
                     .collect::<Vec<Value>>()
@@ -155,6 +158,7 @@ impl HistoryGenerator {
                     };
                     steps[index] = vec![f.clone(), register.clone(), value].into();
                 }
+
                 steps.into()
             }
             _ => response,
@@ -170,19 +174,20 @@ impl HistoryGenerator {
             ModelName::Mutex => Value::Bool(false),
             _ => Value::from(Vec::new()),
         };
+
         let mut object = Object {
             model: self.model,
             state,
             registers: BTreeMap::new(),
         };
-        let (size, clients, responses_per_error) = (
-            4 + draws.below(10),
-            1 + draws.below(4),
-            [4, 10, 1_000][draws.below(3) as usize],
-        );
+        let size = 4 + draws.below(10);
+        let clients = 1 + draws.below(4);
+        let responses_per_error = [4, 10, 1_000][draws.below(3) as usize];
         let mut processes: Vec<u64> = (0..clients).collect();
         let mut open: Vec<Option<(Event, bool)>> = vec![None; clients as usize];
-        let (mut events, mut invoked) = (Vec::new(), 0);
+        let mut events = Vec::new();
+        let mut invoked = 0;
+
         while invoked < size || open.iter().any(Option::is_some) {
             let client = draws.below(clients) as usize;
             match open[client].take() {
@@ -195,7 +200,8 @@ impl HistoryGenerator {
                         .filter(|&&f| f != "drain")
                         .collect::<Vec<_>>();
                     let f = functions[draws.below(functions.len() as u64) as usize];
-                    let (process, value) = (processes[client], self.input(f, draws));
+                    let process = processes[client];
+                    let value = self.input(f, draws);
                     let f = Function::parse(f);
                     let event = Event {
                         process,
@@ -205,6 +211,7 @@ impl HistoryGenerator {
                         value,
                         time: None,
                     };
+
                     events.push(event.clone());
                     open[client] = Some((event, false));
                     invoked += 1;
@@ -223,6 +230,7 @@ impl HistoryGenerator {
                     } else {
                         correct
                     };
+
                     let kind = if wrong && draws.below(3) == 0 {
                         Kind::Ok
                     } else {
@@ -249,6 +257,7 @@ impl HistoryGenerator {
                 Some((event, _)) => events.push(event),
             }
         }
+
         History::new(events)
     }
 }
@@ -264,6 +273,7 @@ pub(crate) fn as_jepsen(history: &History) -> String {
             other => other.to_string(),
         }
     }
+
     let is_set = history.events.iter().any(|event| event.f == Function::Add);
     let mut lines = Vec::new();
     for Event {
@@ -280,13 +290,16 @@ pub(crate) fn as_jepsen(history: &History) -> String {
             ""
         };
         let mut value = edn(value);
+
         if !set.is_empty() {
             value = value.replace('[', "{").replace(']', "}");
         }
+
         lines.push(format!(
             "{{:process {process} :type :{} :f :{f} :value {set}{value}}}",
             kind.name()
         ));
     }
+
     format!("[{}]", lines.join("\n "))
 }

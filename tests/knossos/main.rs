@@ -118,6 +118,7 @@ fn knossos_and_atropos_agree_on_generated_histories() {
         } else {
             as_jepsen(&generated)
         };
+
         folder.write("source", &source);
         let exported = folder.atropos("export source --to edn").with(0).out;
 
@@ -132,6 +133,7 @@ fn knossos_and_atropos_agree_on_generated_histories() {
             ReadOptions::default(),
         )
         .unwrap();
+
         let original = read(source.as_bytes(), None, ReadOptions::default()).unwrap();
         assert_eq!(
             operations(&original),
@@ -142,6 +144,7 @@ fn knossos_and_atropos_agree_on_generated_histories() {
         let ops =
             preprocess(&read_all(&exported)).unwrap_or_else(|error| panic!("{error}\n{exported}"));
         assert!(is_linearizable(&Model::NoOp, &ops));
+
         let knossos_valid = is_linearizable(&knossos(model, 7), &ops);
         let atropos_valid =
             verdict(&original, model, &initial, NilReads::Unknown) == Verdict::Valid;
@@ -150,6 +153,7 @@ fn knossos_and_atropos_agree_on_generated_histories() {
         let is_nil = "a read of a register returns nil: atropos treats it as unknown without \
              --nil-reads absent";
         *differ.entry(is_nil).or_default() += u32::from(atropos_valid != valid_with_absent_nil);
+
         match original
             .operations()
             .unwrap()
@@ -157,7 +161,7 @@ fn knossos_and_atropos_agree_on_generated_histories() {
             .find_map(|operation| difference(model, operation))
         {
             Some(why) => {
-                *differ.entry(why).or_default() += u32::from(atropos_valid != knossos_valid)
+                *differ.entry(why).or_default() += u32::from(atropos_valid != knossos_valid);
             }
             None => {
                 assert_eq!(
@@ -170,6 +174,7 @@ fn knossos_and_atropos_agree_on_generated_histories() {
             }
         }
     }
+
     println!("{seen:?}\n{differ:#?}");
     assert!(
         seen.values()
@@ -202,13 +207,16 @@ fn knossos_and_atropos_agree_on_recorded_runs() {
             &Value::Nil,
             NilReads::Unknown,
         ) == Verdict::Valid;
+
         // Most runs are valid, and ten of those are enough.
         if atropos_valid && seen[1] == 10 {
             continue;
         }
+
         let mut lines = Vec::new();
         write_jsonl(&history, &mut lines).unwrap();
         folder.write("history.jsonl", lines);
+
         let exported = folder.atropos("export history.jsonl --to edn").with(0).out;
         let ops = preprocess(&read_all(&exported)).unwrap();
         assert_eq!(
@@ -218,5 +226,6 @@ fn knossos_and_atropos_agree_on_recorded_runs() {
         );
         seen[usize::from(atropos_valid)] += 1;
     }
+
     assert!(seen[0] > 0 && seen[1] == 10, "{seen:?}");
 }

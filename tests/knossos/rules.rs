@@ -22,16 +22,19 @@ pub(crate) struct Op {
 /// If Knossos throws an exception instead of returning a verdict.
 pub(crate) fn preprocess(history: &[Edn]) -> Result<Vec<Op>, String> {
     let mut ops: Vec<Option<Op>> = Vec::new();
+
     // The index of the open operation of each process. An `:info` does not close it.
     let mut open: BTreeMap<Edn, usize> = BTreeMap::new();
     for (index, event) in history.iter().enumerate() {
-        let (process, value) = (event.get("process").clone(), event.get("value").clone());
+        let process = event.get("process").clone();
+        let value = event.get("value").clone();
         let Edn::Keyword(kind) = event.get("type") else {
             return Err(format!("no :type in {event:?}"));
         };
         let Edn::Keyword(f) = event.get("f") else {
             return Err(format!("no :f in {event:?}"));
         };
+
         match kind.as_str() {
             "invoke" => {
                 if open.insert(process, ops.len()).is_some() {
@@ -51,7 +54,8 @@ pub(crate) fn preprocess(history: &[Edn]) -> Result<Vec<Op>, String> {
                     .ok_or(format!("without a prior invocation: {event:?}"))?;
                 let op = ops[place].as_mut().expect("it was open");
                 if kind == "ok" {
-                    (op.value, op.ret) = (value, Some(index));
+                    op.value = value;
+                    op.ret = Some(index);
                 } else if op.value == value {
                     ops[place] = None;
                 } else {
@@ -63,6 +67,7 @@ pub(crate) fn preprocess(history: &[Edn]) -> Result<Vec<Op>, String> {
             }
         }
     }
+
     Ok(ops.into_iter().flatten().collect())
 }
 
@@ -130,13 +135,16 @@ fn transact(mut registers: BTreeMap<Edn, Edn>, steps: &Edn) -> Option<Model> {
     let Edn::Vector(steps) = steps else {
         panic!("a transaction is {steps:?}")
     };
+
     for step in steps {
         let Edn::Vector(step) = step else {
             panic!("a step is {step:?}")
         };
+
         let [Edn::Keyword(f), key, value] = &step[..] else {
             panic!("a step destructures {step:?}")
         };
+
         match f.as_str() {
             "write" => drop(registers.insert(key.clone(), value.clone())),
             "read" if *value == Edn::Nil || value == registers.get(key).unwrap_or(&Edn::Nil) => {}
@@ -144,6 +152,7 @@ fn transact(mut registers: BTreeMap<Edn, Edn>, steps: &Edn) -> Option<Model> {
             _ => panic!("Knossos throws: no matching clause for :{f}"),
         }
     }
+
     Some(Model::MultiRegister(registers))
 }
 
@@ -152,6 +161,7 @@ fn transact(mut registers: BTreeMap<Edn, Edn>, steps: &Edn) -> Option<Model> {
 /// effect at any later time, or never.
 pub(crate) fn is_linearizable(model: &Model, ops: &[Op]) -> bool {
     assert!(ops.len() <= 128, "a bit for each operation");
+
     let must = ops
         .iter()
         .enumerate()
@@ -159,6 +169,7 @@ pub(crate) fn is_linearizable(model: &Model, ops: &[Op]) -> bool {
         .fold(0, |all, (i, _)| all | 1_u128 << i);
     let mut visited = BTreeSet::new();
     let mut open = vec![(0_u128, model.clone())];
+
     while let Some((done, model)) = open.pop() {
         if done & must == must {
             return true;
@@ -166,11 +177,13 @@ pub(crate) fn is_linearizable(model: &Model, ops: &[Op]) -> bool {
         if !visited.insert((done, model.clone())) {
             continue;
         }
+
         let left = |place: &usize| done & 1 << place == 0;
         let first_return = (0..ops.len())
             .filter(left)
             .filter_map(|place| ops[place].ret)
             .min();
+
         for place in (0..ops.len())
             .filter(left)
             .filter(|&place| Some(ops[place].call) < first_return)
@@ -179,5 +192,6 @@ pub(crate) fn is_linearizable(model: &Model, ops: &[Op]) -> bool {
             open.extend(next.map(|next| (done | 1 << place, next)));
         }
     }
+
     false
 }

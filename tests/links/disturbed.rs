@@ -33,15 +33,19 @@ fn clogged_link_holds_messages_and_releases_them_in_order() {
         links,
         vec![fault(MS(50), MS(50), link_fault(LinkEffect::Clog))],
     );
+
     let within = |at: SimTime| at >= self::at(MS(50)) && at < self::at(MS(100));
     assert!(
         notes.arrived.iter().all(|(at, _)| !within(*at)),
         "the link delivers nothing during the clog"
     );
+
     let expected: Vec<u64> = calm.numbers();
     assert_eq!(notes.numbers(), expected, "same order as without the clog");
+
     let stalled = calm.arrived.iter().filter(|(at, _)| within(*at)).count() as u64;
     assert_eq!(notes.counters.messages_clogged, stalled);
+
     let released = notes
         .arrived
         .iter()
@@ -89,6 +93,7 @@ fn overlapping_clogs_hold_messages_until_the_last_ends() {
     ];
     let notes = Stream::of(100).over(constant(5), faults);
     assert_eq!(notes.numbers(), (0..100).collect::<Vec<u64>>());
+
     let quiet = |(now, _): &&(SimTime, Packet)| *now >= at(MS(20)) && *now < at(MS(60));
     assert_eq!(notes.arrived.iter().filter(quiet).count(), 0);
     assert_eq!(
@@ -109,7 +114,9 @@ fn clog_releases_messages_when_it_moves_to_another_link() {
             effect: LinkEffect::Clog,
         },
     );
-    (clog.when.every, clog.when.until) = (Some(MS(20).into()), at(MS(60)));
+    clog.when.every = Some(MS(20).into());
+    clog.when.until = at(MS(60));
+
     // The clog affects messages of node 1 from 10.5 ms, of node 0 from 30.5 ms, and of node 1 from
     // 50.5 ms.
     let notes = Stream::of(100).over(constant(5), vec![clog]);
@@ -126,6 +133,7 @@ fn slow_link_adds_latency_only_during_the_fault() {
         let expected = Stream::of(200).sent(*number) + MS(if slowed { 35 } else { 5 });
         assert_eq!(*arrived, expected, "packet {number}");
     }
+
     assert_eq!(
         (notes.arrived.len(), notes.counters.messages_slowed),
         (200, 50)
@@ -139,11 +147,13 @@ fn degraded_link_matches_its_configured_rates() {
         ..Stream::of(200_000)
     };
     let n = 100_000.0;
+
     let degraded = |effect| {
         // The window covers packets 50,000 to 149,999.
         let window = fault(US(5_000_050), US(10_000_000), link_fault(effect));
         stream.over(constant(5), vec![window])
     };
+
     let inside = |number: u64| (50_000..150_000).contains(&number);
     let hits = |notes: &Notes| notes.counters.messages_degraded;
 
@@ -194,6 +204,7 @@ fn degraded_link_matches_its_configured_rates() {
         .filter(late)
         .map(|(_, packet)| packet.number)
         .collect();
+
     assert!(late.iter().all(|number| inside(*number)));
     assert_eq!(
         (late.len() as u64, notes.counters.messages_reordered),
@@ -213,6 +224,7 @@ fn degraded_link_matches_its_configured_rates() {
     );
     let notes = stream.over(wide, vec![narrow]);
     assert_eq!(hits(&notes), 100_000);
+
     for (now, Packet { number, .. }) in &notes.arrived {
         let takes = if inside(*number) { US(80) } else { US(50) };
         assert_eq!(
@@ -227,15 +239,14 @@ fn degraded_link_matches_its_configured_rates() {
 #[test]
 fn slow_link_also_delays_duplicates() {
     let window = |effect| fault(US(50_500), MS(50), link_fault(effect));
-    let (slow, duplicate) = (
-        window(LinkEffect::Slow(MS(30))),
-        window(LinkEffect::Duplicate(chance(1.0))),
-    );
+    let slow = window(LinkEffect::Slow(MS(30)));
+    let duplicate = window(LinkEffect::Duplicate(chance(1.0)));
     for faults in [vec![slow.clone(), duplicate.clone()], vec![duplicate, slow]] {
         let notes = Stream::of(200).over(constant(5), faults);
         let took = |at: &SimTime, number| at.since(Stream::of(200).sent(number));
         let slowed = |number: u64| (50..100).contains(&number);
         assert_eq!(notes.arrived.len(), 250);
+
         for (at, Packet { number, .. }) in &notes.arrived {
             assert_eq!(
                 took(at, *number),
@@ -257,6 +268,7 @@ fn message_delay_also_applies_to_duplicates() {
         count: 10,
         effect,
     };
+
     let links = LinkConfig {
         duplicate: chance(1.0),
         ..constant(5)
@@ -266,6 +278,7 @@ fn message_delay_also_applies_to_duplicates() {
         (notes.arrived.len(), notes.counters.messages_delayed),
         (20, 10)
     );
+
     for (at, Packet { number, .. }) in &notes.arrived {
         assert_eq!(
             at.since(Stream::of(10).sent(*number)),
@@ -280,9 +293,11 @@ fn overlapping_slow_link_faults_do_not_add_up() {
     let mut slow = fault(US(10_500), MS(50), link_fault(LinkEffect::Slow(MS(30))));
     slow.when.every = Some(MS(20).into());
     slow.when.until = at(MS(60));
+
     let notes = Stream::of(200).over(constant(5), vec![slow]);
     // The fault starts at 10.5, 30.5 and 50.5 ms, and ends at 100.5 ms.
     assert_eq!(notes.counters.messages_slowed, 90);
+
     let latest = notes
         .arrived
         .iter()
@@ -301,6 +316,7 @@ fn fifo_link_never_reorders_messages() {
     let stream = Stream::of(1_000);
     let datagrams = stream.over(links.clone(), Vec::new());
     assert!(datagrams.overtakes() > 50, "{}", datagrams.overtakes());
+
     let fifo = |overrides: Vec<LinkOverride>, fifo| {
         stream
             .through(
@@ -314,11 +330,13 @@ fn fifo_link_never_reorders_messages() {
             )
             .overtakes()
     };
+
     let own = |fifo, to| LinkOverride {
         to: vec![NodeId(to)],
         fifo: Some(fifo),
         ..LinkOverride::default()
     };
+
     assert_eq!(fifo(vec![], true), 0);
     assert_eq!(
         fifo(vec![own(true, 1)], false),
@@ -349,11 +367,13 @@ fn corrupted_payload_without_checksum_is_delivered() {
         .iter()
         .filter(|(_, packet)| packet.garbled)
         .count() as u64;
+
     assert_binomial("garbled", garbled, 10_000.0, 0.1);
     assert_eq!(
         (notes.arrived.len(), notes.counters.messages_corrupted),
         (10_000, garbled)
     );
+
     let checked = Stream::of(10_000).over(links, Vec::new());
     assert_eq!(
         checked.lost(Loss::Corrupted).len() as u64,

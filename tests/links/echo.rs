@@ -20,6 +20,7 @@ impl Process for Echo {
     fn start((): &(), _: Boot<Infallible>, _: &mut Context<Self>) -> Self {
         Echo
     }
+
     fn on_request(
         &mut self,
         client: ClientId,
@@ -29,13 +30,17 @@ impl Process for Echo {
     ) {
         ctx.reply(client, id, request);
     }
+
     fn on_message(&mut self, _: NodeId, message: Infallible, _: &mut Context<Self>) {
         match message {}
     }
+
     fn on_timer(&mut self, (): (), _: &mut Context<Self>) {}
+
     fn on_admin(&mut self, command: Infallible, _: &mut Context<Self>) {
         match command {}
     }
+
     fn on_durable(&mut self, _: Ticket, _: Result<(), DiskError>, _: &mut Context<Self>) {}
 }
 
@@ -76,18 +81,21 @@ impl Client<Echo> for Poisson {
     fn start(&mut self, ctx: &mut ClientContext<Echo>) {
         self.schedule_next(ctx);
     }
+
     fn on_timer(&mut self, _: ClientTimer, ctx: &mut ClientContext<Echo>) {
         let now = ctx.now().as_ns();
         ctx.send(NodeId(0), RequestId(now), now);
         self.schedule_next(ctx);
     }
+
     fn on_response(&mut self, _: NodeId, _: RequestId, _: u64, _: &mut ClientContext<Echo>) {}
 }
 
 /// Pollaczek–Khinchine formula: with service time s and load r, the mean wait is r·s / 2(1 - r).
 fn check_md1_wait(requests: u64) {
     for load in [0.3, 0.6, 0.8] {
-        let (service, travel) = (US(100), MS(2));
+        let service = US(100);
+        let travel = MS(2);
         let gap = SimDuration::from_ns((service.as_ns() as f64 / load) as u64);
         let config = WorldConfig {
             network: NetworkConfig {
@@ -101,6 +109,7 @@ fn check_md1_wait(requests: u64) {
         let mut times = ResponseTimes::default();
         let end = SimTime::from_ns(requests * gap.as_ns());
         assert!(world.run_until(end, u64::MAX, &mut times));
+
         let round = times.total_ns as f64 / times.responses as f64;
         let waited = round - (travel + travel + service).as_ns() as f64;
         let expected = load * service.as_ns() as f64 / (2.0 * (1.0 - load));

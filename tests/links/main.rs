@@ -29,7 +29,8 @@ fn chance(p: f64) -> Probability {
 
 /// Asserts that `count` is within three standard deviations of a binomial distribution.
 fn assert_binomial(what: &str, count: u64, of: f64, p: f64) {
-    let (expected, deviation) = (of * p, (of * p * (1.0 - p)).sqrt());
+    let expected = of * p;
+    let deviation = (of * p * (1.0 - p)).sqrt();
     println!("{what}: {count}, expected {expected:.0} ± {deviation:.0}");
     assert!(
         (count as f64 - expected).abs() < 3.0 * deviation,
@@ -121,14 +122,17 @@ impl Process for Sender {
             unchecked,
             garbled: false,
         };
+
         ctx.send(NodeId(1), packet);
         self.sent += 1;
+
         if self.sent < count {
             ctx.set_timer((), gap);
         }
     }
 
     fn on_message(&mut self, _: NodeId, _: Packet, _: &mut Context<Self>) {}
+
     fn on_request(
         &mut self,
         _: ClientId,
@@ -138,9 +142,11 @@ impl Process for Sender {
     ) {
         match request {}
     }
+
     fn on_admin(&mut self, command: Infallible, _: &mut Context<Self>) {
         match command {}
     }
+
     fn on_durable(&mut self, _: Ticket, _: Result<(), DiskError>, _: &mut Context<Self>) {}
 }
 
@@ -228,6 +234,7 @@ impl Stream {
         let end = self.sent(self.count) + SimDuration::from_secs(3_600);
         assert!(world.run_until(end, u64::MAX, &mut notes));
         notes.counters = *world.counters();
+
         notes
     }
 }

@@ -39,6 +39,7 @@ fn check_rates(count: u64) {
         arriving * 1.03,
         0.01,
     );
+
     let held = 0.97 * 0.05 + 0.03 * (1.0 - 0.95 * 0.95);
     assert_binomial("reordered", counters.messages_reordered, arriving, held);
     assert_eq!(
@@ -57,6 +58,7 @@ fn check_rates(count: u64) {
         0.1 + 5.5 + 0.05 * 50.0,
         0.01_f64.max(3.0 * 11.2 / 8.1 / n.sqrt()),
     );
+
     // The delay of a reordered message exceeds all other latencies.
     let late = all.iter().filter(|ms| **ms > 50.0).count() as u64;
     assert_binomial("late", late, all.len() as f64, 0.05);
@@ -87,7 +89,8 @@ fn check_throughput(count: u64) {
             ..constant(latency)
         };
         let notes = stream.over(full.clone(), Vec::new());
-        let (first, last) = (notes.arrived[0].0, notes.arrived[notes.arrived.len() - 1].0);
+        let first = notes.arrived[0].0;
+        let last = notes.arrived[notes.arrived.len() - 1].0;
         let bytes = (notes.arrived.len() - 1) as f64 * 1_000.0;
         let per_second = bytes / last.since(first).as_secs_f64();
         assert_near(
@@ -108,6 +111,7 @@ fn check_throughput(count: u64) {
         );
         let lost = notes.counters.messages_overflowed as f64;
         assert_near("share that overflows", lost / count as f64, 0.5, 0.01);
+
         let latencies = notes
             .arrived
             .iter()
@@ -149,7 +153,9 @@ fn check_burst_loss(count: u64) {
         ..Stream::of(count)
     }
     .over(links, Vec::new());
-    let (n, p) = (count as f64, 0.08);
+
+    let n = count as f64;
+    let p = 0.08;
     let deviation = (2.0 * n * p * (1.0 - p)).sqrt();
     let lost = notes.counters.messages_lost_in_bursts as f64;
     println!(
@@ -195,6 +201,7 @@ fn burst_losses_are_correlated() {
         .filter(|pair| pair[1].since(pair[0]) == MS(1))
         .count() as f64;
     let share = next / lost.len() as f64;
+
     // The loss probability is 0.8. The burst lasts for another millisecond with probability
     // e^(-1/100).
     assert_near("lost after a loss", share, 0.8 * 0.99, 0.03);

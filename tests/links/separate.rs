@@ -44,8 +44,10 @@ fn outcomes(notes: &Notes) -> Outcomes {
 /// The fault only removes packets or duplicates: all others arrive as without the fault. It affects
 /// at least `min_hits`.
 fn assert_only_removes_packets(what: &str, notes: &Notes, min_hits: usize) {
-    let (before, after) = (outcomes(&STREAM.over(base(), Vec::new())), outcomes(notes));
+    let before = outcomes(&STREAM.over(base(), Vec::new()));
+    let after = outcomes(notes);
     assert_eq!(before.0, after.0, "{what}: random losses change");
+
     let mut hit = 0;
     for (number, (delays, drawn)) in &before.1 {
         match after.1.get(number) {
@@ -63,6 +65,7 @@ fn assert_only_removes_packets(what: &str, notes: &Notes, min_hits: usize) {
             }
         }
     }
+
     assert!(
         after.1.keys().all(|number| before.1.contains_key(number)),
         "{what}: a packet arrives that was lost without the fault"
@@ -82,6 +85,7 @@ fn packet_loss_does_not_change_other_packets() {
         &STREAM.over(LinkConfig { bursts, ..base() }, Vec::new()),
         500,
     );
+
     let degrade = |effect| {
         let action = Action::Links {
             from: None,
@@ -90,12 +94,14 @@ fn packet_loss_does_not_change_other_packets() {
         };
         STREAM.over(base(), vec![fault(MS(0), MS(100_000), action)])
     };
+
     assert_only_removes_packets("degrade loss", &degrade(LinkEffect::Lose(chance(0.1))), 500);
     assert_only_removes_packets(
         "degrade corrupt",
         &degrade(LinkEffect::Corrupt(chance(0.1))),
         500,
     );
+
     // Without a buffer, a packet is lost if the link is busy. The transmission of 100 bytes takes
     // 2 ms.
     let full = LinkConfig {
@@ -127,6 +133,7 @@ fn disabled_link_effect_does_not_change_other_effects() {
         corrupt: never,
         ..base()
     });
+
     for other in [
         &without_duplicates,
         &without_corruption,
@@ -137,6 +144,7 @@ fn disabled_link_effect_does_not_change_other_effects() {
     ] {
         assert_eq!(other.0, with.0, "random losses change");
     }
+
     assert!(
         without_duplicates
             .1
@@ -153,6 +161,7 @@ fn disabled_link_effect_does_not_change_other_effects() {
             .iter()
             .all(|(number, (delays, _))| delays.is_subset(&without_corruption.1[number].0))
     );
+
     let without_loss = without(LinkConfig {
         loss: never,
         ..base()

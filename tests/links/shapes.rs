@@ -26,15 +26,17 @@ impl Process for Broadcaster {
         ctx.set_timer((), MS(1));
         Broadcaster { nodes: *nodes }
     }
+
     fn on_timer(&mut self, (): (), ctx: &mut Context<Self>) {
         let own = ctx.id();
-        (0..self.nodes)
-            .map(NodeId)
-            .filter(|to| *to != own)
-            .for_each(|to| ctx.send(to, 0));
+        for to in (0..self.nodes).map(NodeId).filter(|to| *to != own) {
+            ctx.send(to, 0);
+        }
         ctx.set_timer((), MS(1));
     }
+
     fn on_message(&mut self, _: NodeId, _: u64, _: &mut Context<Self>) {}
+
     fn on_request(
         &mut self,
         _: ClientId,
@@ -44,9 +46,11 @@ impl Process for Broadcaster {
     ) {
         match request {}
     }
+
     fn on_admin(&mut self, command: Infallible, _: &mut Context<Self>) {
         match command {}
     }
+
     fn on_durable(&mut self, _: Ticket, _: Result<(), DiskError>, _: &mut Context<Self>) {}
 }
 
@@ -80,6 +84,7 @@ fn broadcast(
     let mut world: World<Broadcaster> = World::new(config, nodes, Vec::new());
     let mut deliveries = Deliveries::default();
     assert!(world.run_until(at(until), u64::MAX, &mut deliveries));
+
     (deliveries, *world.counters())
 }
 
@@ -99,12 +104,14 @@ fn open_links(nodes: u32, seed: u64, shape: PartitionShape) -> BTreeSet<(u32, u3
         .filter(|(now, ..)| *now > at(MS(5)))
         .map(|(_, from, to)| (*from, *to))
         .collect();
+
     assert_eq!(counters.partitions, 1);
     assert_eq!(
         counters.messages_blocked,
         5 * (total - open.len() as u64),
         "at 5, 6, 7, 8 and 9 ms"
     );
+
     open
 }
 
@@ -153,6 +160,7 @@ fn ring_partition_gives_each_node_a_different_majority() {
                 .chain([node])
                 .collect()
         };
+
         let all: BTreeSet<BTreeSet<u32>> = (0..count).map(senders_to).collect();
         assert_eq!(
             all.len() as u32,
@@ -165,6 +173,7 @@ fn ring_partition_gives_each_node_a_different_majority() {
             "each node receives from a majority"
         );
     }
+
     let five = open_links(
         5,
         1,
@@ -217,6 +226,7 @@ fn heal_ends_all_partitions() {
         lasts,
         max_down: None,
     };
+
     let isolate = |node| PartitionShape::Isolate(Target::Nodes(nodes(&[node])));
     let heal = Fault {
         when: When::once(at(US(9_500))),
@@ -245,6 +255,7 @@ fn heal_ends_all_partitions() {
             .any(|(now, ..)| *now > at(MS(4)) && *now < at(MS(10))),
         "all links are blocked"
     );
+
     let after = deliveries
         .0
         .iter()
@@ -268,6 +279,7 @@ fn chain_partition_connects_only_neighbours() {
         open_links(3, 1, PartitionShape::Chain(nodes(&[2, 0, 1]))),
         bidirectional(&[(2, 0), (0, 1)])
     );
+
     let with_others = open_links(4, 1, PartitionShape::Chain(nodes(&[2, 0, 1])));
     assert_eq!(
         with_others,
@@ -297,6 +309,7 @@ fn random_partition_blocks_links_at_configured_rate() {
         29.0 * 40.0 * 39.0,
         0.3,
     );
+
     let first = open_links(20, 1, PartitionShape::Random(chance(0.5)));
     assert!(
         first
@@ -333,6 +346,7 @@ fn repeated_partition_starts_and_ends_on_time() {
         .iter()
         .map(|(now, ..)| now.as_ns() / 1_000_000)
         .collect();
+
     assert_eq!(instants, expected);
     assert_eq!(
         (
@@ -363,6 +377,7 @@ fn repeated_random_partition_blocks_different_links() {
         }],
         MS(50),
     );
+
     let during = |from: u64| -> BTreeSet<(u32, u32)> {
         let within = |now: SimTime| now > at(MS(from)) && now <= at(MS(from + 9));
         deliveries
@@ -372,6 +387,7 @@ fn repeated_random_partition_blocks_different_links() {
             .map(|(_, from, to)| (*from, *to))
             .collect()
     };
+
     assert_ne!(during(11), during(21));
     assert_ne!(during(21), during(31));
 }
@@ -386,6 +402,7 @@ fn partition_between_two_targets_keeps_all_other_links() {
         open_links(5, 1, shape),
         bidirectional(&kept.collect::<Vec<_>>())
     );
+
     // The random node is never the first target itself.
     for seed in 0..20 {
         let shape = PartitionShape::Between(Target::Nodes(nodes(&[2])), Target::Random);

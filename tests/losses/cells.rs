@@ -40,6 +40,7 @@ pub(crate) fn column(fault: &str, set: &[String]) -> Vec<Scenario> {
         .filter_map(|contestant| contestant.name.as_deref())
         .collect();
     assert_eq!(names, FORMS, "{fault}");
+
     contestants
         .into_iter()
         .map(|contestant| contestant.scenario)

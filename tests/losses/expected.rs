@@ -672,7 +672,8 @@ impl Claim {
 
     /// Whether `row` meets the claim.
     pub(crate) fn holds(&self, row: &Row) -> bool {
-        let (number, seeds) = (row.number(self.column()), row.number("seeds"));
+        let number = row.number(self.column());
+        let seeds = row.number("seeds");
         match *self {
             Zero(_) => number == 0,
             All(_) => number == seeds,

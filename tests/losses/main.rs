@@ -58,6 +58,7 @@ fn rows(seeds: u64) -> Vec<Row> {
             .iter()
             .map(move |(fault, column)| (place, *fault, &column[place]))
     };
+
     let cells = (0..FORMS.len()).flat_map(row);
     cells
         .map(|(place, fault, scenario)| Row::of(FORMS[place], fault, scenario, seeds))
@@ -80,6 +81,7 @@ fn unmet_expectations(rows: &[Row]) -> Vec<String> {
             }));
         }
     }
+
     unmet
 }
 
@@ -101,6 +103,7 @@ fn sometimes_conditions_occur_within_10_seeds() {
                 .iter()
                 .all(|sight| sight.seen)
         };
+
         assert!(
             scenario.sometimes.is_empty() || (0..SOON).any(seen),
             "{}",
@@ -153,7 +156,9 @@ fn losses_page_matches_the_committed_table() {
 /// The expectations detect a primary that serves reads without contacting other replicas.
 #[test]
 fn unfenced_reads_violate_the_expectations() {
-    let (form, fault) = ("in-sync-fenced", "primary-cut-off");
+    let form = "in-sync-fenced";
+    let fault = "primary-cut-off";
+
     // Disable the expectations for single runs, which would fail first.
     let set = [
         "bugs=[\"primary-secondary/reads-unfenced\"]",
@@ -210,6 +215,7 @@ fn every_cell_has_expectations() {
             }
         }
     }
+
     for expectation in expected::all() {
         assert!(expectation.forms.iter().all(|form| FORMS.contains(form)));
         assert!(
@@ -232,7 +238,9 @@ fn committed_table_is_reproducible_with_1000_seeds() {
     if std::env::var_os("ATROPOS_BLESS").is_some() {
         fs::write(table(), &text).unwrap();
     }
+
     assert_eq!(text, fs::read_to_string(table()).unwrap());
+
     let found = unmet_expectations(&rows);
     assert!(found.is_empty(), "{}", found.join("\n"));
 }

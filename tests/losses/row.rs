@@ -87,10 +87,10 @@ impl Run {
             assert_ne!(check.verdict, Verdict::Unknown, "seed {seed}: {check:?}");
             check.verdict == Verdict::Valid
         };
-        let (durability, convergence) = (
-            ConsistencyPromise::Durability.find_check_name(),
-            ConsistencyPromise::Convergence.find_check_name(),
-        );
+
+        let durability = ConsistencyPromise::Durability.find_check_name();
+        let convergence = ConsistencyPromise::Convergence.find_check_name();
+
         // Client-visible consistency depends on the form. The protocol's invariants hold in every
         // form.
         for check in &outcome.checks {
@@ -101,6 +101,7 @@ impl Run {
                 scenario.name
             );
         }
+
         let expected = RunResults::new(scenario, &outcome, &[]).expected;
         let is_as_expected = expected.unwrap_or(outcome.verdict == Verdict::Valid);
         assert!(
@@ -108,6 +109,7 @@ impl Run {
             "{} seed {seed}: {:?}",
             scenario.name, outcome.checks
         );
+
         let losses = measured_value(&outcome.measures.durability, &outcome);
         let staleness = measured_value(&outcome.measures.staleness, &outcome);
         let outage = measured_value(&outcome.measures.outage, &outcome);
@@ -137,18 +139,21 @@ impl Row {
             Ok(())
         };
         in_order(seeds, count_available_threads(), run, keep).unwrap();
+
         let count = |is: &dyn Fn(&Run) -> bool| runs.iter().filter(|run| is(run)).count() as u64;
         let sorted = |number: &dyn Fn(&Run) -> u64| {
             let mut all: Vec<u64> = runs.iter().map(number).collect();
             all.sort_unstable();
             all
         };
+
         // The smallest value that `percent` % of the runs do not exceed.
         let quantile = |all: &[u64], percent: usize| all[(all.len() * percent).div_ceil(100) - 1];
         let percentiles = |number: &dyn Fn(&Run) -> u64| {
             let all = sorted(number);
             [quantile(&all, 50), quantile(&all, 99), all[all.len() - 1]]
         };
+
         // The number of runs with at least one, the total, and the maximum in one run.
         let occurrences = |number: &dyn Fn(&Run) -> u64| {
             let total = runs.iter().map(number).sum::<u64>();
@@ -158,6 +163,7 @@ impl Row {
                 runs.iter().map(number).max().unwrap_or(0),
             ]
         };
+
         let [runs_with_loss, lost, lost_max] = occurrences(&|run| run.lost);
         let [runs_unread, unread, _] = occurrences(&|run| run.unread);
         let [runs_dirty, dirty, _] = occurrences(&|run| run.dirty);
@@ -189,6 +195,7 @@ impl Row {
             reads_p99,
             reads_max,
         ];
+
         Row {
             form: form.to_owned(),
             fault: fault.to_owned(),
@@ -202,11 +209,13 @@ impl Row {
         let [form, fault, numbers @ ..] = &fields[..] else {
             panic!("{line}")
         };
+
         let numbers: Vec<u64> = numbers
             .iter()
             .map(|number| number.parse().unwrap())
             .collect();
         let numbers = numbers.try_into().unwrap_or_else(|_| panic!("{line}"));
+
         Row {
             form: (*form).to_owned(),
             fault: (*fault).to_owned(),

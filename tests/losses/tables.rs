@@ -21,20 +21,23 @@ fn tables(rows: &[Row]) -> String {
         ("Stale reads", stale),
         ("Outages", outages),
     ];
+
     for (heading, format_cell) in tables {
         text += &format!("\n### {heading}\n\n| variant |");
-        FAULTS
-            .iter()
-            .for_each(|fault| text += &format!(" {fault} |"));
+        for fault in FAULTS.iter() {
+            text += &format!(" {fault} |");
+        }
+
         text += &format!("\n| --- |{}\n", " --- |".repeat(FAULTS.len()));
         for form in FORMS {
             text += &format!("| `{form}` |");
-            rows.iter()
-                .filter(|row| row.form == form)
-                .for_each(|row| text += &format!(" {} |", format_cell(row)));
+            for row in rows.iter().filter(|row| row.form == form) {
+                text += &format!(" {} |", format_cell(row));
+            }
             text.push('\n');
         }
     }
+
     text.push('\n');
     text
 }
@@ -67,6 +70,7 @@ fn lost(row: &Row) -> String {
             row.number("lost_max")
         ),
     };
+
     let is_unavailable = row.number("runs_unread") == row.number("seeds");
     if is_unavailable {
         format!("{lost}; **permanently unavailable**")

@@ -140,6 +140,7 @@ fn replace_value(bytes: &mut Vec<u8>, token: &str, draws: &mut RandomStream) {
     if separators.is_empty() {
         return;
     }
+
     let from = separators[draws.below(separators.len() as u64) as usize] + 1;
     let length = bytes[from..]
         .iter()

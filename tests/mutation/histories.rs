@@ -37,6 +37,7 @@ fn recorded() -> String {
         .expect("a scenario");
     let mut history = registry::run(&scenario, Seed(1), &mut ()).history;
     history.events.truncate(40);
+
     String::from_utf8(written(&history, Format::Jsonl)).expect("text")
 }
 
@@ -58,6 +59,7 @@ fn damaged_histories(count: u64) -> u64 {
     let mut rejected = 0;
     for _ in 0..count {
         let text = damage(pick(&files, &mut draws), &files, 1, &mut draws);
+
         // Usually detect the format. Otherwise choose a random one, which may be wrong.
         let format = (draws.below(8) == 0).then(|| Format::ALL[draws.below(5) as usize]);
         let options = ReadOptions {
@@ -76,6 +78,7 @@ fn damaged_histories(count: u64) -> u64 {
             assert!(!error.message.is_empty());
         }
     }
+
     rejected
 }
 
@@ -91,6 +94,7 @@ fn examine(history: &History) -> Result<(), HistoryError> {
             history.events
         );
     }
+
     let model = Register::new(ModelName::CasRegister, Value::Nil);
     let report = check(history, &model, &mut Budget::new(10_000, 1 << 20))?;
     assert!(!report.format_report().is_empty());

@@ -55,6 +55,7 @@ fn damaged_scenarios(count: u64) -> u64 {
                     .into_owned()
             })
             .collect();
+
         // Every `extends` opens `base`. If `base` extends another file, that file does not exist.
         let open = |_: &str, from: &str| match from {
             "base.toml" => Err("there is no such file".to_owned()),
@@ -63,6 +64,7 @@ fn damaged_scenarios(count: u64) -> u64 {
                 text: base.clone(),
             }),
         };
+
         let reader = Reader::new(&specs).set(&set).opener(&open);
         let Err(diagnostics) = reader.read(Source {
             path: "test.toml",
@@ -71,15 +73,18 @@ fn damaged_scenarios(count: u64) -> u64 {
         }) else {
             continue;
         };
+
         rejected += 1;
         let problems = diagnostics.problems();
         assert!(!problems.is_empty(), "{}", String::from_utf8_lossy(&text));
+
         let own = problems
             .iter()
             .filter(|problem| problem.path == "test.toml");
         assert!(own.is_sorted_by_key(|problem| (problem.line, problem.column)));
         assert!(diagnostics.render(draws.below(2) == 0).len() > 10);
     }
+
     rejected
 }
 
@@ -121,6 +126,7 @@ fn large_malformed_scenario_is_rejected_in_bounded_memory() {
         let diagnostics = Reader::new(&registry::specs())
             .read(source)
             .expect_err("no scenario");
+
         assert!(!diagnostics.problems().is_empty());
         assert!(diagnostics.render(true).len() > 10);
     }

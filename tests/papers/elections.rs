@@ -223,6 +223,7 @@ fn published() -> Vec<Election> {
             allowed,
         },
     );
+
     splits.into_iter().chain(others).collect()
 }
 
@@ -240,6 +241,7 @@ fn computed() -> Vec<Election> {
         (9, 5, 0.1, 12_000, 12_000),
         (4, 3, 0.3, 90_000, 60_000),
     ];
+
     for (n, s, l, min, range) in splits {
         let mut row = split("split-votes-n5-s4-l10", (n, s, l));
         row.set = cluster(n, s);
@@ -249,6 +251,7 @@ fn computed() -> Vec<Election> {
         row.set.push(format!("duration={}us", 4 * (min + range)));
         all.push(row);
     }
+
     for (n, s, t, latency) in [
         (3, 3, 10, 10_000),
         (5, 3, 20, 1_000),
@@ -274,6 +277,7 @@ fn computed() -> Vec<Election> {
             allowed: Allowed::Relative(0.03),
         });
     }
+
     all
 }
 
@@ -310,6 +314,7 @@ impl Election {
             let value = elections.pointer(path).and_then(Value::as_f64);
             value.unwrap_or_else(|| panic!("{}: no {path} in {elections}", self.what))
         };
+
         let (measured, noise) = match self.measure {
             Measure::Split => {
                 assert_eq!(
@@ -318,6 +323,7 @@ impl Election {
                     "{}: {elections}",
                     self.what
                 );
+
                 let counted = matches!(self.allowed, Allowed::Sigmas(_));
                 let share = number("/split/share");
                 (
@@ -337,6 +343,7 @@ impl Election {
                     "{}: {elections}",
                     self.what
                 );
+
                 (
                     (number("/elected_ms/mean") - offset_ms) / unit_ms,
                     number("/elected_ms/margin_95") / 1.96 / unit_ms,
@@ -351,6 +358,7 @@ impl Election {
             ),
             Measure::LongestFollowed => (number("/followed_ms/max"), 0.0),
         };
+
         (self.row(seeds, measured), noise)
     }
 
@@ -363,6 +371,7 @@ impl Election {
             };
             Tolerance::Within(self.tolerance(runs, sigmas), words)
         };
+
         let tolerance = match self.allowed {
             Allowed::Sigmas(sigmas) => {
                 let reach = self.tolerance(runs, sigmas);
@@ -373,12 +382,14 @@ impl Election {
             Allowed::AtMost => Tolerance::AtMost,
             Allowed::AtLeast => Tolerance::AtLeast,
         };
+
         let unit = match self.measure {
             Measure::Split | Measure::Unelected => "share",
             Measure::Mean { offset_ms: 0.0, .. } => "ms",
             Measure::Mean { .. } => "latencies",
             Measure::P999 | Measure::MedianFollowed | Measure::LongestFollowed => "ms",
         };
+
         Row {
             what: self.what.clone(),
             scenario: format!("papers/raft-{}", self.scenario),
@@ -406,10 +417,12 @@ impl Election {
             results.0.to_str().unwrap(),
         ]);
         command.args(self.set.iter().flat_map(|set| ["--set", set]));
+
         let finished = command.output().unwrap();
         let output =
             String::from_utf8_lossy(&finished.stdout) + String::from_utf8_lossy(&finished.stderr);
         assert_eq!(finished.status.code(), Some(0), "{}: {output}", self.what);
+
         let summary: Value =
             serde_json::from_str(&results.read(&format!("{name}/sweep.json"))).unwrap();
         let after = if name.contains("-lan-") {
@@ -417,6 +430,7 @@ impl Election {
         } else {
             "start"
         };
+
         if after == "crash" {
             assert_only_n1_and_n2_are_elected(&results.read(&format!("{name}/sweep.csv")));
         }

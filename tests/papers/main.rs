@@ -47,6 +47,7 @@ fn committed_table_has_a_row_for_each_scenario() {
             .collect::<Vec<_>>(),
         names
     );
+
     let failed: Vec<&&str> = rows.iter().filter(|row| !row.ends_with(",pass")).collect();
     assert!(failed.is_empty(), "{failed:#?}");
 
@@ -101,18 +102,22 @@ fn all_measurements_match_published_numbers() {
         println!("{row}");
         rows.push(row);
     }
+
     for row in writes::measure() {
         println!("{row}");
         rows.push(row);
     }
+
     let failed = rows.iter().filter(|row| !row.passes()).count();
     println!("{} of {} within tolerance", rows.len() - failed, rows.len());
     let table: String = rows.iter().map(Row::csv).collect();
     let table = HEADER.to_owned() + &table;
     let path = root().join("results/reference/papers.csv");
+
     if std::env::var_os("ATROPOS_BLESS").is_some() {
         fs::write(&path, &table).unwrap();
     }
+
     assert_eq!(failed, 0, "measurements outside the tolerance");
     assert_eq!(table, fs::read_to_string(&path).unwrap());
 }

@@ -62,9 +62,11 @@ impl Row {
             expected,
             ..
         } = self;
+
         // Settings may contain commas and quotes.
         let set = format!("\"{}\"", self.set.join("; ").replace('"', "\"\""));
-        let (tolerance, verdict) = (self.tolerance(), self.verdict());
+        let tolerance = self.tolerance();
+        let verdict = self.verdict();
         format!(
             "{what},{scenario},{set},{runs},{unit},{measured:.5},{expected:.5},{tolerance},{verdict}\n"
         )
@@ -81,12 +83,14 @@ impl fmt::Display for Row {
             expected,
             ..
         } = self;
-        let (tolerance, verdict) = (self.tolerance(), self.verdict());
+        let tolerance = self.tolerance();
+        let verdict = self.verdict();
         write!(
             f,
             "{what:<58} {measured:>11.5} {unit:<9} expected {expected:>10.5} {tolerance:<12} \
              {verdict}"
         )?;
+
         write!(f, "  ({runs} runs)")
     }
 }

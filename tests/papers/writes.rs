@@ -79,6 +79,7 @@ fn formula(regions: &[&str], leader: &str, client: &str) -> f64 {
         .filter(|other| **other != leader)
         .map(|other| rtt(leader, other))
         .collect();
+
     others.sort_by(f64::total_cmp);
     rtt(client, leader) + others[regions.len() / 2 - 1]
 }
@@ -96,6 +97,7 @@ fn latencies(outcome: &Outcome) -> Vec<f64> {
             Kind::Fail | Kind::Info => {}
         }
     }
+
     took.drain(..1);
     took
 }
@@ -107,12 +109,14 @@ fn latency(name: &str, set: &[String]) -> f64 {
         outcome.leader_terms, 1,
         "{name} {set:?}: the leader is stable"
     );
+
     let took = latencies(&outcome);
     assert!(took.len() >= 50, "{name} {set:?}: {} writes", took.len());
     assert!(
         took.iter().all(|ms| (ms - took[0]).abs() <= ROUNDING),
         "{name} {set:?}: {took:?}"
     );
+
     took[0]
 }
 
@@ -128,6 +132,7 @@ impl Watcher for Messages {
     fn traces(&self) -> bool {
         true
     }
+
     fn on_line(&mut self, line: TraceLine) {
         let is_steady = line.time.as_ns() > 200_000_000;
         self.between_nodes += u64::from(is_steady && line.kind == "message");
@@ -166,6 +171,7 @@ fn all_pairs(what: usize, n: usize) -> Row {
             farthest = farthest.max((measured - formula(regions, leader, client)).abs());
         }
     }
+
     let set = vec![format!("nodes={n}")];
     Row {
         measured: farthest,
@@ -197,6 +203,7 @@ fn messages(what: usize, n: u32) -> Row {
     let set = rooms(n);
     let mut counted = Messages::default();
     registry::run(&scenario("message-delays", &set), Seed(0), &mut counted);
+
     // Subtract the only heartbeat, which is sent after 58 s.
     let heartbeat = 2 * u64::from(n - 1);
     let each = (counted.between_nodes - heartbeat) as f64 / counted.completed as f64;
@@ -220,6 +227,7 @@ pub(super) fn measure() -> Vec<Row> {
         (SCENARIOS[2], &three, "eu-west-1", "us-west-1"),
     ];
     let mut rows = Vec::new();
+
     for (what, (name, regions, leader, client)) in published.into_iter().enumerate() {
         let measured = latency(name, &[]);
         rows.push(Row {
@@ -228,6 +236,7 @@ pub(super) fn measure() -> Vec<Row> {
             ..row(what, name, Vec::new(), 1)
         });
     }
+
     rows.extend([all_pairs(3, 3), all_pairs(4, 4), all_pairs(5, 5)]);
     rows.extend([delays(6, Vec::new()), delays(7, rooms(3))]);
     rows.extend([(8, 3), (9, 5), (10, 7), (11, 9)].map(|(what, n)| messages(what, n)));

@@ -52,6 +52,7 @@ fn read_writes_back_a_value_stored_at_one_node() {
         count = 2
         at = "0s"
     "#;
+
     transcript(
         "abd-write-back.txt",
         selection,
@@ -82,6 +83,7 @@ fn write_is_abandoned_when_its_coordinator_restarts() {
         at = "105ms"
         for = "10ms"
     "#;
+
     transcript(
         "abd-restart.txt",
         selection,
@@ -110,6 +112,7 @@ fn node_with_replaced_disk_copies_state_before_serving() {
         at = "140ms"
         for = "5ms"
     "#;
+
     transcript(
         "abd-recovery.txt",
         selection,

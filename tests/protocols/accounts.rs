@@ -120,6 +120,7 @@ fn compare_outages_with_oracle(scenario: &Scenario, outcome: &Outcome) {
         run_end: outcome.ended.as_ns(),
         has_stopped_clients: scenario.end_of_workload() < outcome.ended,
     };
+
     for (summary, of_reads) in [(account.reads, true), (account.writes, false)] {
         let Some(OutageSummary {
             count,
@@ -131,6 +132,7 @@ fn compare_outages_with_oracle(scenario: &Scenario, outcome: &Outcome) {
         else {
             continue;
         };
+
         let longest = longest.map_or(0, |outage| outage.duration.as_ns());
         let found = Summary {
             count,
@@ -156,6 +158,7 @@ fn compare_with_oracles(seeds: Range<u64>) {
         ));
         let mut lost = 0;
         let mut outages = 0;
+
         for seed in seeds.clone() {
             let mut trace = Trace::default();
             let outcome = registry::run(&scenario, Seed(seed), &mut trace);
@@ -173,6 +176,7 @@ fn compare_with_oracles(seeds: Range<u64>) {
             lost += losses.lost;
             outages += outcome.outages.unwrap().writes.unwrap().count;
         }
+
         println!(
             "{}: {} seeds, {lost} lost writes, {outages} outages of writes",
             scenario.protocol, seeds.end
@@ -191,6 +195,7 @@ fn check_lossless_protocols(seeds: Range<u64>) {
             // Otherwise a power cut loses unflushed writes, and `revive` accepts the loss.
             set.extend(["aerospike.commit_to_device=true", "faults=[]"].map(str::to_owned));
         }
+
         let scenario = shipped::scenario(&format!("swarm/{name}"), &set);
         let mut total = 0;
         for seed in seeds.clone() {
@@ -206,6 +211,7 @@ fn check_lossless_protocols(seeds: Range<u64>) {
             compare_outages_with_oracle(&scenario, &outcome);
             total += acknowledged;
         }
+
         println!("{name}: {} seeds, 0 of {total} writes lost", seeds.end);
         assert!(total > 0, "{name}");
     }
@@ -275,6 +281,7 @@ fn rollback_is_counted_although_later_writes_hide_it() {
         check.measure = ['durability']
         faults = [{ kind = 'partition', isolate = 0, at = '10s', for = '30s' }]");
     let measured = outcome.measures.durability.unwrap().found.unwrap();
+
     // All writes that the old primary acknowledged during the partition are rolled back.
     assert_eq!(
         [measured.acknowledged, measured.lost, measured.dirty_reads],
@@ -303,6 +310,7 @@ fn restore_brings_back_only_the_writes_before_the_dump() {
     let after_dump = writes
         .filter(|event| event.time.unwrap().as_secs_f64() > 4.0)
         .count() as u64;
+
     let losses = outcome.losses.unwrap();
     assert!(
         losses.lost.abs_diff(after_dump) <= 2 && losses.lost < losses.acknowledged,
@@ -430,6 +438,7 @@ fn own_protocol_gets_an_exact_count_or_a_lower_bound() {
         &registry.specs(),
     )
     .unwrap();
+
     let simulate = || {
         Simulation::<Cache, _, _>::new(()).with_clients(ServiceClient::all(
             DirectService,
@@ -469,6 +478,7 @@ fn shard_outage_counts_although_clients_send_no_write() {
         Seed(0),
         &mut (),
     );
+
     let counter = |name| {
         outcome
             .protocol_counters
@@ -477,6 +487,7 @@ fn shard_outage_counts_although_clients_send_no_write() {
             .unwrap()
             .1
     };
+
     let without_write = outcome
         .measures
         .outage
@@ -519,6 +530,7 @@ fn stale_final_reads_add_no_lost_writes() {
             .unwrap()
             .lost
     };
+
     let read_after_the_merge = ["clients.read_back_after=22s".to_string()];
 
     assert_eq!([count_lost(&[]), count_lost(&read_after_the_merge)], [6, 6]);

@@ -45,6 +45,7 @@ pub(crate) fn count_losses(history: &History, kept: &BTreeSet<Write>) -> [u64; 2
             counts[counter] += u64::from(!kept.contains(&(*key, *value)));
         }
     }
+
     counts
 }
 
@@ -90,6 +91,7 @@ pub(crate) fn replay_primary_log(trace: &Trace) -> BTreeSet<Write> {
         log.insert(0, requests[&entry]);
         entry = (previous_epochs[&entry], entry.1 - 1);
     }
+
     execute_requests(&log)
 }
 
@@ -101,6 +103,7 @@ fn execute_requests(log: &[&str]) -> BTreeSet<Write> {
         if request.contains("OpenSession") {
             latest_sequence_of_session.push(0);
         }
+
         let Some((_, command)) = request.split_once("KvCommand") else {
             continue;
         };
@@ -108,15 +111,19 @@ fn execute_requests(log: &[&str]) -> BTreeSet<Write> {
         let [session, sequence, key, ref old @ .., new] = list_numbers(command)[..] else {
             panic!("{command}")
         };
+
         let Some(latest) = latest_sequence_of_session.get_mut(session as usize - 1) else {
             continue;
         };
+
         if sequence > *latest && (old.is_empty() || values.get(&key) == old.first()) {
             values.insert(key, new);
             kept.insert((key, new));
         }
+
         *latest = sequence.max(*latest);
     }
+
     kept
 }
 
@@ -166,6 +173,7 @@ pub(crate) fn follow_aerospike_records(trace: &Trace, history: &History) -> BTre
             next = parents[&(key, value)];
         }
     }
+
     kept
 }
 
@@ -215,5 +223,6 @@ pub(crate) fn follow_arangodb_revisions(trace: &Trace) -> BTreeSet<Write> {
             }
         }
     }
+
     kept
 }

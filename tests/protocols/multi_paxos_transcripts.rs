@@ -34,6 +34,7 @@ fn leader_election_with_one_crashed_node() {
         clients.count = 0
         faults = [{ kind = "crash", target = 2, at = "0s" }]
     "#;
+
     transcript(
         "multi-paxos-election.txt",
         selection,
@@ -74,6 +75,7 @@ fn new_leader_adopts_the_value_of_the_highest_ballot() {
             { kind = "admin", command = "campaign", target = 2, at = "485ms" },
         ]
     "#;
+
     transcript(
         "multi-paxos-adoption.txt",
         selection,
@@ -100,6 +102,7 @@ fn isolated_replica_fetches_missed_slots() {
             { kind = "partition", isolate = 2, at = "300ms", for = "100ms" },
         ]
     "#;
+
     transcript(
         "multi-paxos-catch-up.txt",
         selection,
@@ -125,6 +128,7 @@ fn restarted_replica_fetches_snapshot_chunks_and_later_slots() {
             { kind = "crash", target = 2, at = "200ms", for = "250ms" },
         ]
     "#;
+
     transcript(
         "multi-paxos-snapshot.txt",
         selection,
@@ -153,6 +157,7 @@ fn leader_replacement_takes_effect_after_alpha_slots() {
             { kind = "admin", command = "replace 0 3", target = 0, at = "400ms" },
         ]
     "#;
+
     transcript(
         "multi-paxos-members.txt",
         selection,

@@ -62,12 +62,14 @@ pub(crate) fn summarize(table: &[u8], limits: &Limits, of_reads: bool) -> Summar
             .iter()
             .any(|outage| outage.start <= to && from < outage.end)
     };
+
     if of_shards.is_empty() {
         let waiting = rows
             .iter()
             .filter(|row| row.is_delayed && touches(row.invoked, row.ended));
         affected.extend(waiting.map(|row| &*row.shard));
     }
+
     let mut asked = if outages.is_empty() {
         shards
     } else {
@@ -86,6 +88,7 @@ pub(crate) fn summarize(table: &[u8], limits: &Limits, of_reads: bool) -> Summar
             .map(|row| &row.key);
         keys.collect::<BTreeSet<_>>().len() as u64
     };
+
     Summary {
         count: if of_shards.is_empty() {
             of_cluster.len()
@@ -123,6 +126,7 @@ fn parse_rows(table: &[u8], limits: &Limits) -> Vec<Row> {
                 || ended - invoked >= limits.min_duration,
         });
     }
+
     rows
 }
 
@@ -143,6 +147,7 @@ fn list_outages(rows: &[&Row], all: &[Row], shard: Option<&str>, limits: &Limits
             .filter(|row| row.is_answered && row.ended <= at)
             .count()
     };
+
     let mut slices_by_answers: BTreeMap<usize, Vec<[u64; 2]>> = BTreeMap::new();
     for slice in times.windows(2) {
         let at = slice[0];
@@ -152,6 +157,7 @@ fn list_outages(rows: &[&Row], all: &[Row], shard: Option<&str>, limits: &Limits
                 && at < row.ended
                 && count_answers(&rows[index..], at) == 0
         };
+
         if rows.iter().enumerate().any(waits) {
             slices_by_answers
                 .entry(count_answers(rows, at))
@@ -169,6 +175,7 @@ fn list_outages(rows: &[&Row], all: &[Row], shard: Option<&str>, limits: &Limits
             .sum::<u64>()
             .max(1_000_000_000);
         let mut groups: Vec<Vec<[u64; 2]>> = Vec::new();
+
         for slice in slices {
             let continues =
                 |end| slice[0] <= end + max_pause || !has_answer(&everything, end, slice[0]);
@@ -214,6 +221,7 @@ fn list_outages(rows: &[&Row], all: &[Row], shard: Option<&str>, limits: &Limits
             });
         }
     }
+
     outages.retain(|outage| outage.end - outage.start >= limits.min_duration);
     outages
 }

@@ -27,6 +27,7 @@ fn runs(name: &str) -> Vec<(Outcome, Vec<u64>)> {
     };
     let scenario =
         read(source, &registry::specs()).unwrap_or_else(|found| panic!("{}", found.render(false)));
+
     let run = |seed| {
         let outcome = registry::run(&scenario, Seed(seed), &mut ());
         assert_eq!(
@@ -35,17 +36,23 @@ fn runs(name: &str) -> Vec<(Outcome, Vec<u64>)> {
             "{name} seed {seed}: {:?}",
             outcome.checks
         );
+
         let mut by_second = vec![0; 20];
         let done = outcome
             .history
             .events
             .iter()
             .filter(|event| event.kind == Kind::Ok);
-        done.for_each(|event| by_second[event.time.unwrap().as_ns() as usize / 1_000_000_000] += 1);
+
+        for event in done {
+            by_second[event.time.unwrap().as_ns() as usize / 1_000_000_000] += 1;
+        }
+
         println!(
             "{name} seed {seed}: {} terms, {by_second:?}",
             outcome.leader_terms
         );
+
         // The cluster recovers within 2 s after the partition heals.
         assert!(
             by_second[PARTITION_END + 2..].iter().all(|ok| *ok > 400),
@@ -53,6 +60,7 @@ fn runs(name: &str) -> Vec<(Outcome, Vec<u64>)> {
         );
         (outcome, by_second)
     };
+
     (1..6).map(run).collect()
 }
 
@@ -64,6 +72,7 @@ fn mesh_partition_deposes_leaders_repeatedly() {
             "{}",
             outcome.protocol_events.leaders_deposed
         );
+
         let during: u64 = by_second[PARTITION_START..PARTITION_END].iter().sum();
         assert!(
             (1_000..4_000).contains(&during),

@@ -20,6 +20,7 @@ fn scenario(file: &str, set: &[String]) -> Scenario {
         name: file.to_owned(),
         text: &text,
     };
+
     let specs = registry::specs();
     let read = Reader::new(&specs).set(set).read(source);
     read.unwrap_or_else(|found| panic!("{}", found.render(false)))
@@ -36,6 +37,7 @@ fn latencies(outcome: &Outcome) -> Vec<f64> {
             _ => took.push(at.since(invoked_at.take().unwrap()).as_ms_f64()),
         }
     }
+
     took
 }
 
@@ -47,6 +49,7 @@ impl Watcher for Messages {
     fn traces(&self) -> bool {
         true
     }
+
     fn on_line(&mut self, line: TraceLine) {
         self.0 += u64::from(line.kind == "message");
     }
@@ -78,8 +81,10 @@ fn decision_takes_four_message_delays() {
                 took.iter().all(|ms| (ms - 40.0).abs() < 1e-9),
                 "n={n} {learning}: {took:?}"
             );
+
             // The run can end before the last decision has reached all learners.
-            let (others, decisions) = (u64::from(n) - 1, took.len() as u64);
+            let others = u64::from(n) - 1;
+            let decisions = took.len() as u64;
             let each = if learning == "all" {
                 others * (others + 4)
             } else {
@@ -87,6 +92,7 @@ fn decision_takes_four_message_delays() {
             };
             let expected = each * decisions - if learning == "all" { 0 } else { others }
                 ..=each * (decisions + 1);
+
             assert!(
                 expected.contains(&messages.0),
                 "n={n} {learning}: {} messages, {expected:?}",
@@ -111,6 +117,7 @@ fn decisions_need_the_quorums_of_both_phases() {
         assert_ne!(outcome.verdict, Verdict::Invalid);
         outcome.operations.ok
     };
+
     assert_eq!((decided(4), decided(2)), (0, 0), "2 and 4, or 4 and 2");
     assert!(decided(3) > 500);
 }

@@ -56,6 +56,7 @@ fn proposer_adopts_a_value_that_may_be_chosen() {
         target = 0
         at = "80ms"
     "#;
+
     transcript(
         "paxos-adopts.txt",
         selection,
@@ -80,6 +81,7 @@ fn dueling_proposers_back_off() {
         keys = 1
         retry = "1s"
     "#;
+
     transcript(
         "paxos-duel.txt",
         selection,
@@ -111,6 +113,7 @@ fn restarted_proposer_uses_a_higher_ballot() {
         at = "35ms"
         for = "10ms"
     "#;
+
     transcript(
         "paxos-restart.txt",
         selection,
@@ -136,6 +139,7 @@ fn flexible_quorum_chooses_a_value_with_two_of_five() {
         think = "20ms"
         keys = 1
     "#;
+
     let five = THREE.replace("nodes = 3", "nodes = 5");
     transcript(
         "paxos-flexible.txt",

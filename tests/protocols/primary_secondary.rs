@@ -38,7 +38,8 @@ fn failover_time_is_about_the_grace_period() {
         ("asynchronous", SHORT_TIMEOUTS, [200, 3_000, 300]),
         ("semi-synchronous", SHORT_TIMEOUTS, [200, 3_000, 300]),
     ] {
-        let (mut shortest, mut longest) = (ms(1_000_000), SimDuration::ZERO);
+        let mut shortest = ms(1_000_000);
+        let mut longest = SimDuration::ZERO;
         for seed in 0..25 {
             // Vary the time between the last heartbeat and the crash.
             let crash = 8_000 + seed * 41;
@@ -50,6 +51,7 @@ fn failover_time_is_about_the_grace_period() {
             );
             let election = run(&scenario, seed, &mut ()).election.unwrap();
             assert!(election.after_crash);
+
             let took = election
                 .elected
                 .unwrap_or_else(|| panic!("{form}, seed {seed}: no new primary"));
@@ -58,8 +60,10 @@ fn failover_time_is_about_the_grace_period() {
                 took <= ms(grace + 3 * supervision),
                 "{form}, seed {seed}: {took}"
             );
-            (shortest, longest) = (shortest.min(took), longest.max(took));
+            shortest = shortest.min(took);
+            longest = longest.max(took);
         }
+
         assert!(longest > shortest + ms(100), "{form}: always {shortest}");
     }
 }
@@ -91,10 +95,12 @@ fn restarted_secondary_cannot_join_in_sync_set_early() {
         &interrupt,
     )
     .unwrap();
+
     assert_eq!(
         outcome.digest, last.0,
         "the digest contains only the events before the panic"
     );
+
     let violation = outcome.violation().unwrap();
     let reason = violation.detail.as_ref().unwrap();
     assert!(
@@ -145,6 +151,7 @@ impl Watcher for ReplicationTimes {
         if line.kind != "observe" {
             return;
         }
+
         if line.text.contains("Committed") {
             let index = number(&line.text, "index: ").unwrap();
             for index in self.last_committed + 1..=index {
@@ -187,14 +194,18 @@ fn asynchronous_replication_lag_is_bounded() {
              count = 2\n\
              think = {{ exponential = {{ min = \"10ms\", mean = \"150ms\" }} }}\n"
         );
+
         let mut times = ReplicationTimes::default();
         assert_eq!(run(&scenario, 7, &mut times).verdict, Verdict::Valid);
+
         let mut longest = SimDuration::ZERO;
         for ((node, index), at) in &times.applied {
             let Some(committed) = times.committed.get(index).filter(|_| node != "n0") else {
                 continue;
             };
+
             let lag = at.since(*committed);
+
             // Request and response take up to 3 ms each. A write to disk takes up to 2 ms, and may
             // have to wait for the previous one. With push, secondaries learn the commit index one
             // round later.
@@ -210,6 +221,7 @@ fn asynchronous_replication_lag_is_bounded() {
             );
             longest = longest.max(lag);
         }
+
         assert!(
             times.applied.len() > 100 && longest >= ms(wait / 2),
             "{transport}: {longest}"
@@ -227,6 +239,7 @@ fn acknowledged(history: &History) -> Vec<(SimTime, bool)> {
             .filter(|one| one.f == Function::Write && one.key.as_ref() == Some(key))
             .count()
     };
+
     let last_read = |key: &Value| {
         let is_read = |f: &Function| *f == Function::Read;
         let of_key = |one: &&HistoryOperation| is_read(&one.f) && one.key.as_ref() == Some(key);
@@ -235,6 +248,7 @@ fn acknowledged(history: &History) -> Vec<(SimTime, bool)> {
             .rfind(|one| of_key(one) && one.outcome == Completion::Ok)
             .map(|one| one.output.clone())
     };
+
     let mut found = Vec::new();
     for one in operations
         .iter()
@@ -248,13 +262,15 @@ fn acknowledged(history: &History) -> Vec<(SimTime, bool)> {
             found.push((at, seen == one.input));
         }
     }
+
     found.sort();
     found
 }
 
 #[test]
 fn asynchronous_failover_loses_only_writes_within_the_lag() {
-    let (crash, lag) = (ms(5_000), ms(400 + 2 + 4));
+    let crash = ms(5_000);
+    let lag = ms(400 + 2 + 4);
     let mut total_lost = 0;
     for seed in 0..40 {
         let scenario = format!(
@@ -299,12 +315,14 @@ fn asynchronous_failover_loses_only_writes_within_the_lag() {
             .iter()
             .find(|check| check.name == "convergence")
             .unwrap();
+
         assert_eq!(
             converged.verdict,
             Verdict::Valid,
             "seed {seed}: {:?}",
             converged.detail
         );
+
         let crashed = SimTime::ZERO + crash;
         let found = acknowledged(&outcome.history);
         let old = |(at, _): &&(SimTime, bool)| *at <= crashed + ms(1);
@@ -315,6 +333,7 @@ fn asynchronous_failover_loses_only_writes_within_the_lag() {
             .collect();
         let lost: Vec<_> = found.iter().filter(|(_, there)| !there).collect();
         assert!(surviving.len() > 300, "seed {seed}: {}", surviving.len());
+
         // The old primary acknowledged writes in log order, and the log of the new one is a prefix.
         if let (Some(first), Some(last)) = (lost.first(), surviving.last()) {
             assert!(
@@ -333,7 +352,9 @@ fn asynchronous_failover_loses_only_writes_within_the_lag() {
                 "seed {seed}: lost after the crash"
             );
         }
+
         total_lost += lost.len();
     }
+
     assert!(total_lost > 40, "{total_lost}");
 }

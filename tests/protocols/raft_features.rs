@@ -18,6 +18,7 @@ impl Watcher for Lines {
     fn traces(&self) -> bool {
         true
     }
+
     fn on_line(&mut self, line: TraceLine) {
         self.0.push(line);
     }
@@ -66,6 +67,7 @@ fn scenario_with(name: &str, (line, instead): (&str, &str)) -> Scenario {
     };
     let mut scenario =
         read(source, &registry::specs()).unwrap_or_else(|found| panic!("{}", found.render(false)));
+
     scenario.duration = SimDuration::from_secs(20);
     scenario
 }
@@ -96,9 +98,11 @@ fn median_us(outcome: &Outcome, f: &str, between: (u64, u64)) -> u64 {
         let (place, Some(time)) = (usize::try_from(*process).unwrap(), *time) else {
             continue;
         };
+
         if invoked.len() <= place {
             invoked.resize(place + 1, None);
         }
+
         match kind {
             Kind::Invoke => invoked[place] = Some(time),
             Kind::Ok if what.to_string() == f && (between.0..between.1).contains(&ms(time)) => {
@@ -107,6 +111,7 @@ fn median_us(outcome: &Outcome, f: &str, between: (u64, u64)) -> u64 {
             _ => {}
         }
     }
+
     latencies.sort_unstable();
     latencies[latencies.len() / 2]
 }
@@ -118,6 +123,7 @@ fn every_node_installs_a_snapshot_in_chunks() {
         ..scenario("snapshots")
     });
     assert!(outcome.counters.crashes > 3 && outcome.counters.partitions > 1);
+
     let pieces = lines.of("message", "InstallSnapshot");
     assert!(
         pieces
@@ -141,6 +147,7 @@ fn membership_changes_in_joint_single_and_apply_mode() {
             "{name}: {:?}",
             outcome.counters
         );
+
         let all: Vec<u32> = (0..nodes).collect();
         assert_eq!(
             lines.nodes_with(nodes, "observe", "Configured"),
@@ -154,6 +161,7 @@ fn membership_changes_in_joint_single_and_apply_mode() {
                 > 2,
             "{name}"
         );
+
         let joint = lines
             .of("message", "Configure")
             .any(|line| line.text.contains("outgoing: [n"));
@@ -170,10 +178,12 @@ fn spare_node_replaces_a_dead_node() {
             .of("message", "")
             .any(|line| line.place.starts_with(&node) && ms(line.time) > after)
     };
+
     assert!(
         !sends(2, 6_000),
         "node 2 lost its disk and must not send messages"
     );
+
     let first = lines
         .of("message", "")
         .find(|line| line.place.starts_with("n5 ->"))
@@ -182,6 +192,7 @@ fn spare_node_replaces_a_dead_node() {
         ms(first.time) >= 7_000,
         "the spare node sends nothing before it is added"
     );
+
     let served = |event: &Event| {
         event.kind == Kind::Ok && (11_000..15_000).contains(&ms(event.time.unwrap()))
     };
@@ -205,6 +216,7 @@ fn commits_do_not_wait_for_learners() {
             .of("message", "Appended")
             .any(|line| line.place.starts_with(node) && ms(line.time) < 8_000)
     };
+
     assert!(learned("n3") && learned("n4"));
     assert!(median_us(&outcome, "write", (4_000, 8_000)) < 10_000);
     assert!(
@@ -224,6 +236,7 @@ fn leadership_transfer_elects_a_leader_within_20_ms() {
         let after = elected.map(|elected| elected.time.since(transfer.time));
         fast += usize::from(after.is_some_and(|after| after < SimDuration::from_ms(20)));
     }
+
     assert!(fast >= 7, "{fast}");
 }
 
@@ -238,7 +251,8 @@ fn pre_vote_prevents_disruption_by_a_rejoining_node() {
 #[test]
 fn check_quorum_makes_an_isolated_leader_step_down() {
     let (_, lines) = run(&scenario("check-quorum"));
-    let (mut partitions, mut stepped_down) = (0, 0);
+    let mut partitions = 0;
+    let mut stepped_down = 0;
     for fault in lines
         .of("fault", "partition")
         .filter(|fault| ms(fault.time) < 19_000)
@@ -254,11 +268,13 @@ fn check_quorum_makes_an_isolated_leader_step_down() {
             .next()
             .and_then(|rest| rest.split(']').next())
             .unwrap();
+
         let steps_down = |line: &&TraceLine| {
             line.place == node
                 && line.time > fault.time
                 && line.time.since(fault.time) < SimDuration::from_ms(500)
         };
+
         partitions += 1;
         stepped_down += usize::from(
             lines
@@ -266,6 +282,7 @@ fn check_quorum_makes_an_isolated_leader_step_down() {
                 .any(|line| steps_down(&line)),
         );
     }
+
     assert!(partitions > 3);
     assert_eq!(stepped_down, partitions);
 }
@@ -274,10 +291,8 @@ fn check_quorum_makes_an_isolated_leader_step_down() {
 fn read_modes_have_their_expected_costs() {
     let lease = scenario("reads-lease");
     let (outcome, _) = run(&lease);
-    let (read, write) = (
-        median_us(&outcome, "read", (0, 20_000)),
-        median_us(&outcome, "write", (0, 20_000)),
-    );
+    let read = median_us(&outcome, "read", (0, 20_000));
+    let write = median_us(&outcome, "write", (0, 20_000));
     assert!(read < 2_500, "one round trip: {read}");
     assert!(
         write > 3_500,
@@ -285,10 +300,8 @@ fn read_modes_have_their_expected_costs() {
     );
 
     let (outcome, lines) = run(&scenario("reads-log"));
-    let (read, write) = (
-        median_us(&outcome, "read", (0, 20_000)),
-        median_us(&outcome, "write", (0, 20_000)),
-    );
+    let read = median_us(&outcome, "read", (0, 20_000));
+    let write = median_us(&outcome, "write", (0, 20_000));
     assert!(read.abs_diff(write) < 300, "{read} and {write}");
     assert!(lines.count("message", "command: Read") > 1_000);
 

@@ -105,6 +105,7 @@ fn pre_vote_is_rejected_while_voters_hear_the_leader() {
         raft.pre_vote = true
         faults = [{ kind = "partition", one_way_from = "leader", one_way_to = [0], at = "450ms", for = "400ms" }]
     "#;
+
     transcript("raft-pre-vote.txt", told, &format!("{QUIET}{more}"));
 }
 
@@ -122,6 +123,7 @@ fn split_vote_is_resolved_in_the_next_term() {
         duration = "380ms"
         raft.election_timeout_max = "200ms"
     "#;
+
     transcript("raft-split-vote.txt", told, &format!("{QUIET}{more}"));
 }
 
@@ -140,6 +142,7 @@ fn snapshot_chunks_are_followed_by_log_entries() {
         raft = { heartbeat_interval = "100ms", snapshot_after = 4, snapshot_keep = 1, snapshot_chunk = 30 }
         faults = [{ kind = "crash", target = 0, at = "250ms", for = "650ms" }]
     "#;
+
     let quiet = QUIET
         .replace("clients.count = 0", "")
         .replace("raft.heartbeat_interval = \"100ms\"", "");
@@ -162,6 +165,7 @@ fn joint_consensus_replaces_the_leader() {
         raft.voters = 3
         faults = [{ kind = "admin", command = "replace 2 3", target = "leader", at = "400ms" }]
     "#;
+
     transcript(
         "raft-joint.txt",
         told,
@@ -189,6 +193,7 @@ fn single_server_changes_add_and_remove_voters() {
             { kind = "admin", command = "remove 0", target = "leader", at = "470ms" },
         ]
     "#;
+
     transcript(
         "raft-single.txt",
         told,
@@ -212,6 +217,7 @@ fn leadership_transfer_with_check_quorum() {
         raft.check_quorum = true
         faults = [{ kind = "admin", command = "transfer 0", target = "leader", at = "400ms" }]
     "#;
+
     transcript("raft-transfer.txt", told, &format!("{QUIET}{more}"));
 }
 
@@ -248,6 +254,7 @@ fn leader_reads_locally_until_its_lease_expires() {
         raft = { heartbeat_interval = "100ms", reads = "lease" }
         faults = [{ kind = "partition", isolate = "leader", at = "500ms" }]
     "#;
+
     transcript("raft-lease.txt", told, &format!("{READER}{more}"));
 }
 
@@ -264,5 +271,6 @@ fn follower_read_waits_for_the_read_index_of_the_leader() {
         duration = "350ms"
         raft = { heartbeat_interval = "100ms", reads = "follower" }
     "#;
+
     transcript("raft-follower-read.txt", told, &format!("{READER}{more}"));
 }

@@ -26,18 +26,17 @@ fn files(folder: &Path) -> Vec<PathBuf> {
             found.push(path);
         }
     }
+
     found.sort();
     found
 }
 
 /// The failure of a regression seed, or `None` if it passes.
 fn problem(scenario: &Scenario, regression: &RegressionSeed) -> Option<String> {
-    let (
-        seed,
-        RegressionSeed {
-            version, settings, ..
-        },
-    ) = (regression.forked_seed(), regression);
+    let seed = regression.forked_seed();
+    let RegressionSeed {
+        version, settings, ..
+    } = regression;
     let outcome = run_guarded(
         registry::run,
         &scenario.with_forks(&seed),
@@ -46,6 +45,7 @@ fn problem(scenario: &Scenario, regression: &RegressionSeed) -> Option<String> {
         &Interrupt::default(),
     )
     .unwrap();
+
     if outcome.verdict == Verdict::Invalid {
         return Some(format!(
             "{} seed {seed} fails again: {:?}",
@@ -53,8 +53,10 @@ fn problem(scenario: &Scenario, regression: &RegressionSeed) -> Option<String> {
             outcome.violation()
         ));
     }
+
     let is_same = *version == format!("{}/{DIGEST_SCHEME}", env!("CARGO_PKG_VERSION"))
         && *settings == scenario.fingerprint().to_string();
+
     // A bug fix changes the digest. The seeds file keeps the original one.
     let note = if is_same && !regression.has_same_digest(&outcome.digest.to_string()) {
         " (the digest differs)"
@@ -62,6 +64,7 @@ fn problem(scenario: &Scenario, regression: &RegressionSeed) -> Option<String> {
         ""
     };
     println!("{} seed {seed}: {}{note}", scenario.name, outcome.verdict);
+
     None
 }
 
@@ -82,6 +85,7 @@ fn regression_seeds_pass() {
             "{}",
             path.display()
         );
+
         let text = fs::read_to_string(&path).unwrap();
         let regressions = RegressionsFile::parse(&path.to_string_lossy(), &text).unwrap();
         assert_eq!(
@@ -90,6 +94,7 @@ fn regression_seeds_pass() {
             "{}: seeds must be sorted and unique",
             path.display()
         );
+
         let scenario = shipped::scenario(&name, &[]);
         for regression in regressions.iter() {
             assert_eq!(problem(&scenario, regression), None);

@@ -69,6 +69,7 @@ impl Process for HeartbeatReplica {
         let share = u64::from(config.replicas - ctx.id().0);
         let first = config.heartbeat_interval.as_ns() * share / u64::from(config.replicas);
         ctx.set_timer(Timer::Heartbeat, SimDuration::from_ns(first));
+
         let assignment = Assignment::initial_roles(config.replicas);
         HeartbeatReplica {
             config: *config,
@@ -91,6 +92,7 @@ impl Process for HeartbeatReplica {
                 let Some((node, _)) = self.removing else {
                     return;
                 };
+
                 self.removing = Some((node, session));
                 let op = KvOp::Create {
                     key: 0,
@@ -113,6 +115,7 @@ impl Process for HeartbeatReplica {
                 let Some((node, session)) = self.removing else {
                     return;
                 };
+
                 let next = self
                     .assignment
                     .with_next_revision(Some(ctx.id()), self.assignment.in_sync.without_node(node));
@@ -146,12 +149,14 @@ impl Process for HeartbeatReplica {
         if self.is_silent {
             return;
         }
+
         let status = ReplicaStatus {
             epoch: self.assignment.epoch,
             last: HeartbeatReplica::last(ctx.id()),
             has_all_data: true,
         };
         self.beat += 1;
+
         for supervisor in self.config.supervisor_ids() {
             ctx.send(
                 supervisor,
@@ -196,6 +201,7 @@ impl Observer<Node> for Observations {
     fn listens(&self) -> bool {
         true
     }
+
     fn on_observation(&mut self, at: SimTime, _: NodeId, event: &PrimarySecondaryEvent) {
         self.0.push((at.as_ns() / 1_000_000, *event));
     }
@@ -209,6 +215,7 @@ impl Observations {
             let PrimarySecondaryEvent::Assigned { primary, .. } = event else {
                 continue;
             };
+
             let primary = primary.map(|node| node.0);
             if primaries
                 .last()
@@ -217,6 +224,7 @@ impl Observations {
                 primaries.push((*at, primary));
             }
         }
+
         primaries
     }
 
@@ -286,11 +294,13 @@ fn observe(
         );
         world.send_command(NodeId(0), *command);
     }
+
     world.run_until(
         SimTime::ZERO + SimDuration::from_secs(seconds),
         u64::MAX,
         &mut observed,
     );
+
     observed
 }
 
@@ -310,6 +320,7 @@ fn most_up_to_date_replica_replaces_a_crashed_primary() {
         assert!((34_000..=38_000).contains(&at), "{at}");
         assert_eq!(primary, Some(2));
     }
+
     let with = |bug| Config {
         bugs: Bugs::from_bug(bug),
         ..config(ReplicationMode::InSync)
@@ -346,6 +357,7 @@ fn new_supervisor_leader_waits_for_all_heartbeats() {
         bugs: Bugs::from_bug(Bug::SupervisesAtOnce),
         ..replicas
     };
+
     let mut premature_failovers = 0;
     for seed in 0..4 {
         let faults = || {
@@ -355,6 +367,7 @@ fn new_supervisor_leader_waits_for_all_heartbeats() {
                 crash(&[6], 24, Some(27)),
             ]
         };
+
         let observed = observe(seed, replicas, faults(), &[], 30);
         assert!(
             observed.supervisor_starts().len() > 1 && observed.failed_primaries().is_empty(),
@@ -365,6 +378,7 @@ fn new_supervisor_leader_waits_for_all_heartbeats() {
             .failed_primaries()
             .len();
     }
+
     assert!(premature_failovers > 0);
 }
 
@@ -376,13 +390,16 @@ fn semi_synchronous_failover_waits_for_fenced_replicas() {
     };
     let faults = || vec![crash(&[0], 20, None), crash(&[1], 20, Some(60))];
     let primaries = observe(1, replicas, faults(), &[], 70).primaries();
+
     let [(_, Some(0)), (fenced, None), (found, Some(2))] = primaries[..] else {
         panic!("{primaries:?}")
     };
+
     assert!(
         (34_000..=38_000).contains(&fenced) && (60_000..=64_000).contains(&found),
         "{primaries:?}"
     );
+
     let with_bug = Config {
         bugs: Bugs::from_bug(Bug::TakesAnyone),
         ..replicas
@@ -410,6 +427,7 @@ fn replica_removed_from_in_sync_set_is_not_promoted() {
         Some(3),
         "the most up-to-date replica in the in-sync set"
     );
+
     let with_bug = Config {
         bugs: Bugs::from_bug(Bug::FailsOverUnconditionally),
         ..replicas
@@ -437,7 +455,9 @@ fn no_failover_without_another_in_sync_replica() {
         PrimarySecondaryEvent::Assigned { in_sync, .. } => Some(*in_sync),
         _ => None,
     });
+
     assert_eq!(in_sync, Some(1));
+
     let commands = [drop(9_000, 1), (10_000, Admin::ForceFailover)];
     let observed = observe(
         1,
@@ -449,6 +469,7 @@ fn no_failover_without_another_in_sync_replica() {
         &commands,
         60,
     );
+
     assert_eq!(
         (
             observed.primaries().len(),
@@ -466,6 +487,7 @@ impl Client<Node> for RedirectedClient {
     fn start(&mut self, ctx: &mut ClientContext<Node>) {
         ctx.set_timer(ClientTimer(0), SimDuration::from_secs(10));
     }
+
     fn on_response(
         &mut self,
         _: NodeId,
@@ -476,6 +498,7 @@ impl Client<Node> for RedirectedClient {
         let KvResponse::NotLeader { leader } = response else {
             panic!("{response:?}")
         };
+
         let next = leader.unwrap_or(NodeId(self.0));
         self.0 += 1;
         ctx.send(
@@ -484,6 +507,7 @@ impl Client<Node> for RedirectedClient {
             KvRequest::Read { key: 0 },
         );
     }
+
     fn on_timer(&mut self, _: ClientTimer, ctx: &mut ClientContext<Node>) {
         self.0 += 1;
         ctx.send(NodeId(self.0 - 1), RequestId(0), KvRequest::Read { key: 0 });
@@ -506,6 +530,7 @@ fn supervisor_redirects_clients_to_the_primary() {
         u64::MAX,
         &mut observed,
     );
+
     let reached = observed
         .0
         .iter()

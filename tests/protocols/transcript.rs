@@ -49,6 +49,7 @@ impl Watcher for Transcript {
     fn traces(&self) -> bool {
         true
     }
+
     fn on_line(
         &mut self,
         TraceLine {
@@ -68,6 +69,7 @@ impl Watcher for Transcript {
         let is_selected = time.since(SimTime::ZERO).as_ns() >= from_ms * 1_000_000
             && kinds.contains(&kind)
             && !without.iter().any(|word| text.contains(word));
+
         if is_selected {
             writeln!(self.text, "{time}  {kind:<12}  {place:<8}  {text}").unwrap();
         }
@@ -83,12 +85,14 @@ pub(crate) fn transcript(name: &str, selection: Told, text: &str) {
     };
     let outcome = registry::run(&scenario(text), Seed(selection.seed), &mut watcher);
     assert_ne!(outcome.verdict, Verdict::Invalid);
+
     let path = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("tests/golden")
         .join(name);
     if std::env::var("ATROPOS_BLESS").is_ok() {
         fs::write(&path, &watcher.text).unwrap();
     }
+
     let golden = fs::read_to_string(&path).unwrap_or_default();
     assert!(
         golden == watcher.text,

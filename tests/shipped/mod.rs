@@ -18,7 +18,8 @@ pub fn home() -> PathBuf {
 
 /// The names of all scenarios, sorted by file.
 pub fn names() -> Vec<String> {
-    let (mut files, mut folders) = (Vec::new(), vec![home()]);
+    let mut files = Vec::new();
+    let mut folders = vec![home()];
     while let Some(folder) = folders.pop() {
         let entries = fs::read_dir(folder)
             .unwrap()
@@ -30,6 +31,7 @@ pub fn names() -> Vec<String> {
                 .filter(|path| path.extension().is_some_and(|kind| kind == "toml")),
         );
     }
+
     files.sort();
     let name = |path: &PathBuf| path.strip_prefix(home()).unwrap().with_extension("");
     files
@@ -50,6 +52,7 @@ pub fn read_as(name: &str, text: &str, set: &[String]) -> Vec<Contestant> {
             text,
         })
     };
+
     let source = Source {
         path: path.to_str().unwrap(),
         name: name.to_owned(),
@@ -60,6 +63,7 @@ pub fn read_as(name: &str, text: &str, set: &[String]) -> Vec<Contestant> {
         .set(set)
         .opener(&beside)
         .read_all(source, ContestantSelection::All);
+
     read.unwrap_or_else(|found| panic!("{}", found.render(false)))
 }
 

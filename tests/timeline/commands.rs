@@ -16,7 +16,9 @@ fn valid_run_has_a_page_only_on_request() {
         out.contains(&format!("open {PAGE}")) && !out.contains("explanation"),
         "{out}"
     );
+
     let page = folder.read(PAGE);
+
     // The page of the earlier run could be out of date.
     assert!(
         folder
@@ -49,18 +51,19 @@ fn invalid_run_has_a_page_except_in_a_sweep() {
             .out
             .contains("reported")
     );
+
     let sentences = list_sentences(&folder.read(PAGE));
-    let (text, json) = (
-        folder.atropos("replay a.toml").with(1),
-        folder.atropos("run a.toml --json").with(1),
-    );
+    let text = folder.atropos("replay a.toml").with(1);
+    let json = folder.atropos("run a.toml --json").with(1);
     assert!(sentences.len() > 4 && json.out.lines().count() == 1);
+
     for sentence in sentences {
         assert!(
             text.out.contains(&sentence) && json.err.contains(&sentence),
             "{sentence}"
         );
     }
+
     // A sweep removes the folder of a failure that is fixed.
     folder.write("a.toml", VALID);
     folder.atropos("sweep a.toml --seeds 1..2").with(0);
@@ -81,6 +84,7 @@ fn check_draws_a_history_without_times() {
         ["invoke", "ok"]
             .map(|kind| format!("{{:process {process}, :type :{kind}, :f :{f}, :value {value}}}\n"))
     });
+
     folder.write("h.edn", events.collect::<String>());
     assert!(
         folder
@@ -89,6 +93,7 @@ fn check_draws_a_history_without_times() {
             .out
             .contains("open timeline.html")
     );
+
     let expected = [
         "`linearizability` is violated: 3 operations contradict each other, whatever the other \
          operations did.",
@@ -100,6 +105,7 @@ fn check_draws_a_history_without_times() {
     folder
         .atropos("check h.edn --level read-your-writes --html=pages/weak.html --json")
         .with(1);
+
     let summary = read_summary(&folder.read("pages/weak.html"));
     assert!(
         summary["sentences"][0]["text"]
@@ -118,6 +124,7 @@ fn check_rejects_a_page_that_cannot_be_written() {
     let folder = Folder::new("history-errors");
     folder.write("h.jsonl", r#"{"process":0,"type":"invoke","f":"read"}"#);
     folder.write("empty.jsonl", "");
+
     for options in [
         "=./h.jsonl",
         "=scenarios",
@@ -132,6 +139,7 @@ fn check_rejects_a_page_that_cannot_be_written() {
             ""
         );
     }
+
     assert_eq!(folder.files(""), ["empty.jsonl", "h.jsonl"]);
     assert!(folder.read("h.jsonl").starts_with('{'));
     folder.atropos("check h.jsonl --html").with(3);

@@ -30,7 +30,8 @@ fn assert_contains_in_order(text: &str, parts: &[&str]) {
 
 #[test]
 fn each_planted_bug_has_an_exact_explanation() {
-    let (folder, mut count) = (Folder::new("planted"), 0);
+    let folder = Folder::new("planted");
+    let mut count = 0;
     let protocols =
         fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/bugs")).unwrap();
     for file in protocols.flat_map(|protocol| fs::read_dir(protocol.unwrap().path()).unwrap()) {
@@ -62,6 +63,7 @@ fn each_planted_bug_has_an_exact_explanation() {
                 "violates the invariant.\n      At ",
             ],
         };
+
         assert_contains_in_order(&text, required);
         assert!(
             !text.contains("reached its limit") && !text.contains("not deterministic"),
@@ -69,6 +71,7 @@ fn each_planted_bug_has_an_exact_explanation() {
         );
         count += 1;
     }
+
     assert!(count > 60, "{count}");
 }
 
@@ -78,6 +81,7 @@ fn two_leaders_are_explained_by_their_votes() {
     let vote = "received `Vote { term: 3, granted: true, pre: false }` from n2";
     let elected = "reported `Role { role: Leader, term: 3 }`";
     let [first, second] = ["1. n1", "2. n3"].map(|node| format!("{node} {elected}"));
+
     // The vote waits for a sync, so the chain reaches `RequestVote` only through the held output.
     assert_contains_in_order(
         &text,
@@ -136,6 +140,7 @@ fn stale_read_names_the_deposed_leader() {
         "without waiting for a message",
         "Since 2s: partition: n0 cut off from n1, n2.",
     ];
+
     assert_contains_in_order(&text, &parts);
 }
 
@@ -151,8 +156,10 @@ fn linearization_points_form_a_legal_order() {
         "{:?}",
         outcome.operations
     );
+
     let columns = read_columns(&timeline.render_page(&outcome, &PageNotes::default()));
-    let (operations, mut points) = (outcome.history.operations().unwrap(), Vec::new());
+    let operations = outcome.history.operations().unwrap();
+    let mut points = Vec::new();
     for (index, operation) in operations.iter().enumerate() {
         let time = |event: usize| outcome.history.events[event].time.unwrap().as_ns();
         let point = columns["operationPointAfter"][index]
@@ -169,8 +176,10 @@ fn linearization_points_form_a_legal_order() {
             "fail" => assert_eq!(point, None),
             _ => {}
         }
+
         points.extend(point.map(|point| (point, index)));
     }
+
     points.sort_unstable();
     let mut registers = BTreeMap::new();
     for operation in points.into_iter().map(|(_, index)| &operations[index]) {
@@ -191,13 +200,16 @@ fn message_fault_is_listed_when_it_takes_effect() {
         "a.toml",
         format!("protocol = 'abd'\nduration = '2s'\nbugs = ['abd/tags-without-writer']\n{fault}"),
     );
+
     let trace = folder.atropos("replay a.toml --kind lost").out;
     let lost: Vec<&str> = trace.lines().next().unwrap().split_whitespace().collect();
     let [_, time, "lost", "n0", "->", "n1", kind, ..] = lost[..] else {
         panic!("{trace}")
     };
+
     let text = explain(&folder, "a.toml");
-    let (time, kind) = (time[..8].trim_end_matches('0'), kind.trim_end_matches(':'));
+    let time = time[..8].trim_end_matches('0');
+    let kind = kind.trim_end_matches(':');
     let listed = format!("At {time}s: loss of {kind} from n0 to n1.");
     assert!(text.contains(&listed), "{listed}\n{text}");
 }

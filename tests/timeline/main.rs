@@ -25,6 +25,7 @@ fn record(registry: &Registry, text: &str) -> (Outcome, Timeline) {
     let run = |scenario: &Scenario, seed, watcher: &mut dyn Watcher| {
         registry.run(scenario, seed, watcher)
     };
+
     (
         run(&scenario, scenario.seed, &mut ()),
         Timeline::record(run, &scenario, scenario.seed),
@@ -65,5 +66,6 @@ fn read_columns(page: &str) -> Value {
             .take(group.len() - 1)
     });
     let json = miniz_oxide::inflate::decompress_to_vec_zlib(&bytes.collect::<Vec<u8>>()).unwrap();
+
     serde_json::from_slice(&json).unwrap()
 }

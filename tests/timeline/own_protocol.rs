@@ -225,6 +225,7 @@ fn declared_check_that_no_monitor_reports_is_unknown() {
             2 => Violations::new(&[UNIQUE]),
             _ => Violations::only(&[]),
         };
+
         simulation
             .with_monitor(TicketMonitor(0, violations))
             .run(scenario, seed, watcher)
@@ -255,13 +256,15 @@ fn declared_check_that_no_monitor_reports_is_unknown() {
             None
         ]
     );
+
     let remedy = checks[1].as_ref().unwrap().detail.as_ref().unwrap();
     assert!(remedy.contains("`Monitor::violations`"), "{remedy}");
 }
 
 #[test]
 fn panic_is_explained_by_the_last_messages() {
-    let (registry, text) = (create_registry(), format_scenario("panics", 5));
+    let registry = create_registry();
+    let text = format_scenario("panics", 5);
     let source = Source {
         path: "test.toml",
         name: "test".into(),
@@ -294,6 +297,7 @@ fn texts_of_users_are_neither_markup_nor_line_breaks() {
         "{lines:#?}"
     );
     outcome.scenario = MARKUP.to_owned();
+
     let sections = vec![(MARKUP.to_owned(), vec![MARKUP.to_owned()])];
     let page = timeline.render_page(
         &outcome,
@@ -303,12 +307,14 @@ fn texts_of_users_are_neither_markup_nor_line_breaks() {
         },
     );
     assert!(!page.contains("<img") && !page.contains("<!--"));
+
     let summary = read_summary(&page);
     assert_eq!(
         [&summary["title"], &summary["sections"][0][1][0]],
         [MARKUP; 2]
     );
     assert_eq!(summary["failureShare"][0][1], 0.5);
+
     let mut log = Vec::new();
     timeline.write_shiviz_log(&mut log).unwrap();
     assert_eq!(

@@ -24,6 +24,7 @@ fn replay(name: &str, scenario: &str, options: &str) -> (String, usize) {
         .atropos(&format!("replay a.toml --seed 1 {options}"))
         .with(0);
     assert!(ended.err.contains("verdict  valid"), "{}", ended.err);
+
     let trace = folder.read("results/a/0x1/trace.jsonl");
     let count = |kind| trace.matches(&format!(r#""kind":"{kind}""#)).count();
     (
@@ -37,27 +38,24 @@ fn replay(name: &str, scenario: &str, options: &str) -> (String, usize) {
 fn check_chrome_trace(text: &str) -> Vec<(String, u64, u64)> {
     let trace: Value = serde_json::from_str(text).unwrap();
     let ns = |value: &Value| (value.as_f64().unwrap() * 1e3).round() as u64;
-    let (mut slices, mut flows, mut open) = (
-        BTreeMap::<_, Vec<(u64, u64)>>::new(),
-        BTreeMap::new(),
-        BTreeMap::new(),
-    );
+    let mut slices = BTreeMap::<_, Vec<(u64, u64)>>::new();
+    let mut flows = BTreeMap::new();
+    let mut open = BTreeMap::new();
     let mut ended = Vec::new();
+
     for event in trace["traceEvents"].as_array().unwrap() {
-        let (thread, at) = (
-            [&event["pid"], &event["tid"]].map(|id| id.as_u64().unwrap()),
-            ns(&event["ts"]),
-        );
-        let (name, phase) = (
-            event["name"].as_str().unwrap(),
-            event["ph"].as_str().unwrap(),
-        );
+        let thread = [&event["pid"], &event["tid"]].map(|id| id.as_u64().unwrap());
+        let at = ns(&event["ts"]);
+        let name = event["name"].as_str().unwrap();
+        let phase = event["ph"].as_str().unwrap();
         let id = format!("{} {} {} {name}", event["cat"], event["id"], event["id2"]);
+
         let is_in_slice = || {
             slices[&thread]
                 .iter()
                 .any(|(start, end)| (*start..*end).contains(&at))
         };
+
         assert!(phase == "M" || event["cat"].is_string(), "{event}");
         match phase {
             "M" => {
@@ -68,10 +66,8 @@ fn check_chrome_trace(text: &str) -> Vec<(String, u64, u64)> {
             }
             "i" => assert_eq!(event["s"], "t"),
             "X" => {
-                let (slice, earlier) = (
-                    (at, at + ns(&event["dur"])),
-                    slices.entry(thread).or_default(),
-                );
+                let slice = (at, at + ns(&event["dur"]));
+                let earlier = slices.entry(thread).or_default();
                 assert!(
                     earlier
                         .last()
@@ -96,6 +92,7 @@ fn check_chrome_trace(text: &str) -> Vec<(String, u64, u64)> {
             _ => panic!("unknown phase: {event}"),
         }
     }
+
     assert!(
         flows.is_empty() && open.is_empty() && ended.iter().all(|(_, start, end)| start <= end)
     );
@@ -113,7 +110,9 @@ pub(super) fn check_shiviz_log(text: &str) -> usize {
         lines[..2],
         [r"(?<host>\S*) (?<clock>{.*})\n(?<event>.*)", ""]
     );
-    let (mut clocks, mut received) = (BTreeMap::<&str, Vec<BTreeMap<String, usize>>>::new(), 0);
+
+    let mut clocks = BTreeMap::<&str, Vec<BTreeMap<String, usize>>>::new();
+    let mut received = 0;
     for pair in lines[2..].chunks(2) {
         let (host, clock) = pair[0].split_once(' ').unwrap();
         let clock: BTreeMap<String, usize> = serde_json::from_str(clock).unwrap();
@@ -122,21 +121,26 @@ pub(super) fn check_shiviz_log(text: &str) -> usize {
             .and_then(|own| own.last().cloned())
             .unwrap_or_default();
         *expected.entry(host.to_owned()).or_default() += 1;
+
         if let Some((_, rest)) = pair[1].split_once(" received from ") {
             let sender = rest.split(':').next().unwrap();
             let sent = clock
                 .get(sender)
                 .filter(|_| sender != host)
                 .map(|count| &clocks[sender][count - 1]);
+
             for (other, count) in sent.unwrap_or_else(|| panic!("{pair:?}")) {
                 let known = expected.entry(other.clone()).or_default();
                 *known = (*count).max(*known);
             }
+
             received += 1;
         }
+
         assert_eq!(clock, expected, "{pair:?}");
         clocks.entry(host).or_default().push(clock);
     }
+
     received
 }
 
@@ -149,6 +153,7 @@ fn chrome_trace_has_a_flow_for_each_handled_message() {
         "{} of {handled}",
         flows.len()
     );
+
     for (name, start, end) in flows {
         let has_waited_for_n1 = end == 850_000_000;
         assert!(
@@ -156,6 +161,7 @@ fn chrome_trace_has_a_flow_for_each_handled_message() {
             "{name} {start} {end}"
         );
     }
+
     assert!(
         trace.contains("the receiver crashed before it handled the message")
             && trace.contains("cut off from")
@@ -176,11 +182,13 @@ fn delayed_message_keeps_its_own_send_time() {
         )
         .0,
     );
+
     assert!(
         flows
             .iter()
             .all(|(_, start, end)| *start >= 900_000_000 && *end < 1_600_000_000)
     );
+
     let latencies = flows
         .iter()
         .map(|(name, start, end)| (name.as_str(), end - start));
@@ -207,6 +215,7 @@ fn jsonl_trace_is_the_trace_file_with_filters() {
         .with(0)
         .out;
     assert!(all == folder.read("results/a/0x1/trace.jsonl"));
+
     let crashes = folder
         .atropos("replay a.toml --seed 1 --trace jsonl --kind crash --quiet")
         .with(0)
@@ -221,6 +230,7 @@ fn jsonl_trace_is_the_trace_file_with_filters() {
 fn wrong_trace_options_write_nothing() {
     let folder = Folder::new("wrong-trace");
     folder.write("a.toml", FAULTS);
+
     for options in [
         "svg",
         "chrome --json",
@@ -235,5 +245,6 @@ fn wrong_trace_options_write_nothing() {
             ""
         );
     }
+
     assert_eq!(folder.files("results"), [""; 0]);
 }

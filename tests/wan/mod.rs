@@ -18,6 +18,7 @@ pub fn round_trips() -> Trips {
         let (whole, part) = ms.split_once('.').unwrap();
         whole.parse::<u64>().unwrap() * 1_000_000 + format!("{part:0<6}").parse::<u64>().unwrap()
     };
+
     rows.map(|row| {
         let cells: Vec<&str> = row.split(',').collect();
         ((cells[0].to_owned(), cells[1].to_owned()), ns(cells[3]))

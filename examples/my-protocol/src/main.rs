@@ -26,6 +26,7 @@ impl Process for Node {
         for request in boot.take(JournalId::default()).into_iter().flatten() {
             registers.execute(request);
         }
+
         let next = NodeId((ctx.id().0 + 1) % scenario.nodes);
         Node {
             next,
@@ -46,6 +47,7 @@ impl Process for Node {
             id,
             operation,
         };
+
         match operation {
             _ if ctx.id() != PRIMARY => ctx.reply(client, id, Reply::Elsewhere(Some(PRIMARY))),
             Operation::Read { .. } => {

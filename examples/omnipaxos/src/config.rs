@@ -106,6 +106,7 @@ impl Config {
             let timeout = settings.duration(key).expect("the key has a default");
             timeout.as_ns().div_ceil(TICK.as_ns())
         };
+
         Config {
             nodes,
             has_connections: settings.bool("connections").expect("the key has a default"),
@@ -125,12 +126,14 @@ pub fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyP
         .duration("election_timeout")
         .expect("the key has a default");
     let mut problems = Vec::new();
+
     if around.nodes == Some(1) {
         problems.push(KeyProblem::new(
             "nodes",
             "the library needs at least 2 nodes",
         ));
     }
+
     if let Some(trip) = around
         .min_round_trip(HEARTBEAT_BYTES)
         .filter(|trip| trip.total() >= timeout)
@@ -139,5 +142,6 @@ pub fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyP
         let culprit = trip.find_key_with_longest_delay();
         problems.push(KeyProblem::new("election_timeout", message).conflicting_with(culprit));
     }
+
     problems
 }

@@ -51,12 +51,18 @@ impl Connection {
     pub fn reconnect_if_broken(&mut self, header: Header) -> bool {
         let is_new = self.peer_id < Some(header.sender_id);
         if is_new {
-            (self.peer_id, self.sent, self.received) = (Some(header.sender_id), 0, 0);
+            self.peer_id = Some(header.sender_id);
+            self.sent = 0;
+            self.received = 0;
         }
+
         let has_lost_message = self.contains(header) && header.number > self.received + 1;
         if has_lost_message {
-            (self.own_id, self.sent, self.received) = (self.own_id + 1, 0, 0);
+            self.own_id = self.own_id + 1;
+            self.sent = 0;
+            self.received = 0;
         }
+
         is_new || has_lost_message
     }
 

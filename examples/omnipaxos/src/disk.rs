@@ -74,7 +74,8 @@ impl<const SNAPSHOTS: bool> Image<SNAPSHOTS> {
     }
 
     fn replace_from(&mut self, index: usize, entries: &[Entry<SNAPSHOTS>]) {
-        let (first, end) = (self.trimmed, self.end());
+        let first = self.trimmed;
+        let end = self.end();
         assert!(
             (first..=end).contains(&index),
             "entry {index} does not continue a log from {first} to {end}"
@@ -102,9 +103,11 @@ impl<const SNAPSHOTS: bool> Image<SNAPSHOTS> {
 impl<const SNAPSHOTS: bool> SharedDisk<SNAPSHOTS> {
     pub fn recover(records: impl IntoIterator<Item = Record<SNAPSHOTS>>) -> Self {
         let mut image = Image::default();
-        records
-            .into_iter()
-            .for_each(|record| record.0.iter().for_each(|operation| image.apply(operation)));
+        for record in records {
+            for operation in &record.0 {
+                image.apply(operation);
+            }
+        }
         image.changed_from = Some(0);
         SharedDisk(Rc::new(RefCell::new(image)))
     }
@@ -129,6 +132,7 @@ impl<const SNAPSHOTS: bool> SharedDisk<SNAPSHOTS> {
             .iter()
             .copied()
             .skip(from.saturating_sub(image.trimmed));
+
         Some((from, snapshot.skip(from).chain(log).collect()))
     }
 }
@@ -139,9 +143,9 @@ impl<const SNAPSHOTS: bool> Storage<Entry<SNAPSHOTS>> for SharedDisk<SNAPSHOTS> 
         operations: Vec<StorageOp<Entry<SNAPSHOTS>>>,
     ) -> StorageResult<()> {
         let mut image = self.0.borrow_mut();
-        operations
-            .iter()
-            .for_each(|operation| image.apply(operation));
+        for operation in operations.iter() {
+            image.apply(operation);
+        }
         image.unsynced.push(Record(Rc::new(operations)));
         Ok(())
     }

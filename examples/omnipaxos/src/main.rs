@@ -39,6 +39,7 @@ const OMNIPAXOS: Protocol = {
         "Accepted",
         "Decide",
     ];
+
     protocol
 };
 

@@ -40,6 +40,7 @@ impl<const SNAPSHOTS: bool> Message<SNAPSHOTS> {
         let LibraryMessage::SequencePaxos(message) = &self.inner else {
             return 0;
         };
+
         match &message.msg {
             PaxosMsg::Promise(promise) => promise.log_sync.as_ref().map_or(0, count_synced_entries),
             PaxosMsg::AcceptSync(accept) => count_synced_entries(&accept.log_sync),

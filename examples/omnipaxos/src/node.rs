@@ -109,16 +109,19 @@ impl<const SNAPSHOTS: bool> Process for Node<SNAPSHOTS> {
                 ..Reported::default()
             },
         };
+
         ctx.observe(LogEvent::Recovered);
         if node.library.is_none() {
             node.stop(ctx);
             return node;
         }
+
         ctx.observe(LogEvent::Role {
             role: Role::Follower,
             term: term(ballot),
         });
         node.handle_effects(ctx);
+
         // The nodes do not tick at the same time.
         let first_tick = ctx.random().between(1, TICK.as_ns());
         ctx.set_timer((), SimDuration::from_ns(first_tick));
@@ -129,6 +132,7 @@ impl<const SNAPSHOTS: bool> Process for Node<SNAPSHOTS> {
         let Some(library) = &mut self.library else {
             return;
         };
+
         let Message { mut inner, header } = message;
         let connection = &mut self.connections[from.0 as usize];
         if self.config.has_connections {
@@ -139,13 +143,15 @@ impl<const SNAPSHOTS: bool> Process for Node<SNAPSHOTS> {
                 return self.handle_effects(ctx);
             }
         }
+
         if let LibraryMessage::SequencePaxos(message) = &mut inner
             && let PaxosMsg::ProposalForward(entries) = &mut message.msg
         {
-            entries
-                .iter_mut()
-                .for_each(|entry| entry.copy = self.numbers.draw());
+            for entry in entries.iter_mut() {
+                entry.copy = self.numbers.draw();
+            }
         }
+
         library.handle_incoming(inner);
         self.handle_effects(ctx);
     }
@@ -169,18 +175,21 @@ impl<const SNAPSHOTS: bool> Process for Node<SNAPSHOTS> {
         let Some(library) = &mut self.library else {
             return;
         };
+
         let leader = library
             .get_current_leader()
             .map(|(leader, _)| node_id(leader));
         if leader != Some(self.id) && !self.config.forwards {
             return ctx.reply(client, id, KvResponse::NotLeader { leader });
         }
+
         let command = match request {
             KvRequest::OpenSession => Command::OpenSession,
             KvRequest::Propose(command) => Command::Kv(command),
             // The library has no other linearizable reads.
             KvRequest::Read { key } => Command::Read { key },
         };
+
         let number = self.numbers.draw();
         self.requests.insert(number, (client, id));
         let entry = Entry {
@@ -220,16 +229,15 @@ impl<const SNAPSHOTS: bool> Process for Node<SNAPSHOTS> {
 
     fn waits_for(&self) -> Option<String> {
         let library = self.library.as_ref()?;
-        let (ballot, decided, accepted) = (
-            library.get_promise(),
-            library.get_decided_idx(),
-            library.get_accepted_idx(),
-        );
+        let ballot = library.get_promise();
+        let decided = library.get_decided_idx();
+        let accepted = library.get_accepted_idx();
         let phase = if library.get_current_leader()?.1 {
             "accepts entries"
         } else {
             "is not synchronised"
         };
+
         let leader = node_id(ballot.pid);
         Some(format!(
             "{phase} in ballot {}.{leader}, {decided} of {accepted} entries decided",
@@ -246,10 +254,12 @@ impl<const SNAPSHOTS: bool> Node<SNAPSHOTS> {
         self.report_role(ctx);
         self.apply_decided_entries(ctx);
         self.take_snapshot(ctx);
+
         let mut messages = Vec::new();
         if let Some(library) = &mut self.library {
             library.take_outgoing_messages(&mut messages);
         }
+
         for inner in messages {
             let to = node_id(inner.get_receiver());
             let header = self.connections[to.0 as usize].create_header();
@@ -267,6 +277,7 @@ impl<const SNAPSHOTS: bool> Node<SNAPSHOTS> {
         let Some((from, entries)) = self.disk.take_changes().filter(|_| ctx.has_monitors()) else {
             return;
         };
+
         let known = self.reported.log.get(from..).unwrap_or(&[]);
         let equal = entries
             .iter()
@@ -275,14 +286,17 @@ impl<const SNAPSHOTS: bool> Node<SNAPSHOTS> {
             .count();
         let has_removed_entries = equal < known.len();
         self.reported.log.truncate(from + equal);
+
         if equal == entries.len() && has_removed_entries {
             ctx.observe(LogEvent::Truncated {
                 last_index: self.reported.log.len() as u64,
             });
         }
+
         for entry in &entries[equal..] {
             self.reported.log.push(entry.copy);
-            let (index, digest) = (self.reported.log.len() as u64, entry.command.digest());
+            let index = self.reported.log.len() as u64;
+            let digest = entry.command.digest();
             ctx.observe(LogEvent::Appended {
                 index,
                 term: entry.copy,
@@ -293,12 +307,15 @@ impl<const SNAPSHOTS: bool> Node<SNAPSHOTS> {
 
     fn report_role(&mut self, ctx: &mut Context<Self>) {
         let Some(library) = &self.library else { return };
-        let (ballot, decided) = (library.get_promise(), library.get_decided_idx());
+        let ballot = library.get_promise();
+        let decided = library.get_decided_idx();
         let is_accepted = library
             .get_current_leader()
             .is_some_and(|(_, is_accepted)| is_accepted);
-        let (term, is_own) = (term(ballot), ballot.pid == library.get_pid());
+        let term = term(ballot);
+        let is_own = ballot.pid == library.get_pid();
         let is_new_ballot = ballot != self.reported.ballot;
+
         if is_new_ballot {
             let role = if is_own {
                 Role::Candidate
@@ -307,6 +324,7 @@ impl<const SNAPSHOTS: bool> Node<SNAPSHOTS> {
             };
             ctx.observe(LogEvent::Role { role, term });
         }
+
         if is_accepted && (is_new_ballot || !self.reported.is_accepted) {
             let leader = node_id(ballot.pid);
             let elected = LogEvent::Role {
@@ -319,7 +337,10 @@ impl<const SNAPSHOTS: bool> Node<SNAPSHOTS> {
                 LogEvent::Follows { leader, term }
             });
         }
-        (self.reported.ballot, self.reported.is_accepted) = (ballot, is_accepted);
+
+        self.reported.ballot = ballot;
+        self.reported.is_accepted = is_accepted;
+
         if is_own && is_accepted && decided > self.reported.committed {
             self.reported.committed = decided;
             ctx.observe(LogEvent::Committed {
@@ -339,11 +360,9 @@ impl<const SNAPSHOTS: bool> Node<SNAPSHOTS> {
                 LogEntry::Decided(entry) => self.apply(entry, ctx),
                 LogEntry::Snapshotted(snapshotted) => {
                     let applied = self.applied;
-                    snapshotted
-                        .snapshot
-                        .entries()
-                        .skip(applied)
-                        .for_each(|entry| self.apply(entry, ctx));
+                    for entry in snapshotted.snapshot.entries().skip(applied) {
+                        self.apply(entry, ctx);
+                    }
                 }
                 other => panic!("the library returned {other:?} as a decided entry"),
             }
@@ -354,7 +373,8 @@ impl<const SNAPSHOTS: bool> Node<SNAPSHOTS> {
         self.applied += 1;
         let response = entry.command.apply(&mut self.machine, false);
         if ctx.has_monitors() {
-            let (index, digest) = (self.applied as u64, entry.command.digest());
+            let index = self.applied as u64;
+            let digest = entry.command.digest();
             ctx.observe(LogEvent::Applied {
                 index,
                 term: entry.copy,
@@ -362,6 +382,7 @@ impl<const SNAPSHOTS: bool> Node<SNAPSHOTS> {
                 state: self.machine.digest(),
             });
         }
+
         if let (Some((client, id)), Some(response)) =
             (self.requests.remove(&entry.request), response)
         {
@@ -375,6 +396,7 @@ impl<const SNAPSHOTS: bool> Node<SNAPSHOTS> {
         let Some(library) = self.library.as_mut().filter(|_| SNAPSHOTS) else {
             return;
         };
+
         if library.get_decided_idx() - library.get_compacted_idx() >= self.config.snapshot_after {
             library
                 .snapshot(None, is_local)
@@ -417,6 +439,7 @@ fn create_library<const SNAPSHOTS: bool>(
         cluster_config,
         server_config,
     };
+
     config.build(disk).expect("a validated configuration")
 }
 

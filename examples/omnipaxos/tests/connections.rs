@@ -19,6 +19,7 @@ fn both_nodes_reconnect_after_a_lost_message() {
     let first = a.create_header();
     assert_eq!(receive(&mut b, first), (false, true));
     assert_eq!(receive(&mut b, first), (false, false), "a copy");
+
     let late = b.create_header();
     let _lost = a.create_header();
     assert_eq!(receive(&mut b, a.create_header()), (true, false));

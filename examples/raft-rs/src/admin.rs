@@ -97,6 +97,7 @@ pub fn parse(command: &str) -> Option<Admin> {
         .map(|word| word.parse().ok().map(NodeId))
         .collect::<Option<_>>()?;
     let node = nodes.first().copied();
+
     Some(Admin::Change(match name {
         "transfer" => return Some(Admin::Transfer(node)),
         "add" => Change::Add(node),
@@ -117,8 +118,10 @@ pub fn find_problem(request: &AdminRequest<'_>) -> Option<KeyProblem> {
     let Admin::Change(change) = parse(request.command)? else {
         return None;
     };
+
     let config = Config::read(request.settings, request.nodes);
     let members = config.initial_members();
+
     // Trying the first and the last candidate is enough: if neither changes the voters, no
     // candidate does.
     let has_effect = change.to_goal(&members, config.nodes, 0, |_| 0).is_some()
@@ -131,6 +134,7 @@ pub fn find_problem(request: &AdminRequest<'_>) -> Option<KeyProblem> {
          change the command or `voters`",
         request.command
     );
+
     (request.has_fixed_members && !has_effect)
         .then(|| KeyProblem::new("command", message).conflicting_with("voters"))
 }
@@ -154,6 +158,7 @@ impl Change {
             None if allowed.is_empty() => None,
             None => allowed.iter().nth(draw(allowed.len())).copied(),
         };
+
         match *self {
             Change::Add(node) => _ = voters.insert(choose(node, &non_voters)?),
             Change::AddLearner(node) => {
@@ -183,6 +188,7 @@ impl Change {
                 voters = named.iter().copied().map(to_library_id).collect()
             }
         }
+
         let learners = &learners - &voters;
         let is_valid = !voters.is_empty() && voters.is_subset(&all);
         (is_valid && (&voters, &learners) != (&before.0, &before.1)).then_some(Goal {

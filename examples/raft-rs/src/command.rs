@@ -24,6 +24,7 @@ pub fn encode(request: &KvRequest) -> Vec<u8> {
                 KvOp::Cas { key, old, new } => (CAS, key, vec![old, new]),
                 KvOp::Create { key, value } => (CREATE, key, vec![value]),
             };
+
             [
                 vec![kind, key.into(), session.0.into(), sequence.into()],
                 values,
@@ -31,6 +32,7 @@ pub fn encode(request: &KvRequest) -> Vec<u8> {
             .concat()
         }
     };
+
     numbers.into_iter().flat_map(i64::to_le_bytes).collect()
 }
 
@@ -42,6 +44,7 @@ pub fn decode(bytes: &[u8]) -> KvRequest {
         .iter()
         .map(|chunk| i64::from_le_bytes(*chunk))
         .collect();
+
     let propose = |session, sequence, op| {
         KvRequest::Propose(KvCommand {
             session: SessionId(session as u32),
@@ -49,6 +52,7 @@ pub fn decode(bytes: &[u8]) -> KvRequest {
             op,
         })
     };
+
     match numbers[..] {
         [OPEN_SESSION] => KvRequest::OpenSession,
         [READ, key] => KvRequest::Read { key: key as u32 },

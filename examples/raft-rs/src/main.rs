@@ -45,15 +45,14 @@ const RAFT_RS: Protocol = {
     .with_checks(concat_slices![LogMonitors::CHECKS, run::CHECKS]);
     protocol.spec.message_kinds = concat_slices![Message::KINDS, KvService::MESSAGE_KINDS];
     protocol.spec.idle = admin::find_problem;
+
     protocol
 };
 
 fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
     let config = Config::read(&scenario.protocol_settings, scenario.nodes);
-    let (latency, round_trip) = (
-        scenario.network.tail_latency(),
-        scenario.estimate_slow_round_trip(),
-    );
+    let latency = scenario.network.tail_latency();
+    let round_trip = scenario.estimate_slow_round_trip();
     let recovery_time = estimate_election_time(
         10,
         scenario.nodes,
@@ -61,6 +60,7 @@ fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
         latency,
         round_trip,
     );
+
     Simulation::<Node, _, _>::new(config)
         .with_clients(ServiceClient::all(
             KvService::default(),
@@ -128,15 +128,14 @@ mod tests {
             name: name.to_owned(),
             text: &text,
         };
-        let (specs, set) = (
-            registry.specs(),
-            set.iter().map(ToString::to_string).collect::<Vec<_>>(),
-        );
+        let specs = registry.specs();
+        let set = set.iter().map(ToString::to_string).collect::<Vec<_>>();
         let scenario = Reader::new(&specs).set(&set).read(source).unwrap();
         let mut violation = None;
         registry.sweep(&scenario, 1..2, |outcome| {
             violation = outcome.violation().cloned()
         });
+
         violation.map_or(String::new(), |check| {
             format!("{}: {:?}", check.name, check.detail)
         })

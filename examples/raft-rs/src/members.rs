@@ -62,6 +62,7 @@ pub fn list_voter_sets(members: &ConfState, unapplied: &[Entry]) -> BTreeSet<Ids
         }
         sets.insert(voters.clone());
     }
+
     sets.retain(|set| !set.is_empty());
     sets
 }
@@ -109,21 +110,27 @@ impl MembershipChange {
         {
             return;
         }
+
         if !members.voters_outgoing.is_empty() {
             // With auto-leave, the library has already appended this entry, so a change is
             // unapplied.
             return propose(library, ConfChangeTransition::Auto, []);
         }
+
         self.goal
             .take_if(|goal| goal.term != raft.term || self.has_started_transfer);
+
         // Two leaders could otherwise use disjoint majorities (Ongaro on raft-dev, 2015).
         let Some(goal) = self.goal.as_ref().filter(|_| raft.commit_to_current_term()) else {
             return;
         };
 
-        let (voters, learners) = (to_set(&members.voters), to_set(&members.learners));
-        let (current, wanted) = (&voters | &learners, &goal.voters | &goal.learners);
+        let voters = to_set(&members.voters);
+        let learners = to_set(&members.learners);
+        let current = &voters | &learners;
+        let wanted = &goal.voters | &goal.learners;
         let matched = |id: &u64| raft.prs().get(*id).map_or(0, |progress| progress.matched);
+
         if let Some(id) = wanted.difference(&current).next() {
             return propose(
                 library,
@@ -131,6 +138,7 @@ impl MembershipChange {
                 [(ConfChangeType::AddLearnerNode, *id)],
             );
         }
+
         if let Some(id) = learners.difference(&wanted).next() {
             return propose(
                 library,
@@ -138,10 +146,13 @@ impl MembershipChange {
                 [(ConfChangeType::RemoveNode, *id)],
             );
         }
-        let (added, removed) = (&goal.voters - &voters, &voters - &goal.voters);
+
+        let added = &goal.voters - &voters;
+        let removed = &voters - &goal.voters;
         if added.iter().any(|id| matched(id) < raft.pending_conf_index) {
             return;
         }
+
         if config.leader_removal == LeaderRemoval::Transfer
             && removed.contains(&raft.id)
             && let Some(successor) = voters
@@ -152,6 +163,7 @@ impl MembershipChange {
             self.has_started_transfer = true;
             return library.transfer_leader(successor);
         }
+
         let additions = added.iter().map(|id| (ConfChangeType::AddNode, *id));
         let changes = additions.chain(removed.iter().map(|id| (ConfChangeType::RemoveNode, *id)));
         match config.transition {
@@ -172,12 +184,14 @@ fn propose<S: Storage>(
         node_id,
         ..Default::default()
     };
+
     let changes = changes.into_iter().map(to_single).collect();
     let change = ConfChangeV2 {
         transition,
         changes,
         ..Default::default()
     };
+
     // The library drops the proposal if the leader is no member.
     let _ = library.propose_conf_change(Vec::new(), change);
 }

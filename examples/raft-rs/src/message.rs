@@ -71,7 +71,9 @@ impl Hash for Message {
     fn hash<H: Hasher>(&self, state: &mut H) {
         hash_encoded(&self.inner, state);
         self.snapshot.hash(state);
-        self.goal.iter().for_each(|goal| goal.hash(state));
+        for goal in &self.goal {
+            goal.hash(state);
+        }
     }
 }
 
@@ -93,18 +95,23 @@ impl Debug for Message {
             ("commit", inner.commit),
             ("reject_hint", inner.reject_hint),
         ];
+
         for (name, number) in numbers.into_iter().filter(|(_, number)| *number != 0) {
             fields.field(name, &number);
         }
+
         if inner.reject {
             fields.field("reject", &true);
         }
+
         if !inner.entries.is_empty() {
             fields.field("entries", &DebugEntries(&inner.entries));
         }
+
         if let Some(snapshot) = &self.snapshot {
             fields.field("snapshot", snapshot);
         }
+
         if let Some(goal) = &self.goal {
             fields.field("goal", goal);
         }
@@ -129,6 +136,7 @@ impl Debug for DebugEntries<'_> {
                 map.entry(&entry.index, &(entry.term, request));
             }
         }
+
         map.finish()
     }
 }

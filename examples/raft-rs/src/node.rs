@@ -111,13 +111,16 @@ impl Process for Node {
             .map_or_else(new_machine, |snapshot| snapshot.machine.clone());
         let applied = snapshot.as_ref().map_or(0, |snapshot| snapshot.index);
         ctx.observe(LogEvent::Recovered);
+
         if let Some(snapshot) = &snapshot {
             observe_snapshot(snapshot, ctx);
         }
+
         observe_entries(store.entries_after(applied), applied, ctx);
         let members = store.members().clone();
 
-        let (id, priority) = (to_library_id(ctx.id()), config.priority(ctx.id()));
+        let id = to_library_id(ctx.id());
+        let priority = config.priority(ctx.id());
         let settings = raft::Config {
             id,
             priority,
@@ -145,6 +148,7 @@ impl Process for Node {
             has_stopped: false,
             election_timeout: 0,
         };
+
         node.draw_election_timeout(ctx);
         if is_intact {
             let first_tick = ctx.random().between(1, config.tick.as_ns());
@@ -153,6 +157,7 @@ impl Process for Node {
         } else {
             node.stop(ctx);
         }
+
         node
     }
 
@@ -160,6 +165,7 @@ impl Process for Node {
         if self.has_stopped || self.installing.is_some() {
             return;
         }
+
         self.received_snapshot = message.snapshot;
         if let Some(goal) = message
             .goal
@@ -167,6 +173,7 @@ impl Process for Node {
         {
             self.change = MembershipChange::new(*goal);
         }
+
         // An error means that the library does not expect the message, for example after a role
         // change.
         let _ = self.library.step(message.inner);
@@ -195,6 +202,7 @@ impl Process for Node {
         if self.library.raft.state != StateRole::Leader {
             return self.redirect(client, id, ctx);
         }
+
         if let KvRequest::Read { key } = request {
             self.reads.push(Read { client, id, key });
         } else if self
@@ -207,6 +215,7 @@ impl Process for Node {
         } else {
             ctx.reply(client, id, KvResponse::NotLeader { leader: None });
         }
+
         self.process_results(ctx);
     }
 
@@ -214,6 +223,7 @@ impl Process for Node {
         if self.leads().is_none() {
             return;
         }
+
         let raft = &self.library.raft;
         match command {
             Admin::Transfer(to) => {
@@ -239,6 +249,7 @@ impl Process for Node {
                 self.change = MembershipChange::new(goal);
             }
         }
+
         self.process_results(ctx);
     }
 
@@ -258,6 +269,7 @@ impl Process for Node {
         if self.installing.is_some_and(|snapshot| snapshot != write) {
             return;
         }
+
         let Some(position) = self
             .unsynced
             .iter()
@@ -265,9 +277,11 @@ impl Process for Node {
         else {
             return;
         };
+
         let (_, number) = self.unsynced[position];
         self.unsynced.drain(..=position);
         self.library.on_persist_ready(number);
+
         if self.installing.take().is_some() {
             self.library.advance_apply_to(self.applied);
         }
@@ -315,14 +329,17 @@ impl Process for Node {
 
     fn waits_for(&self) -> Option<String> {
         let raft = &self.library.raft;
-        let (commit, last) = (raft.raft_log.committed, raft.raft_log.last_index());
+        let commit = raft.raft_log.committed;
+        let last = raft.raft_log.last_index();
         let mut progress = format!(
             "in term {}, {commit} of {last} entries committed",
             raft.term
         );
+
         if !members::is_voter(&self.members, raft.id) {
             progress += ", and has no vote";
         }
+
         Some(
             match (
                 self.has_stopped,
@@ -359,21 +376,26 @@ impl Node {
         for message in ready.take_messages() {
             self.send_as_leader(message, ctx);
         }
+
         for state in ready.take_read_states() {
             self.reads.on_confirmed(&state);
         }
+
         if ready.snapshot().is_empty() {
             self.write_entries(&mut ready, ctx);
         } else {
             self.install_snapshot(&mut ready, ctx);
         }
+
         self.report_commit_index(ctx);
         for inner in ready.take_persisted_messages() {
             // `Context::send` waits until all earlier writes are durable.
             ctx.send(receiver(&inner), self.wrap(inner));
         }
+
         let committed = ready.take_committed_entries();
         self.library.advance_append_async(ready);
+
         if self.unsynced.is_empty() {
             self.library.on_persist_ready(number);
         }
@@ -381,15 +403,18 @@ impl Node {
     }
 
     fn write_entries(&mut self, ready: &mut Ready, ctx: &mut Context<Self>) {
-        let (hard_state, entries) = (ready.hs().cloned(), ready.take_entries());
+        let hard_state = ready.hs().cloned();
+        let entries = ready.take_entries();
         if hard_state.is_none() && entries.is_empty() {
             return;
         }
+
         let record = Record::Append {
             hard_state,
             entries: entries.clone(),
         };
         self.library.mut_store().apply(record.clone());
+
         if ready.must_sync() {
             self.unsynced
                 .push_back((ctx.persist(record), ready.number()));
@@ -397,6 +422,7 @@ impl Node {
             // Only the commit index has changed. After a crash, the node can learn it again.
             ctx.write(record);
         }
+
         observe_entries(&entries, self.library.raft.raft_log.committed, ctx);
     }
 
@@ -406,7 +432,9 @@ impl Node {
             .take()
             .expect("the node has just received this snapshot");
         assert_eq!(snapshot.index, ready.snapshot().get_metadata().index);
-        let (hard_state, entries) = (ready.hs().cloned(), ready.take_entries());
+
+        let hard_state = ready.hs().cloned();
+        let entries = ready.take_entries();
         let store = self.library.mut_store();
         store.apply(Record::Snapshot {
             snapshot: snapshot.clone(),
@@ -416,10 +444,12 @@ impl Node {
             hard_state,
             entries: entries.clone(),
         });
+
         let write = ctx.compact(store.to_records());
         self.unsynced.push_back((write, ready.number()));
         self.installing = Some(write);
-        (self.machine, self.applied) = (snapshot.machine.clone(), snapshot.index);
+        self.machine = snapshot.machine.clone();
+        self.applied = snapshot.index;
         self.members = snapshot.members.clone();
         observe_snapshot(&snapshot, ctx);
         observe_entries(&entries, self.library.raft.raft_log.committed, ctx);
@@ -439,7 +469,8 @@ impl Node {
     }
 
     fn wrap(&self, inner: eraftpb::Message) -> Message {
-        let (mut snapshot, mut goal) = (None, None);
+        let mut snapshot = None;
+        let mut goal = None;
         match inner.get_msg_type() {
             MessageType::MsgSnapshot => {
                 let index = inner.get_snapshot().get_metadata().index;
@@ -448,6 +479,7 @@ impl Node {
             MessageType::MsgTimeoutNow => goal = self.change.goal_for_successor().map(Box::new),
             _ => {}
         }
+
         Message {
             inner,
             snapshot,
@@ -461,14 +493,18 @@ impl Node {
             if let Some(change) = &change {
                 self.apply_change(change);
             }
+
             // A new leader appends an entry without data.
             let has_request = change.is_none() && !entry.data.is_empty();
             let response = has_request
                 .then(|| command::apply(&entry.data, &mut self.machine))
                 .flatten();
             self.applied = entry.index;
+
             if ctx.has_monitors() {
-                let (index, term, state) = (entry.index, entry.term, self.machine.digest());
+                let index = entry.index;
+                let term = entry.term;
+                let state = self.machine.digest();
                 ctx.observe(LogEvent::Applied {
                     index,
                     term,
@@ -476,6 +512,7 @@ impl Node {
                     state,
                 });
             }
+
             let has_client = self
                 .proposals
                 .front()
@@ -486,10 +523,12 @@ impl Node {
                 ctx.reply(proposal.client, proposal.id, response);
             }
         }
+
         if !committed.is_empty() {
             self.library.advance_apply_to(self.applied);
             self.take_snapshot_if_due(ctx);
         }
+
         self.reads.answer(self.applied, &self.machine, ctx);
     }
 
@@ -498,9 +537,11 @@ impl Node {
             .library
             .apply_conf_change(change)
             .expect("a leader proposes only valid changes");
+
         let raft = &mut self.library.raft;
         let is_removed_leader =
             raft.state == StateRole::Leader && !members::is_voter(&self.members, raft.id);
+
         // The library would stay leader, and panic at its next commit. The node keeps running as a
         // follower, because voters that have not applied the removal can need its vote.
         if is_removed_leader && self.config.leader_removal != LeaderRemoval::Stay {
@@ -531,6 +572,7 @@ impl Node {
         for (_, ticks) in &mut self.sent_snapshots {
             *ticks -= 1;
         }
+
         for (follower, _) in self.sent_snapshots.extract_if(.., |(_, ticks)| *ticks == 0) {
             let progress = self.library.raft.prs().get(follower);
             if progress.is_some_and(|progress| progress.state == ProgressState::Snapshot) {
@@ -542,9 +584,11 @@ impl Node {
 
     fn report_role(&mut self, ctx: &mut Context<Self>) {
         let raft = &self.library.raft;
-        let (term, state) = (raft.term, raft.state);
+        let term = raft.term;
+        let state = raft.state;
         let leader = (term, raft.leader_id);
         let before = std::mem::replace(&mut self.role, (term, state));
+
         if before != self.role {
             let role = match state {
                 StateRole::Follower => Some(monitor::Role::Follower),
@@ -552,21 +596,25 @@ impl Node {
                 StateRole::Candidate => Some(monitor::Role::Candidate),
                 StateRole::Leader => Some(monitor::Role::Leader),
             };
+
             if let Some(role) = role {
                 // The library has drawn a new timeout.
                 self.draw_election_timeout(ctx);
                 ctx.observe(LogEvent::Role { role, term });
             }
+
             if before.1 == StateRole::Leader {
                 self.redirect_clients(ctx);
             }
         }
+
         if leader != std::mem::replace(&mut self.leader, leader)
             && state == StateRole::Follower
             && let Some(leader) = from_library_id(leader.1)
         {
             ctx.observe(LogEvent::Follows { leader, term });
         }
+
         self.library
             .raft
             .set_randomized_election_timeout(self.election_timeout);
@@ -574,13 +622,15 @@ impl Node {
 
     fn draw_election_timeout(&mut self, ctx: &mut Context<Self>) {
         let settings = &self.config.library;
-        let (min, max) = (settings.min_election_tick(), settings.max_election_tick());
+        let min = settings.min_election_tick();
+        let max = settings.max_election_tick();
         self.election_timeout = ctx.random().between(min as u64, max as u64 - 1) as usize;
     }
 
     fn report_commit_index(&mut self, ctx: &mut Context<Self>) {
         let raft = &self.library.raft;
-        let (index, term) = (raft.raft_log.committed, raft.term);
+        let index = raft.raft_log.committed;
+        let term = raft.term;
         if index > std::mem::replace(&mut self.commit_index, index)
             && raft.state == StateRole::Leader
         {
@@ -600,6 +650,7 @@ impl Node {
             .reads
             .take_unconfirmed()
             .map(|read| (read.client, read.id));
+
         for (client, id) in proposals.chain(reads).collect::<Vec<_>>() {
             self.redirect(client, id, ctx);
         }
@@ -640,12 +691,15 @@ fn compute_digest(entry: &Entry) -> u64 {
 fn observe_entries(entries: &[Entry], committed: u64, ctx: &mut Context<Node>) {
     if ctx.has_monitors() {
         for entry in entries {
-            let (index, term, digest) = (entry.index, entry.term, compute_digest(entry));
+            let index = entry.index;
+            let term = entry.term;
+            let digest = compute_digest(entry);
             ctx.observe(LogEvent::Appended {
                 index,
                 term,
                 digest,
             });
+
             if entry.get_entry_type() == EntryType::EntryConfChangeV2 {
                 ctx.observe(LogEvent::Configured { index, committed });
             }

@@ -208,11 +208,13 @@ impl Config {
                     .parse()
                     .ok()
             };
+
             settings
                 .count(name)
                 .or_else(default)
                 .unwrap_or_else(|| panic!("`{name}` has no default"))
         };
+
         let has_lease = settings.text("reads").is_some_and(|reads| reads == "lease");
         let library = raft::Config {
             election_tick: count("election_tick") as usize,
@@ -228,6 +230,7 @@ impl Config {
             },
             ..raft::Config::default()
         };
+
         let transition = match (
             settings.text("membership").as_deref(),
             settings.bool("auto_leave"),
@@ -236,11 +239,13 @@ impl Config {
             (_, Some(false)) => ConfChangeTransition::Explicit,
             _ => ConfChangeTransition::Implicit,
         };
+
         let leader_removal = match settings.text("leader_removal").as_deref() {
             Some("step-down") => LeaderRemoval::StepDown,
             Some("stay") => LeaderRemoval::Stay,
             _ => LeaderRemoval::Transfer,
         };
+
         let priorities = settings.node_groups("priorities").unwrap_or_default();
         let skips_term_zero =
             !priorities.is_empty() && settings.bool("skip_term_zero").unwrap_or(true);
@@ -291,6 +296,7 @@ impl Config {
 pub fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
     /// The size of a vote request and its response.
     const VOTE_BYTES: u64 = 40;
+
     let config = Config::read(settings, around.nodes.unwrap_or(1));
     let (_, longest_timeout) = config.election_timeouts();
     if config.library.heartbeat_tick >= config.library.election_tick {
@@ -298,6 +304,7 @@ pub fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyP
             "`heartbeat_tick` must be less than `election_tick`, or followers start elections";
         return vec![KeyProblem::new("heartbeat_tick", message).conflicting_with("election_tick")];
     }
+
     if let Some(nodes) = around.nodes.filter(|nodes| config.voters > *nodes) {
         let message = format!(
             "`voters` is {}, but must be at most `nodes`, which is {nodes}",
@@ -305,17 +312,20 @@ pub fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyP
         );
         return vec![KeyProblem::new("voters", message).conflicting_with("nodes")];
     }
+
     let slow = around
         .min_round_trip(VOTE_BYTES)
         .filter(|trip| trip.total() >= longest_timeout);
     let Some(trip) = slow.filter(|_| config.voters > 1) else {
         return Vec::new();
     };
+
     let [vote, timeout] = [trip.total(), longest_timeout].map(format_exact_duration);
     let message = format!(
         "no leader can be elected: a vote takes at least {vote}, and a candidate waits less than \
          {timeout}"
     );
+
     vec![
         KeyProblem::new("election_tick", message)
             .conflicting_with(trip.find_key_with_longest_delay()),

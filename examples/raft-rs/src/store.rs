@@ -59,10 +59,12 @@ impl Hash for Record {
                 hard_state,
                 entries,
             } => {
-                hard_state
-                    .iter()
-                    .for_each(|hard_state| hash_encoded(hard_state, state));
-                entries.iter().for_each(|entry| hash_encoded(entry, state));
+                for hard_state in hard_state.iter() {
+                    hash_encoded(hard_state, state);
+                }
+                for entry in entries.iter() {
+                    hash_encoded(entry, state);
+                }
             }
         }
     }
@@ -136,7 +138,8 @@ impl LogStore {
     pub fn apply(&mut self, record: Record) {
         match record {
             Record::Snapshot { snapshot, base } => {
-                (self.snapshot, self.base) = (Some(snapshot), base);
+                self.snapshot = Some(snapshot);
+                self.base = base;
                 self.entries.clear();
             }
             Record::Append {
@@ -146,6 +149,7 @@ impl LogStore {
                 if let Some(hard_state) = hard_state {
                     self.hard_state = hard_state;
                 }
+
                 if let Some(first) = entries.first() {
                     let position = self
                         .position(first.index)
@@ -182,6 +186,7 @@ impl LogStore {
             machine,
             members,
         }));
+
         let base = index.saturating_sub(keep);
         if let Some(position) = self.position(base) {
             self.base = (base, self.entries[position].term);
@@ -270,8 +275,10 @@ impl Storage for LogStore {
         let latest = latest.ok_or(StorageError::SnapshotTemporarilyUnavailable)?;
         let mut snapshot = eraftpb::Snapshot::default();
         let metadata = snapshot.mut_metadata();
-        (metadata.index, metadata.term) = (latest.index, latest.term);
+        metadata.index = latest.index;
+        metadata.term = latest.term;
         metadata.set_conf_state(latest.members.clone());
+
         Ok(snapshot)
     }
 }

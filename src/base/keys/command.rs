@@ -96,6 +96,7 @@ mod tests {
             }
             .usage_text()
         };
+
         assert_eq!(usage(AdminArguments::None), "do");
         assert_eq!(usage(AdminArguments::UpTo(&["NODE"])), "do [NODE]");
         assert_eq!(usage(AdminArguments::UpTo(&["OUT", "BY"])), "do [OUT [BY]]");

@@ -339,19 +339,23 @@ macro_rules! concat_slices {
 
 #[doc(hidden)]
 pub const fn concatenate_slices<T: Copy, const N: usize>(slices: &[&[T]]) -> [T; N] {
-    let (mut slice, mut count) = (0, 0);
+    let mut slice = 0;
+    let mut count = 0;
     while slices[slice].is_empty() {
         slice += 1;
     }
+
     let mut all = [slices[slice][0]; N];
     while slice < slices.len() {
         let mut place = 0;
         while place < slices[slice].len() {
             all[count] = slices[slice][place];
-            (place, count) = (place + 1, count + 1);
+            place = place + 1;
+            count = count + 1;
         }
         slice += 1;
     }
+
     all
 }
 
@@ -438,7 +442,8 @@ mod tests {
 
     #[test]
     fn unset_keys_have_their_default_value() {
-        let (timeout, sync) = (SimDuration::from_ms(150), Latency::ZERO);
+        let timeout = SimDuration::from_ms(150);
+        let sync = Latency::ZERO;
         let mut expected = ExampleConfig {
             nodes: 5,
             voters: 5,
@@ -448,18 +453,19 @@ mod tests {
             sync,
             limit: None,
         };
+
         let mut settings = Settings::default();
         assert_eq!(ExampleConfig::read_config(&settings, 5), expected);
+
         for (key, value) in [("voters", 3), ("writes", 0), ("limit", 7)] {
             settings.insert_setting(key, SettingValue::Count(value));
         }
+
         settings.insert_setting("reads", SettingValue::Text("any-node".to_owned()));
-        (
-            expected.voters,
-            expected.mix.writes,
-            expected.limit,
-            expected.mode,
-        ) = (3, 0, Some(7), NodesServingReads::Any);
+        expected.voters = 3;
+        expected.mix.writes = 0;
+        expected.limit = Some(7);
+        expected.mode = NodesServingReads::Any;
         assert_eq!(ExampleConfig::read_config(&settings, 5), expected);
     }
 }

@@ -160,6 +160,7 @@ impl KeyKind {
                 format_duration_limit(max)
             )
         };
+
         Some(match self {
             KeyKind::Duration { min, max } => range(min, max),
             KeyKind::Count {

@@ -149,6 +149,7 @@ impl VariedValue {
                     .for_each(|(key, value)| value.store_value_in_settings(key, settings));
             }
         };
+
         settings.insert_setting(key, value);
     }
 }

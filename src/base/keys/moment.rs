@@ -36,7 +36,8 @@ pub struct MomentCondition {
 
 impl MomentCondition {
     pub fn new(moment: impl Into<String>) -> Self {
-        let (after, chance) = (Latency::ZERO, Probability::ALWAYS);
+        let after = Latency::ZERO;
+        let chance = Probability::ALWAYS;
         MomentCondition {
             moment: moment.into(),
             nth: None,

@@ -30,11 +30,13 @@ pub fn parse_duration(text: &str) -> Result<SimDuration, String> {
     if rest.is_empty() {
         return Err("a duration cannot be empty".to_owned());
     }
+
     let mut total_ns = 0u64;
     while !rest.is_empty() {
         if rest.starts_with('-') {
             return Err("a duration is never negative".to_owned());
         }
+
         let (number, behind) = split_prefix_while(rest, |c| c.is_ascii_digit() || c == '.');
         if !number.starts_with(|c: char| c.is_ascii_digit()) || number.ends_with('.') {
             return Err(format!(
@@ -42,21 +44,25 @@ pub fn parse_duration(text: &str) -> Result<SimDuration, String> {
                 quote_input(rest)
             ));
         }
+
         let (unit, behind) = split_prefix_while(behind.trim_start(), char::is_alphabetic);
         if unit.is_empty() {
             return Err(format!("{} has no unit: {UNIT_LIST}", quote_input(number)));
         }
+
         let Some((_, unit_ns)) = DURATION_UNITS.iter().find(|(name, _)| *name == unit) else {
             return Err(format!(
                 "there is no unit {}: {UNIT_LIST}",
                 quote_input(unit)
             ));
         };
+
         total_ns = total_ns
             .checked_add(convert_decimal_to_ns(number, *unit_ns)?)
             .ok_or(TOO_LONG)?;
         rest = behind.trim_start();
     }
+
     Ok(SimDuration::from_ns(total_ns))
 }
 
@@ -65,27 +71,32 @@ fn convert_decimal_to_ns(number: &str, unit_ns: u64) -> Result<u64, String> {
     if fraction.contains('.') {
         return Err(format!("{} is not a number", quote_input(number)));
     }
+
     let whole_ns = whole
         .parse::<u64>()
         .ok()
         .and_then(|whole| whole.checked_mul(unit_ns))
         .ok_or(TOO_LONG)?;
     let fraction = fraction.trim_end_matches('0');
+
     let too_fine = || {
         format!(
             "{} is shorter than a nanosecond, the shortest duration",
             quote_input(number)
         )
     };
+
     // A day has 2^16 · 3^3 · 5^11 ns, so a whole number of ns has at most 16 decimals in any unit.
     if fraction.len() > 16 {
         return Err(too_fine());
     }
+
     let scale = 10u128.pow(fraction.len() as u32);
     let fraction_ns = format!("0{fraction}").parse::<u128>().unwrap_or(0) * u128::from(unit_ns);
     if fraction_ns % scale != 0 {
         return Err(too_fine());
     }
+
     whole_ns
         .checked_add((fraction_ns / scale) as u64)
         .ok_or_else(|| TOO_LONG.to_owned())
@@ -174,6 +185,7 @@ fn format_moment_condition(f: &mut fmt::Formatter<'_>, condition: &MomentConditi
         since,
     } = condition;
     write!(f, "{{ moment = {moment:?}")?;
+
     if *since > SimTime::ZERO {
         write!(
             f,
@@ -181,11 +193,13 @@ fn format_moment_condition(f: &mut fmt::Formatter<'_>, condition: &MomentConditi
             SettingValue::Duration(since.since(SimTime::ZERO))
         )?;
     }
+
     nth.map_or(Ok(()), |nth| write!(f, ", nth = {nth}"))?;
     if *after != Latency::ZERO {
         f.write_str(", after = ")?;
         format_latency(f, after)?;
     }
+
     if *chance != Probability::ALWAYS {
         write!(f, ", chance = {:?}", chance.as_f64())?;
     }
@@ -240,11 +254,13 @@ pub fn shorten_text(text: impl fmt::Display) -> String {
             c.to_string()
         }
     };
+
     let more = if text.chars().nth(MAX_LENGTH).is_some() {
         "…"
     } else {
         ""
     };
+
     text.chars()
         .take(MAX_LENGTH)
         .map(escape)

@@ -85,15 +85,15 @@ impl HistoryOperations<'_> {
             .key
             .as_ref()
             .map_or(String::new(), |k| format!(" on key {}", k.to_short_text()));
+
         let value = match (find_read_value(operation), find_written_value(operation)) {
             (Some(Value::List(list)), None) => format!("of {} elements", list.len()),
             (Some(value), None) => value.to_short_text(),
             _ => operation.input.to_short_text(),
         };
-        let (process, event) = (
-            self.names.describe_process(operation.process),
-            self.names.locate_event(operation.invoked),
-        );
+
+        let process = self.names.describe_process(operation.process);
+        let event = self.names.locate_event(operation.invoked);
         format!(
             "{} {value}{key} by {process}, invoked in {event}",
             shorten_text(&operation.f)
@@ -123,14 +123,18 @@ impl<'o> KeyAccesses<'o> {
                 "this check needs registers, but the model is {model}"
             ));
         }
+
         if let Some(HistoryOperation { process, .. }) =
             operations.all.iter().find(|o| o.f == Function::Append)
         {
             let why = "appends to a value, but this check supports only reads, writes and cas";
             return Err(format!("process {process} {why}"));
         }
-        let (keys, versions, sessions, thin_air_reads) =
-            (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+
+        let keys = Vec::new();
+        let versions = Vec::new();
+        let sessions = Vec::new();
+        let thin_air_reads = Vec::new();
         let all = Vec::with_capacity(operations.all.len());
         let accesses = KeyAccesses {
             operations,
@@ -140,6 +144,7 @@ impl<'o> KeyAccesses<'o> {
             sessions,
             thin_air_reads,
         };
+
         let written = Vec::with_capacity(operations.all.len());
         let mut builder = RegisterAccessesBuilder {
             accesses,
@@ -149,6 +154,7 @@ impl<'o> KeyAccesses<'o> {
         };
         builder.collect_written_versions();
         builder.collect_reads_and_writes()?;
+
         Ok(builder.accesses)
     }
 
@@ -213,21 +219,25 @@ impl<'o> RegisterAccessesBuilder<'o> {
                 self.sources
                     .insert((key, initial), WriterOfValue::Version(version));
             }
+
             self.written.push((key, NONE));
             let Some(value) = find_written_value(operation) else {
                 continue;
             };
+
             if operation.outcome == Completion::Fail {
                 self.sources
                     .get_or_insert_with((key, value), || WriterOfValue::Failed(index));
                 continue;
             }
+
             let version = self.add_version(key, index);
             self.written[index as usize].1 = version;
             let value = self.canonicalize_value(value);
             let source = self
                 .sources
                 .get_or_insert_with((key, value), || WriterOfValue::Version(version));
+
             match *source {
                 WriterOfValue::Version(other) if other != version => {
                     *source =
@@ -250,6 +260,7 @@ impl<'o> RegisterAccessesBuilder<'o> {
             };
             is_read[*version as usize] = true;
         }
+
         let mut open_sessions = HashTable::new();
         for (index, operation) in (0..).zip(operations) {
             let (_, version) = self.written[index as usize];
@@ -260,9 +271,10 @@ impl<'o> RegisterAccessesBuilder<'o> {
                 self.accesses
                     .sessions
                     .extend((session == next).then(Vec::new));
+
                 match sources[index as usize] {
                     Some(WriterOfValue::Version(version)) => {
-                        self.add_access(index, session, version, true)
+                        self.add_access(index, session, version, true);
                     }
                     Some(WriterOfValue::Failed(failed_write)) => {
                         self.accesses.thin_air_reads.push(ThinAirRead {
@@ -272,14 +284,17 @@ impl<'o> RegisterAccessesBuilder<'o> {
                     }
                     Some(WriterOfValue::Several(..)) | None => {}
                 }
+
                 if version != NONE {
                     self.add_access(index, session, version, false);
                 }
             }
+
             if operation.outcome == Completion::Info {
                 open_sessions.remove(&operation.process);
             }
         }
+
         Ok(())
     }
 
@@ -290,12 +305,14 @@ impl<'o> RegisterAccessesBuilder<'o> {
         let Some(value) = find_read_value(operation).filter(is_known) else {
             return Ok(None);
         };
+
         let source = self
             .sources
             .get(&(self.written[index].0, self.canonicalize_value(value)));
         let Some(&WriterOfValue::Several(first, second)) = source else {
             return Ok(Some(source.copied().unwrap_or(WriterOfValue::Failed(NONE))));
         };
+
         let [first, second] = [first, second].map(|write| {
             let write = self.accesses.operations.all.get(write as usize);
             write.map_or("the beginning".to_owned(), |write| {
@@ -306,6 +323,7 @@ impl<'o> RegisterAccessesBuilder<'o> {
             .key
             .as_ref()
             .map_or(String::new(), |key| format!(" of key {key}"));
+
         Err(format!(
             "the value {value}{key} is read, and both {first} and {second} wrote it: the weaker \
              levels need values that are written once"
@@ -329,7 +347,8 @@ impl<'o> RegisterAccessesBuilder<'o> {
             ..
         } = &mut self.accesses;
         let Version { key, write, .. } = &mut versions[version as usize];
-        let (access, session_accesses) = (all.len() as u32, &mut sessions[session as usize]);
+        let access = all.len() as u32;
+        let session_accesses = &mut sessions[session as usize];
         let position = session_accesses.len() as u32;
         all.push(KeyAccess {
             operation,
@@ -408,14 +427,16 @@ pub(super) struct TimedRead {
 impl Timelines {
     pub(super) fn new(accesses: &KeyAccesses<'_>) -> Self {
         let mut each: Vec<Timeline> = accesses.keys.iter().map(|_| Timeline::default()).collect();
+
         // Maps each version to its index in `Timeline::versions`.
         let mut places = vec![NONE; accesses.versions.len()];
         for (number, version) in (0..).zip(&accesses.versions) {
             if !version.is_initial_version() && version.write == NONE {
                 continue;
             }
-            let (operation, invoked) =
-                (version.operation, accesses.find_invocation_of_write(number));
+
+            let operation = version.operation;
+            let invoked = accesses.find_invocation_of_write(number);
             let write = accesses
                 .operations
                 .all
@@ -427,7 +448,9 @@ impl Timelines {
             } else {
                 acknowledged
             };
-            let (first_read, last_read) = (NEVER, 0);
+
+            let first_read = NEVER;
+            let last_read = 0;
             let timed = TimedVersion {
                 operation,
                 invoked,
@@ -436,10 +459,12 @@ impl Timelines {
                 first_read,
                 last_read,
             };
+
             let versions = &mut each[version.key as usize].versions;
             places[number as usize] = versions.len() as u32;
             versions.push(timed);
         }
+
         let mut future_reads = Vec::new();
         for &KeyAccess {
             operation,
@@ -449,13 +474,16 @@ impl Timelines {
         } in accesses.all.iter().filter(|one| one.is_read)
         {
             let read = &accesses.operations[operation];
-            let (invoked, returned) = (find_invocation_time(read), find_completion_time(read));
-            let (register, version) = (&mut each[key as usize], places[version as usize]);
+            let invoked = find_invocation_time(read);
+            let returned = find_completion_time(read);
+            let register = &mut each[key as usize];
+            let version = places[version as usize];
             let timed_version = &mut register.versions[version as usize];
             if returned < timed_version.invoked {
                 future_reads.push(operation);
                 continue;
             }
+
             timed_version.confirmed = timed_version.confirmed.min(returned);
             timed_version.first_read = timed_version.first_read.min(invoked);
             timed_version.last_read = timed_version.last_read.max(invoked);
@@ -466,6 +494,7 @@ impl Timelines {
                 returned,
             });
         }
+
         Timelines { each, future_reads }
     }
 }
@@ -478,10 +507,8 @@ mod tests {
     fn format_accesses(text: &str) -> String {
         parse_and_check_accesses(text, |accesses| {
             let access = |access: &KeyAccess| {
-                let (kind, value) = (
-                    if access.is_read { 'r' } else { 'w' },
-                    accesses.written_value(access.version),
-                );
+                let kind = if access.is_read { 'r' } else { 'w' };
+                let value = accesses.written_value(access.version);
                 let value = value.map_or("nil".to_owned(), ToString::to_string);
                 format!(
                     "{}{kind}{}{value}",
@@ -489,6 +516,7 @@ mod tests {
                     accesses.keys[access.key as usize].unwrap()
                 )
             };
+
             let mut all: Vec<String> = accesses.all.iter().map(access).collect();
             all.extend(accesses.thin_air_reads.iter().map(|read| {
                 format!(
@@ -501,6 +529,7 @@ mod tests {
                     }
                 )
             }));
+
             all.join(" ").replace('"', "")
         })
     }
@@ -537,6 +566,7 @@ mod tests {
             "0wx1 1rx1",
             "one of the two writes failed"
         );
+
         let operations = parse_history("0: wx1 | 1: wx1 | 2: rx1")
             .operations()
             .unwrap();
@@ -581,6 +611,7 @@ mod tests {
                 let value = value.map_or("initial".to_owned(), ToString::to_string);
                 format!("{value}:{}-{}", version.invoked, version.confirmed)
             };
+
             let mut all: Vec<String> = register.versions.iter().map(version).collect();
             all.extend(
                 register
@@ -594,6 +625,7 @@ mod tests {
                     .iter()
                     .map(|read| format!("future {read}")),
             );
+
             all.join(" ")
         })
     }

@@ -36,17 +36,21 @@ pub(super) fn check_causal_memory(
 ) -> LevelResult {
     let shared = list_edges_of_all_sessions(accesses, order);
     let mut batches = ReadDependencies::new(accesses, order);
-    let (mut edges, mut stale_initial_reads) = (Vec::new(), Vec::new());
+    let mut edges = Vec::new();
+    let mut stale_initial_reads = Vec::new();
     let mut explained: Vec<(u32, LastWriteConstraints)> = Vec::new();
+
     for session in
         (0..accesses.sessions.len() as u32).filter(|&session| !is_consistent[session as usize])
     {
         if !may_continue() {
             return LevelResult::new_unknown(Level::Causal, "the time limit expired");
         }
+
         let reads = batches.find_dependencies_of_reads(session);
         batches.derive_write_order(&reads);
         stale_initial_reads.extend(batches.find_stale_reads_of_initial_values(&reads));
+
         let last_writes = batches.find_last_writes(&reads);
         batches.clear_dependencies();
         let contradictions = last_writes.find_cycle_closing_edges(accesses, &shared);
@@ -55,6 +59,7 @@ pub(super) fn check_causal_memory(
         }
         edges.extend(contradictions);
     }
+
     let contradictions = OrderConstraints {
         edges,
         stale_initial_reads,
@@ -98,10 +103,8 @@ struct ReadDependencies<'a> {
 
 impl<'a> ReadDependencies<'a> {
     fn new(accesses: &'a KeyAccesses<'a>, order: &'a CausalOrder) -> Self {
-        let (batch, writes) = (
-            vec![NONE; accesses.all.len()],
-            vec![Vec::new(); accesses.keys.len()],
-        );
+        let batch = vec![NONE; accesses.all.len()];
+        let writes = vec![Vec::new(); accesses.keys.len()];
         ReadDependencies {
             accesses,
             order,
@@ -122,6 +125,7 @@ impl<'a> ReadDependencies<'a> {
             let place =
                 |access: &KeyAccess| (access.session != session, access.session, access.position);
             placed.sort_unstable_by_key(|&(number, _)| place(&accesses[number]));
+
             for (number, _) in placed {
                 self.placed_accesses.push(number);
                 if !accesses[number].is_read {
@@ -129,13 +133,15 @@ impl<'a> ReadDependencies<'a> {
                 }
             }
         }
+
         reads
     }
 
     /// Returns the previous access of the session and, for a read, the write of the returned value.
     /// If a read is on a causal cycle, the result may omit the write of the returned value.
     fn list_direct_causes(&self, number: u32) -> impl Iterator<Item = u32> + use<> {
-        let (access, write) = (self.accesses[number], self.accesses.find_write(number));
+        let access = self.accesses[number];
+        let write = self.accesses.find_write(number);
         let earlier = &self.accesses.sessions[access.session as usize][..access.position as usize];
         let rank = |access: u32| self.order.rank[access as usize];
         let is_cause =
@@ -156,6 +162,7 @@ impl<'a> ReadDependencies<'a> {
                 accesses.extend(self.list_direct_causes(access));
             }
         }
+
         moved
     }
 
@@ -167,10 +174,13 @@ impl<'a> ReadDependencies<'a> {
         {
             return;
         }
+
         let place = |&write: &u32| (self.accesses[write].key, self.batch[write as usize], write);
         let mut places: BTreeSet<(u32, u32, u32)> =
             self.writes.iter().flatten().map(place).collect();
-        let (mut moved_keys, mut has_moved) = (BTreeSet::new(), true);
+        let mut moved_keys = BTreeSet::new();
+        let mut has_moved = true;
+
         while mem::take(&mut has_moved) {
             for (batch, &read) in (0..reads.len() as u32).zip(reads).rev() {
                 if let Some((key, earliest)) = self.find_first_read_depending_on_write(read)
@@ -191,6 +201,7 @@ impl<'a> ReadDependencies<'a> {
                 }
             }
         }
+
         for key in moved_keys {
             self.writes[key as usize].sort_by_key(|&write| self.batch[write as usize]);
         }
@@ -232,15 +243,18 @@ impl<'a> ReadDependencies<'a> {
     /// write.
     fn find_last_writes(&self, reads: &[u32]) -> LastWriteConstraints {
         let mut last_writes = LastWriteConstraints::default();
-        let (mut known, mut group_numbers) = (HashTable::new(), HashTable::new());
+        let mut known = HashTable::new();
+        let mut group_numbers = HashTable::new();
         for &read in reads {
             let Some((key, batch)) = self.find_first_read_depending_on_write(read) else {
                 continue;
             };
+
             let write = self.accesses.find_write(read);
             if known.insert(write, ()).is_some() {
                 continue;
             }
+
             let group = *group_numbers.get_or_insert_with((key, batch), || {
                 let writes = &self.writes[key as usize];
                 let begin = writes.partition_point(|&other| self.batch[other as usize] < batch);
@@ -251,12 +265,14 @@ impl<'a> ReadDependencies<'a> {
                 last_writes.groups.push(writes[begin..end].to_vec());
                 last_writes.groups.len() as u32 - 1
             });
+
             if group != NONE {
                 last_writes
                     .all
                     .push(LastWriteConstraint { group, write, read });
             }
         }
+
         last_writes
     }
 
@@ -307,10 +323,10 @@ impl LastWriteConstraints {
         // For a group of `n` writes, `2n` edges to and from one write are enough to find all
         // cycles.
         let mut first = vec![NONE; self.groups.len()];
-        self.all
-            .iter()
-            .rev()
-            .for_each(|last| first[last.group as usize] = last.write);
+        for last in self.all.iter().rev() {
+            first[last.group as usize] = last.write;
+        }
+
         let to_first = self.groups.iter().zip(&first);
         let to_first =
             to_first.flat_map(|(writes, &first)| writes.iter().map(move |&write| (write, first)));
@@ -324,6 +340,7 @@ impl LastWriteConstraints {
         };
 
         let rank = |access: u32| shared.rank[access as usize];
+
         // For each group, `latest` contains the last write in each strongly connected component.
         let mut latest: HashTable<(u32, u32), u32> = HashTable::new();
         for (group, writes) in (0..).zip(&self.groups) {
@@ -339,11 +356,13 @@ impl LastWriteConstraints {
                 };
             }
         }
+
         let mut edges = Vec::new();
         for last in &self.all {
             let Some(own) = component(last.write) else {
                 continue;
             };
+
             let contradicts =
                 |w: &&u32| rank(**w) > rank(last.write) && component(**w) == Some(own);
             let Some(latest) = latest.get(&(last.group, own)).filter(contradicts) else {
@@ -353,6 +372,7 @@ impl LastWriteConstraints {
                 edges.push(last.create_edge_to_last_write(accesses, *latest));
                 continue;
             }
+
             let others = self.groups[last.group as usize].iter().filter(contradicts);
             edges.extend(
                 others
@@ -360,6 +380,7 @@ impl LastWriteConstraints {
                     .map(|&other| last.create_edge_to_last_write(accesses, other)),
             );
         }
+
         edges
     }
 
@@ -375,10 +396,12 @@ impl LastWriteConstraints {
                 group_of.insert(write, group);
             }
         }
+
         let mut last_writes = vec![Vec::new(); self.groups.len()];
-        self.all
-            .iter()
-            .for_each(|last| last_writes[last.group as usize].push(*last));
+        for last in &self.all {
+            last_writes[last.group as usize].push(*last);
+        }
+
         find_shortest_path(edge.to, edge.from, |node| {
             // The search follows the edges of each group only once.
             let own = group_of
@@ -391,6 +414,7 @@ impl LastWriteConstraints {
             let own = own.map(move |last| last.create_edge_to_last_write(accesses, node));
             let rank = shared.rank[node as usize];
             let shared = shared.list_outgoing_edges(rank, rank).iter().copied();
+
             shared.chain(own).map(|edge| (edge.to, edge))
         })
     }
@@ -407,10 +431,15 @@ mod tests {
 
     fn generate_history_text(g: &mut Gen) -> String {
         let mut below = |limit: usize| usize::arbitrary(g) % limit;
-        let (sessions, count, old) = (2 + below(3), 5 + below(35), 2 + below(8));
-        let (mut written, mut accesses) = ([0_usize; 2], Vec::new());
+        let sessions = 2 + below(3);
+        let count = 5 + below(35);
+        let old = 2 + below(8);
+        let mut written = [0_usize; 2];
+        let mut accesses = Vec::new();
+
         for _ in 0..count {
-            let (session, key) = (below(sessions), below(2));
+            let session = below(sessions);
+            let key = below(2);
             if below(2) == 0 {
                 written[key] += 1;
                 accesses.push(format!("{session}: w{}{}", ["x", "y"][key], written[key]));
@@ -426,9 +455,11 @@ mod tests {
                 } else {
                     version.to_string()
                 };
+
                 accesses.push(format!("{session}: r{}{value}", ["x", "y"][key]));
             }
         }
+
         accesses.join(" | ")
     }
 
@@ -440,6 +471,7 @@ mod tests {
                 let Some((key, _)) = batches.find_first_read_depending_on_write(read) else {
                     continue;
                 };
+
                 for other in batches.writes[key as usize].clone() {
                     if batches.batch[other as usize] <= batch {
                         let (_, earliest) =
@@ -483,20 +515,24 @@ mod tests {
                     slow.find_dependencies_of_reads(session);
                     derive_write_order_by_brute_force(&mut slow, &reads);
                     assert_eq!(batches.batch, slow.batch, "{text}");
+
                     let last_writes = batches.find_last_writes(&reads);
                     batches.clear_dependencies();
                     slow.clear_dependencies();
+
                     let edges = list_edges_to_last_writes(&last_writes, accesses);
                     let found = last_writes.find_cycle_closing_edges(accesses, &shared);
                     let expected = shared.find_cycle_closing_edges(&edges);
                     let first =
                         |edges: &[Edge]| edges.iter().take(EXAMPLES).copied().collect::<Vec<_>>();
                     assert_eq!(first(&found), first(&expected), "{text}");
+
                     let reads = |edges: &[Edge]| {
                         let mut reads: Vec<u32> = edges.iter().map(|edge| edge.proof).collect();
                         reads.dedup();
                         reads
                     };
+
                     assert_eq!(reads(&found), reads(&expected), "{text}");
                     for edge in first(&found) {
                         let path = last_writes.find_cycle(accesses, &shared, edge);
@@ -506,24 +542,25 @@ mod tests {
                             "{text}"
                         );
                     }
+
                     violations += u32::from(!found.is_empty());
                 }
             });
         }
+
         assert!(violations > 500, "{violations} violations");
     }
 
     #[test]
     fn sessions_with_a_witness_are_causally_consistent() {
         let mut g = Gen::from_size_and_seed(100, 2);
-        let (mut explained, mut others) = (0, 0);
+        let mut explained = 0;
+        let mut others = 0;
         for _ in 0..4_000 {
             let text = generate_history_text(&mut g);
             parse_and_check_accesses(&text, |accesses| {
-                let (order, witness) = (
-                    CausalOrder::new(accesses),
-                    WitnessSearchResult::new(accesses),
-                );
+                let order = CausalOrder::new(accesses);
+                let witness = WitnessSearchResult::new(accesses);
                 let some =
                     check_causal_memory(accesses, &order, &witness.explained_sessions, &|| true);
                 let none = vec![false; accesses.sessions.len()];
@@ -536,6 +573,7 @@ mod tests {
                 others += witness.explained_sessions.iter().filter(|&&is| !is).count();
             });
         }
+
         assert!(
             explained > 1_000 && others > 1_000,
             "{explained} explained, {others} not"

@@ -52,6 +52,7 @@ impl<'o> WeakLevelChecker<'o> {
                     .all
                     .first()
                     .ok_or("the history has no operations")?;
+
                 let witness = WitnessSearchResult::new(&accesses);
                 Ok(PreparedHistory {
                     accesses,
@@ -79,6 +80,7 @@ impl<'o> WeakLevelChecker<'o> {
             .0
             .as_ref()
             .is_ok_and(|prepared| prepared.accesses.sessions.len() > MANY_SESSIONS);
+
         if has_many {
             [Causal, CausalConvergent]
         } else {
@@ -111,14 +113,17 @@ impl<'o> WeakLevelChecker<'o> {
             Ok(prepared) => prepared,
             Err(why) => return unknown(why),
         };
+
         if witness.explains_all {
             return LevelResult::new_valid(level);
         }
+
         let (own, order) = details.get_or_init(|| {
             let order = CausalOrder::new(accesses);
             (SessionConstraints::new(accesses, &order), order)
         });
         let explained = &witness.explained_sessions;
+
         match level {
             Level::Causal => causal::check_causal_memory(accesses, order, explained, may_continue),
             _ => SessionGuaranteeChecker {
@@ -144,8 +149,10 @@ impl WitnessSearchResult {
         let order = WriteOrder::new(accesses);
         let mut explained = vec![true; accesses.sessions.len()];
         let mut position = vec![0; accesses.sessions.len()];
-        let (mut respects_causality, mut has_atomic_swaps) = (true, true);
+        let mut respects_causality = true;
+        let mut has_atomic_swaps = true;
         let mut previous: Option<&KeyAccess> = None;
+
         for access in &accesses.all {
             let position = &mut position[access.session as usize];
             let rank = order.rank[access.version as usize];
@@ -160,11 +167,14 @@ impl WitnessSearchResult {
                 let read = previous.filter(|previous| previous.operation == access.operation);
                 has_atomic_swaps &= order.is_cas_legal(accesses, access, read);
             }
+
             previous = Some(access);
         }
-        explained
-            .iter_mut()
-            .for_each(|explained| *explained &= respects_causality);
+
+        for explained in explained.iter_mut() {
+            *explained &= respects_causality;
+        }
+
         let has_legal_reads = accesses.thin_air_reads.is_empty() && !explained.contains(&false);
         let explains_all = has_atomic_swaps && has_legal_reads;
         WitnessSearchResult {
@@ -187,6 +197,7 @@ impl WriteOrder {
         let versions = &accesses.versions;
         let first_completion = find_first_completion_per_version(accesses);
         let last_invocation = find_last_access_to_each_version(accesses, &first_completion);
+
         // The order omits a write without a response, unless a client read the written value.
         let happened = |version: &u32| first_completion[*version as usize] != NEVER;
         let mut all: Vec<u32> = (0..versions.len() as u32).filter(happened).collect();
@@ -194,8 +205,10 @@ impl WriteOrder {
             |version: u32| first_completion[version as usize] + last_invocation[version as usize];
         all.sort_by_cached_key(|&version| (versions[version as usize].key, sum(version), version));
 
-        let (mut next, mut previous) = (vec![NONE; versions.len()], vec![NONE; versions.len()]);
+        let mut next = vec![NONE; versions.len()];
+        let mut previous = vec![NONE; versions.len()];
         let mut effect = vec![0; versions.len()];
+
         // `deadline` is the first completion of an access to the version or to a newer version.
         let mut deadline = first_completion;
         for of_key in all.chunk_by(|a, b| versions[*a as usize].key == versions[*b as usize].key) {
@@ -203,7 +216,9 @@ impl WriteOrder {
                 deadline[pair[0] as usize] =
                     deadline[pair[0] as usize].min(deadline[pair[1] as usize]);
             }
-            let (mut last_write, mut last_read) = (0, 0);
+
+            let mut last_write = 0;
+            let mut last_read = 0;
             for pair in of_key.windows(2) {
                 let [version, following] = [pair[0], pair[1]];
                 next[version as usize] = following;
@@ -214,12 +229,17 @@ impl WriteOrder {
                     last_read.min(deadline[following as usize]).max(last_write);
             }
         }
+
         all.sort_by_cached_key(|&version| effect[version as usize]);
         let mut rank = vec![0; versions.len()];
         let written = (1..)
             .zip(&all)
             .filter(|(_, v)| !versions[**v as usize].is_initial_version());
-        written.for_each(|(position, &version)| rank[version as usize] = position);
+
+        for (position, &version) in written {
+            rank[version as usize] = position;
+        }
+
         WriteOrder {
             rank,
             next,
@@ -251,6 +271,7 @@ fn find_first_completion_per_version(accesses: &KeyAccesses<'_>) -> Vec<EventTim
         .iter()
         .map(|v| if v.is_initial_version() { 0 } else { NEVER });
     let mut first: Vec<EventTime> = initial.collect();
+
     for access in &accesses.all {
         let operation = &accesses.operations[access.operation];
         if operation.outcome == Completion::Ok {
@@ -258,6 +279,7 @@ fn find_first_completion_per_version(accesses: &KeyAccesses<'_>) -> Vec<EventTim
             *first = find_completion_time(operation).min(*first);
         }
     }
+
     first
 }
 
@@ -272,7 +294,9 @@ fn find_last_access_to_each_version(
         .map(|&v| accesses.find_invocation_of_write(v))
         .collect();
     versions.sort_by_cached_key(|&version| completions[version as usize]);
+
     let mut seen = versions.into_iter().peekable();
+
     // For each key, `newest` is the latest time at which a confirmed write was invoked.
     let mut newest = vec![0; accesses.keys.len()];
     for read in accesses.all.iter().filter(|access| access.is_read) {
@@ -286,6 +310,7 @@ fn find_last_access_to_each_version(
             last[version] = last[version].max(now);
         }
     }
+
     last
 }
 
@@ -302,7 +327,10 @@ mod tests {
         let mut below = |limit: usize| usize::arbitrary(g) % limit;
         let clients = 2 + below(4);
         let mut open: Vec<Option<(Event, bool)>> = vec![None; clients];
-        let (mut registers, mut events, mut invoked) = ([0_i64; 3], Vec::new(), 0);
+        let mut registers = [0_i64; 3];
+        let mut events = Vec::new();
+        let mut invoked = 0;
+
         while invoked < operations || open.iter().any(Option::is_some) {
             let client = below(clients);
             match &mut open[client] {
@@ -312,7 +340,8 @@ mod tests {
                         0 => (Function::Write, Value::Int(invoked as i64)),
                         _ => (Function::Read, Value::Nil),
                     };
-                    let (process, key) = (client as u64, Some(Value::Int(below(3) as i64)));
+                    let process = client as u64;
+                    let key = Some(Value::Int(below(3) as i64));
                     let event = Event {
                         process,
                         kind: Kind::Invoke,
@@ -321,6 +350,7 @@ mod tests {
                         value,
                         time: None,
                     };
+
                     events.push(event.clone());
                     open[client] = Some((
                         Event {
@@ -336,6 +366,7 @@ mod tests {
                     let Some(Value::Int(key)) = event.key else {
                         unreachable!()
                     };
+
                     let register = &mut registers[key as usize];
                     match event.value {
                         Value::Int(value) => *register = value,
@@ -349,6 +380,7 @@ mod tests {
                 }
             }
         }
+
         History::new(events)
     }
 
@@ -363,12 +395,14 @@ mod tests {
         let has_witness = WeakLevelChecker::new(&case, specification)
             .prove_sequential_consistency()
             .is_some();
+
         if has_witness {
             let found = SequentialConsistencyCheck::new(&case)
                 .run(&mut Budget::UNLIMITED.clone())
                 .unwrap();
             assert_eq!(found.verdict, Verdict::Valid, "{small:?}");
         }
+
         (
             has_witness,
             judge(&case, &mut Budget::UNLIMITED.clone()).verdict == Verdict::Valid,
@@ -390,6 +424,7 @@ mod tests {
             assert!(has_witness || has_errors, "{small:?}");
             only_sequential += u32::from(has_witness && !is_linearizable);
         }
+
         assert!(
             only_sequential > 20,
             "{only_sequential} are only sequential"
@@ -400,12 +435,11 @@ mod tests {
     #[test]
     fn linearizable_register_histories_have_a_witness() {
         let mut g = Gen::from_size_and_seed(100, 1);
-        let (mut linearizable, mut only_sequential) = (0, 0);
+        let mut linearizable = 0;
+        let mut only_sequential = 0;
         for round in 0..8_000 {
-            let (model, noise) = (
-                [ModelName::Register, ModelName::CasRegister][round % 2],
-                [0, 12][round / 2 % 2],
-            );
+            let model = [ModelName::Register, ModelName::CasRegister][round % 2];
+            let noise = [0, 12][round / 2 % 2];
             let small = HistoryGenerator {
                 model,
                 operations: 14,
@@ -415,12 +449,14 @@ mod tests {
             .generate_history(&mut g);
             let (has_witness, is_linearizable) = find_witness_and_check_linearizability(&small);
             only_sequential += u32::from(has_witness && !is_linearizable);
+
             let is_empty = small.history.operations().unwrap().is_empty();
             if is_linearizable && model == ModelName::Register && !is_empty {
                 assert!(has_witness, "{small:?}");
                 linearizable += 1;
             }
         }
+
         let seen = format!("{linearizable} linearizable, {only_sequential} only sequential");
         assert!(linearizable > 1_000 && only_sequential > 20, "{seen}");
     }

@@ -92,15 +92,16 @@ impl DurabilityCheck<'_> {
             ModelName::Counter => check_counters(operations, model, &mut check.found),
             _ => check.check_durability_of_registers(&KeyAccesses::new(operations, model)?),
         }
+
         Ok(check.into_result())
     }
 
     fn check_durability_of_registers(&mut self, accesses: &KeyAccesses<'_>) {
         let registers = Timelines::new(accesses);
-        registers
-            .each
-            .iter()
-            .for_each(|register| self.check_durability_of_register(register));
+        for register in &registers.each {
+            self.check_durability_of_register(register);
+        }
+
         for read in &accesses.thin_air_reads {
             if read.failed_write == NONE {
                 self.found.unexpected.push(read.operation as usize);
@@ -108,6 +109,7 @@ impl DurabilityCheck<'_> {
                 self.report_dirty_read(read.failed_write, read.operation);
             }
         }
+
         self.found
             .unexpected
             .extend(registers.future_reads.iter().map(|&read| read as usize));
@@ -120,14 +122,17 @@ impl DurabilityCheck<'_> {
                 .iter()
                 .filter(|version| version.acknowledged != NEVER)
         };
+
         self.found.acknowledged += acknowledged().count() as u64;
         self.found.reads += register.reads.len() as u64;
+
         let Some(last) = register.reads.last() else {
             self.found
                 .unread
                 .extend(acknowledged().map(|version| version.operation as usize));
             return;
         };
+
         let last_reads = register
             .reads
             .iter()
@@ -138,6 +143,7 @@ impl DurabilityCheck<'_> {
             .expect("`last` returns a version");
         let is_rolled_back =
             |v: &TimedVersion| v.invoked > survivor.confirmed && v.confirmed < last.invoked;
+
         for version in acknowledged() {
             if version.acknowledged > last.invoked {
                 self.found
@@ -151,6 +157,7 @@ impl DurabilityCheck<'_> {
                 );
             }
         }
+
         let is_dirty =
             |read: &&TimedRead| is_rolled_back(&register.versions[read.version as usize]);
         for read in register.reads.iter().filter(is_dirty) {
@@ -162,6 +169,7 @@ impl DurabilityCheck<'_> {
                 )
             });
         }
+
         self.report_recovered_writes(register);
     }
 
@@ -172,6 +180,7 @@ impl DurabilityCheck<'_> {
             {
                 continue;
             }
+
             self.found.recovered.push(version.operation as usize);
             let given_up = find_completion_time(&self.operations[version.operation]);
             let seen = version.confirmed.max(given_up);
@@ -179,6 +188,7 @@ impl DurabilityCheck<'_> {
                 (given_up, version.first_read, false),
                 (seen, version.last_read, true),
             ];
+
             for (after, before, was_seen) in spans
                 .into_iter()
                 .filter(|(after, before, _)| after < before)
@@ -191,12 +201,14 @@ impl DurabilityCheck<'_> {
                 });
             }
         }
+
         for (query, read) in find_stale_reads(register, queries) {
             let write = register.versions[query.version as usize].operation;
             if !query.was_seen {
                 self.found.late.push(write as usize);
                 continue;
             }
+
             self.found.resurrected.push(write as usize);
             let read = register.reads[read as usize].operation;
             self.add_violation_example(self.found.resurrected.len(), [write, read], |[w, r]| {
@@ -260,12 +272,14 @@ impl DurabilityCheck<'_> {
                 },
             );
         }
+
         let reads = list_reads_of_set(operations)?;
         let adds = || {
             (0..)
                 .zip(operations.all)
                 .filter(|(_, operation)| operation.f != Function::Read)
         };
+
         for (index, add) in adds() {
             let element = elements.get_or_insert_with(&add.input, SetElement::default);
             if add.outcome == Completion::Fail {
@@ -276,20 +290,24 @@ impl DurabilityCheck<'_> {
             element.is_acknowledged |= add.outcome == Completion::Ok;
             self.found.acknowledged += u64::from(add.outcome == Completion::Ok);
         }
+
         self.found.reads = reads.len() as u64;
         for element in reads.last().iter().flat_map(|(_, elements)| *elements) {
             elements
                 .get_or_insert_with(element, SetElement::default)
                 .is_in_last_read = true;
         }
+
         let last = reads.last().map(|(read, _)| *read);
-        reads
-            .into_iter()
-            .for_each(|read| self.check_read_of_set(read, last, &mut elements));
+        for read in reads {
+            self.check_read_of_set(read, last, &mut elements);
+        }
+
         for (index, add) in adds() {
             let Some(element) = elements.get(&&add.input) else {
                 continue;
             };
+
             match add.outcome {
                 Completion::Ok if !element.is_in_last_read => match last {
                     Some(last)
@@ -308,6 +326,7 @@ impl DurabilityCheck<'_> {
                 _ => {}
             }
         }
+
         Ok(())
     }
 
@@ -320,7 +339,8 @@ impl DurabilityCheck<'_> {
         let returned = find_completion_time(&self.operations[read]);
         // A read that overlaps the last read does not prove a rollback.
         let later = last.filter(|&last| returned < find_invocation_time(&self.operations[last]));
-        let (mut rolled_back, mut is_unexpected) = (None, false);
+        let mut rolled_back = None;
+        let mut is_unexpected = false;
         for value in result {
             let element = elements.get_or_insert_with(value, SetElement::default);
             match (element.added, element.failed_add) {
@@ -334,9 +354,11 @@ impl DurabilityCheck<'_> {
                 _ => is_unexpected = true,
             }
         }
+
         self.found
             .unexpected
             .extend(is_unexpected.then_some(read as usize));
+
         if let Some((element, later)) = rolled_back {
             self.found.dirty.push(read as usize);
             self.add_violation_example(self.found.dirty.len(), [read, later], |[read, later]| {
@@ -361,6 +383,7 @@ impl DurabilityCheck<'_> {
                 operations: vec![read],
             });
         }
+
         let reads = found.reads;
         let Durability {
             lost,
@@ -376,6 +399,7 @@ impl DurabilityCheck<'_> {
         let is_valid = [&*lost, failed_seen, dirty, unexpected]
             .iter()
             .all(|list| list.is_empty());
+
         let (verdict, note) = match reads {
             _ if !lost.is_empty() => (
                 Verdict::Invalid,
@@ -385,6 +409,7 @@ impl DurabilityCheck<'_> {
             0 => (Verdict::Unknown, Some("no later read covers the writes")),
             _ => (Verdict::Valid, None),
         };
+
         for list in [
             lost,
             unread,
@@ -398,6 +423,7 @@ impl DurabilityCheck<'_> {
             list.sort_unstable();
             list.dedup();
         }
+
         Durability {
             verdict,
             note: note.map(str::to_owned),
@@ -424,6 +450,7 @@ fn find_stale_reads(
     if queries.is_empty() {
         return Vec::new();
     }
+
     queries.sort_by_key(|query| (query.before, query.version, query.was_seen));
     let reads = &register.reads;
     let mut by_return: Vec<_> = (0..)
@@ -431,6 +458,7 @@ fn find_stale_reads(
         .map(|(place, read)| (read.returned, place))
         .collect();
     by_return.sort_unstable();
+
     let mut returned = by_return.into_iter().peekable();
     let mut oldest = FenwickTree::new(reads.len(), (NEVER, NONE), Ord::min);
     let mut answers = Vec::new();
@@ -442,12 +470,14 @@ fn find_stale_reads(
                 (register.versions[version as usize].confirmed, place),
             );
         }
+
         let (confirmed, read) =
             oldest.aggregate_suffix(reads.partition_point(|r| r.invoked <= query.after));
         if confirmed < register.versions[query.version as usize].invoked {
             answers.push((query, read));
         }
     }
+
     answers
 }
 

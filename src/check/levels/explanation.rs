@@ -34,6 +34,7 @@ impl KeyAccesses<'_> {
         if violations == 0 {
             return LevelResult::new_valid(level);
         }
+
         let thin_air = self
             .thin_air_reads
             .iter()
@@ -44,6 +45,7 @@ impl KeyAccesses<'_> {
         let cyclic = cyclic_reads
             .iter()
             .map(|&read| self.explain_causal_cycle(read));
+
         let cycles = edges
             .iter()
             .map(|edge| self.explain_ordering_cycle(edge, &find_return_path(edge)));
@@ -53,11 +55,13 @@ impl KeyAccesses<'_> {
             .chain(cycles)
             .take(EXAMPLES)
             .collect();
+
         LevelResult::new_invalid(level, violations as u64, examples)
     }
 
     fn explain_thin_air_read(&self, read: &ThinAirRead) -> LevelViolation {
-        let (operations, names) = (self.operations, self.operations.names);
+        let operations = self.operations;
+        let names = self.operations.names;
         let operation = &operations[read.operation];
         let value = find_read_value(operation).map_or("nil".to_owned(), Value::to_short_text);
         let key = operation
@@ -75,6 +79,7 @@ impl KeyAccesses<'_> {
             "{} read {value}{key}, {why}",
             names.describe_process(operation.process)
         );
+
         LevelViolation::new(
             story,
             failed_write.map(|_| read.failed_write as usize),
@@ -83,10 +88,8 @@ impl KeyAccesses<'_> {
     }
 
     fn explain_stale_read(&self, edge: &Edge) -> LevelViolation {
-        let (order, newer) = (
-            self.explain_ordering_edge(edge),
-            self.describe_value(edge.from),
-        );
+        let order = self.explain_ordering_edge(edge);
+        let newer = self.describe_value(edge.from);
         let story = format!("{order}, although {newer} is newer");
         LevelViolation::new(
             story,
@@ -96,10 +99,8 @@ impl KeyAccesses<'_> {
     }
 
     fn explain_causal_cycle(&self, read: u32) -> LevelViolation {
-        let (process, value) = (
-            self.describe_process_of_access(read),
-            self.describe_value_and_key(read),
-        );
+        let process = self.describe_process_of_access(read);
+        let value = self.describe_value_and_key(read);
         let story =
             format!("{process} read {value}, but the write of this value depends on the read");
         LevelViolation::new(
@@ -112,21 +113,22 @@ impl KeyAccesses<'_> {
     fn explain_ordering_cycle(&self, edge: &Edge, rest: &[Edge]) -> LevelViolation {
         let mut story = self.explain_ordering_edge(edge);
         if edge.reason != EdgeReason::ReadsFrom {
-            let (from, to) = (
-                self.describe_value_and_key(edge.from),
-                self.describe_value(edge.to),
-            );
+            let from = self.describe_value_and_key(edge.from);
+            let to = self.describe_value(edge.to);
             story += &format!(", so {from} comes before {to}");
         }
+
         let others = rest
             .iter()
             .filter(|edge| edge.reason != EdgeReason::ReadsFrom);
         let others: Vec<String> = others
             .map(|edge| self.explain_ordering_edge(edge))
             .collect();
+
         if !others.is_empty() {
             story += &format!("; but {}", others.join(", and "));
         }
+
         let proof = |edge: &Edge| self[edge.proof].operation as usize;
         let path = rest
             .iter()
@@ -149,6 +151,7 @@ impl KeyAccesses<'_> {
                 "wrote"
             }
         };
+
         let [first_verb, last_verb] = [edge.from, edge.proof].map(verb);
         let had_seen = format!("{process} {last_verb} {to} after it had seen a write that");
         let of = |session: u32| self.describe_process_of_access(self.sessions[session as usize][0]);

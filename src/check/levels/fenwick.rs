@@ -28,7 +28,8 @@ impl<T: Copy, F: Fn(T, T) -> T> FenwickTree<T, F> {
     }
 
     pub(super) fn aggregate_suffix(&self, index: usize) -> T {
-        let (mut joined, mut at) = (self.neutral, self.tree.len() - 1 - index);
+        let mut joined = self.neutral;
+        let mut at = self.tree.len() - 1 - index;
         while at > 0 {
             joined = (self.join)(joined, self.tree[at]);
             at &= at - 1;

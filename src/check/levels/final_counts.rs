@@ -38,6 +38,7 @@ pub(super) fn check_counters(
             adds: Vec::new(),
             reads: Vec::new(),
         };
+
         let counter = counters.entry(operation.key.as_ref()).or_insert_with(empty);
         if operation.f == Function::Read {
             let sum = extract_number(&operation.output);
@@ -94,6 +95,7 @@ impl Counter<'_> {
                 .chain([invoked])
                 .any(|event| operations.names.is_marked_final(event))
         };
+
         let marked: Vec<Access> = self.reads.iter().copied().filter(is_marked).collect();
         let last = marked.last().or(self.reads.last());
         let last_start = last.map_or(0, |(read, _)| find_invocation_time(&operations[*read]));
@@ -132,6 +134,7 @@ impl Counter<'_> {
         found
             .unexpected
             .extend(unexplained.map(|wrong| wrong.read as usize));
+
         let losses = wrong.iter().filter(|wrong| !wrong.lost.is_empty());
         if let Some(worst) = losses.max_by_key(|wrong| wrong.lost.len()) {
             self.report_loss(worst, found);
@@ -175,9 +178,11 @@ impl Counter<'_> {
                 lost.push(add);
             }
         }
+
         if explained < missing.abs() {
             lost.clear();
         }
+
         Some(WrongSum {
             read,
             lowest,
@@ -230,5 +235,6 @@ fn list_possible_sums(base: i128, optional: &[Access]) -> Vec<(i128, i128)> {
             }
         }
     }
+
     ranges
 }

@@ -47,6 +47,7 @@ pub(super) fn list_causal_edges(accesses: &KeyAccesses<'_>) -> Vec<Edge> {
         proof: to,
         reason,
     };
+
     let pairs = accesses
         .sessions
         .iter()
@@ -58,6 +59,7 @@ pub(super) fn list_causal_edges(accesses: &KeyAccesses<'_>) -> Vec<Edge> {
     let reads = reads
         .map(|(read, _)| (accesses.find_write(read), read))
         .filter(|&(write, _)| write != NONE);
+
     session_order
         .chain(reads.map(|(write, read)| edge(write, read, EdgeReason::ReadsFrom)))
         .collect()
@@ -91,7 +93,9 @@ impl CausalOrder {
                     .get_or_insert_with((access.session, access.key), || next),
             );
         }
-        let (waiting_sessions, ready_sessions) = (HashTable::new(), Vec::new());
+
+        let waiting_sessions = HashTable::new();
+        let ready_sessions = Vec::new();
         let next = vec![0; accesses.sessions.len()];
         let mut builder = CausalOrderBuilder {
             accesses,
@@ -100,6 +104,7 @@ impl CausalOrder {
             next,
             ready_sessions,
         };
+
         builder.sort_accesses_causally();
         builder.order
     }
@@ -123,6 +128,7 @@ impl CausalOrderBuilder<'_> {
                 self.add_unblocked_accesses_to_order(session, access);
             }
         }
+
         if self.order.all.len() < count as usize {
             let edges = list_causal_edges(self.accesses);
             let pairs: Vec<(u32, u32)> = edges.iter().map(|edge| (edge.from, edge.to)).collect();
@@ -133,6 +139,7 @@ impl CausalOrderBuilder<'_> {
             let cyclic = reads.filter(|edge| component(edge.from) == component(edge.to));
             self.order.cyclic_reads = cyclic.map(|edge| edge.to).collect();
         }
+
         // No order satisfies a causal cycle, so the builder puts some reads before the write of
         // their value.
         while self.order.all.len() < count as usize {
@@ -156,13 +163,15 @@ impl CausalOrderBuilder<'_> {
         self.ready_sessions.push(session);
         while let Some(session) = self.ready_sessions.pop() {
             while let Some(next) = self.find_next_access(session).filter(|&next| next <= last) {
-                let (access, write) = (self.accesses[next], self.accesses.find_write(next));
+                let access = self.accesses[next];
+                let write = self.accesses.find_write(next);
                 if access.is_read && write != NONE && self.order.rank[write as usize] == NONE {
                     self.waiting_sessions
                         .get_or_insert_with(access.version, Vec::new)
                         .push(session);
                     break;
                 }
+
                 self.add_access_to_order(next);
                 if !access.is_read {
                     let sessions = self.waiting_sessions.remove(&access.version);
@@ -214,6 +223,7 @@ impl<'o> OrderingEdges<'o> {
         if spans.is_empty() {
             return None;
         }
+
         // Each edge to an earlier position covers an interval, and overlapping intervals form a
         // span. Each cycle lies within one span.
         spans.sort_unstable();
@@ -226,12 +236,14 @@ impl<'o> OrderingEdges<'o> {
             };
             overlaps
         });
+
         let find_span = |access: u32| {
             let span = spans
                 .partition_point(|&(first, _)| first <= rank(access))
                 .checked_sub(1)?;
             (rank(access) <= spans[span].1).then_some(span)
         };
+
         let mut edges: Vec<(u32, u32)> = Vec::new();
         for &(first, last) in &spans {
             let shared = self
@@ -240,6 +252,7 @@ impl<'o> OrderingEdges<'o> {
                 .filter(|edge| rank(edge.to) <= last);
             edges.extend(shared.map(|edge| (edge.from, edge.to)));
         }
+
         edges.extend(own.filter(|&(a, b)| find_span(a).is_some_and(|at| find_span(b) == Some(at))));
         Some(find_strongly_connected_components(&edges))
     }
@@ -264,14 +277,16 @@ fn find_strongly_connected_components(edges: &[(u32, u32)]) -> impl Fn(u32) -> O
     let mut nodes: Vec<u32> = edges.iter().flat_map(|&(from, to)| [from, to]).collect();
     nodes.sort_unstable();
     nodes.dedup();
+
     let index = |node: u32| nodes.binary_search(&node).expect("each end is a node") as u32;
     let ends = edges.iter().map(|&(from, to)| (index(from), index(to)));
     let mut component = vec![NONE; nodes.len()];
     for (number, members) in (0..).zip(kosaraju_scc(&DiGraph::<(), ()>::from_edges(ends))) {
-        members
-            .into_iter()
-            .for_each(|member| component[member.index()] = number);
+        for member in members {
+            component[member.index()] = number;
+        }
     }
+
     move |node| {
         nodes
             .binary_search(&node)
@@ -308,7 +323,9 @@ pub(super) fn find_shortest_path<E: Copy, I: Iterator<Item = (u32, E)>>(
             });
         }
     }
-    let (mut path, mut node) = (Vec::new(), to);
+
+    let mut path = Vec::new();
+    let mut node = to;
     while let Some(&(previous, edge)) = reached_by
         .get(&node)
         .filter(|_| path.is_empty() || node != from)
@@ -316,6 +333,7 @@ pub(super) fn find_shortest_path<E: Copy, I: Iterator<Item = (u32, E)>>(
         path.push(edge);
         node = previous;
     }
+
     path.reverse();
     path
 }
@@ -345,6 +363,7 @@ mod tests {
                 .map(|edge| (edge.from, edge.to))
                 .collect::<Vec<_>>()
         };
+
         assert_eq!(contradictions(&[(0, 1), (1, 2)], &[(0, 2)]), []);
         assert_eq!(
             contradictions(&[(0, 1), (1, 3)], &[(2, 1)]),
@@ -359,6 +378,7 @@ mod tests {
             contradictions(&[(0, 1), (5, 6)], &[(1, 0), (6, 5)]),
             [(1, 0), (6, 5)]
         );
+
         let own = [(0, 4), (3, 1), (4, 3), (2, 0)];
         assert_eq!(contradictions(&[(1, 2)], &own), [(3, 1), (4, 3), (2, 0)]);
         assert_eq!(
@@ -387,6 +407,7 @@ mod tests {
                 .map(|edge| edge.to)
                 .collect::<Vec<_>>()
         };
+
         assert_eq!(path(0, 3), [2, 3]);
         assert_eq!(path(3, 1), [0, 1]);
         assert_eq!(path(9, 1), [0; 0]);

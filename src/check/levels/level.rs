@@ -216,6 +216,7 @@ mod tests {
                     .all(|weaker| !weaker.implies_level(level))
             );
         }
+
         assert!(!Level::ReadYourWrites.implies_level(Level::MonotonicReads));
         assert!(Level::Causal.implies_level(Level::WritesFollowReads));
         assert!(

@@ -29,18 +29,20 @@ impl LinearizableWritesCheck {
         };
         let reads = || operations.iter().filter(is_read);
         let mut events = history.events.clone();
+
         // The moved reads are all open at the same time, so each read needs its own process.
         let first = events
             .iter()
             .map(|event| event.process)
             .max()
             .map_or(0, |last| last + 1);
+
         for (process, read) in (first..).zip(reads()) {
-            [read.invoked]
-                .into_iter()
-                .chain(read.returned)
-                .for_each(|at| events[at].process = process);
+            for at in [read.invoked].into_iter().chain(read.returned) {
+                events[at].process = process;
+            }
         }
+
         let is_moved = |event: &Event| event.kind == Kind::Invoke && event.process >= first;
         let others = (0..events.len()).filter(|&at| !is_moved(&events[at]));
         let original: Vec<usize> = reads().map(|read| read.invoked).chain(others).collect();
@@ -58,10 +60,8 @@ impl LinearizableWritesCheck {
         history: &History,
     ) -> ReportedOperation {
         let index = self.original[first.index];
-        let (process, place) = (
-            history.events[index].process,
-            history.file_positions().locate_event(index),
-        );
+        let process = history.events[index].process;
+        let place = history.file_positions().locate_event(index);
         ReportedOperation {
             index,
             process,
@@ -73,26 +73,26 @@ impl LinearizableWritesCheck {
 
 #[cfg(test)]
 mod tests {
+    use crate::base::check_property;
     use std::cell::Cell;
 
     use quickcheck::{Arbitrary, Gen};
 
     use super::*;
-    use crate::check::levels::tests::{parse_history, run_quickcheck_property};
+    use crate::check::levels::tests::parse_history;
     use crate::check::tests::brute_force::{HistoryGenerator, SmallHistory};
     use crate::check::{Budget, ModelName, NilReads, Verdict, judge};
     use crate::history::{Function, Value};
 
     fn check_linearizable_writes(text: &str) -> (Verdict, Option<u64>) {
-        let (history, specification) = (
-            parse_history(text),
-            Specification::new(ModelName::CasRegister, Value::Nil),
-        );
+        let history = parse_history(text);
+        let specification = Specification::new(ModelName::CasRegister, Value::Nil);
         let writes = LinearizableWritesCheck::new(&history, &specification).unwrap();
         let report = judge(&writes.case, &mut Budget::UNLIMITED.clone());
         let first = report
             .first_impossible
             .map(|first| writes.find_original_operation(&first, &history));
+
         if let Some(first) = &first {
             assert_eq!(history.events[first.index].process, first.process);
         }
@@ -143,6 +143,7 @@ mod tests {
             check_linearizable_writes("0: wx1@0-1 wx2@2-3 | 1: cx1,3@4-5"),
             (Verdict::Invalid, Some(1))
         );
+
         // Only one compare-and-set can replace the value 1.
         assert_eq!(
             check_linearizable_writes("0: wx1@0-1 | 1: cx1,2@2-3 | 2: cx1,3@2-3"),
@@ -172,11 +173,13 @@ mod tests {
         if left.iter().all(|change| change.returned.is_none()) && unexplained.is_empty() {
             return true;
         }
+
         let first_return = left
             .iter()
             .filter_map(|change| change.returned)
             .min()
             .unwrap_or(usize::MAX);
+
         (0..left.len()).any(|at| {
             let RegisterWrite {
                 from, to, invoked, ..
@@ -189,7 +192,8 @@ mod tests {
     }
 
     fn has_linearizable_writes(small: &SmallHistory) -> bool {
-        let (mut changes, mut reads) = (Vec::new(), Vec::new());
+        let mut changes = Vec::new();
+        let mut reads = Vec::new();
         for operation in small.history.operations().unwrap() {
             let returned = operation
                 .returned
@@ -203,6 +207,7 @@ mod tests {
                 (Function::Cas, Some((old, new))) => (Some(old.clone()), new.clone()),
                 _ => (None, operation.input.clone()),
             };
+
             changes.push(RegisterWrite {
                 from,
                 to,
@@ -210,6 +215,7 @@ mod tests {
                 returned,
             });
         }
+
         has_legal_order(&changes, &small.specification.initial, 0, &reads)
     }
 
@@ -218,7 +224,8 @@ mod tests {
 
     impl Arbitrary for HistoryWithStaleReads {
         fn arbitrary(g: &mut Gen) -> Self {
-            let (unique, noise) = (bool::arbitrary(g), 2 + u64::arbitrary(g) % 6);
+            let unique = bool::arbitrary(g);
+            let noise = 2 + u64::arbitrary(g) % 6;
             let mut small = HistoryGenerator {
                 model: ModelName::CasRegister,
                 operations: 9,
@@ -226,6 +233,7 @@ mod tests {
                 noise,
             }
             .generate_history(g);
+
             small.specification.nil_reads = NilReads::Absent;
             let mut written = vec![small.specification.initial.clone()];
             for event in &mut small.history.events {
@@ -238,6 +246,7 @@ mod tests {
                     _ => {}
                 }
             }
+
             HistoryWithStaleReads(small)
         }
     }
@@ -259,6 +268,7 @@ mod tests {
                     .case(&small.history, operations)
                     .unwrap(),
             );
+
             let mut seen = SEEN.get();
             seen[if is_linearizable {
                 0
@@ -266,12 +276,15 @@ mod tests {
                 2 - usize::from(has_writes)
             }] += 1;
             SEEN.set(seen);
+
             has_writes == has_linearizable_writes(&small) && (has_writes || !is_linearizable)
         }
-        run_quickcheck_property(
+
+        check_property(
             3_000,
             verdict_matches_definition as fn(HistoryWithStaleReads) -> bool,
         );
+
         let [linearizable, only_writes, others] = SEEN.get();
         let seen =
             format!("{linearizable} linearizable, {only_writes} only writes, {others} others");

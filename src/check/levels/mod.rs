@@ -61,8 +61,9 @@ pub struct LevelViolation {
 
 impl LevelResult {
     fn new_valid(level: Level) -> Self {
-        let (verdict, algorithm, examples) =
-            (Verdict::Valid, level.describe_algorithm(), Vec::new());
+        let verdict = Verdict::Valid;
+        let algorithm = level.describe_algorithm();
+        let examples = Vec::new();
         LevelResult {
             level,
             verdict,
@@ -91,7 +92,8 @@ impl LevelResult {
     }
 
     pub fn from_linearizability_report(report: &Report) -> LevelResult {
-        let (level, note) = (Level::Linearizable, report.note.as_deref());
+        let level = Level::Linearizable;
+        let note = report.note.as_deref();
         let stories = report
             .first_impossible
             .iter()
@@ -100,6 +102,7 @@ impl LevelResult {
             story,
             operations: Vec::new(),
         });
+
         match report.verdict {
             Verdict::Valid => Self {
                 note: report.note.clone(),
@@ -126,6 +129,7 @@ fn require_ascending_event_times(history: &History, hint: &str) -> Result<(), St
         }
         previous = time;
     }
+
     Ok(())
 }
 
@@ -157,7 +161,8 @@ impl ConsistencyReport {
     /// If a level is satisfied, so are all weaker levels. If a level is violated, so are all
     /// stronger levels.
     pub fn add_level_result(&mut self, result: LevelResult) {
-        let (level, verdict) = (result.level, result.verdict);
+        let level = result.level;
+        let verdict = result.verdict;
         for other in self
             .results
             .iter_mut()
@@ -168,6 +173,7 @@ impl ConsistencyReport {
                 Verdict::Invalid => (other.level.implies_level(level), "the violation of "),
                 Verdict::Unknown => break,
             };
+
             if follows && other.level != level {
                 let (level, note) = (other.level, Some(format!("implied by {cause}{level}")));
                 *other = LevelResult {
@@ -178,10 +184,12 @@ impl ConsistencyReport {
                 };
             }
         }
+
         let known = &mut self.results[level as usize];
         if verdict != Verdict::Unknown || known.verdict == Verdict::Unknown {
             *known = result;
         }
+
         let is_valid = |level: &Level| self.level_result(*level).verdict == Verdict::Valid;
         if Level::GUARANTEES.iter().all(is_valid) && !is_valid(&Level::Session) {
             let valid = LevelResult {

@@ -37,8 +37,10 @@ impl Outage {
                 .chain([end])
                 .collect();
             let longest = times.windows(2).map(|span| span[1].since(span[0])).max();
+
             longest.filter(|_| history.events.iter().any(is_requested))
         };
+
         let [writes, reads] = [
             longest_span(|e| !e.f.is_read()),
             longest_span(|e| e.f.is_read()),
@@ -53,10 +55,11 @@ impl Outage {
 
 #[cfg(test)]
 mod tests {
+    use crate::base::check_property;
     use std::cell::Cell;
 
     use super::*;
-    use crate::check::levels::tests::{parse_history, run_quickcheck_property};
+    use crate::check::levels::tests::parse_history;
 
     fn measure_outage(text: &str, end: u64) -> Result<[Option<u64>; 3], String> {
         let found = Outage::of(&parse_history(text), SimTime::from_ns(end))?;
@@ -119,11 +122,13 @@ mod tests {
             measure_outage("0: wx1@5-30", 20),
             Err("no operation completed".to_owned())
         );
+
         let mut timeless = parse_history("0: wx1@5-10");
         timeless.events[1].time = None;
         let error = Outage::of(&timeless, SimTime::from_ns(20)).unwrap_err();
         assert_eq!(error, "the event in line 2 has no time");
         timeless.events[1].time = Some(SimTime::from_ns(4));
+
         let error = Outage::of(&timeless, SimTime::from_ns(20)).unwrap_err();
         assert!(error.starts_with("the times go backwards in"), "{error}");
     }
@@ -141,12 +146,14 @@ mod tests {
             successes().any(|event| is_selected(event) && event.time == Some(SimTime::from_ns(at)))
         };
         let is_span = |from: u64, to: u64| (from + 1..to).all(|at| !succeeds(at));
+
         let longest = |from: u64| {
             (from..=end)
                 .take_while(|&to| is_span(from, to))
                 .last()
                 .map(|to| to - from)
         };
+
         (first..=end).filter_map(longest).max()
     }
 
@@ -158,6 +165,7 @@ mod tests {
             let invoked = now[process] + 1 + u64::from(number % 4) * 3;
             let returned = invoked + 1 + u64::from(number / 4 % 8);
             now[process] = returned;
+
             let operation = if number / 32 % 2 == 0 {
                 format!("wx{i}")
             } else {
@@ -166,6 +174,7 @@ mod tests {
             let outcome = ["", "", "!", "?"][usize::from(number / 64)];
             words[process] += &format!(" {operation}{outcome}@{invoked}-{returned}");
         }
+
         let text = [0, 1, 2]
             .map(|process| format!("{process}:{}", words[process]))
             .join(" | ");
@@ -186,6 +195,7 @@ mod tests {
             let numbers: Vec<u8> = numbers.into_iter().take(count).collect();
             let (history, end) = history_from_bytes(&numbers);
             let mut seen = SEEN.get();
+
             let agrees_with_brute_force = match (
                 Outage::of(&history, SimTime::from_ns(end)),
                 find_max_service_outage(&history, end, |_| true),
@@ -201,6 +211,7 @@ mod tests {
                             .filter(|_| is_requested)
                             .map(SimDuration::from_ns)
                     };
+
                     seen[1] += u32::from(total > 0);
                     seen[2] += u32::from(found.writes != found.reads);
                     seen[3] += u32::from(found.writes.is_none());
@@ -210,10 +221,12 @@ mod tests {
                 }
                 _ => false,
             };
+
             SEEN.set(seen);
             agrees_with_brute_force
         }
-        run_quickcheck_property(
+
+        check_property(
             500,
             longest_outage_matches_brute_force as fn(Vec<u8>) -> bool,
         );

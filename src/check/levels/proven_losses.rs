@@ -99,6 +99,7 @@ impl Durability {
             examples,
             has_stale_reads,
         } = Proof::of_registers(operations, spec)?;
+
         if losses.lost == found.lost && losses.dirty_reads == found.dirty {
             return Ok(found);
         }
@@ -124,6 +125,7 @@ impl Durability {
             "a stale read looks like a lost write if the key is then overwritten"
         };
         found.note = Some(note.to_owned());
+
         Ok(found)
     }
 }
@@ -153,6 +155,7 @@ impl Proof {
             .iter()
             .filter(|operation| !operation.f.is_read());
         let last_write = writes.map(find_invocation_time).max().unwrap_or(0);
+
         let is_witness = |read: &TimedRead| {
             !has_stale_reads
                 || read.invoked > last_write
@@ -170,6 +173,7 @@ impl Proof {
                 operations,
             );
         }
+
         let failed_reads = accesses
             .thin_air_reads
             .iter()
@@ -201,10 +205,12 @@ impl Proof {
             if version.acknowledged == NEVER {
                 continue;
             }
+
             self.losses.acknowledged += 1;
 
             let Some(witness) = *witness else { continue };
             self.losses.lost.push(version.operation as usize);
+
             if self.losses.lost.len() <= EXAMPLES {
                 self.add_example(
                     operations,
@@ -226,6 +232,7 @@ impl Proof {
             let Some(witness) = witnesses[read.version as usize] else {
                 continue;
             };
+
             self.losses.dirty_reads.push(read.operation as usize);
             if self.losses.dirty_reads.len() <= EXAMPLES {
                 self.add_example(operations, [read.operation, witness], |[read, witness]| {
@@ -278,6 +285,7 @@ impl<'t> Register<'t> {
         let predecessors = list_predecessors(timeline, operations);
         raise_times_of_predecessors(&mut invoked, &predecessors);
         raise_times_of_predecessors(&mut returned, &predecessors);
+
         let times = invoked.into_iter().zip(returned);
         let last_seen = times
             .map(|(invoked, returned)| LastSeen { invoked, returned })
@@ -315,6 +323,7 @@ impl<'t> Register<'t> {
                 return true;
             }
         }
+
         false
     }
 
@@ -337,6 +346,7 @@ impl<'t> Register<'t> {
             {
                 survivors.push(version);
             }
+
             while survivors
                 .last()
                 .is_some_and(|&last| self.last_seen[last].returned < read.invoked)
@@ -361,6 +371,7 @@ impl<'t> Register<'t> {
                 horizons[reads.partition_point(|read| read.invoked < version.confirmed)];
             (horizon < version.invoked).then_some(witness)
         });
+
         witnesses.collect()
     }
 }
@@ -383,6 +394,7 @@ fn list_predecessors(timeline: &Timeline, operations: HistoryOperations<'_>) -> 
             .enumerate()
             .filter(|(_, version)| version.operation != NONE)
     };
+
     for (place, version) in writes() {
         let write = &operations[version.operation];
         let new = write
@@ -403,6 +415,7 @@ fn list_predecessors(timeline: &Timeline, operations: HistoryOperations<'_>) -> 
             Completion::Info | Completion::Fail => written.get(&old).copied(),
         };
     }
+
     predecessors
 }
 

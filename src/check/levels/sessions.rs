@@ -57,6 +57,7 @@ impl OrderConstraints {
             .filter(|v| from != to && !v.is_initial_version());
         let Some(earlier) = earlier else { return };
         let later = all.find_version(to);
+
         if later.is_initial_version() {
             self.stale_initial_reads.push(Edge {
                 from: earlier.write,
@@ -86,15 +87,15 @@ impl SessionConstraints {
     pub(super) fn new(accesses: &KeyAccesses<'_>, order: &CausalOrder) -> Self {
         let mut own = SessionConstraints::default();
         let pairs = order.pair_numbers.len();
-        let (mut written, mut read) = (vec![NONE; pairs], vec![NONE; pairs]);
+        let mut written = vec![NONE; pairs];
+        let mut read = vec![NONE; pairs];
+
         // For each session and key, `reads_since` contains the reads since the session's last
         // write.
         let mut reads_since: Vec<Vec<(u32, u32)>> = vec![Vec::new(); pairs];
         for &number in &order.all {
-            let (pair, to) = (
-                order.pair[number as usize] as usize,
-                accesses[number].version,
-            );
+            let pair = order.pair[number as usize] as usize;
+            let to = accesses[number].version;
             if accesses[number].is_read {
                 own.read_your_writes.add_edge(
                     accesses,
@@ -110,6 +111,7 @@ impl SessionConstraints {
                     number,
                     EdgeReason::ReadThenRead,
                 );
+
                 let is_new = reads_since[pair].last().is_none_or(|&(last, _)| last != to);
                 if is_new && order.cyclic_reads.binary_search(&number).is_err() {
                     reads_since[pair].push((to, number));
@@ -123,13 +125,16 @@ impl SessionConstraints {
                     number,
                     EdgeReason::WriteThenWrite,
                 );
+
                 for (from, proof) in reads_since[pair].drain(..) {
                     own.write_order
                         .add_edge(accesses, from, to, proof, EdgeReason::ReadThenWrite);
                 }
+
                 written[pair] = to;
             }
         }
+
         own
     }
 }
@@ -152,10 +157,8 @@ impl SessionGuaranteeChecker<'_> {
     }
 
     fn check_all_session_guarantees(&self) -> Option<LevelResult> {
-        let (level, guarantees) = (
-            Level::Session,
-            Level::GUARANTEES.map(|one| self.check_level(one)),
-        );
+        let level = Level::Session;
+        let guarantees = Level::GUARANTEES.map(|one| self.check_level(one));
         let violations = guarantees.iter().map(|result| result.violations).sum();
         if violations == 0 {
             let is_known = guarantees
@@ -163,8 +166,10 @@ impl SessionGuaranteeChecker<'_> {
                 .all(|result| result.verdict != Verdict::Unknown);
             return is_known.then(|| LevelResult::new_valid(level));
         }
+
         let violated = || guarantees.iter().filter(|result| result.violations > 0);
         let names: Vec<&str> = violated().map(|result| result.level.name()).collect();
+
         // The same operations may violate several guarantees.
         let mut known = BTreeSet::new();
         let examples = violated().filter_map(|result| result.examples.first());
@@ -172,6 +177,7 @@ impl SessionGuaranteeChecker<'_> {
             .filter(|example| known.insert(&example.operations))
             .take(EXAMPLES);
         let note = Some(format!("broken: {}", names.join(", ")));
+
         Some(LevelResult {
             note,
             ..LevelResult::new_invalid(level, violations, examples.cloned().collect())
@@ -189,6 +195,7 @@ impl SessionGuaranteeChecker<'_> {
         let all = [&own.read_your_writes, &own.monotonic_reads, &visible];
         let mut edges = list_causal_edges(accesses);
         edges.extend(all.iter().flat_map(|constraints| &constraints.edges));
+
         let stale_initial_reads = all
             .iter()
             .flat_map(|one| &one.stale_initial_reads)
@@ -199,6 +206,7 @@ impl SessionGuaranteeChecker<'_> {
             edges: closing,
             stale_initial_reads,
         };
+
         let find_return_path = |edge: &Edge| find_cycle_path(edges.clone(), edge);
         Some(accesses.explain_violations(
             Level::CausalConvergent,
@@ -215,6 +223,7 @@ impl SessionGuaranteeChecker<'_> {
             own,
             ..
         } = self;
+
         let OrderConstraints {
             edges,
             mut stale_initial_reads,
@@ -227,22 +236,26 @@ impl SessionGuaranteeChecker<'_> {
                 visible
             }
         };
+
         // A constraint derived from a read applies only to the session of the read.
         let is_shared =
             |edge: &Edge| matches!(edge.reason, EdgeReason::WriteAfterDependentWrite(_));
         let (mut shared, own_edges): (Vec<Edge>, Vec<Edge>) =
             edges.into_iter().partition(is_shared);
         shared.extend(&own.write_order.edges);
+
         let shared = OrderingEdges::new(shared, &order.rank);
         let mut by_session = vec![Vec::new(); accesses.sessions.len()];
-        own_edges
-            .into_iter()
-            .for_each(|edge| by_session[accesses[edge.proof].session as usize].push(edge));
+        for edge in own_edges {
+            by_session[accesses[edge.proof].session as usize].push(edge);
+        }
+
         let mut edges = find_violating_edges(level, &shared, &by_session);
         // A read can contradict many reads of another session. One of them is enough for an
         // example.
         edges.dedup_by_key(|edge| (edge.proof, edge.reason));
         stale_initial_reads.dedup_by_key(|edge| (edge.proof, edge.reason));
+
         let contradictions = OrderConstraints {
             edges,
             stale_initial_reads,
@@ -252,6 +265,7 @@ impl SessionGuaranteeChecker<'_> {
         } else {
             &[]
         };
+
         Some(
             accesses.explain_violations(level, &contradictions, cyclic_reads, &|edge| {
                 let session = accesses[edge.proof].session as usize;
@@ -267,10 +281,11 @@ impl SessionGuaranteeChecker<'_> {
             if !(self.may_continue)() {
                 return None;
             }
-            accesses
-                .iter()
-                .for_each(|&access| builder.derive_constraints_from_access(access));
+            for &access in accesses.iter() {
+                builder.derive_constraints_from_access(access);
+            }
         }
+
         Some(builder.constraints)
     }
 }
@@ -288,6 +303,7 @@ fn find_violating_edges(
     if !matches!(level, Level::MonotonicWrites | Level::WritesFollowReads) {
         return all.flatten().collect();
     }
+
     let is_independent = |edge: &&Edge| match edge.reason {
         EdgeReason::WriteThenWrite | EdgeReason::ReadAfterLaterWrite(_) => {
             level != Level::MonotonicWrites
@@ -297,6 +313,7 @@ fn find_violating_edges(
         | EdgeReason::WriteAfterDependentWrite(_) => level != Level::WritesFollowReads,
         _ => true,
     };
+
     let without_rule = |edges: &[Edge]| {
         edges
             .iter()
@@ -304,6 +321,7 @@ fn find_violating_edges(
             .copied()
             .collect::<Vec<_>>()
     };
+
     let weaker = OrderingEdges::new(without_rule(&shared.all), shared.rank);
     let mut caused_by_rule = Vec::new();
     for (own, found) in by_session
@@ -314,6 +332,7 @@ fn find_violating_edges(
         let remaining = weaker.find_cycle_closing_edges(&without_rule(own));
         caused_by_rule.extend(found.into_iter().filter(|edge| !remaining.contains(edge)));
     }
+
     caused_by_rule
 }
 
@@ -357,14 +376,15 @@ struct VectorClock {
 impl<'a> ConstraintBuilder<'a> {
     fn new(accesses: &'a KeyAccesses<'a>, order: &'a CausalOrder, level: Level) -> Self {
         let pairs = order.pair_numbers.len();
-        let (mut remaining_reads, mut by_pair) =
-            (vec![0; accesses.versions.len()], vec![Vec::new(); pairs]);
+        let mut remaining_reads = vec![0; accesses.versions.len()];
+        let mut by_pair = vec![Vec::new(); pairs];
         for (access, &pair) in accesses.all.iter().zip(&order.pair) {
             remaining_reads[access.version as usize] += u32::from(access.is_read);
             if access.is_read == (level == Level::WritesFollowReads) {
                 by_pair[pair as usize].push((access.position, access.version));
             }
         }
+
         ConstraintBuilder {
             accesses,
             order,
@@ -383,11 +403,11 @@ impl<'a> ConstraintBuilder<'a> {
 
     fn derive_constraints_from_access(&mut self, number: u32) {
         let access = self.accesses[number];
-        let (pair, session) = (
-            self.order.pair[number as usize] as usize,
-            access.session as usize,
-        );
-        let (version, position) = (access.version as usize, access.position);
+        let pair = self.order.pair[number as usize] as usize;
+        let session = access.session as usize;
+        let version = access.version as usize;
+        let position = access.position;
+
         if access.is_read {
             let snapshot = mem::take(&mut self.snapshots[version]);
             let write = self
@@ -399,9 +419,11 @@ impl<'a> ConstraintBuilder<'a> {
                 Some((session, count)) if self.level == Level::MonotonicWrites => (*session, count),
                 _ => (0, &snapshot),
             };
+
             self.add_constraints_for_visible_versions(number, visible);
             self.clocks[session].add_visible_accesses(visible, position + 1);
             self.read_at[pair] = position + 1;
+
             if self.level == Level::WritesFollowReads {
                 let counts = &mut self.ordered_counts[pair];
                 counts.push(
@@ -412,6 +434,7 @@ impl<'a> ConstraintBuilder<'a> {
                         .unwrap_or(0),
                 );
             }
+
             self.remaining_reads[version] -= 1;
             if self.remaining_reads[version] > 0 {
                 self.snapshots[version] = snapshot;
@@ -420,6 +443,7 @@ impl<'a> ConstraintBuilder<'a> {
             if self.level == Level::WritesFollowReads {
                 self.add_constraints_for_visible_versions(number, (0, &[]));
             }
+
             if self.remaining_reads[version] > 0 && self.level != Level::MonotonicWrites {
                 let mut seen = self.clocks[session].seen.clone();
                 seen.resize(self.accesses.sessions.len(), 0);
@@ -428,8 +452,10 @@ impl<'a> ConstraintBuilder<'a> {
                 seen[session] = position + u32::from(self.level == Level::CausalConvergent);
                 self.snapshots[version] = seen;
             }
+
             self.written_at[pair] = position + 1;
         }
+
         if self.accesses.sessions[session].last() == Some(&number) {
             self.clocks[session] = VectorClock::default();
         }
@@ -441,10 +467,9 @@ impl<'a> ConstraintBuilder<'a> {
         number: u32,
         (first, counts): (u32, &[u32]),
     ) {
-        let (access, pair) = (
-            self.accesses[number],
-            self.order.pair[number as usize] as usize,
-        );
+        let access = self.accesses[number];
+        let pair = self.order.pair[number as usize] as usize;
+
         // The constraints of a read hold only for its session, so they cannot replace those of a
         // write.
         let since = match self.level {
@@ -452,25 +477,31 @@ impl<'a> ConstraintBuilder<'a> {
             _ if access.is_read => self.read_at[pair],
             _ => self.written_at[pair],
         };
+
         let clock = &self.clocks[access.session as usize];
         if clock.latest_growth <= since {
             return;
         }
+
         for (session, (&seen, &grown_at)) in (0..).zip(clock.seen.iter().zip(&clock.grown_at)) {
             let count = || counts.get(u32::wrapping_sub(session, first) as usize);
+
             // [`SessionConstraints`] already contains most constraints within a session.
             let is_own = session == access.session && self.level != Level::MonotonicWrites;
             if grown_at <= since || count().is_some_and(|&count| seen <= count) || is_own {
                 continue;
             }
+
             let Some(&other) = self.order.pair_numbers.get(&(session, access.key)) else {
                 continue;
             };
+
             let accesses = &self.by_pair[other as usize];
             let end = accesses.partition_point(|&(position, _)| position < seen);
             let Some(mut start) = end.checked_sub(1) else {
                 continue;
             };
+
             // All sessions order the writes of a session alike, so the last write stands for the
             // earlier ones. The last read does not stand for the earlier reads, because sessions
             // may order their versions otherwise.
@@ -490,6 +521,7 @@ impl<'a> ConstraintBuilder<'a> {
                     start = accesses[..start].partition_point(|&(position, _)| position < skipped);
                 }
             }
+
             let reason = match self.level {
                 Level::MonotonicWrites => EdgeReason::ReadAfterLaterWrite(session),
                 Level::WritesFollowReads if access.is_read => {
@@ -498,6 +530,7 @@ impl<'a> ConstraintBuilder<'a> {
                 Level::WritesFollowReads => EdgeReason::WriteAfterDependentWrite(session),
                 _ => EdgeReason::CausalPast(session),
             };
+
             for same_version in accesses[start..end].chunk_by(|one, next| one.1 == next.1) {
                 self.constraints.add_edge(
                     self.accesses,
@@ -519,7 +552,10 @@ impl VectorClock {
             self.seen.resize(first + counts.len(), 0);
             self.grown_at.resize(first + counts.len(), 0);
         }
-        let (mut has_grown, seen) = (false, self.seen[first..].iter_mut());
+
+        let mut has_grown = false;
+        let seen = self.seen[first..].iter_mut();
+
         // Without branches, the compiler can vectorize the loop.
         for ((seen, grown_at), &count) in seen.zip(&mut self.grown_at[first..]).zip(counts) {
             let is_more = count > *seen;
@@ -527,6 +563,7 @@ impl VectorClock {
             *grown_at = if is_more { now } else { *grown_at };
             has_grown |= is_more;
         }
+
         self.latest_growth = if has_grown { now } else { self.latest_growth };
     }
 }

@@ -111,11 +111,14 @@ impl Staleness {
             .map(sort_versions_by_confirmation)
             .collect();
         let registers_and_orders = || registers.each.iter().zip(&orders);
-        let (mut lags, mut delta) = (Vec::new(), 0);
+        let mut lags = Vec::new();
+        let mut delta = 0;
+
         for (register, order) in registers_and_orders() {
             lags.extend(measure_read_lags(register, order, &times));
             delta = find_min_atomicity_delta(register, order, delta, &times);
         }
+
         let reads = registers
             .each
             .iter()
@@ -133,6 +136,7 @@ impl Staleness {
             };
             let bounds = registers_and_orders()
                 .map(|(r, order)| find_upper_staleness_bound(r, order, least));
+
             StalenessBounds {
                 least,
                 most: if least == 1 {
@@ -142,16 +146,16 @@ impl Staleness {
                 },
             }
         });
+
         let versions_behind = versions
             .chunk_by(u64::eq)
             .map(|same| (same[0], same.len() as u64))
             .collect();
-        let (stale, worst) = (
-            lags.len() as u64,
-            find_stalest_read(&lags, operations, has_times),
-        );
+        let stale = lags.len() as u64;
+        let worst = find_stalest_read(&lags, operations, has_times);
         let time_behind = has_times.then(quantiles);
         let delta = (has_times && impossible == 0).then(|| SimDuration::from_ns(delta));
+
         Ok(Staleness {
             reads,
             stale,
@@ -223,6 +227,7 @@ fn find_stalest_read(
     let story = format!(
         "{old}, is {versions} version{s}{lag} behind: {new}, had overwritten it by {event}"
     );
+
     let overwritten_by = overwritten_by.operation as usize;
     Some(StaleRead {
         operation: read as usize,
@@ -253,6 +258,7 @@ fn measure_read_lags<'r>(
     for (place, version) in versions.iter().enumerate().rev() {
         first[place] = first[place + 1].min((version.confirmed, place as u32));
     }
+
     let mut confirmed = FenwickTree::new(versions.len(), 0_u64, |a, b| a + b);
     let mut order = by_confirmation.iter().peekable();
     let mut lags = Vec::new();
@@ -265,13 +271,16 @@ fn measure_read_lags<'r>(
         if overwritten >= read.invoked {
             continue;
         }
+
         let is_confirmed = |version: &&u32| versions[**version as usize].confirmed < read.invoked;
         while let Some(&version) = order.next_if(is_confirmed) {
             confirmed.add_entry(version, 1);
         }
+
         let time = times[read.invoked as usize] - times[overwritten as usize];
         let overwritten_by = &versions[overwritten_by as usize];
-        let (read, versions) = (read.operation, confirmed.aggregate_suffix(next));
+        let read = read.operation;
+        let versions = confirmed.aggregate_suffix(next);
         lags.push(ReadLag {
             read,
             versions,
@@ -279,6 +288,7 @@ fn measure_read_lags<'r>(
             time,
         });
     }
+
     lags
 }
 
@@ -306,10 +316,12 @@ fn find_min_atomicity_delta(
             0
         }
     };
+
     // For each version: when did a read last return an earlier version, and when was the version
     // confirmed?
     let mut clusters: Vec<[EventTime; 2]> = Vec::with_capacity(by_confirmation.len());
-    let (mut last_read, mut delta) = (0, min);
+    let mut last_read = 0;
+    let mut delta = min;
     for &version in by_confirmation {
         let b = &register.versions[version as usize];
         let shift = find_shift(last_read, b.confirmed);
@@ -332,9 +344,11 @@ fn find_min_atomicity_delta(
                     .min(before),
             );
         }
+
         clusters.push([last_read, b.confirmed]);
         last_read = last_read.max(b.last_read);
     }
+
     delta
 }
 
@@ -346,12 +360,14 @@ fn find_upper_staleness_bound(register: &Timeline, by_confirmation: &[u32], enou
         order.sort_by_key(|&place| moment(&register.versions[place as usize]));
         order
     };
+
     let orders: [&dyn Fn() -> Vec<u32>; 4] = [
         &|| by_confirmation.to_vec(),
         &|| sorted_by(|version| version.invoked),
         &|| sorted_by(|version| version.last_read.clamp(version.invoked, version.confirmed)),
         &|| build_version_order_greedily(register, by_confirmation),
     ];
+
     orders.iter().fold(u64::MAX, |k, order| {
         if k > enough {
             k.min(measure_staleness_in_order(
@@ -368,11 +384,11 @@ fn find_upper_staleness_bound(register: &Timeline, by_confirmation: &[u32], enou
 /// If several versions may come next, appends the version with the earliest last read.
 fn build_version_order_greedily(register: &Timeline, by_confirmation: &[u32]) -> Vec<u32> {
     let versions = &register.versions;
-    let (mut order, mut is_placed) = (
-        Vec::with_capacity(by_confirmation.len()),
-        vec![false; versions.len()],
-    );
-    let (mut waiting, mut candidates) = ((0..).zip(versions).peekable(), BinaryHeap::new());
+    let mut order = Vec::with_capacity(by_confirmation.len());
+    let mut is_placed = vec![false; versions.len()];
+    let mut waiting = (0..).zip(versions).peekable();
+    let mut candidates = BinaryHeap::new();
+
     for &unplaced in by_confirmation {
         while !is_placed[unplaced as usize] {
             // The version `unplaced` precedes every write that started after the version was
@@ -385,24 +401,29 @@ fn build_version_order_greedily(register: &Timeline, by_confirmation: &[u32]) ->
                     candidates.push(Reverse((version.last_read, place)));
                 }
             }
+
             let Some(Reverse((_, next))) = candidates.pop() else {
                 break;
             };
+
             is_placed[next as usize] = true;
             order.push(next);
         }
     }
+
     order
 }
 
 /// Returns the smallest `k` for which each read returns one of the `k` newest versions in `order`.
 fn measure_staleness_in_order(register: &Timeline, by_confirmation: &[u32], order: &[u32]) -> u64 {
     let mut places = vec![0; register.versions.len()];
-    (0_u64..)
-        .zip(order)
-        .for_each(|(place, &version)| places[version as usize] = place);
+    for (place, &version) in (0_u64..).zip(order) {
+        places[version as usize] = place;
+    }
+
     let mut confirmed = by_confirmation.iter().peekable();
-    let (mut latest, mut k) = (0, 1);
+    let mut latest = 0;
+    let mut k = 1;
     for read in &register.reads {
         let is_confirmed =
             |version: &&u32| register.versions[**version as usize].confirmed < read.invoked;
@@ -412,5 +433,6 @@ fn measure_staleness_in_order(register: &Timeline, by_confirmation: &[u32], orde
         let place = places[read.version as usize];
         k = k.max(latest.max(place) - place + 1);
     }
+
     k
 }

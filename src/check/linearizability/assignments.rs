@@ -83,6 +83,7 @@ impl RegisterSearchRules {
             .filter(|entry| entry.ret == NEVER)
             .copied()
             .collect();
+
         RegisterSearchRules {
             value_count: partition.states.len(),
             crashed,
@@ -104,9 +105,11 @@ impl RegisterSearchRules {
         };
         let (done, later) = chronology.done.split_at(length);
         let mut completed: Vec<RegisterChange> = done.iter().map(effect).collect();
+
         if let Some(last) = completed.last_mut().filter(|_| guard != NONE) {
             last.guard = guard;
         }
+
         let end = done.last().map_or(0, |last| last.ret);
         let open = later.iter().filter(|entry| entry.leaves != NONE);
         let open = self
@@ -117,6 +120,7 @@ impl RegisterSearchRules {
         let mut pending = open.map(|entry| (effect(entry), entry.call)).collect();
         let value_count = self.value_count;
         prune_pending(&mut pending, &completed, value_count);
+
         let (pending, calls) = group_equal_operations(pending, chronology);
 
         let zeros = || vec![0; value_count];
@@ -129,10 +133,15 @@ impl RegisterSearchRules {
             ..Default::default()
         };
         self.is_linearized = vec![false; length];
-        (self.readers_left, self.updates_left) = (zeros(), zeros());
-        (self.writes_left, self.enabled_readers) = (zeros(), zeros());
-        (0..length as u32)
-            .for_each(|index| self.update_operation_counts(SearchMove::Completed(index), true));
+        self.readers_left = zeros();
+        self.updates_left = zeros();
+        self.writes_left = zeros();
+        self.enabled_readers = zeros();
+
+        for index in 0..length as u32 {
+            self.update_operation_counts(SearchMove::Completed(index), true);
+        }
+
         self.build_reader_index();
         for (class, calls) in (0..).zip(&calls) {
             let RegisterChange { guard, leaves } = self.pending[class as usize];
@@ -141,6 +150,7 @@ impl RegisterSearchRules {
                 self.pending_writes_for_pending.push(class);
             }
         }
+
         DepthFirstSearch::new(chronology, length, calls, u32::MAX)
     }
 
@@ -169,12 +179,14 @@ impl RegisterSearchRules {
             .then_some(0)
             .into_iter()
             .chain(writes.map(|entry| entry.leaves));
+
         let mut possible: Vec<StateId> = Vec::new();
         for state in states.filter(|&state| state != NONE && state != last.guard) {
             if possible.len() < STATES_MAX && !possible.contains(&state) {
                 possible.push(state);
             }
         }
+
         possible
     }
 
@@ -185,8 +197,10 @@ impl RegisterSearchRules {
             end += count;
             self.readers_start.push(end);
         }
+
         self.readers_start.push(end);
         self.readers = vec![0; end as usize];
+
         for (operation, &RegisterChange { guard, .. }) in self.completed.iter().enumerate().rev() {
             if guard != NONE {
                 let start = &mut self.readers_start[guard as usize];
@@ -223,12 +237,14 @@ impl RegisterSearchRules {
     fn linearize_writes_and_their_reads(&mut self, search: &mut DepthFirstSearch, enabled: &[u32]) {
         let before = search.path.steps.len();
         self.update_read_counts_per_value(enabled, |count| *count += 1);
+
         for &operation in enabled {
             let RegisterChange { guard, leaves } = self.completed[operation as usize];
             if guard == NONE && self.can_linearize_all_reads_next(leaves) {
                 self.linearize_operation(operation, search);
             }
         }
+
         for step in before..search.path.steps.len() {
             let SearchMove::Completed(write) = search.path.steps[step] else {
                 continue;
@@ -240,6 +256,7 @@ impl RegisterSearchRules {
                 self.linearize_reads(search, enabled, value);
             }
         }
+
         self.update_read_counts_per_value(enabled, |count| *count = 0);
     }
 
@@ -271,9 +288,11 @@ impl RegisterSearchRules {
                     .push((rank, SearchMove::Completed(operation), leaves));
             }
         }
+
         if self.pending.is_empty() {
             return;
         }
+
         for &operation in enabled {
             let guard = |operation: u32| self.completed[operation as usize].guard;
             let demanded = guard(operation);
@@ -281,6 +300,7 @@ impl RegisterSearchRules {
             if demanded == NONE || enabled.iter().any(is_repeated) {
                 continue;
             }
+
             if let Ok(class) = self.pending.binary_search(&RegisterChange {
                 guard: NONE,
                 leaves: demanded,
@@ -288,6 +308,7 @@ impl RegisterSearchRules {
                 self.add_search_move_for_pending_write(search, class as u32);
             }
         }
+
         for index in 0..self.pending_writes_for_pending.len() {
             let class = self.pending_writes_for_pending[index];
             // `ranked` already contains the pending writes of values that an enabled operation
@@ -308,6 +329,7 @@ impl RegisterSearchRules {
         } else {
             0
         };
+
         if readers <= 1 {
             for &operation in &search.enabled {
                 let RegisterChange { guard, leaves } = self.completed[operation as usize];
@@ -317,10 +339,12 @@ impl RegisterSearchRules {
                 }
             }
         }
+
         if readers == 0 {
             for class in self.pending_reads_of_value(state) {
                 self.add_search_move_for_pending_write(search, class as u32);
             }
+
             if !is_bug_planted("never overwrite a needed value") {
                 self.ranked.push((
                     RANK_TO_UNNEEDED,
@@ -336,6 +360,7 @@ impl RegisterSearchRules {
         if !search.can_linearize_pending_operation(class) {
             return;
         }
+
         let effect = self.pending[class as usize];
         let has_reader = || {
             let mut pending = self.pending_reads_of_value(effect.leaves);
@@ -343,6 +368,7 @@ impl RegisterSearchRules {
                 || pending.any(|class| search.pending[class][0] <= search.first)
                     && !is_bug_planted("ignore pending readers")
         };
+
         let is_equal = |&operation: &u32| self.completed[operation as usize] == effect;
         if has_reader() && !search.enabled.iter().any(is_equal) {
             self.ranked
@@ -360,6 +386,7 @@ impl RegisterSearchRules {
                 other < operation
             }
         };
+
         !enabled
             .iter()
             .any(|&other| is_sooner(other) && effect(other) == effect(operation))
@@ -390,6 +417,7 @@ impl OperationChooser for RegisterSearchRules {
                 search.state = UNNEEDED;
             }
         }
+
         match search.state {
             UNNEEDED => self.linearize_writes_and_their_reads(search, enabled),
             state => self.linearize_reads(search, enabled, state),
@@ -401,19 +429,23 @@ impl OperationChooser for RegisterSearchRules {
         if has_pending {
             self.update_read_counts_per_value(&search.enabled, |count| *count += 1);
         }
+
         self.ranked.clear();
         match search.state {
             UNNEEDED => self.add_candidate_writes(search),
             state => self.add_search_moves_for_cas(search, state),
         }
+
         if has_pending {
             self.update_read_counts_per_value(&search.enabled, |count| *count = 0);
         }
+
         self.ranked.sort_unstable_by(|a, b| b.cmp(a));
         search
             .path
             .moves
             .extend(self.ranked.iter().map(|&(_, next, state)| (next, state)));
+
         true
     }
 
@@ -432,12 +464,14 @@ impl OperationChooser for RegisterSearchRules {
             },
             SearchMove::Jump(_) => return,
         };
+
         if guard != NONE {
             change(&mut self.readers_left[guard as usize]);
             if leaves != NONE {
                 change(&mut self.updates_left[guard as usize]);
             }
         }
+
         if leaves != NONE {
             change(&mut self.writes_left[leaves as usize]);
         }
@@ -464,8 +498,10 @@ fn prune_pending(
     let mut before = usize::MAX;
     while !pending.is_empty() && pending.len() < before {
         before = pending.len();
-        let (mut is_demanded, mut is_left) = (vec![false; values], vec![false; values]);
+        let mut is_demanded = vec![false; values];
+        let mut is_left = vec![false; values];
         is_left[0] = true;
+
         let ignores_pending = is_bug_planted("discard sources of pending operations");
         let effects = completed
             .iter()
@@ -478,6 +514,7 @@ fn prune_pending(
                 is_left[leaves as usize] = true;
             }
         }
+
         let can_happen = |guard: StateId| guard == NONE || is_left[guard as usize];
         pending
             .retain(|(effect, _)| is_demanded[effect.leaves as usize] && can_happen(effect.guard));

@@ -26,7 +26,8 @@ pub(crate) struct SearchPath<S, M, C> {
 
 impl<S, M, C: Copy> SearchPath<S, M, C> {
     pub(crate) fn new(steps: usize) -> Self {
-        let (moves, branches) = (Vec::with_capacity(2 * steps), Vec::with_capacity(steps + 1));
+        let moves = Vec::with_capacity(2 * steps);
+        let branches = Vec::with_capacity(steps + 1);
         SearchPath {
             steps: Vec::with_capacity(steps),
             moves,
@@ -93,6 +94,7 @@ impl VisitedConfigurations {
             new.enabled,
             u64::from(new.first) << 32 | u64::from(new.state),
         );
+
         let mut place = digest.value() as usize & mask;
         while self.slots[place].pending != NONE {
             if seen(&self.slots[place]) {
@@ -100,6 +102,7 @@ impl VisitedConfigurations {
             }
             place = (place + 1) & mask;
         }
+
         self.slots[place] = new;
         self.len += 1;
         true
@@ -112,13 +115,12 @@ impl VisitedConfigurations {
         } else {
             2
         };
-        let (bytes, count) = (
-            self.reserved_bytes(),
-            (factor * self.slots.len()).max(SLOTS_MIN),
-        );
+        let bytes = self.reserved_bytes();
+        let count = (factor * self.slots.len()).max(SLOTS_MIN);
         if !budget.reserve_memory((count * size_of::<CacheEntry>()) as u64) {
             return false;
         }
+
         self.len = 0;
         let free = CacheEntry {
             first: 0,
@@ -127,9 +129,11 @@ impl VisitedConfigurations {
             pending: NONE,
         };
         let old = std::mem::replace(&mut self.slots, vec![free; count]);
+
         for entry in old.iter().filter(|entry| entry.pending != NONE) {
             self.insert_if_new(*entry, |_| false);
         }
+
         budget.release_memory(bytes);
         true
     }
@@ -171,11 +175,14 @@ impl SearchCache {
         if let Some(&number) = self.numbers.get(&set) {
             return number;
         }
+
         let number = self.sets.len() as u32;
+
         // `sets` and `numbers` each store a copy of the set, with an overhead of 24 bytes.
         self.elements_bytes += 2 * (8 * set.len() + 24);
         self.sets.push(set.clone());
         self.numbers.insert(set, number);
+
         let vector = self.sets.capacity() * size_of::<Box<[u64]>>();
         self.sets_bytes =
             (self.elements_bytes + vector + self.numbers.estimate_peak_bytes(1)) as u64;
@@ -192,12 +199,15 @@ impl SearchCache {
             return slots.fold(0, |set, slot| set | 1 << slot);
         }
         let mut words = vec![0; limit.div_ceil(64)];
-        slots.for_each(|slot| words[slot as usize / 64] |= 1 << (slot % 64));
+        for slot in slots {
+            words[slot as usize / 64] |= 1 << (slot % 64);
+        }
         self.find_or_add_operation_set(words.into()).into()
     }
 
     pub(crate) fn count_pending_operations(&self, set: PendingSetId, class: u32) -> u32 {
-        let (set, class) = (&self.sets[set as usize], u64::from(class));
+        let set = &self.sets[set as usize];
+        let class = u64::from(class);
         let element = set.get(set.partition_point(|&element| element >> 32 < class));
         element
             .filter(|&element| element >> 32 == class)
@@ -205,7 +215,8 @@ impl SearchCache {
     }
 
     pub(crate) fn add_pending_operation(&mut self, set: PendingSetId, class: u32) -> PendingSetId {
-        let (mut set, class) = (self.sets[set as usize].to_vec(), u64::from(class));
+        let mut set = self.sets[set as usize].to_vec();
+        let class = u64::from(class);
         let at = set.partition_point(|&element| element >> 32 < class);
         match set.get_mut(at) {
             Some(element) if *element >> 32 == class => *element += 1,
@@ -239,6 +250,7 @@ impl SearchCache {
         if !has_memory || is_full && !self.visited.grow_hash_table(budget) {
             return None;
         }
+
         let sets = &self.sets;
         let covers = |other: &CacheEntry| {
             let is_subset =
@@ -249,6 +261,7 @@ impl SearchCache {
             } == new
                 && (*other == new || is_subset())
         };
+
         Some(self.visited.insert_if_new(new, covers))
     }
 
@@ -260,9 +273,9 @@ impl SearchCache {
     ) {
         budget.release_memory(self.bytes());
         let before = std::mem::replace(self, SearchCache::new());
-        ids.for_each(|set| {
-            *set = self.find_or_add_operation_set(before.sets[*set as usize].clone())
-        });
+        for set in ids {
+            *set = self.find_or_add_operation_set(before.sets[*set as usize].clone());
+        }
     }
 
     pub(crate) fn bytes(&self) -> u64 {
@@ -290,6 +303,7 @@ mod tests {
                 .map(|(class, count)| class << 32 | count)
                 .collect::<Vec<_>>()
         };
+
         assert!(is_subset_of(&[], &set(&[(1, 1)])));
         assert!(is_subset_of(
             &set(&[(1, 1), (4, 2)]),
@@ -300,6 +314,7 @@ mod tests {
             &set(&[(1, 1), (2, 1)]),
             &set(&[(1, 1), (3, 1)])
         ));
+
         let mut cache = SearchCache::new();
         let budget = &mut Budget::UNLIMITED.clone();
         let enabled = cache.assign_operation_set_id([3, 5].into_iter(), 64);
@@ -309,12 +324,14 @@ mod tests {
             enabled,
             pending,
         };
+
         let one = cache.add_pending_operation(SearchCache::NO_PENDING, 0);
         let two = cache.add_pending_operation(one, 0);
         assert_eq!(
             [0, 1].map(|class| cache.count_pending_operations(two, class)),
             [2, 0]
         );
+
         let mut kept = two;
         cache.filter_pending_operations(&mut kept, |_| false);
         assert_eq!(kept, SearchCache::NO_PENDING);
@@ -325,7 +342,8 @@ mod tests {
 
     #[test]
     fn memory_of_shared_set_is_counted_once() {
-        let (mut cache, mut budget) = (SearchCache::new(), Budget::new(0, 1 << 17));
+        let mut cache = SearchCache::new();
+        let mut budget = Budget::new(0, 1 << 17);
         let set = cache.find_or_add_operation_set((0..100).map(|class| class << 32 | 1).collect());
         let entry = |first| CacheEntry {
             first,
@@ -333,6 +351,7 @@ mod tests {
             enabled: 0,
             pending: set,
         };
+
         assert_eq!(
             cache.mark_as_visited(entry(0), &mut Budget::new(0, 1_600)),
             None,
@@ -341,7 +360,9 @@ mod tests {
         assert!(
             (0..1_000).all(|first| cache.mark_as_visited(entry(first), &mut budget) == Some(true))
         );
-        let (mut kept, paid) = ([set], cache.bytes());
+
+        let mut kept = [set];
+        let paid = cache.bytes();
         cache.clear(kept.iter_mut(), &mut budget);
         assert_eq!(budget, Budget::new(0, 1 << 17), "{paid} bytes are released");
         assert_eq!(cache.sets[kept[0] as usize].len(), 100);
@@ -357,13 +378,15 @@ mod tests {
 
     #[test]
     fn search_cache_reserves_its_memory() {
-        let (mut cache, mut budget) = (SearchCache::new(), Budget::new(0, 1 << 20));
+        let mut cache = SearchCache::new();
+        let mut budget = Budget::new(0, 1 << 20);
         let entry = |i: u32| CacheEntry {
             first: i,
             state: i % 7,
             enabled: u64::from(i) << 32,
             pending: 0,
         };
+
         assert!((0..5_000).all(|i| cache.mark_as_visited(entry(i), &mut budget) == Some(true)));
         assert!((0..5_000).all(|i| cache.mark_as_visited(entry(i), &mut budget) == Some(false)));
         assert_eq!(cache.bytes(), 8_192 * 24);

@@ -18,8 +18,12 @@ impl SortedEvents {
         let timed = returned
             .flat_map(|(index, entry)| [(entry.call, 2 * index), (entry.ret, 2 * index + 1)]);
         let mut order = vec![NONE; end as usize];
-        timed.for_each(|(time, event)| order[time as usize] = event);
+        for (time, event) in timed {
+            order[time as usize] = event;
+        }
+
         order.retain(|&event| event != NONE);
+
         // `ranks` renumbers the operations in order of their return.
         let mut ranks = vec![NONE; entries.len()];
         let mut done = Vec::with_capacity(order.len() / 2);
@@ -27,9 +31,10 @@ impl SortedEvents {
             ranks[event as usize / 2] = done.len() as u32;
             done.push(entries[event as usize / 2]);
         }
-        order
-            .iter_mut()
-            .for_each(|event| *event = 2 * ranks[*event as usize / 2] + *event % 2);
+
+        for event in order.iter_mut() {
+            *event = 2 * ranks[*event as usize / 2] + *event % 2;
+        }
         SortedEvents { done, order }
     }
 }
@@ -53,11 +58,13 @@ impl EventList {
             previous: vec![head; 2 * count + 1],
         };
         let mut last = head;
+
         for event in events.chain([head]) {
             list.next[last as usize] = event;
             list.previous[event as usize] = last;
             last = event;
         }
+
         list
     }
 
@@ -74,12 +81,14 @@ impl EventList {
             enabled.push(event / 2);
             event = self.next[event as usize];
         }
+
         None
     }
 
     pub(crate) fn remove(&mut self, operation: u32) {
         for event in [2 * operation, 2 * operation + 1] {
-            let (previous, next) = (self.previous[event as usize], self.next[event as usize]);
+            let previous = self.previous[event as usize];
+            let next = self.next[event as usize];
             self.next[previous as usize] = next;
             self.previous[next as usize] = previous;
         }
@@ -88,7 +97,8 @@ impl EventList {
     /// The caller must restore operations in reverse order of their removal.
     pub(crate) fn reinsert_operation(&mut self, operation: u32) {
         for event in [2 * operation + 1, 2 * operation] {
-            let (previous, next) = (self.previous[event as usize], self.next[event as usize]);
+            let previous = self.previous[event as usize];
+            let next = self.next[event as usize];
             self.next[previous as usize] = event;
             self.previous[next as usize] = event;
         }
@@ -108,6 +118,7 @@ mod tests {
             leaves: 0,
             source,
         };
+
         let entries = [entry(0, 4, 7), entry(1, NEVER, 8), entry(2, 3, 9)];
         let SortedEvents { done, order } = SortedEvents::new(&entries, 5);
         assert_eq!(done, [entries[2], entries[0]]);
@@ -134,9 +145,11 @@ mod tests {
             (list.find_enabled_operations(&mut enabled), &enabled[..]),
             (None, &[][..])
         );
+
         for operation in [1, 2, 0] {
             list.reinsert_operation(operation);
         }
+
         assert_eq!(
             (list.find_enabled_operations(&mut enabled), &enabled[..]),
             (Some(0), &[0, 1][..])

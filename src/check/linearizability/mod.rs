@@ -88,6 +88,7 @@ impl LinearizationSearch {
         } else {
             done.len()
         };
+
         let refuted =
             horizon.and_then(|_| case.find_impossible_results().find_invalid_operation(place));
         let is_refuted =
@@ -98,6 +99,7 @@ impl LinearizationSearch {
             SearchStrategy::Register(RegisterSearchRules::new(partition))
         };
         let search = rules.start_search(&chronology, length, NONE);
+
         LinearizationSearch {
             chronology,
             rules,
@@ -133,6 +135,7 @@ impl LinearizationSearch {
             if result == SearchResult::OutOfSteps {
                 return Progress::Exhausted;
             }
+
             self.release_memory(budget);
             if let Some(partition_result) = self.evaluate_search_result(result) {
                 return Progress::Done(partition_result);
@@ -155,7 +158,8 @@ impl LinearizationSearch {
                 self.create_check_result(Verdict::Invalid, Some(note))
             }
             Decide => {
-                let (all, longest) = (self.chronology.done.len(), self.search.longest_prefix);
+                let all = self.chronology.done.len();
+                let longest = self.search.longest_prefix;
                 let text = format!(
                     "of {all} that returned, at least the first {longest} have a legal order"
                 );
@@ -174,6 +178,7 @@ impl LinearizationSearch {
         if result == SearchResult::OutOfMemory && !matches!(self.phase, FindStates { .. }) {
             return Some(self.create_interim_result("the search ran out of memory"));
         }
+
         let longest = self.search.longest_prefix;
         match &mut self.phase {
             Decide if is_possible && !self.is_refuted => {
@@ -215,6 +220,7 @@ impl LinearizationSearch {
                 states.extend(Some(candidates.remove(0)).filter(|_| is_possible));
             }
         }
+
         self.start_next_search()
     }
 
@@ -232,12 +238,14 @@ impl LinearizationSearch {
                 }
                 SearchStrategy::AnyModel(_) => Vec::new(),
             };
+
             self.phase = FindStates {
                 impossible,
                 candidates,
                 states: Vec::new(),
             };
         }
+
         let (length, guard) = match &self.phase {
             Decide => return None,
             &Locate {
@@ -254,6 +262,7 @@ impl LinearizationSearch {
                 Some(&state) => (*impossible, state),
             },
         };
+
         self.search = self.rules.start_search(&self.chronology, length, guard);
         None
     }
@@ -275,7 +284,8 @@ impl LinearizationSearch {
         length: usize,
         states: Option<&[StateId]>,
     ) -> PerObjectResult {
-        let (last, is_first) = (&self.chronology.done[length - 1], states.is_some());
+        let last = &self.chronology.done[length - 1];
+        let is_first = states.is_some();
         let impossible =
             ImpossibleOperation::new(last, length - 1, states.unwrap_or_default().to_vec());
         let impossible = Some(ImpossibleOperation {
@@ -283,6 +293,7 @@ impl LinearizationSearch {
             ..impossible
         });
         let note = (!is_first).then(|| MAYBE_NOT_FIRST.to_owned());
+
         PerObjectResult {
             impossible,
             ..self.create_check_result(Verdict::Invalid, note)

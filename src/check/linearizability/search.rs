@@ -111,8 +111,14 @@ impl DepthFirstSearch {
                 .copied()
                 .filter(|&event| (event as usize) < 2 * length)
         };
-        let (mut slots, mut slot_count, mut free) = (vec![0; length], 0, Vec::with_capacity(16));
-        let (mut quiescent, mut returned, mut next_end) = (Vec::new(), 0, min);
+
+        let mut slots = vec![0; length];
+        let mut slot_count = 0;
+        let mut free = Vec::with_capacity(16);
+        let mut quiescent = Vec::new();
+        let mut returned = 0;
+        let mut next_end = min;
+
         for event in events() {
             let slot = &mut slots[event as usize / 2];
             if event % 2 == 0 {
@@ -120,14 +126,18 @@ impl DepthFirstSearch {
                 slot_count = slot_count.max(*slot + 1);
                 continue;
             }
+
             free.push(*slot);
             returned += 1;
+
             if returned >= next_end && free.len() == slot_count as usize {
                 quiescent.push(returned);
                 next_end = returned + min;
             }
         }
-        let (starts, bytes_max) = (vec![(0, SearchCache::NO_PENDING)], STATES_BYTES_MIN);
+
+        let starts = vec![(0, SearchCache::NO_PENDING)];
+        let bytes_max = STATES_BYTES_MIN;
         let segments = HistorySegments {
             quiescent,
             stride: 1,
@@ -135,6 +145,7 @@ impl DepthFirstSearch {
             bytes_max,
             ..Default::default()
         };
+
         // Most searches need at most 64 steps.
         let room = length.min(64);
         let mut search = DepthFirstSearch {
@@ -152,6 +163,7 @@ impl DepthFirstSearch {
             enabled: Vec::with_capacity(room),
             reserved: 0,
         };
+
         search.start_history_segment();
         search
     }
@@ -165,6 +177,7 @@ impl DepthFirstSearch {
             if !budget.consume_step() {
                 return SearchResult::OutOfSteps;
             }
+
             if !self.make_next_search_move(rules) {
                 if self.segments.ends.is_empty() {
                     return SearchResult::NotFound;
@@ -172,27 +185,33 @@ impl DepthFirstSearch {
                 self.finish_history_segment(rules, budget);
                 continue;
             }
+
             let Some(first) = self.linearize_operations_without_branching(rules) else {
                 self.longest_prefix = self.slots.len();
                 return SearchResult::Found;
             };
+
             self.first = first;
             self.longest_prefix = self.longest_prefix.max(first as usize);
             if !self.reserve_memory(rules, budget) {
                 return SearchResult::OutOfMemory;
             }
+
             let is_end = first == self.segments.history_segment_end();
             if is_end {
                 self.enabled.clear();
             }
+
             let is_new = self.cache_visited_state(rules, budget);
             if is_end && is_new == Some(true) {
                 self.segments.ends.push((self.state, self.linearized));
             }
+
             if self.segments.is_history_segment_too_short() {
                 self.extend_history_segment(rules, budget);
                 continue;
             }
+
             if is_new.is_none()
                 || is_new == Some(true) && !is_end && !self.start_branch(rules, budget)
             {
@@ -219,7 +238,10 @@ impl DepthFirstSearch {
         let Some((linearized, (next, state))) = next else {
             return false;
         };
-        (self.state, self.linearized) = (state, linearized);
+
+        self.state = state;
+        self.linearized = linearized;
+
         match next {
             SearchMove::Completed(operation) => self.linearize_operation(operation),
             SearchMove::Pending(class) => {
@@ -228,6 +250,7 @@ impl DepthFirstSearch {
             }
             SearchMove::Jump(linearized) => self.linearized = linearized,
         }
+
         rules.update_operation_counts(next, false);
         true
     }
@@ -246,10 +269,8 @@ impl DepthFirstSearch {
     ) -> Option<u32> {
         let mut enabled = std::mem::take(&mut self.enabled);
         let first = loop {
-            let (first, steps) = (
-                self.list.find_enabled_operations(&mut enabled),
-                self.path.steps.len(),
-            );
+            let first = self.list.find_enabled_operations(&mut enabled);
+            let steps = self.path.steps.len();
             if first.is_some_and(|first| first != self.segments.history_segment_end()) {
                 rules.linearize_operations_without_branching(self, &enabled);
             }
@@ -257,6 +278,7 @@ impl DepthFirstSearch {
                 break first;
             }
         };
+
         self.enabled = enabled;
         first
     }
@@ -279,12 +301,15 @@ impl DepthFirstSearch {
             enabled,
             pending: self.linearized,
         };
+
         if is_bug_planted("cache no state") {
             new.state = 0;
         }
+
         if is_bug_planted("cache no enabled operations") {
             new.enabled = 0;
         }
+
         if is_bug_planted("cache no pending operations") {
             new.pending = SearchCache::NO_PENDING;
         }
@@ -348,6 +373,7 @@ impl GeneralSearchRules {
             .iter()
             .map(|entry| class(entry, true))
             .collect();
+
         let crashed = partition.entries.iter().filter(|entry| entry.ret == NEVER);
         let crashed = crashed
             .map(|entry| (class(entry, false), entry.call))
@@ -371,6 +397,7 @@ impl GeneralSearchRules {
             let open_class = |&class: &EffectId| self.automaton.effect_of_pending_operation(class);
             self.open_classes = self.completed.iter().map(open_class).collect();
         }
+
         let end = done.last().map_or(0, |last| last.ret);
         let open = self.open_classes.iter().skip(length).zip(later);
         let open = open.map(|(&class, entry)| (class, entry.call));
@@ -383,6 +410,7 @@ impl GeneralSearchRules {
             .collect();
         let (pending, calls) = group_equal_operations(pending, chronology);
         self.pending = pending;
+
         DepthFirstSearch::new(chronology, length, calls, SEGMENT_MIN)
     }
 }
@@ -410,15 +438,18 @@ impl OperationChooser for GeneralSearchRules {
             if !search.can_linearize_pending_operation(number) {
                 continue;
             }
+
             let after = self.automaton.step(state, self.pending[number as usize]);
             if after != NONE && after != state {
                 search.path.moves.push((SearchMove::Pending(number), after));
             }
+
             // Pending operations can create many new states, so the search checks its memory limit.
             if !search.reserve_memory(self, budget) {
                 return false;
             }
         }
+
         search.enabled.sort_unstable_by(|a, b| b.cmp(a));
         for (index, &operation) in search.enabled.iter().enumerate() {
             let class = self.completed[operation as usize];
@@ -428,6 +459,7 @@ impl OperationChooser for GeneralSearchRules {
             {
                 continue;
             }
+
             let after = self.automaton.step(state, class);
             if after != NONE {
                 search
@@ -436,6 +468,7 @@ impl OperationChooser for GeneralSearchRules {
                     .push((SearchMove::Completed(operation), after));
             }
         }
+
         true
     }
 
@@ -492,7 +525,8 @@ impl HistorySegments {
 impl DepthFirstSearch {
     fn start_history_segment(&mut self) {
         self.segments.ends.clear();
-        (self.segments.steps, self.segments.steps_max) = (0, u64::MAX);
+        self.segments.steps = 0;
+        self.segments.steps_max = u64::MAX;
         self.path.start_search_branch(SearchCache::NO_PENDING);
         let starts = self.segments.starts.iter().rev();
         self.path
@@ -503,22 +537,25 @@ impl DepthFirstSearch {
     fn finish_history_segment(&mut self, rules: &mut impl OperationChooser, budget: &mut Budget) {
         let segments = &mut self.segments;
         let end = segments.history_segment_end();
-        (segments.done..end).for_each(|operation| self.list.remove(operation));
+        for operation in segments.done..end {
+            self.list.remove(operation);
+        }
+
         segments.done = end;
         segments.stride = (segments.stride / 2).max(1);
         segments.at += segments.stride;
         segments.starts = std::mem::take(&mut segments.ends);
+
         if self.reserved > segments.bytes_max {
             let mut states: Vec<StateId> =
                 segments.starts.iter().map(|&(state, _)| state).collect();
             rules.discard_unused_states(&mut states);
-            segments
-                .starts
-                .iter_mut()
-                .zip(states)
-                .for_each(|(start, state)| start.0 = state);
+            for (start, state) in segments.starts.iter_mut().zip(states) {
+                start.0 = state;
+            }
             segments.bytes_max = STATES_BYTES_MIN.max(4 * rules.memory_bytes());
         }
+
         self.cache.clear(
             segments.starts.iter_mut().map(|(_, linearized)| linearized),
             budget,
@@ -535,6 +572,7 @@ impl DepthFirstSearch {
             .backtrack(|step| undo_search_step(step, list, rules))
             .is_some()
         {}
+
         self.cache.clear(
             self.segments
                 .starts

@@ -2,9 +2,10 @@
 
 use std::cell::Cell;
 
-use quickcheck::{Arbitrary, Gen, QuickCheck, TestResult};
+use quickcheck::{Arbitrary, Gen, TestResult};
 
 use super::assignments::PLANTED_BUG;
+use crate::base::check_property;
 use crate::check::tests::brute_force::{
     DeliberateMistake, HistoryGenerator, SmallHistory, find_first_violation,
 };
@@ -21,7 +22,8 @@ const OPERATIONS: u64 = 7;
 impl Arbitrary for SmallHistory {
     fn arbitrary(g: &mut Gen) -> Self {
         let model = *g.choose(&ModelName::ALL).unwrap();
-        let (unique, noise) = (bool::arbitrary(g), 1 + u64::arbitrary(g) % 5);
+        let unique = bool::arbitrary(g);
+        let noise = 1 + u64::arbitrary(g) % 5;
         HistoryGenerator {
             model,
             operations: OPERATIONS,
@@ -49,6 +51,7 @@ fn check_history_by_search(small: &SmallHistory) -> Report {
             Progress::Exhausted => unreachable!("the budget has no end"),
         }
     };
+
     case.merge_object_results((0..case.partitions.len()).map(search).collect())
 }
 
@@ -65,6 +68,7 @@ fn verdict_agrees_with_brute_force(small: &SmallHistory, mistake: DeliberateMist
 fn compare_models_with_brute_force(cases: u64) {
     thread_local!(static SEEN: Cell<[[u64; 2]; ModelName::ALL.len()]> =
         const { Cell::new([[0; 2]; ModelName::ALL.len()]) });
+
     #[expect(
         clippy::needless_pass_by_value,
         reason = "quickcheck passes cases by value"
@@ -78,17 +82,19 @@ fn compare_models_with_brute_force(cases: u64) {
         let mut seen = SEEN.get();
         seen[small.specification.model as usize][usize::from(verdict == Verdict::Invalid)] += 1;
         SEEN.set(seen);
+
         if verdict_agrees_with_brute_force(&small, DeliberateMistake::None) {
             TestResult::passed()
         } else {
             TestResult::error(format!("{small:?}"))
         }
     }
-    QuickCheck::new()
-        .rng(Gen::from_size_and_seed(100, 1))
-        .tests(cases)
-        .max_tests(cases)
-        .quickcheck(random_history_matches_brute_force as fn(SmallHistory) -> TestResult);
+
+    check_property(
+        cases,
+        random_history_matches_brute_force as fn(SmallHistory) -> TestResult,
+    );
+
     for (model, [valid, invalid]) in ModelName::ALL.into_iter().zip(SEEN.get()) {
         assert!(
             valid > cases / 800 && invalid > cases / 800,
@@ -121,18 +127,21 @@ fn mistakes_in_brute_force_checker_are_detected() {
         let smalls: Vec<SmallHistory> = (0..3_000)
             .map(|_| generator.generate_history(&mut g))
             .collect();
+
         let found = |mistake| {
             smalls
                 .iter()
                 .filter(|small| !verdict_agrees_with_brute_force(small, mistake))
                 .count()
         };
+
         if let Some(small) = smalls
             .iter()
             .find(|small| !verdict_agrees_with_brute_force(small, DeliberateMistake::None))
         {
             panic!("{small:?}");
         }
+
         for mistake in [
             DeliberateMistake::IgnoresRealTime,
             DeliberateMistake::PendingNeverHappens,
@@ -152,6 +161,7 @@ fn mistakes_in_brute_force_checker_are_detected() {
                 ),
                 _ => true,
             };
+
             assert!(
                 !applies || found(mistake) > 0,
                 "{model}: {mistake:?} was not found"
@@ -165,7 +175,8 @@ const REGISTERS: [ModelName; 2] = [ModelName::Register, ModelName::CasRegister];
 fn generate_register_histories(count: usize, seed: u64) -> Vec<SmallHistory> {
     let mut g = Gen::from_size_and_seed(100, seed);
     let register = |number: usize| {
-        let (unique, noise) = (number % 8 == 7, 1 + u64::arbitrary(&mut g) % 5);
+        let unique = number % 8 == 7;
+        let noise = 1 + u64::arbitrary(&mut g) % 5;
         HistoryGenerator {
             model: REGISTERS[number % 2],
             operations: 8,
@@ -174,6 +185,7 @@ fn generate_register_histories(count: usize, seed: u64) -> Vec<SmallHistory> {
         }
         .generate_history(&mut g)
     };
+
     (0..count).map(register).collect()
 }
 
@@ -191,7 +203,8 @@ fn search_agrees_with_brute_force(
 
 #[test]
 fn register_searches_agree_with_brute_force() {
-    let (mut valid, mut invalid) = (0, 0);
+    let mut valid = 0;
+    let mut invalid = 0;
     for small in generate_register_histories(20_000, 1) {
         let operations = small.history.operations().unwrap();
         assert!(
@@ -204,6 +217,7 @@ fn register_searches_agree_with_brute_force() {
             &mut invalid
         } += 1;
     }
+
     assert!(
         valid > 4_000 && invalid > 4_000,
         "{valid} valid, {invalid} invalid"
@@ -215,15 +229,14 @@ fn wrong_register_models_are_detected() {
     let smalls = generate_register_histories(6_000, 2);
     let disagree = |change: &dyn Fn(&mut Specification, &mut Vec<HistoryOperation>)| {
         let is_found = |small: &&SmallHistory| {
-            let (mut specification, mut operations) = (
-                small.specification.clone(),
-                small.history.operations().unwrap(),
-            );
+            let mut specification = small.specification.clone();
+            let mut operations = small.history.operations().unwrap();
             change(&mut specification, &mut operations);
             !search_agrees_with_brute_force(small, &specification, &operations)
         };
         smalls.iter().filter(is_found).count()
     };
+
     let wrong_initial = disagree(&|specification, _| specification.initial = 1.into());
     let wrong_nil_reads = disagree(&|specification, _| {
         let is_unknown = specification.nil_reads == NilReads::Unknown;
@@ -233,17 +246,20 @@ fn wrong_register_models_are_detected() {
             NilReads::Unknown
         };
     });
+
     let unconditional_cas = disagree(&|_, operations| {
         for operation in operations {
             if let Some((_, new)) = operation.input.as_pair() {
-                (operation.f, operation.input) = (Function::Write, new.clone());
+                operation.f = Function::Write;
+                operation.input = new.clone();
             }
         }
     });
     let crashed_operations_happen = disagree(&|_, operations| {
         for (number, operation) in operations.iter_mut().enumerate() {
             if operation.outcome == Completion::Info && operation.f != Function::Read {
-                (operation.outcome, operation.returned) = (Completion::Ok, Some(1_000 + number));
+                operation.outcome = Completion::Ok;
+                operation.returned = Some(1_000 + number);
             }
         }
     });
@@ -253,12 +269,14 @@ fn wrong_register_models_are_detected() {
         unconditional_cas,
         crashed_operations_happen,
     ];
+
     assert!(found.iter().all(|&found| found > 5), "{found:?}");
 }
 
 #[test]
 fn planted_search_bugs_are_detected() {
     let mut smalls = generate_register_histories(20_000, 1);
+
     // Random histories rarely expose the bug `cache no pending operations`. In the history `ways`,
     // the last read is legal only after the `cas` from 1 to 2.
     let ways = "0 invoke cas [null,1];1 invoke cas [1,2];2 invoke cas [null,2];3 invoke read \
@@ -268,6 +286,7 @@ fn planted_search_bugs_are_detected() {
         specification,
         history: parse_history(ways),
     });
+
     let agrees = |small: &SmallHistory| {
         search_agrees_with_brute_force(
             small,
@@ -275,6 +294,7 @@ fn planted_search_bugs_are_detected() {
             &small.history.operations().unwrap(),
         )
     };
+
     for bug in [
         "treat updates as reads",
         "forget the needs of pending operations",
@@ -293,6 +313,7 @@ fn planted_search_bugs_are_detected() {
         PLANTED_BUG.set("");
         assert!(is_found, "`{bug}` was not found");
     }
+
     assert!(
         smalls.iter().all(agrees),
         "the search is wrong without a planted bug"
@@ -311,6 +332,7 @@ fn parse_history(text: &str) -> History {
         );
         lines.push('\n');
     }
+
     read_jsonl(lines.as_bytes()).unwrap()
 }
 
@@ -331,21 +353,26 @@ fn published_examples_have_the_expected_verdict() {
         check_history_text(&format!("{overlap} 1;0 ok write 1")).verdict,
         Verdict::Valid
     );
+
     let inversion = check_history_text(&format!("{overlap} null;0 ok write 1"));
     assert_eq!(inversion.first_impossible.unwrap().index, 4);
+
     // A stale read is sequentially consistent (Lamport 1979), but not linearizable (Herlihy & Wing
     // 1990).
     let stale =
         check_history_text("0 invoke write 1;0 ok write 1;1 invoke read null;1 ok read null");
     assert_eq!(stale.verdict, Verdict::Invalid);
+
     // A write that timed out may take effect much later, but only once.
     let late = "0 invoke write 1;0 info write 1;1 invoke write 2;1 ok write 2;1 invoke read \
          null;1 ok read 2;1 invoke read null;1 ok read 1";
     assert_eq!(check_history_text(late).verdict, Verdict::Valid);
+
     let twice = check_history_text(&format!(
         "{late};1 invoke write 3;1 ok write 3;1 invoke read null;1 ok read 1"
     ));
     assert_eq!(twice.first_impossible.unwrap().index, 11);
+
     // Only one of two concurrent `cas` operations from the same value can succeed.
     let lock = "0 invoke cas [null,1];1 invoke cas [null,2];0 ok cas [null,1];1 ok cas [null,2]";
     assert_eq!(check_history_text(lock).first_impossible.unwrap().index, 3);
@@ -368,6 +395,7 @@ process 0  write 1    |--|
 process 1  write 2          |--------|
 process 2  read -> 3           |--|  <- impossible
 ";
+
     assert_eq!(report.format_report(), expected);
 }
 
@@ -383,12 +411,14 @@ fn report_warns_about_missing_reads() {
         (empty.verdict, empty.note.as_deref()),
         (Verdict::Unknown, Some("the history has no operations"))
     );
+
     let writes = check_history_text("0 invoke write 1;0 ok write 1");
     assert_eq!(
         (writes.verdict, writes.has_constraints),
         (Verdict::Valid, false)
     );
     assert!(writes.note.is_some());
+
     let error = check(
         &parse_history("0 invoke enqueue 1"),
         &Register::default(),
@@ -418,6 +448,7 @@ fn resumed_search_has_the_same_result() {
                 }
             }
         });
+
         assert_eq!(
             case.merge_object_results(partition_results.collect()),
             check_history_by_search(&small)
@@ -443,12 +474,14 @@ fn verdict_is_unknown_if_budget_is_exhausted() {
         )
         .unwrap();
         assert_eq!(report.verdict, Verdict::Unknown);
+
         let note = report.note.unwrap();
         assert!(
             note.contains(expected) && note.contains("; of 7 that returned, at least the first "),
             "{note}"
         );
     }
+
     assert_eq!(check_history_text(text).verdict, Verdict::Invalid);
 }
 
@@ -471,6 +504,7 @@ fn generate_history_with_pauses(model: ModelName, turns: i64) -> SmallHistory {
             } else {
                 value
             };
+
             events.push(Event {
                 process,
                 kind,
@@ -480,6 +514,7 @@ fn generate_history_with_pauses(model: ModelName, turns: i64) -> SmallHistory {
                 time: None,
             });
         };
+
         for (process, kind) in [
             (0, Kind::Invoke),
             (1, Kind::Invoke),
@@ -488,9 +523,11 @@ fn generate_history_with_pauses(model: ModelName, turns: i64) -> SmallHistory {
         ] {
             event(process, kind);
         }
+
         event(2, Kind::Invoke);
         event(2, Kind::Ok);
     }
+
     SmallHistory {
         specification: Specification::new(model, Value::Nil),
         history: History::new(events),

@@ -87,6 +87,7 @@ impl Model for Kv {
             (Function::Append, _) => return Ok(Effect::Compute),
             _ => return Err(ModelName::Kv.describe_unsupported_operation(operation)),
         };
+
         Ok(effect.map_states(|value| self.create_kv_state(value)))
     }
 
@@ -98,6 +99,7 @@ impl Model for Kv {
             outcome,
             ..
         } = operation;
+
         match (f, input) {
             _ if f.is_read() && *outcome == Completion::Ok && !output.is_nil() => {
                 Ok(Effect::require(()))
@@ -135,6 +137,7 @@ impl Model for Kv {
             }) => Some(text),
             _ => None,
         };
+
         let strings = StringPrefixIndex::new(operations.filter_map(required_string).collect());
         Kv {
             read_strings: Some(Arc::new(strings)),
@@ -200,6 +203,7 @@ impl StringPrefixIndex {
                     .strip_prefix(before)
                     .is_some_and(|rest| rest < added)
             };
+
             string += self.0[string..].partition_point(is_less);
             if !string_bytes(self.0.get(string)?)
                 .strip_prefix(before)?
@@ -208,6 +212,7 @@ impl StringPrefixIndex {
                 return None;
             }
         }
+
         Some(StringPrefix {
             string: string as u32,
             length: prefix.length + added.len() as u32,
@@ -227,6 +232,7 @@ fn string_bytes(string: &Value) -> &[u8] {
 mod tests {
     use super::super::tests::{apply_operation_to_state, create_operation};
     use super::*;
+    use crate::base::check_property;
 
     fn create_kv_operation(f: &str, text: &str) -> HistoryOperation {
         let is_get = f == "get";
@@ -246,17 +252,20 @@ mod tests {
             apply_operation_to_state(&kv, &create_kv_operation("append", "b"), &state("a")),
             Some(state("ab"))
         );
+
         let get = create_operation("get", Value::Nil, Value::Nil, Completion::Ok);
         assert_eq!(
             apply_operation_to_state(&kv, &get, &kv.initial()),
             Some(state(""))
         );
         assert_eq!(apply_operation_to_state(&kv, &get, &state("a")), None);
+
         let one = kv.create_kv_state(1.into());
         assert_eq!(
             apply_operation_to_state(&kv, &create_kv_operation("append", "b"), &one),
             Some(state("1b"))
         );
+
         let error = kv
             .effect(&create_operation(
                 "appen",
@@ -272,10 +281,8 @@ mod tests {
     fn unread_values_share_one_state() {
         let kv = Kv::new(&Value::Nil, NilReads::Absent)
             .simplify_for_history(&mut [create_kv_operation("get", "abc")].iter());
-        let (state, unread) = (
-            |text: &str| kv.create_kv_state(text.into()),
-            KvState::ReturnedPrefix(None),
-        );
+        let state = |text: &str| kv.create_kv_state(text.into());
+        let unread = KvState::ReturnedPrefix(None);
         assert_eq!(
             apply_operation_to_state(&kv, &create_kv_operation("append", "b"), &state("a")),
             Some(state("ab"))
@@ -291,11 +298,18 @@ mod tests {
         assert_eq!(state("abcd"), unread);
     }
 
-    quickcheck::quickcheck! {
-        fn appending_in_parts_gives_same_string(read: Vec<Vec<bool>>, added: Vec<Vec<bool>>) -> bool {
-            let string = |bits: &Vec<bool>| bits.iter().map(|&bit| if bit { 'b' } else { 'a' }).collect();
+    #[test]
+    fn appending_in_parts_gives_same_string() {
+        #[expect(clippy::needless_pass_by_value, reason = "quickcheck passes values")]
+        fn property(read: Vec<Vec<bool>>, added: Vec<Vec<bool>>) -> bool {
+            let string = |bits: &Vec<bool>| {
+                bits.iter()
+                    .map(|&bit| if bit { 'b' } else { 'a' })
+                    .collect()
+            };
             let read: Vec<String> = read.iter().map(string).collect();
-            let strings = StringPrefixIndex::new(read.iter().map(|text| text.as_str().into()).collect());
+            let strings =
+                StringPrefixIndex::new(read.iter().map(|text| text.as_str().into()).collect());
             let (mut prefix, mut whole) = (strings.find_prefix(b""), String::new());
             added.iter().map(string).all(|added: String| {
                 let added = &added[..added.len().min(2)];
@@ -304,8 +318,12 @@ mod tests {
                 let is_prefix = read.iter().any(|text| text.starts_with(&whole));
                 prefix == strings.find_prefix(whole.as_bytes())
                     && prefix.is_some() == is_prefix
-                    && read.iter().all(|text| (strings.find_prefix(text.as_bytes()) == prefix) == (*text == whole))
+                    && read.iter().all(|text| {
+                        (strings.find_prefix(text.as_bytes()) == prefix) == (*text == whole)
+                    })
             })
         }
+
+        check_property(100, property as fn(_, _) -> _);
     }
 }

@@ -44,6 +44,7 @@ impl Model for Mutex {
         } else {
             MutexState::Held
         };
+
         match operation.f.name() {
             "acquire" => Ok(Effect::Assign {
                 guard: Some(MutexState::Free),
@@ -110,6 +111,7 @@ impl Model for FencedLock {
                 ..*state
             });
         }
+
         // If the fencing token is unknown, the model assumes the smallest possible token.
         let token = match operation.output {
             Value::Int(token) if operation.outcome == Completion::Ok => token,
@@ -141,6 +143,7 @@ mod tests {
             apply_operation_to_state(&mutex, &acquire, &MutexState::Held),
             None
         );
+
         let release = create_operation("release", Value::Nil, Value::Nil, Completion::Info);
         assert_eq!(
             apply_operation_to_state(&mutex, &release, &MutexState::Held),
@@ -161,7 +164,8 @@ mod tests {
             process,
             ..create_operation(f, Value::Nil, Value::Nil, Completion::Ok)
         };
-        let (free, held) = (MutexState::Free, MutexState::HeldBy(1));
+        let free = MutexState::Free;
+        let held = MutexState::HeldBy(1);
         assert_eq!(
             apply_operation_to_state(&mutex, &by(1, "acquire"), &free),
             Some(held)
@@ -192,6 +196,7 @@ mod tests {
             is_held: true,
             token,
         };
+
         assert_eq!(
             apply_operation_to_state(&FencedLock, &acquire(5), &free(4)),
             Some(held(5))
@@ -204,6 +209,7 @@ mod tests {
             apply_operation_to_state(&FencedLock, &acquire(5), &held(4)),
             None
         );
+
         let unknown = create_operation("acquire", Value::Nil, Value::Nil, Completion::Info);
         assert_eq!(
             apply_operation_to_state(&FencedLock, &unknown, &free(4)),

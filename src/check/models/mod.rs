@@ -263,6 +263,7 @@ impl ModelName {
                 Self::NAMES.join(", ")
             ));
         }
+
         let named =
             |model: &ModelName| model.name() == name || model.list_aliases().contains(&name);
         let unknown = || {
@@ -271,6 +272,7 @@ impl ModelName {
                 suggest_valid_names(&Self::NAMES, name)
             )
         };
+
         ModelName::ALL.into_iter().find(named).ok_or_else(unknown)
     }
 
@@ -337,6 +339,7 @@ impl Specification {
         } else {
             NilReads::Unknown
         };
+
         Specification {
             model,
             initial,
@@ -379,6 +382,7 @@ impl Specification {
             }
             _ => 0,
         };
+
         count as u64
     }
 
@@ -403,6 +407,7 @@ impl Specification {
             ref initial,
             nil_reads,
         } = self;
+
         Ok(match name {
             ModelName::Register | ModelName::CasRegister => Arc::new(Register(self.clone())),
             ModelName::Kv => Arc::new(Kv::new(initial, nil_reads)),
@@ -574,6 +579,7 @@ mod tests {
         for model in ModelName::ALL {
             assert_eq!(ModelName::parse(model.name()), Ok(model));
         }
+
         assert_eq!(ModelName::parse("queue"), Ok(ModelName::UnorderedQueue));
         for (alias, model) in ModelName::ALIASES {
             assert!(
@@ -581,8 +587,10 @@ mod tests {
                 "{alias}"
             );
         }
+
         let error = ModelName::parse("casregister").unwrap_err();
         assert!(error.ends_with("did you mean `cas-register`?"), "{error}");
+
         let error = ModelName::parse("list-append").unwrap_err();
         assert!(
             error.starts_with("the model `list-append` needs transactions"),

@@ -58,6 +58,7 @@ impl<const IS_STACK: bool> Model for QueueOrStack<IS_STACK> {
         } else {
             DataType::Queue
         };
+
         if self.initial.elements_of_list().is_empty() {
             structure
         } else {
@@ -124,6 +125,7 @@ impl ElementList {
             value,
             previous: self.last.clone(),
         }));
+
         ElementList {
             last,
             length: self.length + 1,
@@ -137,6 +139,7 @@ impl ElementList {
         let Some(node) = self.iter_newest_first().next() else {
             return (Value::Nil, Self::default());
         };
+
         let length = self.length - 1;
         let power = B.wrapping_pow(length as u32);
         let hash = self
@@ -149,6 +152,7 @@ impl ElementList {
             unshared: 0,
             ..*self
         };
+
         (node.value.clone(), rest.free_removed_elements())
     }
 
@@ -156,11 +160,15 @@ impl ElementList {
         let Some(node) = self.iter_newest_first().last() else {
             return (Value::Nil, Self::default());
         };
+
         let hash = self
             .hash
             .wrapping_sub(hash_value(&node.value))
             .wrapping_mul(B_INVERSE);
-        let (last, length, removed) = (self.last.clone(), self.length - 1, self.removed + 1);
+        let last = self.last.clone();
+        let length = self.length - 1;
+        let removed = self.removed + 1;
+
         (
             node.value.clone(),
             ElementList {
@@ -239,6 +247,7 @@ impl fmt::Display for ElementList {
 mod tests {
     use super::super::tests::{apply_operation_to_state, create_operation};
     use super::*;
+    use crate::base::check_property;
 
     fn create_integer_list(elements: &[i64]) -> ElementList {
         elements
@@ -255,6 +264,7 @@ mod tests {
             apply_operation_to_state(&queue, &enqueue, &create_integer_list(&[1, 2])),
             Some(create_integer_list(&[1, 2, 3]))
         );
+
         let dequeue =
             |output: Value, outcome| create_operation("dequeue", Value::Nil, output, outcome);
         assert_eq!(
@@ -307,6 +317,7 @@ mod tests {
             apply_operation_to_state(&stack, &push, &create_integer_list(&[1])),
             Some(create_integer_list(&[1, 3]))
         );
+
         let pop = |output: Value| create_operation("pop", Value::Nil, output, Completion::Ok);
         assert_eq!(
             apply_operation_to_state(&stack, &pop(3.into()), &create_integer_list(&[1, 3])),
@@ -325,7 +336,8 @@ mod tests {
     #[test]
     fn element_list_matches_vec() {
         fn list_and_vec_have_same_elements(steps: Vec<(u8, i8)>) -> bool {
-            let (mut sequence, mut list) = (ElementList::default(), Vec::new());
+            let mut sequence = ElementList::default();
+            let mut list = Vec::new();
             steps.into_iter().all(|(step, element)| {
                 let element = Value::from(i64::from(element));
                 let (removed, next) = if step % 2 == 0 {
@@ -340,6 +352,7 @@ mod tests {
                 };
                 let is_removed =
                     [sequence.split_last().0, sequence.split_first().0].contains(&removed);
+
                 sequence = next;
                 let fresh: ElementList = list.iter().cloned().collect();
                 let other: ElementList = list.iter().cloned().chain([1.into()]).collect();
@@ -350,23 +363,30 @@ mod tests {
                     && sequence.to_string() == Value::from(list.clone()).to_string()
             })
         }
-        quickcheck::quickcheck(list_and_vec_have_same_elements as fn(Vec<(u8, i8)>) -> bool);
+
+        check_property(
+            100,
+            list_and_vec_have_same_elements as fn(Vec<(u8, i8)>) -> bool,
+        );
     }
 
     #[test]
     fn memory_estimate_skips_shared_elements() {
         let mut queue: ElementList = (0..100).map(Value::from).collect();
-        let (whole, mut max) = (Stack::bytes(&queue), 0);
+        let whole = Stack::bytes(&queue);
+        let mut max = 0;
         assert_eq!(
             Stack::bytes(&queue.copy_with_element(0.into())),
             whole - 99 * (size_of::<ListNode>() + 32)
         );
+
         while queue.length > 0 {
             let before = queue.length;
             queue = queue.split_first().1;
             assert!(queue.unshared == 0 || queue.unshared == before - 1);
             max = max.max(queue.unshared);
         }
+
         assert!(max > 30, "at most {max} elements were copied at once");
     }
 
@@ -375,6 +395,7 @@ mod tests {
         let mut queue: ElementList = (0..200_000).map(Value::from).collect();
         assert_eq!(queue.split_first().0, 0.into());
         queue = ElementList::default();
+
         for i in 0..1_000 {
             queue = queue.copy_with_element(i.into());
             if i >= 3 {

@@ -72,6 +72,7 @@ pub(super) fn create_cas_effect(operation: &HistoryOperation) -> Result<Effect<V
             operation.input
         ));
     };
+
     Ok(Effect::Assign {
         guard: Some(old.clone()),
         leaves: Some(new.clone()),
@@ -128,6 +129,7 @@ impl Model for MultiRegister {
         if !(operation.f == Function::Txn || is_named_after_steps && has_steps()) {
             return Err(ModelName::MultiRegister.describe_unsupported_operation(operation));
         }
+
         let requested = parse_transaction(&operation.input)?;
         let has_writes = requested.iter().any(|access| access.is_write);
         if operation.outcome != Completion::Ok {
@@ -137,6 +139,7 @@ impl Model for MultiRegister {
                 Effect::NOTHING
             });
         }
+
         let completed = parse_transaction(&operation.output)?;
         let accesses = requested
             .iter()
@@ -150,6 +153,7 @@ impl Model for MultiRegister {
                 "the completed transaction {output} does not match its invocation {input}"
             ));
         }
+
         Ok(if has_writes {
             Effect::Compute
         } else {
@@ -181,6 +185,7 @@ impl Model for MultiRegister {
                 }
                 continue;
             }
+
             match place {
                 Ok(at) => after.0[at].1 = access.value.clone(),
                 Err(at) => after
@@ -188,6 +193,7 @@ impl Model for MultiRegister {
                     .insert(at, (access.register.clone(), access.value.clone())),
             }
         }
+
         after
             .0
             .retain(|(name, value)| value != self.find_initial_value(name));
@@ -209,26 +215,31 @@ pub(crate) fn parse_transaction<'a>(
     let Value::List(all) = list else {
         return Err(malformed());
     };
+
     let access = |fields: &'a Value| {
         let [Value::Text(f), register, value] = fields.elements_of_list() else {
             return Err(malformed());
         };
+
         let access = TransactionOperation {
             is_write: f.starts_with('w'),
             register,
             value,
         };
+
         let unknown = || {
             format!(
                 "a transaction has no `{f}`: {}",
                 suggest_valid_names(&FUNCTIONS, f)
             )
         };
+
         FUNCTIONS
             .contains(&&**f)
             .then_some(access)
             .ok_or_else(unknown)
     };
+
     all.iter().map(access).collect()
 }
 
@@ -298,6 +309,7 @@ impl Model for ConsensusObject {
         } = operation;
         let returned_other_value =
             *outcome == Completion::Ok && !output.is_nil() && output != input;
+
         match operation.f.name() {
             "propose" if input.is_nil() => Err("nil cannot be proposed".into()),
             "propose" if returned_other_value => Ok(Effect::Inspect),
@@ -394,7 +406,9 @@ mod tests {
                 &state.into(),
             )
         };
-        let (one, two) = (Value::Int(1), Value::Int(2));
+
+        let one = Value::Int(1);
+        let two = Value::Int(2);
         assert_eq!(
             step("read", Value::Nil, one.clone(), Completion::Ok, 1),
             Some(one.clone())
@@ -415,6 +429,7 @@ mod tests {
             step("write", one.clone(), Value::Nil, Completion::Ok, 2),
             Some(one.clone())
         );
+
         let cas = Value::new_pair(1.into(), 2.into());
         assert_eq!(
             step("cas", cas.clone(), Value::Nil, Completion::Info, 1),
@@ -443,16 +458,19 @@ mod tests {
                 .effect(&create_operation(f, input, Value::Nil, Completion::Ok))
                 .unwrap_err()
         };
+
         let cas = error(&register, "cas", Value::new_pair(1.into(), 2.into()));
         assert_eq!(
             cas,
             "the model `register` has no `cas`: expected one of read, write"
         );
+
         let typo = error(&register, "raed", Value::Nil);
         assert!(
             typo.ends_with("expected one of read, write; did you mean `read`?"),
             "{typo}"
         );
+
         let argument = error(&Register::default(), "cas", 3.into());
         assert_eq!(argument, "the argument of a cas is [old, new], not 3");
     }
@@ -479,6 +497,7 @@ mod tests {
             step(&state, vec![access("r", "y", 0), access("w", "x", 0)]),
             Some(none)
         );
+
         let error = model
             .effect(&txn(vec![access("wite", "x", 1)]))
             .unwrap_err();
@@ -492,6 +511,7 @@ mod tests {
             apply_operation_to_state(&Counter::default(), &add, &5),
             Some(3)
         );
+
         let read = create_operation("read", Value::Nil, 3.into(), Completion::Ok);
         assert_eq!(
             apply_operation_to_state(&Counter::default(), &read, &3),
@@ -551,6 +571,7 @@ mod tests {
             apply_operation_to_state(&set, &add, &list(&[2])),
             Some(list(&[2]))
         );
+
         let read = create_operation("read", Value::Nil, list(&[3, 1, 3]), Completion::Ok);
         assert_eq!(
             apply_operation_to_state(&set, &read, &list(&[1, 3])),

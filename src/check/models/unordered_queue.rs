@@ -96,17 +96,21 @@ impl UnorderedQueue {
                 element.clone();
                 count.saturating_sub(returned - own_count)
             ]);
+
             if lost.len() > state.missing_max {
                 return None;
             }
         }
+
         state.apply_pending_removals(lost.iter().try_fold(left, take)?, lost.len())
     }
 }
 
 fn count_elements<'e>(elements: impl Iterator<Item = &'e Value>) -> BTreeMap<&'e Value, usize> {
     let mut counts = BTreeMap::new();
-    elements.for_each(|element| *counts.entry(element).or_default() += 1);
+    for element in elements {
+        *counts.entry(element).or_default() += 1;
+    }
     counts
 }
 
@@ -144,6 +148,7 @@ impl Model for UnorderedQueue {
             outcome,
             ..
         } = operation;
+
         match f {
             Function::Enqueue if input.is_nil() => Err(NIL_ENQUEUED.into()),
             Function::Drain if *outcome == Completion::Ok && !matches!(output, Value::List(_)) => {
@@ -165,11 +170,10 @@ impl Model for UnorderedQueue {
             elements,
             missing_max,
         } = state;
-        let (input, output, is_ok) = (
-            &operation.input,
-            &operation.output,
-            operation.outcome == Completion::Ok,
-        );
+        let input = &operation.input;
+        let output = &operation.output;
+        let is_ok = operation.outcome == Completion::Ok;
+
         match operation.f {
             // A pending `enqueue` matters only if an operation returns the element.
             Function::Enqueue if !is_ok && self.count_removals(input) == 0 => None,
@@ -257,7 +261,9 @@ impl Multiset {
     }
 
     fn list_values_with_counts(&self) -> Vec<(&Value, usize)> {
-        let (mut counts, mut path, mut tree) = (Vec::new(), Vec::new(), &self.tree);
+        let mut counts = Vec::new();
+        let mut path = Vec::new();
+        let mut tree = &self.tree;
         loop {
             while let Some(node) = tree {
                 path.push(node);
@@ -293,9 +299,11 @@ fn insert(tree: &ElementTree, value: &Value, priority: u64) -> Arc<TreeNode> {
             right,
         })
     };
+
     let Some(node) = tree else {
         return new(None, None);
     };
+
     if node.value == *value {
         Arc::new(TreeNode {
             count: node.count + 1,
@@ -323,6 +331,7 @@ fn split_multiset_at_value(tree: &ElementTree, value: &Value) -> (ElementTree, E
     let Some(node) = tree else {
         return (None, None);
     };
+
     if node.value < *value {
         let (left, right) = split_multiset_at_value(&node.right, value);
         (
@@ -360,6 +369,7 @@ fn merge_multisets(left: ElementTree, right: ElementTree) -> ElementTree {
     let (Some(low), Some(high)) = (&left, &right) else {
         return left.or(right);
     };
+
     Some(
         if (low.priority, &low.value) > (high.priority, &high.value) {
             low.copy_with_children(low.left.clone(), merge_multisets(low.right.clone(), right))
@@ -379,6 +389,7 @@ impl Hash for Multiset {
 mod tests {
     use super::super::tests::{apply_operation_to_state, create_operation};
     use super::*;
+    use crate::base::check_property;
     use crate::check::{Budget, Verdict, check};
     use crate::history::read_jsonl;
 
@@ -417,6 +428,7 @@ mod tests {
             apply_operation_to_state(&queue, &dequeue(Value::Nil), &state(&[])),
             Some(state(&[]))
         );
+
         let drain = create_operation(
             "drain",
             Value::Nil,
@@ -451,13 +463,15 @@ mod tests {
                 );
                 lines.push('\n');
             };
+
             event("invoke", input);
             if *output == "?" {
-                event("info", "null")
+                event("info", "null");
             } else {
-                event("ok", output)
+                event("ok", output);
             }
         }
+
         let history = read_jsonl(lines.as_bytes()).unwrap();
         let queue = UnorderedQueue::new(&Value::Nil).unwrap();
         check(&history, &queue, &mut Budget::UNLIMITED.clone())
@@ -467,7 +481,8 @@ mod tests {
 
     #[test]
     fn drains_must_return_every_element() {
-        let (one, two) = (["enqueue", "1", "1"], ["enqueue", "2", "2"]);
+        let one = ["enqueue", "1", "1"];
+        let two = ["enqueue", "2", "2"];
         assert_eq!(
             check_sequential_operations(&[one, two, ["drain", "null", "[1]"]]),
             Verdict::Invalid
@@ -489,11 +504,9 @@ mod tests {
 
     #[test]
     fn dequeue_with_unknown_result_may_remove_element() {
-        let (one, two, unknown) = (
-            ["enqueue", "1", "1"],
-            ["enqueue", "2", "2"],
-            ["dequeue", "null", "?"],
-        );
+        let one = ["enqueue", "1", "1"];
+        let two = ["enqueue", "2", "2"];
+        let unknown = ["dequeue", "null", "?"];
         let drain = ["drain", "null", "[]"];
         assert_eq!(
             check_sequential_operations(&[one, two, unknown, drain]),
@@ -524,7 +537,8 @@ mod tests {
     #[test]
     fn multisets_behave_like_sorted_lists() {
         fn multiset_behaves_like_sorted_list(steps: Vec<(bool, u8)>) -> bool {
-            let (mut multiset, mut list) = (Multiset::default(), Vec::new());
+            let mut multiset = Multiset::default();
+            let mut list = Vec::new();
             steps.into_iter().all(|(inserts, element)| {
                 let element = Value::from(i64::from(element % 32));
                 let place = list.iter().position(|other| *other == element);
@@ -535,9 +549,11 @@ mod tests {
                     place.map(|place| list.remove(place));
                     multiset.copy_without_element(&element)
                 };
+
                 if next.is_some() != (inserts || place.is_some()) {
                     return false;
                 }
+
                 multiset = next.unwrap_or(multiset.clone());
                 list.sort();
                 let fresh = Multiset::from_list(&list.clone().into());
@@ -546,13 +562,18 @@ mod tests {
                     elements: multiset.clone(),
                     missing_max: 0,
                 };
+
                 multiset == fresh
                     && multiset != other
                     && multiset.len == list.len()
                     && state.to_string() == Value::from(list.clone()).to_string()
             })
         }
-        quickcheck::quickcheck(multiset_behaves_like_sorted_list as fn(Vec<(bool, u8)>) -> bool);
+
+        check_property(
+            100,
+            multiset_behaves_like_sorted_list as fn(Vec<(bool, u8)>) -> bool,
+        );
     }
 
     #[test]
@@ -566,6 +587,7 @@ mod tests {
             ]
             .concat()
         }
+
         let elements: Vec<Value> = (0..1_000).map(Value::from).collect();
         let all = Multiset::from_list(&elements.into());
         let shared = list_tree_node_addresses(&all.tree);

@@ -34,6 +34,7 @@ fn generate_small_history(model: ModelName, g: &mut Gen) -> SmallHistory {
     } else {
         10
     };
+
     HistoryGenerator {
         model,
         operations,
@@ -61,6 +62,7 @@ fn online_check_finds_first_register_violation() {
         );
         invalid += u32::from(expected.is_some());
     }
+
     assert!(invalid > 80, "{invalid}");
 }
 
@@ -73,6 +75,7 @@ fn online_verdict_equals_verdict_on_whole_history() {
         assert!(found <= expected, "{small:?}");
         found.is_some()
     }
+
     let mut g = Gen::from_size_and_seed(100, 1);
     let mut invalid = [0; 3];
     for _ in 0..600 {
@@ -81,16 +84,16 @@ fn online_verdict_equals_verdict_on_whole_history() {
             &Kv::new(&kv.specification.initial, kv.specification.nil_reads),
             &kv,
         ));
-        let (queue, stack) = (
-            generate_small_history(ModelName::FifoQueue, &mut g),
-            generate_small_history(ModelName::Stack, &mut g),
-        );
+
+        let queue = generate_small_history(ModelName::FifoQueue, &mut g);
+        let stack = generate_small_history(ModelName::Stack, &mut g);
         invalid[1] += u32::from(has_same_verdict(
             &FifoQueue::new(&Value::Nil).unwrap(),
             &queue,
         ));
         invalid[2] += u32::from(has_same_verdict(&Stack::new(&Value::Nil).unwrap(), &stack));
     }
+
     assert!(invalid.iter().all(|&invalid| invalid > 10), "{invalid:?}");
 }
 
@@ -108,6 +111,7 @@ fn generate_history_of_several_objects(g: &mut Gen) -> (Register, History) {
         .map(|small| small.history.events.into_iter())
         .collect();
     let mut events = Vec::new();
+
     while sources.iter().any(|source| source.len() > 0) {
         let key = usize::arbitrary(g) % sources.len();
         // The check of one object can run ahead of the checks of other objects.
@@ -118,13 +122,15 @@ fn generate_history_of_several_objects(g: &mut Gen) -> (Register, History) {
             ..event
         }));
     }
+
     (register, History::new(events))
 }
 
 #[test]
 fn run_stops_at_first_violation_of_any_object() {
     let mut g = Gen::from_size_and_seed(100, 1);
-    let (mut stopped, mut at_once) = (0, 0);
+    let mut stopped = 0;
+    let mut at_once = 0;
     for _ in 0..2_000 {
         let (register, history) = generate_history_of_several_objects(&mut g);
         let expected = check_whole_history(&CheckInput::new(&history, &register).unwrap());
@@ -134,6 +140,7 @@ fn run_stops_at_first_violation_of_any_object() {
             .iter()
             .enumerate()
             .find_map(|(at, event)| check.push(event).unwrap().map(|first| (at, first.index)));
+
         let Some((at, first)) = found else {
             assert_eq!(
                 check.finish().map(|first| first.index),
@@ -142,7 +149,9 @@ fn run_stops_at_first_violation_of_any_object() {
             );
             continue;
         };
+
         assert_eq!(Some(first), expected, "{history:?}");
+
         let so_far = History::new(history.events[..=at].to_vec());
         assert_eq!(
             check_whole_history(&CheckInput::new(&so_far, &register).unwrap()),
@@ -152,6 +161,7 @@ fn run_stops_at_first_violation_of_any_object() {
         stopped += 1;
         at_once += u32::from(at == first);
     }
+
     assert!(
         stopped > 300 && at_once > 30 && at_once < stopped,
         "{stopped} stopped, {at_once} at once"
@@ -167,6 +177,7 @@ fn generate_overlapping_operations(operations: i64) -> History {
         value,
         time: None,
     };
+
     let mut events = Vec::new();
     for i in 0..operations {
         events.push(event(0, Kind::Invoke, Function::Write, i.into()));
@@ -176,6 +187,7 @@ fn generate_overlapping_operations(operations: i64) -> History {
         events.push(event(1, Kind::Invoke, Function::Read, Value::Nil));
         events.push(event(0, Kind::Ok, Function::Write, i.into()));
     }
+
     History::new(events)
 }
 
@@ -201,6 +213,7 @@ fn violation_is_reported_within_a_few_events() {
         .events
         .iter()
         .position(|event| check.push(event).unwrap().is_some());
+
     // The check reports the violation after the return of the concurrent write.
     assert!(at.is_some_and(|at| (40..44).contains(&at)), "{at:?}");
     assert_eq!(check.verdict(), Verdict::Invalid);
@@ -216,10 +229,12 @@ fn contradictory_events_are_errors() {
         value: 1.into(),
         time: None,
     };
+
     let mut check = Online::new(&Register::default());
     assert_eq!(check.push(&event(Kind::Ok)).unwrap_err().line, 1);
     assert!(check.push(&event(Kind::Invoke)).is_ok());
     assert_eq!(check.push(&event(Kind::Invoke)).unwrap_err().line, 3);
+
     let other = Event {
         f: Function::Read,
         ..event(Kind::Ok)
@@ -244,6 +259,7 @@ fn online_check_supports_models_selected_by_name() {
         value: value.into(),
         time: None,
     };
+
     let mut check = consensus.create_online_check(1 << 10);
     let mut found = Vec::new();
     for (process, key, proposed, decided) in [
@@ -261,6 +277,7 @@ fn online_check_supports_models_selected_by_name() {
                 .unwrap(),
         );
     }
+
     assert_eq!(
         found.iter().map(|first| first.index).collect::<Vec<_>>(),
         [7]

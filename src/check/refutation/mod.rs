@@ -60,6 +60,7 @@ impl ImpossibleResults {
             .map(|partition| find_impossible_result(case, partition))
             .collect();
         let returned = |(operation, _): &Refutation| case.operations[*operation as usize].returned;
+
         ImpossibleResults {
             first: by_partition.iter().flatten().filter_map(returned).min(),
             by_partition,
@@ -77,6 +78,7 @@ fn find_impossible_result(case: &CheckInput, partition: &HistoryPartition) -> Op
     if !partition.computes {
         return RegisterAccesses::from_reads_and_writes(partition).refute_read(case, partition);
     }
+
     let model: &dyn Any = &*case.model;
     if let Some(kv) = model.downcast_ref::<Kv>() {
         RegisterAccesses::from_kv_history(case, partition, kv)?.refute_read(case, partition)
@@ -118,12 +120,14 @@ pub(super) fn explain_impossible_result(
         // reason.
         return None;
     }
+
     let (_, reason) =
         find_impossible_result(case, partition).filter(|(at, _)| *at as usize == operation)?;
     let name = |at: u32| {
         case.create_reported_operation(at as usize)
             .map_or(String::new(), |o| o.to_string())
     };
+
     // The explanation ends with a description of the operation `cause`.
     let (text, cause) = match reason {
         NoSource(value) => {
@@ -156,6 +160,7 @@ pub(super) fn explain_impossible_result(
         OutOfRange(min, max) => (format!("the sum was between {min} and {max}"), None),
         Contradicts(other) => ("this contradicts ".to_owned(), Some(other)),
     };
+
     Some((text + &cause.map_or(String::new(), name), cause))
 }
 
@@ -210,6 +215,7 @@ fn find_failed_write(
             && tries_to_write_value(operation, value)
             && case.model.key_of_operation(operation) == object
     };
+
     case.operations
         .iter()
         .position(is_source)
@@ -246,6 +252,7 @@ fn list_events_by_time(partition: &HistoryPartition) -> impl Iterator<Item = (u3
             at[ret as usize] = 2 * entry + 1;
         }
     }
+
     at.into_iter()
         .filter(|&event| event != NONE)
         .map(|event| (event / 2, event.is_multiple_of(2)))
@@ -264,14 +271,16 @@ fn refute_removal(
 ) -> Option<Refutation> {
     const NEW: (u32, u32) = (0, NONE);
     let is_add = |operation: &HistoryOperation| matches!(operation.f.name(), "enqueue" | "push");
+
     // For each value, `counts` contains the number of copies left and the last operation that
     // removed a copy.
     let mut counts: HashTable<&Value, (u32, u32)> = HashTable::new();
-    initial
-        .elements_of_list()
-        .iter()
-        .for_each(|value| counts.get_or_insert_with(value, || NEW).0 += 1);
-    let (mut added, mut taken_max) = (initial.elements_of_list().len(), 0);
+    for value in initial.elements_of_list().iter() {
+        counts.get_or_insert_with(value, || NEW).0 += 1;
+    }
+
+    let mut added = initial.elements_of_list().len();
+    let mut taken_max = 0;
     let mut added_before = vec![0; partition.entries.len()];
     for (number, is_call) in list_events_by_time(partition) {
         let entry = &partition.entries[number as usize];
@@ -302,6 +311,7 @@ fn refute_removal(
                 } else {
                     0
                 };
+
                 for value in taken {
                     let (left, taker) = counts.get_or_insert_with(value, || NEW);
                     match (*left, *taker) {
@@ -314,12 +324,16 @@ fn refute_removal(
                                 RefutationReason::Taken(value.clone(), by),
                             ));
                         }
-                        _ => (*left, *taker) = (*left - 1, entry.source),
+                        _ => {
+                            *left -= 1;
+                            *taker = entry.source;
+                        }
                     }
                 }
             }
         }
     }
+
     None
 }
 
@@ -336,12 +350,14 @@ fn refute_set_read(
         .iter()
         .map(|value| (value, NONE))
         .collect();
+
     // `known` maps each element to its index in `added`, and to the last read that returned the
     // element.
     let mut known: HashTable<&Value, (usize, u32)> = HashTable::new();
     for (index, &(value, _)) in added.iter().enumerate() {
         known.insert(value, (index, NONE));
     }
+
     let mut added_before = vec![0; partition.entries.len()];
     for (entry, is_call) in list_events_by_time(partition) {
         let operation = partition.entries[entry as usize].source;
@@ -357,7 +373,8 @@ fn refute_set_read(
         } else if is_call {
             added_before[entry as usize] = added.len();
         } else if let Value::List(result) = output {
-            let (required, mut found) = (added_before[entry as usize], 0);
+            let required = added_before[entry as usize];
+            let mut found = 0;
             for value in result.iter() {
                 let Some((index, last_read)) = known.get_mut(&value) else {
                     return Some((operation, RefutationReason::NoSource(value.clone())));
@@ -366,6 +383,7 @@ fn refute_set_read(
                 let is_repeated = std::mem::replace(last_read, operation) == operation;
                 found += usize::from(!is_repeated && *index < required);
             }
+
             if found < required {
                 let last_read =
                     |value: &&Value| known.get(value).map_or(NONE, |(_, last_read)| *last_read);
@@ -380,6 +398,7 @@ fn refute_set_read(
             }
         }
     }
+
     None
 }
 
@@ -391,14 +410,17 @@ fn refute_counter_read(
     initial: i64,
 ) -> Option<Refutation> {
     let initial = i128::from(initial);
+
     // Each array contains the sum of all negative additions and the sum of all positive additions.
-    let (mut returned, mut called) = ([0_i128; 2], [0_i128; 2]);
+    let mut returned = [0_i128; 2];
+    let mut called = [0_i128; 2];
     let mut inputs = partition
         .entries
         .iter()
         .map(|entry| &case.operations[entry.source as usize].input);
     let only_grows = !inputs.any(|input| matches!(input, Value::Int(..0)));
     let mut read_max = i128::MIN;
+
     // For each read, `before` contains the sums of all earlier additions and the largest earlier
     // result.
     let mut before = vec![(returned, read_max); partition.entries.len()];
@@ -415,14 +437,13 @@ fn refute_counter_read(
             _ if is_call => before[entry as usize] = (returned, read_max),
             (_, _, &Value::Int(sum)) => {
                 let ([negative, positive], earlier_max) = before[entry as usize];
-                let (mut min, max) = (
-                    initial + positive + called[0],
-                    initial + negative + called[1],
-                );
+                let mut min = initial + positive + called[0];
+                let max = initial + negative + called[1];
                 if only_grows {
                     min = min.max(earlier_max);
                     read_max = read_max.max(sum.into());
                 }
+
                 if !(min..=max).contains(&sum.into()) {
                     return Some((operation, RefutationReason::OutOfRange(min, max)));
                 }
@@ -430,6 +451,7 @@ fn refute_counter_read(
             _ => {}
         }
     }
+
     None
 }
 
@@ -460,13 +482,16 @@ fn refute_decision(
                 } else {
                     initial == result
                 };
+
                 if !has_source {
                     return Some((entry.source, RefutationReason::NoSource(result.clone())));
                 }
+
                 decision = Some((result, entry.source));
             }
         }
     }
+
     None
 }
 
@@ -482,6 +507,7 @@ fn refute_fencing_token(case: &CheckInput, partition: &HistoryPartition) -> Opti
         let (Value::Int(token), "acquire") = (&operation.output, operation.f.name()) else {
             continue;
         };
+
         let before = largest.partition_point(|&(ret, ..)| ret < entry.call);
         let greater = before
             .checked_sub(1)
@@ -493,6 +519,7 @@ fn refute_fencing_token(case: &CheckInput, partition: &HistoryPartition) -> Opti
         if other != NONE {
             return Some((entry.source, RefutationReason::Contradicts(other)));
         }
+
         owners.insert(*token, entry.source);
         let (max, by) = largest
             .last()
@@ -503,5 +530,6 @@ fn refute_fencing_token(case: &CheckInput, partition: &HistoryPartition) -> Opti
             (entry.ret, max, by)
         });
     }
+
     None
 }

@@ -64,7 +64,9 @@ impl LatestWritesOfValue {
     fn record_write(&mut self, entry: u32, ret: u32) {
         self.count += 1;
         if ret >= self.last_return {
-            (self.other_return, self.last_return, self.last) = (self.last_return, ret, entry);
+            self.other_return = self.last_return;
+            self.last_return = ret;
+            self.last = entry;
         } else {
             self.other_return = self.other_return.max(ret);
         }
@@ -78,11 +80,13 @@ impl RegisterAccesses {
             reads: e.guard,
             writes: e.leaves,
         };
+
         let all = partition.entries.iter().map(access).collect();
         let starts = (0..=partition.entries.len() as u32).collect();
         let is_initial = (0..partition.states.len())
             .map(|state| state == 0)
             .collect();
+
         RegisterAccesses {
             all,
             starts,
@@ -110,6 +114,7 @@ impl RegisterAccesses {
                 outcome,
                 ..
             } = &case.operations[entry.source as usize];
+
             let (read, written) = match f {
                 Function::Append => (None, Some((Piece, input))),
                 Function::Cas => input
@@ -124,11 +129,13 @@ impl RegisterAccesses {
                     )
                 }
             };
+
             let reads = if let Some(text) = read {
                 strings.intern(Whole, value_as_str(text)?)
             } else {
                 NONE
             };
+
             let writes = match written {
                 Some((Piece, value)) if value_as_str(value)?.is_empty() => NONE,
                 Some((form, value)) => {
@@ -136,6 +143,7 @@ impl RegisterAccesses {
                 }
                 None => NONE,
             };
+
             let writes = if writes == reads { NONE } else { writes };
             all.push(RegisterAccess {
                 register: 0,
@@ -143,11 +151,13 @@ impl RegisterAccesses {
                 writes,
             });
         }
+
         strings.called[initial as usize] = 0;
         let mut is_read = vec![false; strings.all.len()];
-        all.iter()
-            .filter(|access| access.reads != NONE)
-            .for_each(|a| is_read[a.reads as usize] = true);
+        for a in all.iter().filter(|access| access.reads != NONE) {
+            is_read[a.reads as usize] = true;
+        }
+
         let starts = (0..=all.len() as u32).collect();
         let is_initial = (0..strings.all.len() as u32)
             .map(|string| string == initial)
@@ -159,6 +169,7 @@ impl RegisterAccesses {
             .iter()
             .map(|(_, text)| Value::from(*text))
             .collect();
+
         Some(RegisterAccesses {
             all,
             starts,
@@ -179,7 +190,9 @@ impl RegisterAccesses {
             starts: vec![0],
             ..RegisterAccesses::default()
         };
-        let (mut registers, mut numbers) = (HashTable::new(), HashTable::new());
+        let mut registers = HashTable::new();
+        let mut numbers = HashTable::new();
+
         for entry in &partition.entries {
             let HistoryOperation {
                 input,
@@ -189,12 +202,16 @@ impl RegisterAccesses {
             } = &case.operations[entry.source as usize];
             let is_completed = *outcome == Completion::Ok;
             let from = accesses.all.len();
+
             for step in
                 parse_transaction(if is_completed { output } else { input }).unwrap_or_default()
             {
-                let (writes, name, value) = (step.is_write, step.register, step.value);
+                let writes = step.is_write;
+                let name = step.register;
+                let value = step.value;
                 let next = accesses.registers as u32;
                 let register = *registers.get_or_insert_with(name, || next);
+
                 if register == next {
                     accesses.registers += 1;
                     let initial = model.find_initial_value(name);
@@ -203,11 +220,13 @@ impl RegisterAccesses {
                         accesses.add_register_value(initial, true),
                     );
                 }
+
                 let is_known =
                     is_completed && !(value.is_nil() && model.nil_reads == NilReads::Unknown);
                 if !writes && !is_known {
                     continue;
                 }
+
                 let number = *numbers.get_or_insert_with((register, value), || {
                     accesses.add_register_value(value, false)
                 });
@@ -222,6 +241,7 @@ impl RegisterAccesses {
                         } else {
                             access.writes
                         };
+
                         if current != number {
                             // A read that contradicts its transaction counts as a read of an
                             // unwritten value.
@@ -247,8 +267,10 @@ impl RegisterAccesses {
                     }
                 }
             }
+
             accesses.starts.push(accesses.all.len() as u32);
         }
+
         accesses
     }
 
@@ -271,9 +293,11 @@ impl RegisterAccesses {
         {
             sources.record_write(NONE, INITIAL);
         }
+
         // For each value, counts the operations that replaced the value, and stores the last such
         // operation.
         let mut taken = vec![(0, NONE); self.is_initial.len()];
+
         // For each access, `last_write_before` contains the last write that ended before the access
         // began.
         let mut last_write = vec![(0, NONE); self.registers];
@@ -293,14 +317,17 @@ impl RegisterAccesses {
                             .record_write(number, entry.ret.saturating_add(TIME_SHIFT));
                     }
                 }
+
                 continue;
             }
+
             for index in range {
                 let RegisterAccess {
                     register,
                     reads,
                     writes,
                 } = self.all[index];
+
                 if reads != NONE {
                     let pieces = self.pieces.get(reads as usize).into_iter().flatten();
                     let sources = iter::once(&reads)
@@ -318,16 +345,19 @@ impl RegisterAccesses {
                         .completion_times
                         .get(reads as usize)
                         .is_none_or(|&at| at < entry.ret);
+
                     let refuted = |reason| Some((entry.source, reason));
                     let value =
                         || self.find_accessed_value(&case.operations[entry.source as usize], reads);
                     let index_of = |entry: u32| partition.entries[entry as usize].source;
                     let (called, by) = last_write_before[index];
+
                     if latest == 0 || !is_whole {
                         return refuted(RefutationReason::NoSource(value()));
                     } else if latest <= called {
                         return refuted(RefutationReason::Overwritten(value(), index_of(by)));
                     }
+
                     if writes != NONE && writes != reads {
                         let (count, last) = &mut taken[reads as usize];
                         *count += 1;
@@ -337,12 +367,14 @@ impl RegisterAccesses {
                         *last = number;
                     }
                 }
+
                 if writes != NONE {
                     let last = &mut last_write[register as usize];
                     *last = (*last).max((entry.call + TIME_SHIFT, number));
                 }
             }
         }
+
         None
     }
 
@@ -420,6 +452,7 @@ impl<'o> StringTable<'o> {
                 .filter_map(|&length| self.find_appended_suffix(text, length))
                 .collect()
         };
+
         self.all.iter().zip(is_read).map(pieces).collect()
     }
 
@@ -431,9 +464,11 @@ impl<'o> StringTable<'o> {
             .filter(|&n| is_read[n as usize])
             .collect();
         read.sort_unstable_by_key(|&number| self.all[number as usize].1);
+
         // `times[i]` is the earliest time at which clients can have written the prefix `last[..i]`.
-        let (mut last, mut times, mut comparisons) =
-            ("", vec![self.find_time_of_first_write("")], 0);
+        let mut last = "";
+        let mut times = vec![self.find_time_of_first_write("")];
+        let mut comparisons = 0;
         for number in read {
             let text = self.all[number as usize].1;
             let shared = last
@@ -446,14 +481,17 @@ impl<'o> StringTable<'o> {
             if comparisons > COMPARISONS_MAX {
                 return Vec::new();
             }
+
             for end in shared + 1..=text.len() {
                 let start = text.get(..end);
                 times
                     .push(start.map_or(NONE, |start| self.find_earliest_write_time(start, &times)));
             }
+
             complete[number as usize] = times[text.len()];
             last = text;
         }
+
         complete
     }
 
@@ -474,6 +512,7 @@ impl<'o> StringTable<'o> {
             .filter_map(appended)
             .min()
             .unwrap_or(NONE);
+
         earliest.min(self.find_time_of_first_write(text))
     }
 }

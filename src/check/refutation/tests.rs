@@ -36,7 +36,9 @@ fn create_history_generator(model: ModelName, round: u64) -> HistoryGenerator {
 fn compare_refutations_with_brute_force(cases: u64) {
     let mut g = Gen::from_size_and_seed(100, 1);
     for model in ModelName::ALL {
-        let (mut found, mut first_found, mut impossible) = (0, 0, 0);
+        let mut found = 0;
+        let mut first_found = 0;
+        let mut impossible = 0;
         for round in 0..cases {
             let small =
                 create_history_generator(model, round).generate_history_with_wrong_output(&mut g);
@@ -52,6 +54,7 @@ fn compare_refutations_with_brute_force(cases: u64) {
                 first,
                 "{small:?}"
             );
+
             let verdict = if first.is_some() {
                 Verdict::Invalid
             } else {
@@ -67,9 +70,11 @@ fn compare_refutations_with_brute_force(cases: u64) {
                 "{small:?}"
             );
             impossible += u64::from(first.is_some());
+
             let Some((operation, reason)) = find_first_impossible_result(&case) else {
                 continue;
             };
+
             let returned = case.operations[operation as usize].returned;
             assert!(
                 first.is_some() && first <= returned,
@@ -78,6 +83,7 @@ fn compare_refutations_with_brute_force(cases: u64) {
             found += 1;
             first_found += u64::from(first == returned);
         }
+
         // Mutex operations return no values that the rules could refute.
         let is_enough = found * 3 > impossible && first_found * 2 > found;
         assert!(
@@ -108,6 +114,7 @@ fn check_history_text(model: ModelName, initial: Value, text: &str) -> Report {
             "{{\"process\":{process},\"type\":\"{kind}\",\"f\":\"{f}\",\"value\":{value}}}\n"
         );
     }
+
     let history = read_jsonl(lines.as_bytes()).unwrap();
     let case = Specification::new(model, initial)
         .case(&history, history.operations().unwrap())
@@ -124,12 +131,15 @@ fn reason_describes_the_contradicting_operation() {
             .reason
             .unwrap()
     };
+
     let failed = "0 invoke write 7;0 fail write 7;1 invoke read null;1 ok read 7";
     let expected =
         "7 was only written by a failed operation, write 7 by process 0, completed in line 2";
     assert_eq!(reason(ModelName::Register, failed), expected);
+
     let unwritten = "0 invoke write 7;0 ok write 7;1 invoke read null;1 ok read 8";
     assert!(reason(ModelName::Register, unwritten).ends_with("no operation had written 8"));
+
     let overwritten = "0 invoke write 7;0 ok write 7;0 invoke write 8;0 ok write 8;1 invoke read \
          null;1 ok read 7";
     let text = reason(ModelName::Register, overwritten);
@@ -137,6 +147,7 @@ fn reason_describes_the_contradicting_operation() {
         text.ends_with("7 had been overwritten by write 8 by process 0, completed in line 4"),
         "{text}"
     );
+
     let twice = "0 invoke enqueue 7;0 ok enqueue 7;1 invoke dequeue null;1 ok dequeue 7;2 invoke \
          dequeue null;2 ok dequeue 7";
     let text = reason(ModelName::FifoQueue, twice);
@@ -144,6 +155,7 @@ fn reason_describes_the_contradicting_operation() {
         text.ends_with("7 had already been taken by dequeue 7 by process 1, completed in line 4"),
         "{text}"
     );
+
     let lost = "0 invoke add 7;0 ok add 7;1 invoke read null;1 ok read []";
     let text = reason(ModelName::Set, lost);
     assert!(
@@ -166,12 +178,14 @@ fn impossible_result_is_found_despite_client_timeouts() {
             noise: 0,
         };
         let mut refuted_ones = 0;
+
         while refuted_ones < 5 {
             let small = generator.generate_history_with_wrong_output(&mut g);
             let case = split_history_by_object(&small);
             if find_first_impossible_result(&case).is_none() {
                 continue;
             }
+
             refuted_ones += 1;
             let mut budget = Budget::new(100_000, 1 << 30);
             let report = judge(&case, &mut budget);

@@ -26,10 +26,12 @@ pub(super) fn check_mutex(partition: &HistoryPartition) -> FastCheckResult {
     if entries.is_empty() || !entries.iter().all(alternates) {
         return FastCheckResult::NotApplicable;
     }
+
     // `heaps[s]` contains the return times of the operations that have started and require the
     // state `s`.
     let mut heaps: [BinaryHeap<Reverse<u32>>; 2] = Default::default();
-    let (mut calls, mut state) = (entries.iter().peekable(), 0);
+    let mut calls = entries.iter().peekable();
+    let mut state = 0;
     let mut is_done = vec![false; partition.end as usize];
     for (possible_before, entry) in SortedEvents::new(entries, partition.end)
         .done
@@ -39,9 +41,11 @@ pub(super) fn check_mutex(partition: &HistoryPartition) -> FastCheckResult {
         if is_done[entry.ret as usize] {
             continue;
         }
+
         while let Some(new) = calls.next_if(|new| new.call < entry.ret) {
             heaps[new.guard as usize].push(Reverse(new.ret));
         }
+
         if entry.guard != state {
             let Some(Reverse(other)) = heaps[state as usize].pop() else {
                 // A mutex has only one possible state before the violation.
@@ -53,6 +57,7 @@ pub(super) fn check_mutex(partition: &HistoryPartition) -> FastCheckResult {
             }
             state = entry.guard;
         }
+
         let first = heaps[state as usize].pop();
         assert_eq!(
             first,
@@ -61,5 +66,6 @@ pub(super) fn check_mutex(partition: &HistoryPartition) -> FastCheckResult {
         );
         state = entry.leaves;
     }
+
     FastCheckResult::Possible
 }

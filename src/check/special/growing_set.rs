@@ -40,7 +40,8 @@ struct GrowingSetHistory<'a> {
 
 impl<'a> GrowingSetHistory<'a> {
     fn new(case: &CheckInput, partition: &'a HistoryPartition) -> Self {
-        let (mut numbers, mut adds) = (HashTable::new(), Vec::<OperationEntry>::new());
+        let mut numbers = HashTable::new();
+        let mut adds = Vec::<OperationEntry>::new();
         for entry in partition
             .entries
             .iter()
@@ -50,23 +51,26 @@ impl<'a> GrowingSetHistory<'a> {
             let number = *numbers.get_or_insert_with(element, || adds.len() as u32) as usize;
             match adds.get_mut(number) {
                 Some(add) => {
-                    (add.call, add.ret) = (add.call.min(entry.call), add.ret.min(entry.ret))
+                    (add.call, add.ret) = (add.call.min(entry.call), add.ret.min(entry.ret));
                 }
                 None => adds.push(*entry),
             }
         }
+
         let elements = |&origin: &u32| {
             // The initial set has the origin `NONE`, and is empty.
             let output = (origin != NONE).then(|| &case.operations[origin as usize / 2].output);
             let Some(Value::List(list)) = output else {
                 return Vec::new();
             };
+
             let number = |element| numbers.get(&element).copied().unwrap_or(NONE);
             let mut elements: Vec<u32> = list.iter().map(number).collect();
             elements.sort_unstable();
             elements.dedup();
             elements
         };
+
         GrowingSetHistory {
             partition,
             adds,
@@ -79,19 +83,23 @@ impl<'a> GrowingSetHistory<'a> {
             |entry: &&OperationEntry| entry.ret <= horizon && entry.guard != COMPUTED_GUARD;
         let reads = || self.partition.entries.iter().filter(is_read);
         let mut is_read = vec![false; self.sets.len()];
-        reads().for_each(|read| is_read[read.guard as usize] = true);
+        for read in reads() {
+            is_read[read.guard as usize] = true;
+        }
+
         let mut chain: Vec<usize> = (0..self.sets.len())
             .filter(|&state| is_read[state])
             .collect();
         chain.sort_by_key(|&state| self.sets[state].len());
+
         let Some(first_sets) = self.find_first_sets(&chain) else {
             return PrefixVerdict::Impossible(None);
         };
+
         let mut links = vec![0; self.sets.len()];
-        chain
-            .iter()
-            .enumerate()
-            .for_each(|(link, &state)| links[state] = link);
+        for (link, &state) in chain.iter().enumerate() {
+            links[state] = link;
+        }
 
         // A legal order consists of groups: additions, reads of the first set, additions, reads of
         // the second set, and so on. For each group, `groups` contains the latest call and the
@@ -101,25 +109,32 @@ impl<'a> GrowingSetHistory<'a> {
             let (last_call, first_return) = groups[group];
             groups[group] = (last_call.max(call), first_return.min(ret));
         };
-        reads().for_each(|read| add(2 * links[read.guard as usize] + 1, read.call, read.ret));
+
+        for read in reads() {
+            add(2 * links[read.guard as usize] + 1, read.call, read.ret);
+        }
+
         for (entry, &first_set) in self.adds.iter().zip(&first_sets) {
             let ret = if entry.ret <= horizon {
                 entry.ret
             } else {
                 NEVER
             };
+
             if first_set != NONE {
                 add(2 * first_set as usize, entry.call, ret);
             } else if ret != NEVER {
                 add(2 * chain.len(), entry.call, ret);
             }
         }
+
         let mut next_return = NEVER;
         let is_impossible = groups.into_iter().rev().any(|(last_call, first_return)| {
             let is_late = next_return < last_call;
             next_return = next_return.min(first_return);
             is_late
         });
+
         if is_impossible {
             PrefixVerdict::Impossible(None)
         } else {
@@ -139,11 +154,14 @@ impl<'a> GrowingSetHistory<'a> {
                 old += usize::from(*first_set != NONE);
                 *first_set = (*first_set).min(link as u32);
             }
+
             if old < previous {
                 return None;
             }
+
             previous = self.sets[state].len();
         }
+
         Some(first_sets)
     }
 }

@@ -53,6 +53,7 @@ pub(super) fn check_with_fast_algorithm(
             },
         )
     };
+
     match (partition.computes, case.model.data_type()) {
         (_, DataType::GrowingSet) => (growing_set::check(case, partition, question), "set order"),
         (true, DataType::Queue) => (

@@ -41,6 +41,7 @@ pub(super) fn find_violation(
         }
         PrefixVerdict::Impossible(guess) => guess,
     };
+
     let returned = &SortedEvents::new(&partition.entries, partition.end).done;
     let mut search = HistoryPrefixSearch {
         returned,
@@ -49,11 +50,13 @@ pub(super) fn find_violation(
         guess,
         guesses_left: 8,
     };
+
     // Without a guess, the search starts with bisection.
     let step = if guess.is_some() { 1 } else { returned.len() };
     let is_impossible = |verdict| matches!(verdict, PrefixVerdict::Impossible(_));
     let (not_impossible, impossible) =
         search.find_verdict_change(0, returned.len(), step, is_impossible);
+
     // Between the possible and the impossible prefixes, some prefixes may have an unknown verdict.
     let low = search.possible;
     let is_not_possible = |verdict| verdict != PrefixVerdict::Possible;
@@ -65,6 +68,7 @@ pub(super) fn find_violation(
             impossible,
         };
     }
+
     FastCheckResult::Impossible(ImpossibleOperation::new(
         &returned[possible],
         possible,
@@ -107,14 +111,17 @@ impl HistoryPrefixSearch<'_> {
                 }
             });
             let verdict = (self.check_prefix)(self.returned[length - 1].ret);
+
             match verdict {
                 PrefixVerdict::Possible => self.possible = self.possible.max(length),
                 PrefixVerdict::Impossible(guess) => self.guess = guess,
                 PrefixVerdict::Unknown => {}
             }
+
             was_too_long = is_too_long(verdict);
             *if was_too_long { &mut high } else { &mut low } = length;
         }
+
         (low, high)
     }
 
@@ -165,7 +172,9 @@ impl QueueOrStackHistory {
     /// twice.
     pub(super) fn new(case: &CheckInput, partition: &HistoryPartition, add: &str) -> Option<Self> {
         let operation = |entry: &OperationEntry| &case.operations[entry.source as usize];
-        let (mut adds, mut removes, mut numbers) = (Vec::new(), Vec::new(), HashTable::new());
+        let mut adds = Vec::new();
+        let mut removes = Vec::new();
+        let mut numbers = HashTable::new();
         for entry in &partition.entries {
             let interval = OperationInterval {
                 call: entry.call,
@@ -182,6 +191,7 @@ impl QueueOrStackHistory {
                 adds.push(interval);
             }
         }
+
         let removed = |(interval, entry): (OperationInterval, &OperationEntry)| {
             let output = &operation(entry).output;
             let is_known = entry.ret != NEVER && !output.is_nil();
@@ -190,6 +200,7 @@ impl QueueOrStackHistory {
                 is_known.then(|| numbers.get(&output).copied().unwrap_or(NONE)),
             )
         };
+
         let removes = removes.into_iter().map(removed).collect();
         Some(QueueOrStackHistory {
             adds,
@@ -200,9 +211,12 @@ impl QueueOrStackHistory {
 
     /// Calls `check` only if each returned value can have been in the queue or stack.
     pub(super) fn check_prefix(&self, horizon: u32, check: PrefixCheck) -> PrefixVerdict {
-        let (mut pending_removes, mut found_empty, mut violation) = (Vec::new(), Vec::new(), NEVER);
+        let mut pending_removes = Vec::new();
+        let mut found_empty = Vec::new();
+        let mut violation = NEVER;
         let adds = &self.adds[..self.adds.partition_point(|add| add.call < horizon)];
         let mut removes: Vec<Option<OperationInterval>> = vec![None; adds.len()];
+
         for &(remove, removed) in self
             .removes
             .iter()
@@ -218,6 +232,7 @@ impl QueueOrStackHistory {
                 }
                 continue;
             }
+
             match removed {
                 None => found_empty.push(remove),
                 Some(number)
@@ -235,10 +250,13 @@ impl QueueOrStackHistory {
                 Some(_) => violation = violation.min(remove.ret),
             }
         }
+
         if violation != NEVER {
             return PrefixVerdict::Impossible(Some(violation));
         }
-        let (mut removed, mut left) = (Vec::with_capacity(adds.len()), Vec::new());
+
+        let mut removed = Vec::with_capacity(adds.len());
+        let mut left = Vec::new();
         for (add, remove) in adds.iter().zip(removes) {
             let add = OperationInterval {
                 ret: if add.ret <= horizon { add.ret } else { NEVER },
@@ -246,12 +264,13 @@ impl QueueOrStackHistory {
             };
             match remove {
                 Some(remove) if remove.ret != NEVER => {
-                    removed.push(ElementLifetime { add, remove })
+                    removed.push(ElementLifetime { add, remove });
                 }
                 later if add.ret != NEVER => left.push((add, later)),
                 _ => {}
             }
         }
+
         let end = self.end.min(horizon + 1);
         check(&QueueOrStackPrefix {
             removed,
@@ -287,6 +306,7 @@ impl QueueOrStackPrefix {
         if self.found_empty.is_empty() {
             return None;
         }
+
         // `changes[t]` is the change in the number of open intervals at the time `t`.
         let mut changes = vec![0_i32; self.end as usize + 1];
         for (from, to) in present.filter(|(from, to)| from < to) {
@@ -295,15 +315,18 @@ impl QueueOrStackPrefix {
                 *change -= 1;
             }
         }
+
         // For each time, `before` counts the earlier times at which the queue or stack can be
         // empty.
-        let (mut count, mut instants) = (0, 0_u32);
+        let mut count = 0;
+        let mut instants = 0_u32;
         let mut before = Vec::with_capacity(changes.len());
         for change in changes {
             before.push(instants);
             count += change;
             instants += u32::from(count == 0);
         }
+
         let is_wrong =
             |pop: &&OperationInterval| before[pop.ret as usize] == before[pop.call as usize];
         self.found_empty

@@ -50,7 +50,9 @@ pub(super) fn check_history_prefix(prefix: &QueueOrStackPrefix) -> PrefixVerdict
         .zip(0..)
         .filter(|&(deadline, _)| deadline != NEVER)
         .collect();
+
     deadlines.sort_unstable();
+
     // `dequeued[i]` is the earliest time at which a pending dequeue can remove the value
     // `prefix.left[i]`.
     let mut dequeued = vec![NEVER; prefix.left.len()];
@@ -68,6 +70,7 @@ pub(super) fn check_history_prefix(prefix: &QueueOrStackPrefix) -> PrefixVerdict
             .iter()
             .map(|element| (element.add.ret, element.remove.call))
     };
+
     let left = prefix.left.iter().map(|(add, _)| add.ret).zip(dequeued);
     match prefix.find_wrong_nil_result(removed().chain(left)) {
         None => PrefixVerdict::Possible,
@@ -85,11 +88,15 @@ fn index_earliest_returns(
     end: u32,
 ) -> impl Fn(u32) -> u32 {
     let mut returns = vec![NEVER; end as usize];
-    operations.for_each(|(time, returned)| returns[time as usize] = returned);
+    for (time, returned) in operations {
+        returns[time as usize] = returned;
+    }
+
     let mut first = NEVER;
     for returned in returns.iter_mut().rev() {
         first = first.min(*returned);
         *returned = first;
     }
+
     move |time| returns.get(time as usize).copied().unwrap_or(NEVER)
 }

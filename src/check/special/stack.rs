@@ -36,6 +36,7 @@ pub(super) fn check_history_prefix(prefix: &QueueOrStackPrefix) -> PrefixVerdict
         deadlines: find_pop_deadlines(prefix),
     };
     let mut since = 0;
+
     for remaining in [PoppedLater, PoppedByDeadline, Omitted] {
         let Some((is_certain, horizon)) = checker.find_contradiction_in_prefix(remaining) else {
             return if remaining == Omitted {
@@ -44,11 +45,13 @@ pub(super) fn check_history_prefix(prefix: &QueueOrStackPrefix) -> PrefixVerdict
                 PrefixVerdict::Possible
             };
         };
+
         since = horizon;
         if is_certain || prefix.pending_removes.is_empty() {
             break;
         }
     }
+
     PrefixVerdict::Impossible(Some(since))
 }
 
@@ -57,15 +60,17 @@ fn find_pop_deadlines(prefix: &QueueOrStackPrefix) -> Vec<(u32, usize)> {
     if prefix.left.is_empty() {
         return Vec::new();
     }
+
     let mut below: Vec<&ElementLifetime> = prefix.removed.iter().collect();
     below.sort_unstable_by_key(|element| element.add.ret);
     let mut below = below.into_iter().peekable();
+
     // The tree stores `NEVER - ret` for each pop, so the earliest return has the largest number.
     let mut pops = MaximumSegmentTree::new(prefix.end as usize + 1);
-    prefix
-        .found_empty
-        .iter()
-        .for_each(|pop| pops.update_segment_tree(pop.call as usize, NEVER - pop.ret));
+    for pop in &prefix.found_empty {
+        pops.update_segment_tree(pop.call as usize, NEVER - pop.ret);
+    }
+
     let mut deadlines = Vec::new();
     for (place, (push, _)) in prefix.left.iter().enumerate() {
         while let Some(element) = below.next_if(|element| element.add.ret < push.call) {
@@ -76,6 +81,7 @@ fn find_pop_deadlines(prefix: &QueueOrStackPrefix) -> Vec<(u32, usize)> {
             deadlines.push((NEVER - earliest, place));
         }
     }
+
     deadlines.sort_unstable();
     deadlines
 }
@@ -115,9 +121,11 @@ impl StackPrefixChecker<'_> {
         let present = elements
             .iter()
             .map(|element| (element.add.ret, element.remove.call));
+
         if let Some(returned) = self.prefix.find_wrong_nil_result(present) {
             return Some((remaining == Omitted, settled(returned)));
         }
+
         let PopOrderConflict {
             elements,
             popped,
@@ -125,6 +133,7 @@ impl StackPrefixChecker<'_> {
         } = find_pop_order_conflict(elements)?;
         let is_certain = elements.iter().all(|element| element.remove.ret != NEVER);
         let are_popped = elements.iter().all(|element| element.remove.ret <= since);
+
         Some((
             is_certain,
             if are_popped {
@@ -143,6 +152,7 @@ impl StackPrefixChecker<'_> {
         if remaining == Omitted {
             return Ok(Vec::new());
         }
+
         let QueueOrStackPrefix {
             left,
             pending_removes,
@@ -153,6 +163,7 @@ impl StackPrefixChecker<'_> {
             call: *end,
             ret: NEVER,
         };
+
         let later = |pop: Option<OperationInterval>| pop.filter(|_| remaining == PoppedLater);
         let mut pops: Vec<_> = left
             .iter()
@@ -162,6 +173,7 @@ impl StackPrefixChecker<'_> {
             .iter()
             .filter_map(|&(_, pop)| Some(later(pop)?.call))
             .collect();
+
         assigned.sort_unstable();
         let mut free = pending_removes
             .iter()
@@ -175,6 +187,7 @@ impl StackPrefixChecker<'_> {
                 pops[place] = OperationInterval { call, ret: NEVER };
             }
         }
+
         Ok(pops)
     }
 }
@@ -199,13 +212,16 @@ fn find_pop_order_conflict(mut elements: Vec<ElementLifetime>) -> Option<PopOrde
         if first >= end {
             continue;
         }
+
         let (next, period_end) = left.find_end_of_nonempty_period(first);
         let Some(lowest) = left.find_bottom_value(first, next, period_end) else {
             return Some(left.find_conflicting_values(first));
         };
+
         left.mark_as_checked(lowest);
         ranges.extend([(next, end), (first, next)]);
     }
+
     None
 }
 
@@ -224,14 +240,13 @@ struct RemainingStackValues<'a> {
 
 impl<'a> RemainingStackValues<'a> {
     fn new(elements: &'a [ElementLifetime]) -> Self {
-        let (next, candidates) = (
-            (0..=elements.len()).collect(),
-            MaximumSegmentTree::new(elements.len()),
-        );
+        let next = (0..=elements.len()).collect();
+        let candidates = MaximumSegmentTree::new(elements.len());
         let mut pop_calls = MaximumSegmentTree::new(elements.len());
         for (place, element) in elements.iter().enumerate() {
             pop_calls.update_segment_tree(place, element.remove.call);
         }
+
         let mut later_pushes: Vec<usize> = (0..elements.len()).collect();
         later_pushes.sort_unstable_by_key(|&place| Reverse(elements[place].add.call));
         RemainingStackValues {
@@ -254,7 +269,8 @@ impl<'a> RemainingStackValues<'a> {
     /// A period ends when the stack can be empty. Returns the index of the first value of the next
     /// period, and the end of the period that starts with the value `first`.
     fn find_end_of_nonempty_period(&self, first: usize) -> (usize, u32) {
-        let (mut next, mut end) = (first + 1, self.elements[first].remove.call);
+        let mut next = first + 1;
+        let mut end = self.elements[first].remove.call;
         loop {
             let pushed =
                 next + self.elements[next..].partition_point(|element| element.add.ret < end);
@@ -282,24 +298,31 @@ impl<'a> RemainingStackValues<'a> {
     /// Returns values for which no order of pushes and pops is legal. The returned values keep the
     /// stack nonempty from the first push to the last pop.
     fn find_conflicting_values(&mut self, first: usize) -> PopOrderConflict {
-        let (elements, a) = (self.elements, self.elements[first].add.ret);
+        let elements = self.elements;
+        let a = self.elements[first].add.ret;
         let mut conflict = PopOrderConflict {
             elements: Vec::new(),
             popped: 0,
             since: 0,
         };
-        let (mut last, mut at) = (first, first);
+        let mut last = first;
+        let mut at = first;
+
         loop {
             let element = elements[last];
             conflict.elements.push(element);
+
             if element.add.call < a {
                 conflict.popped = conflict.popped.max(element.remove.ret);
             }
+
             conflict.since = conflict.popped.max(element.add.ret);
+
             // The last pop of the period always ends the loop.
             if conflict.popped < element.remove.call {
                 return conflict;
             }
+
             while elements
                 .get(at)
                 .is_some_and(|other| other.add.ret < element.remove.call)
@@ -359,6 +382,7 @@ impl MaximumSegmentTree {
         let mut node = self
             .list_tree_nodes_of_range(start, end)
             .find(|&node| is_above(node))?;
+
         while node < leaves {
             node = if is_above(2 * node) {
                 2 * node
@@ -366,6 +390,7 @@ impl MaximumSegmentTree {
                 2 * node + 1
             };
         }
+
         Some(node - leaves)
     }
 
@@ -378,7 +403,8 @@ impl MaximumSegmentTree {
 
     fn list_tree_nodes_of_range(&self, start: usize, end: usize) -> impl Iterator<Item = usize> {
         let leaves = self.tree.len() / 2;
-        let (mut from, mut to) = (leaves + start, leaves + end);
+        let mut from = leaves + start;
+        let mut to = leaves + end;
         std::iter::from_fn(move || {
             while from < to {
                 if from % 2 == 1 {
@@ -389,8 +415,11 @@ impl MaximumSegmentTree {
                     to -= 1;
                     return Some(to);
                 }
-                (from, to) = (from / 2, to / 2);
+
+                from /= 2;
+                to /= 2;
             }
+
             None
         })
     }
@@ -399,6 +428,7 @@ impl MaximumSegmentTree {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::check_property;
 
     #[test]
     fn tree_finds_maximum_of_range() {
@@ -409,25 +439,34 @@ mod tests {
             end: u8,
             limit: u8,
         ) -> bool {
-            let (mut tree, mut array) = (MaximumSegmentTree::new(256), [0; 256]);
+            let mut tree = MaximumSegmentTree::new(256);
+            let mut array = [0; 256];
             for (place, value) in raised {
-                let (place, value) = (place.into(), value.into());
+                let place = place.into();
+                let value = value.into();
                 tree.update_segment_tree(place, value);
                 array[place] = array[place].max(value);
             }
+
             for place in cleared {
                 tree.reset_segment_tree_leaf(place.into());
                 array[usize::from(place)] = 0;
             }
-            let (start, end, limit) = (usize::from(start), usize::from(end), u32::from(limit));
+
+            let start = usize::from(start);
+            let end = usize::from(end);
+            let limit = u32::from(limit);
             let range = array.get(start..end).unwrap_or(&[]);
             let is_above = |place: usize| (start..end).contains(&place) && array[place] > limit;
+
             tree.find_range_maximum(start, end) == range.iter().copied().max().unwrap_or(0)
                 && tree
                     .find_number_above_limit(limit, start, end)
                     .map_or(!(start..end).any(is_above), is_above)
         }
-        quickcheck::quickcheck(
+
+        check_property(
+            100,
             segment_tree_behaves_like_array as fn(Vec<(u8, u8)>, Vec<u8>, u8, u8, u8) -> bool,
         );
     }

@@ -50,6 +50,7 @@ impl<'a> StringOperation<'a> {
             &operation.input
         })?
         .as_bytes();
+
         match operation.f {
             Function::Get | Function::Read => strings.find_prefix(text).map(StringOperation::Read),
             Function::Put | Function::Write => {
@@ -75,6 +76,7 @@ impl<'a> StringChecker<'a> {
         if partition.entries.iter().any(|entry| entry.ret == NEVER) {
             return None;
         }
+
         let operation = |entry: &OperationEntry| &case.operations[entry.source as usize];
         let reads = partition
             .entries
@@ -95,6 +97,7 @@ impl<'a> StringChecker<'a> {
             .iter()
             .map(|entry| StringOperation::new(operation(entry), &strings));
         let effects = effects.collect::<Option<_>>()?;
+
         Some(StringChecker {
             chronology,
             effects,
@@ -105,7 +108,8 @@ impl<'a> StringChecker<'a> {
 
     /// In the resulting list, each pending operation gets a return after all other events.
     fn truncate_history(&self, length: usize) -> EventList {
-        let (order, count) = (&self.chronology.order, self.effects.len());
+        let order = &self.chronology.order;
+        let count = self.effects.len();
         let last = order
             .iter()
             .position(|&event| event as usize + 1 == 2 * length);
@@ -114,6 +118,7 @@ impl<'a> StringChecker<'a> {
             .clone()
             .filter(|&event| event as usize / 2 >= length)
             .map(|call| call + 1);
+
         EventList::new(prefix.chain(pending), count)
     }
 
@@ -125,6 +130,7 @@ impl<'a> StringChecker<'a> {
         if length <= self.possible {
             return PrefixVerdict::Possible;
         }
+
         match self.has_legal_order(length) {
             Some(true) => PrefixVerdict::Possible,
             // A failed search usually reaches the longest linearizable prefix.
@@ -135,8 +141,10 @@ impl<'a> StringChecker<'a> {
 
     /// Returns `None` if the search takes too many steps.
     fn has_legal_order(&mut self, length: usize) -> Option<bool> {
-        let (mut open, mut path) = (self.truncate_history(length), SearchPath::new(length));
-        let (mut state, mut enabled) = (self.strings.find_prefix(b""), Vec::with_capacity(16));
+        let mut open = self.truncate_history(length);
+        let mut path = SearchPath::new(length);
+        let mut state = self.strings.find_prefix(b"");
+        let mut enabled = Vec::with_capacity(16);
         for _ in 0..STEPS * (length + 8) {
             let first = open
                 .find_enabled_operations(&mut enabled)
@@ -145,6 +153,7 @@ impl<'a> StringChecker<'a> {
             if first >= length {
                 return Some(true);
             }
+
             let expected = state.map(StringOperation::Read);
             let returns_state =
                 |&&read: &&u32| Some(&self.effects[read as usize]) == expected.as_ref();
@@ -159,16 +168,20 @@ impl<'a> StringChecker<'a> {
                         .filter_map(|&write| self.compute_write_rank(write, state)),
                 );
                 path.moves[untried..].sort_unstable_by(|a, b| b.cmp(a));
+
                 let next = path.backtrack(|undone| open.reinsert_operation(undone));
                 let Some((before, (_, write))) = next else {
                     return Some(false);
                 };
+
                 state = self.compute_next_string(write, before);
                 write
             };
+
             open.remove(operation);
             path.steps.push(operation);
         }
+
         None
     }
 

@@ -2,10 +2,11 @@
 
 use std::cell::Cell;
 
-use quickcheck::{Arbitrary, Gen, QuickCheck};
+use quickcheck::{Arbitrary, Gen};
 
 use super::prefixes::{self, PrefixCheck, PrefixVerdict, QueueOrStackHistory, WHOLE_HISTORY};
 use super::{FastCheckResult, queue, stack};
+use crate::base::check_property;
 use crate::check::linearizability::SortedEvents;
 use crate::check::partition_check::Verbosity;
 use crate::check::tests::brute_force::{
@@ -41,6 +42,7 @@ fn check_history_by_search(small: &SmallHistory, budget: &mut Budget) -> Report 
             Progress::Exhausted => judging.stop_check_early(budget),
         }
     };
+
     case.merge_object_results((0..case.partitions.len()).map(&mut search).collect())
 }
 
@@ -65,6 +67,7 @@ impl Arbitrary for HistoryForFastCheckers {
         } else {
             ModelName::Kv
         };
+
         let noise = match model {
             // Mutex operations return no values, so the only possible error is a false success or
             // failure.
@@ -75,6 +78,7 @@ impl Arbitrary for HistoryForFastCheckers {
             ModelName::Kv => 2 + u64::arbitrary(g) % 8,
             _ => 1 + u64::arbitrary(g) % 5,
         };
+
         let unique = model != ModelName::Kv || bool::arbitrary(g);
         HistoryForFastCheckers(
             HistoryGenerator {
@@ -91,15 +95,18 @@ impl Arbitrary for HistoryForFastCheckers {
 fn compare_checkers_with_brute_force(cases: u64) {
     /// Counts the valid histories, the invalid histories and the searches for each model.
     type VerdictCountsByModel = [[u64; 3]; ModelName::ALL.len()];
+
     thread_local!(static COUNTS: Cell<VerdictCountsByModel> = const { Cell::new([[0; 3]; ModelName::ALL.len()]) });
     fn checkers_agree_with_brute_force(
         HistoryForFastCheckers(small): HistoryForFastCheckers,
     ) -> bool {
-        let (report, operations) = (check_history(&small), small.history.operations().unwrap());
+        let report = check_history(&small);
+        let operations = small.history.operations().unwrap();
         let mut counts = COUNTS.get();
         let [valid, invalid, searched] = &mut counts[small.specification.model as usize];
         let is_searched = report.algorithm.contains("wing");
         *searched += u64::from(is_searched);
+
         if !is_searched {
             *if report.verdict == Verdict::Invalid {
                 invalid
@@ -107,6 +114,7 @@ fn compare_checkers_with_brute_force(cases: u64) {
                 valid
             } += 1;
         }
+
         COUNTS.set(counts);
         let verdict = find_history_verdict(
             &split_history_by_object(&small),
@@ -114,15 +122,17 @@ fn compare_checkers_with_brute_force(cases: u64) {
         )
         .verdict;
         let first = report.first_impossible.map(|first| first.index);
+
         first == find_first_violation(&small.specification, &operations, DeliberateMistake::None)
             && verdict == report.verdict
             && (verdict == Verdict::Invalid) == first.is_some()
     }
-    QuickCheck::new()
-        .rng(Gen::from_size_and_seed(100, 1))
-        .tests(cases)
-        .max_tests(cases)
-        .quickcheck(checkers_agree_with_brute_force as fn(HistoryForFastCheckers) -> bool);
+
+    check_property(
+        cases,
+        checkers_agree_with_brute_force as fn(HistoryForFastCheckers) -> bool,
+    );
+
     for model in MODELS.into_iter().chain([ModelName::Kv]) {
         let [valid, invalid, searched] = COUNTS.get()[model as usize];
         assert!(
@@ -152,7 +162,8 @@ fn register_checkers_and_search_have_the_same_report() {
     let mut g = Gen::from_size_and_seed(100, 1);
     let [mut invalid, mut chained] = [0; 2];
     for round in 0..8_000 {
-        let (noise, operations) = ([0, 60, 10][round % 3], [60, 60, 12][round % 3]);
+        let noise = [0, 60, 10][round % 3];
+        let operations = [60, 60, 12][round % 3];
         let model = [ModelName::Register, ModelName::CasRegister][round % 2];
         let small = HistoryGenerator {
             model,
@@ -161,15 +172,15 @@ fn register_checkers_and_search_have_the_same_report() {
             noise,
         }
         .generate_history(&mut g);
-        let (mut fast, mut slow) = (
-            check_history(&small),
-            check_history_by_search(&small, &mut Budget::UNLIMITED.clone()),
-        );
+        let mut fast = check_history(&small);
+        let mut slow = check_history_by_search(&small, &mut Budget::UNLIMITED.clone());
+
         // The algorithm `alternation` checks histories that consist of a single `cas`.
         assert!(["zones", "zones of chains", "alternation"].contains(&&*fast.algorithm));
         chained += u32::from(fast.algorithm == "zones of chains");
         invalid += u32::from(fast.verdict == Verdict::Invalid);
         fast.algorithm.clone_from(&slow.algorithm);
+
         for why in [&mut fast, &mut slow]
             .into_iter()
             .filter_map(|report| report.explanation.as_mut())
@@ -179,8 +190,10 @@ fn register_checkers_and_search_have_the_same_report() {
             // reports.
             why.states.retain(|_| operations < 16);
         }
+
         assert_eq!(fast, slow, "{small:?}");
     }
+
     assert!(
         invalid > 500 && chained > 1_000,
         "{invalid} invalid, {chained} chained"
@@ -203,7 +216,8 @@ fn fast_checkers_and_search_find_the_same_violation() {
             } else {
                 [0, 60, 10]
             };
-            let (noise, operations) = (noise[round % 3], [30, 30, 12][round % 3]);
+            let noise = noise[round % 3];
+            let operations = [30, 30, 12][round % 3];
             let small = HistoryGenerator {
                 model,
                 operations,
@@ -215,22 +229,27 @@ fn fast_checkers_and_search_find_the_same_violation() {
                 &split_history_by_object(&small),
                 &mut Budget::new(20_000, 16 << 20),
             );
+
             let slow = check_history_by_search(&small, &mut Budget::new(20_000, 16 << 20));
             let is_complete = match slow.verdict {
                 Verdict::Unknown => false,
                 Verdict::Invalid => slow.first_impossible.is_some(),
                 Verdict::Valid => true,
             };
+
             if fast.algorithm != algorithm || !is_complete {
                 continue;
             }
+
             compared += 1;
             invalid += u32::from(fast.verdict == Verdict::Invalid);
             assert_eq!(fast.verdict, slow.verdict, "{small:?}");
             assert_eq!(fast.first_impossible, slow.first_impossible, "{small:?}");
+
             let before =
                 |report: &Report| report.explanation.as_ref().map(|why| why.possible_before);
             assert_eq!(before(&fast), before(&slow), "{small:?}");
+
             let states =
                 |report: &Report| report.explanation.as_ref().map(|why| why.states.clone());
             assert!(
@@ -238,6 +257,7 @@ fn fast_checkers_and_search_find_the_same_violation() {
                 "{small:?}"
             );
         }
+
         assert!(
             invalid > 40 && compared > 800,
             "{model}: {compared} compared, {invalid} of them invalid"
@@ -258,6 +278,7 @@ fn comparison_with_brute_force_detects_mistakes() {
         let smalls: Vec<SmallHistory> = (0..3_000)
             .map(|_| generator.generate_history(&mut g))
             .collect();
+
         for mistake in [
             DeliberateMistake::IgnoresRealTime,
             DeliberateMistake::PendingNeverHappens,
@@ -271,6 +292,7 @@ fn comparison_with_brute_force_detects_mistakes() {
                     .map(|first| first.index);
                 first != find_first_violation(&small.specification, &operations, mistake)
             };
+
             // The mutex model ignores the results of operations. The real-time order of the
             // operations rarely changes the verdict on a mutex.
             let applies = model != ModelName::Mutex
@@ -337,6 +359,7 @@ fn check_prefixes_of_random_history(
     }
     .generate_history(g);
     let case = split_history_by_object(&small);
+
     for partition in &case.partitions {
         let container = QueueOrStackHistory::new(&case, partition, add).unwrap();
         look(
@@ -355,7 +378,8 @@ fn find_violation_by_bisection(
 ) -> (usize, usize) {
     let returned = SortedEvents::new(&partition.entries, partition.end).done;
     let boundary = |beyond: &dyn Fn(PrefixVerdict) -> bool| {
-        let (mut low, mut high) = (0, returned.len());
+        let mut low = 0;
+        let mut high = returned.len();
         while low + 1 < high {
             let length = usize::midpoint(low, high);
             *if beyond(check(returned[length - 1].ret)) {
@@ -364,8 +388,10 @@ fn find_violation_by_bisection(
                 &mut low
             } = length;
         }
+
         (low, high)
     };
+
     let (possible, _) = boundary(&|verdict| verdict != PrefixVerdict::Possible);
     let (_, impossible) = boundary(&|verdict| matches!(verdict, PrefixVerdict::Impossible(_)));
     (possible, impossible)
@@ -391,6 +417,7 @@ fn violation_search_agrees_with_bisection() {
                     ));
                     return;
                 }
+
                 let (possible, impossible) = find_violation_by_bisection(partition, check);
                 match result {
                     FastCheckResult::Impossible(first) if possible + 1 == impossible => {
@@ -415,6 +442,7 @@ fn violation_search_agrees_with_bisection() {
                 }
             });
         }
+
         assert!(
             found > 2_000 && unsure < found / 5,
             "{}: {found} found, {unsure} not",
@@ -427,7 +455,8 @@ fn violation_search_agrees_with_bisection() {
 fn first_impossible_operation_is_found_in_few_checks() {
     let mut g = Gen::from_size_and_seed(100, 1);
     for container in CONTAINERS {
-        let (mut counts, mut cost) = (Vec::new(), 0.0);
+        let mut counts = Vec::new();
+        let mut cost = 0.0;
         for _ in 0..400 {
             check_prefixes_of_random_history(
                 container,
@@ -440,6 +469,7 @@ fn first_impossible_operation_is_found_in_few_checks() {
                         events.set(events.get() + horizon.min(partition.end));
                         check(horizon)
                     };
+
                     let result =
                         prefixes::find_violation(partition, Verbosity::Explanation, &mut &counted);
                     if matches!(result, FastCheckResult::Impossible(_))
@@ -451,11 +481,15 @@ fn first_impossible_operation_is_found_in_few_checks() {
                 },
             );
         }
-        let (name, count) = (container.0, counts.len());
+
+        let name = container.0;
+        let count = counts.len();
         counts.sort_unstable();
         assert!(count > 100, "{name}: only {count} were impossible");
+
         // Most explanations need three checks: the whole history and two shorter prefixes.
         assert_eq!(counts[count / 2], 3, "{name}: {counts:?}");
+
         // Bisection would need nine or ten checks for each history.
         assert!(
             counts.iter().sum::<u32>() < 5 * count as u32,

@@ -33,6 +33,7 @@ pub(super) fn check(
     let Some((clusters, has_cas)) = group_operations_by_value(partition) else {
         return (NotApplicable, "");
     };
+
     // Without `cas`, each chain has only one value.
     if !has_cas
         && clusters
@@ -42,6 +43,7 @@ pub(super) fn check(
     {
         return (Possible, "zones");
     }
+
     let forest = CasChains::new(&clusters);
     let result = match forest.find_first_violation_time(partition) {
         NEVER => Possible,
@@ -51,6 +53,7 @@ pub(super) fn check(
         },
         time => Impossible(forest.find_impossible_operation(partition, time)),
     };
+
     (result, if has_cas { "zones of chains" } else { "zones" })
 }
 
@@ -81,8 +84,10 @@ impl ValueCluster {
 
 /// The `bool` is true if the history has a `cas`. Returns `None` if a value has several writes.
 fn group_operations_by_value(partition: &HistoryPartition) -> Option<(Vec<ValueCluster>, bool)> {
-    let (mut clusters, mut has_cas) = (vec![ValueCluster::EMPTY; partition.states.len()], false);
+    let mut clusters = vec![ValueCluster::EMPTY; partition.states.len()];
+    let mut has_cas = false;
     clusters[0] = ValueCluster::INITIAL;
+
     for entry in &partition.entries {
         let cluster = match (entry.guard, entry.leaves) {
             (COMPUTED_GUARD, _) => return None,
@@ -92,15 +97,18 @@ fn group_operations_by_value(partition: &HistoryPartition) -> Option<(Vec<ValueC
                 if cluster.written != NONE {
                     return None;
                 }
-                (cluster.written, cluster.replaced) = (entry.call + 1, replaced);
+                cluster.written = entry.call + 1;
+                cluster.replaced = replaced;
                 has_cas |= replaced != NONE;
                 cluster
             }
         };
+
         // The saturating addition keeps `NEVER` unchanged.
         cluster.first_return = cluster.first_return.min(entry.ret.saturating_add(1));
         cluster.last_call = cluster.last_call.max(entry.call + 1);
     }
+
     Some((clusters, has_cas))
 }
 
@@ -116,7 +124,9 @@ fn find_conflicting_value_clusters(clusters: &[ValueCluster], end: u32) -> Vec<u
     {
         visited_at[cluster.first_return.min(cluster.last_call) as usize] = value;
     }
-    let (mut crossed, mut last_call_max) = (Vec::new(), 0);
+
+    let mut crossed = Vec::new();
+    let mut last_call_max = 0;
     for value in visited_at.into_iter().filter(|&value| value != NONE) {
         let cluster = &clusters[value as usize];
         if last_call_max > cluster.first_return {
@@ -124,6 +134,7 @@ fn find_conflicting_value_clusters(clusters: &[ValueCluster], end: u32) -> Vec<u
         }
         last_call_max = last_call_max.max(cluster.last_call);
     }
+
     crossed
 }
 
@@ -149,16 +160,22 @@ impl<'a> CasChains<'a> {
         let mut replaced = vec![[NEVER; 2]; clusters.len()];
         let mut children_left = vec![0; clusters.len()];
         let parents = clusters.iter().filter(|cluster| cluster.replaced != NONE);
-        parents.for_each(|cluster| children_left[cluster.replaced as usize] += 1);
+
+        for cluster in parents {
+            children_left[cluster.replaced as usize] += 1;
+        }
+
         // The vector `order` lists each child before its parent, and omits cycles.
         let mut order = Vec::with_capacity(clusters.len());
         order.extend(
             (0..clusters.len() as StateId).filter(|&value| children_left[value as usize] == 0),
         );
+
         let mut at = 0;
         while let Some(&value) = order.get(at) {
             at += 1;
-            let (parent, since) = (clusters[value as usize].replaced, needed[value as usize]);
+            let parent = clusters[value as usize].replaced;
+            let since = needed[value as usize];
             if let Some([first, second]) = replaced.get_mut(parent as usize) {
                 (*first, *second) = (since.min(*first), since.max(*first).min(*second));
                 needed[parent as usize] = needed[parent as usize].min(since);
@@ -166,6 +183,7 @@ impl<'a> CasChains<'a> {
                 order.extend(Some(parent).filter(|_| children_left[parent as usize] == 0));
             }
         }
+
         let mut root = vec![NONE; clusters.len()];
         for &value in order
             .iter()
@@ -179,6 +197,7 @@ impl<'a> CasChains<'a> {
                 root[parent as usize]
             };
         }
+
         CasChains {
             clusters,
             root,
@@ -195,6 +214,7 @@ impl<'a> CasChains<'a> {
             let needed = if is_late { self.needed[value] } else { NEVER };
             first = first.min(needed).min(self.replaced[value][1]);
         }
+
         let is_late =
             |e: &&OperationEntry| e.leaves == NONE && self.replaced[e.guard as usize][0] <= e.call;
         let late = partition
@@ -203,6 +223,7 @@ impl<'a> CasChains<'a> {
             .filter(is_late)
             .map(|entry| entry.ret + 1)
             .min();
+
         self.find_first_cas_chain_conflict(partition, first.min(late.unwrap_or(NEVER)))
     }
 
@@ -227,6 +248,7 @@ impl<'a> CasChains<'a> {
     fn group_by_cas_chain(&self, entries: &[OperationEntry], limit: u32) -> Vec<ValueCluster> {
         let mut chains = vec![ValueCluster::EMPTY; self.clusters.len()];
         chains[0] = ValueCluster::INITIAL;
+
         for entry in entries {
             let since = self.find_latest_linearization_point(entry);
             if since < limit {
@@ -235,6 +257,7 @@ impl<'a> CasChains<'a> {
                 chain.last_call = chain.last_call.max(entry.call + 1);
             }
         }
+
         chains
     }
 
@@ -247,6 +270,7 @@ impl<'a> CasChains<'a> {
         if crossed.is_empty() {
             return limit;
         }
+
         crossed.sort_unstable();
         let may_cross = |chain: &ValueCluster| {
             // Two chains conflict if neither of them can take effect completely before the other.
@@ -255,14 +279,17 @@ impl<'a> CasChains<'a> {
                 .get(next)
                 .is_some_and(|&at| at == chain.first_return || at < chain.last_call)
         };
+
         let added = |entry: &OperationEntry| {
             let since =
                 Some(self.find_latest_linearization_point(entry)).filter(|&since| since < limit)?;
             let chain = &chains[self.find_start_of_cas_chain(entry) as usize];
             may_cross(chain).then_some((since, entry.call + 1, chain.first_return))
         };
+
         let mut added: Vec<(u32, u32, u32)> = partition.entries.iter().filter_map(added).collect();
         added.sort_unstable();
+
         // If the first return of a chain is at time `t`, the last call of this chain is
         // `last_calls[t]`.
         let mut last_calls = MaximumSegmentTree::new(partition.end as usize + 1);
@@ -276,6 +303,7 @@ impl<'a> CasChains<'a> {
                 return since;
             }
         }
+
         limit
     }
 
@@ -294,6 +322,7 @@ impl<'a> CasChains<'a> {
             .iter()
             .filter(|entry| entry.ret < impossible.ret)
             .count();
+
         ImpossibleOperation::new(
             impossible,
             possible_before,
@@ -306,32 +335,36 @@ impl<'a> CasChains<'a> {
         entries: &[OperationEntry],
         impossible: &OperationEntry,
     ) -> Vec<StateId> {
-        let (call, now) = (impossible.call + 1, impossible.ret + 1);
+        let call = impossible.call + 1;
+        let now = impossible.ret + 1;
         let chains = self.group_by_cas_chain(entries, now);
         let mut last_calls = MaximumSegmentTree::new(now as usize + 1);
         for chain in chains.iter().filter(|chain| chain.first_return < now) {
             last_calls.update_segment_tree(chain.first_return as usize, chain.last_call);
         }
+
         let latest = last_calls.find_range_maximum(0, call as usize);
         let is_possible = |&value: &StateId| {
             let Some(last_call) = self.find_last_required_write(value, impossible) else {
                 return false;
             };
+
             let chain = &chains[self.root[value as usize] as usize];
-            let (first, last) = (
-                chain.first_return.min(now),
-                chain.last_call.max(last_call).max(call),
-            );
+            let first = chain.first_return.min(now);
+            let last = chain.last_call.max(last_call).max(call);
+
             // The comparison with `latest` is fast, and excludes most values.
             value != impossible.guard
                 && (first >= latest || chain.last_call == latest)
                 && find_latest_call_outside_cas_chain(&last_calls, first, last) <= first
         };
+
         let mut possible: Vec<StateId> = (0..self.clusters.len() as StateId)
             .filter(is_possible)
             .collect();
         possible.sort_by_key(|&value| self.clusters[value as usize].written);
         possible.truncate(STATES_MAX);
+
         possible
     }
 
@@ -342,7 +375,9 @@ impl<'a> CasChains<'a> {
         if self.root[value as usize] == NONE {
             return None;
         }
-        let (mut last_call, mut at) = (0, value);
+
+        let mut last_call = 0;
+        let mut at = value;
         while at != NONE && self.needed[at as usize] >= now {
             let cluster = &self.clusters[at as usize];
             if cluster.written >= now || at == impossible.leaves {
@@ -351,9 +386,11 @@ impl<'a> CasChains<'a> {
             last_call = last_call.max(cluster.written);
             at = cluster.replaced;
         }
+
         if at == NONE {
             return Some(last_call);
         }
+
         // The value with the index `at` has already been written.
         let [replaced, _] = self.replaced[at as usize];
         let is_read_in_time =
@@ -365,7 +402,8 @@ impl<'a> CasChains<'a> {
 /// Considers only chains in which an operation returns before `end`, except the chain with the
 /// first return time `own`.
 fn find_latest_call_outside_cas_chain(last_calls: &MaximumSegmentTree, own: u32, end: u32) -> u32 {
-    let (own, end) = (own as usize, end as usize);
+    let own = own as usize;
+    let end = end as usize;
     last_calls
         .find_range_maximum(0, own.min(end))
         .max(last_calls.find_range_maximum(own + 1, end))

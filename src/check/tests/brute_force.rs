@@ -32,6 +32,7 @@ fn apply_operation(
             Vec::new()
         }
     };
+
     let text = |v: &Value| {
         if let Value::Text(text) = v {
             text.to_string()
@@ -39,6 +40,7 @@ fn apply_operation(
             String::new()
         }
     };
+
     Some(match (name, f) {
         (ModelName::Counter, "read") => (state.clone(), state.clone()),
         (ModelName::Counter, _) => {
@@ -96,6 +98,7 @@ fn apply_operation(
             let Value::Int(token) = *state else {
                 unreachable!()
             };
+
             // If `t` is the last fencing token, the state is `2 * t` for a free lock, and
             // `2 * t + 1` for a held lock.
             match (f, token.rem_euclid(2)) {
@@ -135,11 +138,14 @@ fn apply_transaction(first: &Value, state: &Value, parts: &Value) -> Option<(Val
             Vec::new()
         }
     };
-    let (mut state, mut answers) = (items(state), Vec::new());
+
+    let mut state = items(state);
+    let mut answers = Vec::new();
     for part in items(parts) {
         let [f, register, value] = &items(&part)[..] else {
             return None;
         };
+
         let at = state.iter().position(|pair| items(pair)[0] == *register);
         if *f == Value::from("w") {
             at.map(|at| state.remove(at));
@@ -150,6 +156,7 @@ fn apply_transaction(first: &Value, state: &Value, parts: &Value) -> Option<(Val
             answers.push(vec![f.clone(), register.clone(), value].into());
         }
     }
+
     Some((state.into(), answers.into()))
 }
 
@@ -193,17 +200,20 @@ impl BruteForceChecker<'_> {
         if left.iter().all(|o| self.find_completion_event(o).is_none()) {
             return true;
         }
+
         let first_return = left
             .iter()
             .filter_map(|o| self.find_completion_event(o))
             .min()
             .unwrap_or(usize::MAX);
+
         (0..left.len()).any(|i| {
             let operation = left[i];
             let in_time = operation.invoked < first_return
                 || self.mistake == DeliberateMistake::IgnoresRealTime;
             let may = self.find_completion_event(operation).is_some()
                 || self.mistake != DeliberateMistake::PendingNeverHappens;
+
             in_time
                 && may
                 && self.list_next_states(operation, state).iter().any(|state| {
@@ -231,7 +241,8 @@ impl BruteForceChecker<'_> {
     fn remove_from_queue(&self, operation: &HistoryOperation, all: &[Value]) -> Vec<Value> {
         let leak = Value::Bool(true);
         let without = |at: usize| [&all[..at], &all[at + 1..]].concat();
-        let (is_leaking, is_drain) = (all.contains(&leak), operation.f.name() == "drain");
+        let is_leaking = all.contains(&leak);
+        let is_drain = operation.f.name() == "drain";
         if self.find_completion_event(operation).is_none()
             || self.mistake == DeliberateMistake::IgnoresResults
         {
@@ -243,6 +254,7 @@ impl BruteForceChecker<'_> {
                 .map(|at| without(at).into())
                 .collect();
         }
+
         if operation.output.is_nil() {
             let is_empty = all.iter().all(|element| *element == leak) || is_leaking;
             let left = if is_leaking { vec![leak] } else { Vec::new() };
@@ -252,6 +264,7 @@ impl BruteForceChecker<'_> {
                 Vec::new()
             };
         }
+
         let answer = |o: &HistoryOperation| match &o.output {
             Value::List(list) => list.to_vec(),
             element => vec![element.clone()],
@@ -259,6 +272,7 @@ impl BruteForceChecker<'_> {
         let Some(mut left) = subtract_elements(all, &answer(operation)) else {
             return Vec::new();
         };
+
         if is_drain {
             // An element is lost if neither a `drain` nor another operation returns the element.
             let takes = |o: &&HistoryOperation| {
@@ -276,11 +290,14 @@ impl BruteForceChecker<'_> {
                 .filter(|&element| is_lost(element))
                 .cloned()
                 .collect();
+
             if !lost.is_empty() && !is_leaking {
                 return Vec::new();
             }
+
             left = subtract_elements(&left, &lost).expect("`lost` is a part of `left`");
         }
+
         vec![left.into()]
     }
 
@@ -297,12 +314,14 @@ impl BruteForceChecker<'_> {
             state,
             (operation.process, f, &operation.input),
         )?;
+
         if self.find_completion_event(operation).is_none()
             || !has_return_value(f)
             || self.mistake == DeliberateMistake::IgnoresResults
         {
             return Some(after);
         }
+
         let seen = &operation.output;
         match (model, f, seen) {
             (ModelName::Mutex | ModelName::OwnedMutex, ..) => Some(after),
@@ -318,12 +337,14 @@ impl BruteForceChecker<'_> {
                 let Value::List(right) = answer else {
                     unreachable!()
                 };
+
                 let unknown = |part: &Value| {
                     let Value::List(fields) = part else {
                         return false;
                     };
                     fields[2].is_nil() && *nil_reads == NilReads::Unknown
                 };
+
                 seen.iter()
                     .zip(&*right)
                     .all(|(a, b)| a == b || unknown(a))
@@ -369,6 +390,7 @@ pub(crate) fn find_first_impossible_return(
 ) -> Option<usize> {
     let mut returns: Vec<usize> = operations.iter().filter_map(|o| o.returned).collect();
     returns.sort_unstable();
+
     let impossible = |&at: &usize| {
         !BruteForceChecker {
             specification,
@@ -379,6 +401,7 @@ pub(crate) fn find_first_impossible_return(
         }
         .is_linearizable()
     };
+
     returns.into_iter().find(impossible)
 }
 
@@ -417,11 +440,11 @@ impl HistoryGenerator {
             let places: Vec<usize> = (0..events.len())
                 .filter(|&at| writes(&events[at]))
                 .collect();
-            places
-                .first()
-                .into_iter()
-                .for_each(|_| events[places[below(places.len())]].kind = Kind::Fail);
+            if !places.is_empty() {
+                events[places[below(places.len())]].kind = Kind::Fail;
+            }
         }
+
         let is_answer = |event: &Event| event.kind == Kind::Ok && has_return_value(event.f.name());
         let answers: Vec<usize> = (0..events.len())
             .filter(|&at| is_answer(&events[at]))
@@ -429,6 +452,7 @@ impl HistoryGenerator {
         if answers.is_empty() {
             return small;
         }
+
         let at = answers[below(answers.len())];
         let given = events
             .iter()
@@ -439,6 +463,7 @@ impl HistoryGenerator {
         } else {
             77.into()
         });
+
         let value = values.swap_remove(below(values.len()));
         let value = value
             .as_pair()
@@ -459,6 +484,7 @@ impl HistoryGenerator {
                     ]
                     .into();
                 }
+
                 parts.into()
             }
             (Value::List(seen), _) if below(2) == 0 && !seen.is_empty() => {
@@ -477,6 +503,7 @@ impl HistoryGenerator {
             (Value::Int(token), "acquire") => (token - below(3) as i64).into(),
             _ => value,
         };
+
         small
     }
 
@@ -488,11 +515,15 @@ impl HistoryGenerator {
             Value::Int(0)
         };
         let mut specification = Specification::new(self.model, initial);
+
         if below(4) == 0 {
             specification.nil_reads = [NilReads::Absent, NilReads::Unknown][below(2) as usize];
         }
+
         let most = self.operations.max(3);
-        let (size, domain, clients) = (2 + below(most - 1), 1 + below(4), 1 + below(5));
+        let size = 2 + below(most - 1);
+        let domain = 1 + below(4);
+        let clients = 1 + below(5);
         let crash = crashes[below(crashes.len() as u64) as usize];
         let mut simulation = SimulatedClients {
             generator: self,
@@ -501,6 +532,7 @@ impl HistoryGenerator {
             below: &mut below,
         };
         let events = simulation.generate_operations(&specification, size, clients, crash);
+
         SmallHistory {
             specification,
             history: History::new(events),
@@ -523,6 +555,7 @@ impl<F: FnMut(u64) -> u64> SimulatedClients<'_, F> {
         } else {
             (self.below)(self.domain) as i64
         };
+
         if self.generator.model == ModelName::Kv {
             ["a", "b", "ab", "c", "d", "e", "f", "g", "h", "i"][number as usize % 10].into()
         } else {
@@ -557,6 +590,7 @@ impl<F: FnMut(u64) -> u64> SimulatedClients<'_, F> {
                     };
                     Value::from(vec![f.into(), register.into(), value])
                 };
+
                 (0..count).map(|_| part(self)).collect::<Vec<_>>().into()
             }
             _ => self.generate_value(),
@@ -571,25 +605,27 @@ impl<F: FnMut(u64) -> u64> SimulatedClients<'_, F> {
         clients: u64,
         crash: u64,
     ) -> Vec<Event> {
-        let (model, first) = (specification.model, &specification.initial);
+        let model = specification.model;
+        let first = &specification.initial;
         let mut open: Vec<Option<(Event, bool)>> = vec![None; clients as usize];
         let mut process: Vec<u64> = (0..clients).collect();
-        let (mut state, mut events, mut invoked) =
-            (create_initial_state(specification), Vec::new(), 0);
+        let mut state = create_initial_state(specification);
+        let mut events = Vec::new();
+        let mut invoked = 0;
+
         if model == ModelName::FencedLock {
             state = Value::Int(0);
         }
+
         while invoked < size || open.iter().any(Option::is_some) {
             let client = (self.below)(clients) as usize;
             let Some((event, applied)) = &mut open[client] else {
                 if invoked < size {
                     let functions = model.list_operation_names();
                     let f = functions[(self.below)(functions.len() as u64) as usize];
-                    let (process, kind, value) = (
-                        process[client],
-                        Kind::Invoke,
-                        self.generate_operation_input(f),
-                    );
+                    let process = process[client];
+                    let kind = Kind::Invoke;
+                    let value = self.generate_operation_input(f);
                     let f = Function::parse(f);
                     let event = Event {
                         process,
@@ -599,15 +635,19 @@ impl<F: FnMut(u64) -> u64> SimulatedClients<'_, F> {
                         value,
                         time: None,
                     };
+
                     events.push(event.clone());
                     open[client] = Some((event, false));
                     invoked += 1;
                 }
+
                 continue;
             };
+
             if !*applied && (self.below)(crash) > 0 {
                 *applied = true;
                 event.kind = Kind::Ok;
+
                 match apply_operation(
                     model,
                     first,
@@ -636,6 +676,7 @@ impl<F: FnMut(u64) -> u64> SimulatedClients<'_, F> {
                 }
             }
         }
+
         events
     }
 
@@ -654,6 +695,7 @@ impl<F: FnMut(u64) -> u64> SimulatedClients<'_, F> {
         if noise == 0 {
             return;
         }
+
         if (self.below)(noise) == 0 {
             event.value = match (event.f.name(), &event.value) {
                 ("read" | "get" | "dequeue" | "pop" | "drain", Value::List(list))
@@ -676,6 +718,7 @@ impl<F: FnMut(u64) -> u64> SimulatedClients<'_, F> {
                 (_, other) => other.clone(),
             };
         }
+
         if (self.below)(noise * 3) == 0 {
             event.kind = [Kind::Ok, Kind::Fail][(self.below)(2) as usize];
         }

@@ -22,13 +22,16 @@ fn measure_explanation_cost(case: &CheckInput, place: usize) -> Option<[u64; 2]>
         .find_invalid_operation(place)
         .is_some();
     let mut check = PerObjectCheck::new(case, place);
+
     match special::check_with_fast_algorithm(case, place, Verbosity::Explanation).0 {
         FastCheckResult::NotApplicable if is_refuted => check.start_search(),
         FastCheckResult::Between { .. } if is_refuted => return None,
         _ => {}
     }
+
     let mut budget = Budget::new(0, u64::MAX);
-    let (mut steps, mut verdict) = (0, None);
+    let mut steps = 0;
+    let mut verdict = None;
     loop {
         match check.check_object(&mut budget) {
             Progress::Done(partition_result) => {
@@ -42,6 +45,7 @@ fn measure_explanation_cost(case: &CheckInput, place: usize) -> Option<[u64; 2]>
                 if known.verdict == Verdict::Invalid {
                     verdict = verdict.or(Some(steps));
                 }
+
                 match verdict {
                     None if steps > STEPS_MAX => return None,
                     Some(verdict) if steps > 2 * FACTOR_MAX * verdict.max(200) => {
@@ -49,6 +53,7 @@ fn measure_explanation_cost(case: &CheckInput, place: usize) -> Option<[u64; 2]>
                     }
                     _ => {}
                 }
+
                 let portion = (steps / 100).max(1);
                 budget.add_steps(portion);
                 steps += portion;
@@ -66,7 +71,9 @@ fn count_explanation_search_steps(model: ModelName, g: &mut Gen) -> ([u64; 2], u
         unique: false,
         noise: 20,
     };
-    let (mut sums, mut count) = ([0, 0], 0);
+    let mut sums = [0, 0];
+    let mut count = 0;
+
     for _ in 0..150 {
         let SmallHistory {
             specification,
@@ -75,6 +82,7 @@ fn count_explanation_search_steps(model: ModelName, g: &mut Gen) -> ([u64; 2], u
         let case = specification
             .case(&history, history.operations().unwrap())
             .unwrap();
+
         for [verdict, all] in
             (0..case.partitions.len()).filter_map(|place| measure_explanation_cost(&case, place))
         {
@@ -88,6 +96,7 @@ fn count_explanation_search_steps(model: ModelName, g: &mut Gen) -> ([u64; 2], u
             count += 1;
         }
     }
+
     (sums, count)
 }
 
@@ -103,5 +112,6 @@ fn explanation_cost_is_limited() {
         );
         searched += u32::from(count > 20);
     }
+
     assert!(searched >= 8, "only {searched} models were searched");
 }

@@ -2,9 +2,10 @@
 
 use std::cell::Cell;
 
-use quickcheck::{Arbitrary, Gen, QuickCheck};
+use quickcheck::{Arbitrary, Gen};
 
 use super::brute_force::{DeliberateMistake, HistoryGenerator, SmallHistory, find_first_violation};
+use crate::base::check_property;
 use crate::check::{
     Budget, CheckInput, ModelName, Specification, Verdict, find_history_verdict, judge,
 };
@@ -21,7 +22,8 @@ struct HistoryOfSeveralKeys {
 impl Arbitrary for HistoryOfSeveralKeys {
     fn arbitrary(g: &mut Gen) -> Self {
         let model = *g.choose(&ModelName::ALL).unwrap();
-        let (unique, noise) = (bool::arbitrary(g), 3 + u64::arbitrary(g) % 5);
+        let unique = bool::arbitrary(g);
+        let noise = 3 + u64::arbitrary(g) % 5;
         let generator = HistoryGenerator {
             model,
             operations: 5,
@@ -36,6 +38,7 @@ impl Arbitrary for HistoryOfSeveralKeys {
             })
             .collect();
         let order = (0..100).map(|_| usize::arbitrary(g) % keys.len()).collect();
+
         HistoryOfSeveralKeys { keys, order }
     }
 }
@@ -52,15 +55,15 @@ impl HistoryOfSeveralKeys {
             .iter()
             .map(|small| small.history.events.iter())
             .collect();
-        let (mut events, mut keys) = (Vec::new(), Vec::new());
+        let mut events = Vec::new();
+        let mut keys = Vec::new();
         let rest =
             (0..self.keys.len()).flat_map(|key| vec![key; self.keys[key].history.events.len()]);
+
         for number in self.order.iter().copied().chain(rest) {
             if let Some(event) = left[number].next() {
-                let (process, key) = (
-                    event.process + 1_000 * number as u64,
-                    Some((number as i64).into()),
-                );
+                let process = event.process + 1_000 * number as u64;
+                let key = Some((number as i64).into());
                 events.push(Event {
                     process,
                     key,
@@ -69,6 +72,7 @@ impl HistoryOfSeveralKeys {
                 keys.push(number);
             }
         }
+
         (History::new(events), keys)
     }
 
@@ -104,6 +108,7 @@ fn compare_checker_with_brute_force(cases: u64) {
         let mut counts = COUNTS.get();
         counts[usize::from(decided.verdict == Verdict::Invalid)] += 1;
         COUNTS.set(counts);
+
         let first = explained.first_impossible.map(|first| first.index);
         first == several.find_first_impossible_event(&keys)
             && explained.verdict
@@ -115,11 +120,12 @@ fn compare_checker_with_brute_force(cases: u64) {
             && decided.verdict == explained.verdict
             && decided.first_impossible.is_none()
     }
-    QuickCheck::new()
-        .rng(Gen::from_size_and_seed(100, 1))
-        .tests(cases)
-        .max_tests(cases)
-        .quickcheck(verdict_agrees_with_brute_force as fn(HistoryOfSeveralKeys) -> bool);
+
+    check_property(
+        cases,
+        verdict_agrees_with_brute_force as fn(HistoryOfSeveralKeys) -> bool,
+    );
+
     let [valid, invalid] = COUNTS.get();
     assert!(
         valid > cases / 10 && invalid > cases / 10,

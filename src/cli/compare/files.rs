@@ -34,6 +34,7 @@ pub(super) fn save_comparison(
         write_measure_table(comparison, document, file)
     })?;
     draft.write(RUN_FILE, |file| write_table_of_runs(comparison, file))?;
+
     if !document.load.is_empty() {
         draft.write(LOAD_FILE, |file| {
             let mut rows = csv::Writer::from_writer(file);
@@ -44,20 +45,25 @@ pub(super) fn save_comparison(
             rows.flush()
         })?;
     }
+
     let pictures = draw_comparison_charts(comparison, &document.load);
     for picture in &pictures {
         draft.write(picture.file, |file| file.write_all(picture.svg.as_bytes()))?;
     }
+
     draft.write("compare.html", |file| {
         file.write_all(create_html_page(comparison, &pictures).as_bytes())
     })?;
+
     let summary = json!({ "complete": document.complete, "seeds": document.seeds });
+
     // The folder may contain files from an earlier comparison with `--sweep-load`.
     let outdated = if document.load.is_empty() {
         &[LOAD_FILE, BY_THROUGHPUT][..]
     } else {
         &[]
     };
+
     Ok(
         results_folder::publish_results(draft, folder, [RUN_FILE, JSON_FILE], &summary, outdated)?
             .1,
@@ -79,6 +85,7 @@ fn write_measure_table(
         "low",
         "high",
     ])?;
+
     for (entry, contestant) in document.contestants.iter().zip(&comparison.contestants) {
         let mut row =
             |measure: &str, of: &str, value: Option<f64>, [low, high]: [Option<f64>; 2]| {
@@ -93,6 +100,7 @@ fn write_measure_table(
                     &high,
                 ])
             };
+
         for LatencyEntry {
             of,
             mean,
@@ -114,6 +122,7 @@ fn write_measure_table(
                 )?;
             }
         }
+
         for measure in &entry.measures {
             row(
                 &measure.name,
@@ -122,10 +131,12 @@ fn write_measure_table(
                 [measure.low, measure.high],
             )?;
         }
+
         for (name, mean) in list_means_of_other_figures(contestant) {
             row(&name, "runs", Some(mean), [None, None])?;
         }
     }
+
     rows.flush()
 }
 
@@ -148,6 +159,7 @@ fn list_means_of_other_figures(contestant: &ContestantResults) -> Vec<(String, f
             .calculate_mean();
         means.extend(mean.filter(|_| !is_measure(&name)).map(|mean| (name, mean)));
     }
+
     for (name, histogram) in contestant.figures.list_counters() {
         means.extend(
             histogram
@@ -155,6 +167,7 @@ fn list_means_of_other_figures(contestant: &ContestantResults) -> Vec<(String, f
                 .map(|mean| (name_counter_column(name), mean)),
         );
     }
+
     means
 }
 
@@ -176,6 +189,7 @@ fn write_table_of_runs(comparison: &Comparison, out: &mut impl Write) -> io::Res
     heading.extend(ProtocolEvents::NAMES.map(|names| names[0].to_owned()));
     heading.extend(figures.iter().cloned());
     heading.extend(counters.iter().copied().map(name_counter_column));
+
     let mut rows = csv::Writer::from_writer(out);
     rows.write_record(heading)?;
 
@@ -201,6 +215,7 @@ fn write_table_of_runs(comparison: &Comparison, out: &mut impl Write) -> io::Res
             rows.write_record(row)?;
         }
     }
+
     rows.flush()
 }
 
@@ -233,10 +248,12 @@ mod tests {
         let utf16: Vec<u8> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
         let path =
             std::env::temp_dir().join(format!("atropos-baseline-{}.json", std::process::id()));
+
         for bytes in [text.as_bytes(), marked.as_bytes(), &utf16] {
             fs::write(&path, bytes).unwrap();
             assert_eq!(read_baseline(&path).ok().unwrap().scenario, "compare/lan");
         }
+
         fs::remove_file(path).unwrap();
     }
 }

@@ -71,6 +71,7 @@ fn parse_percentage(text: &str) -> Result<f64, String> {
         .parse::<f64>()
         .ok()
         .filter(|share| *share >= 0.0 && share.is_finite());
+
     share
         .map(|share| share * unit)
         .ok_or_else(|| "expected a share such as 5% or 0.05".to_owned())
@@ -87,11 +88,13 @@ fn parse_request_rates(text: &str) -> Result<RequestRates, String> {
             .ok()
             .filter(|rate| allowed.contains(rate))
     };
+
     let rates: Option<Vec<f64>> = text
         .split(',')
         .filter(|_| text != "auto")
         .map(rate)
         .collect();
+
     rates.ok_or_else(|| "expected operations a second, such as 1000,2000,4000".to_owned())
 }
 
@@ -102,6 +105,7 @@ pub(super) fn run_comparison(args: &CompareArguments, session: &mut CommandConte
         .as_deref()
         .map(files::read_baseline)
         .transpose()?;
+
     for entry in baseline
         .iter_mut()
         .flat_map(|baseline| &mut baseline.contestants)
@@ -115,20 +119,24 @@ pub(super) fn run_comparison(args: &CompareArguments, session: &mut CommandConte
             entry.settings.clone_from(&same[0]);
         }
     }
+
     session.interrupt.listen_for_signals()?;
     let mut runs = simulate_contestants(args, args.seeds, &contestants, session)?;
     if runs.worst_code == ExitCode::Interrupted && runs.comparison.runs == 0 {
         return Err(CommandError::Interrupted);
     }
+
     let load = measure_latency_under_load(args, &mut runs, session)?;
     let mut document = ComparisonReport::new(&runs.comparison, load);
     document.complete = (runs.worst_code == ExitCode::Interrupted).then_some(false);
+
     let folder = args.options.out.join(&runs.comparison.scenario);
     let saved = files::save_comparison(&folder, &runs.comparison, &document);
     let changes = baseline.map(|baseline| BaselineDiff::compare_reports(&baseline, &document));
     let results = saved.as_ref().ok().map(|note| (&*folder, note.as_deref()));
     let written =
         write_comparison_report(args, &runs, &document, changes.as_ref(), results, session);
+
     // The command prints the report even if the results could not be saved.
     saved?;
     Ok(written?)
@@ -151,6 +159,7 @@ fn read_contestants(
     if all.len() > 1 {
         return Ok(all);
     }
+
     let help =
         "add `--protocols raft,multi-paxos`, or a `[[contestant]]` table for each contestant";
     Err(format!("`{scenario}` has fewer than two contestants: {help}").into())
@@ -171,11 +180,14 @@ fn simulate_contestants(
     session: &CommandContext,
 ) -> Result<ContestantRuns> {
     let options = &args.options;
-    let (runner, interrupt) = (session.runner, &session.interrupt);
+    let runner = session.runner;
+    let interrupt = &session.interrupt;
     let turns = contestants.len() as u64;
     let count = seeds.count * turns;
     let bar = create_progress_bar(Some(count), "runs", session.quiet);
-    let (mut comparison, mut worst_code) = (create_comparison(contestants), ExitCode::Success);
+    let mut comparison = create_comparison(contestants);
+    let mut worst_code = ExitCode::Success;
+
     let work = |index: u64| {
         let scenario = &contestants[(index % turns) as usize].scenario;
         let seed = seeds.seed(index / turns);
@@ -188,11 +200,13 @@ fn simulate_contestants(
         )?;
         let is_failure = matches!(run.code, ExitCode::Violation | ExitCode::Mismatch);
         let reason = is_failure.then(|| run.format_summary_line());
+
         Ok((
             Observation::new(scenario, run.outcome, &run.operations, reason),
             run.code,
         ))
     };
+
     let mut observations = Vec::with_capacity(contestants.len());
     let threads = options
         .threads
@@ -208,11 +222,13 @@ fn simulate_contestants(
         }
         Ok(())
     });
+
     bar.finish_and_clear();
     match result {
         Err(CommandError::Interrupted) => worst_code = ExitCode::Interrupted,
         result => result?,
     }
+
     Ok(ContestantRuns {
         comparison,
         worst_code,
@@ -227,11 +243,13 @@ fn create_comparison(contestants: &[Contestant]) -> Comparison {
             .clone()
             .unwrap_or_else(|| one.scenario.protocol.clone())
     };
+
     let named: Vec<_> = contestants
         .iter()
         .map(|one| (name(one), &one.scenario))
         .collect();
     let (first, scenario) = &named[0];
+
     // The scenario of a contestant has the name `file/contestant`.
     let file = scenario
         .name
@@ -253,6 +271,7 @@ fn measure_latency_under_load(
     let Some(rates) = &args.sweep_load else {
         return Ok(Vec::new());
     };
+
     let seeds = SeedRange {
         count: args.seeds.count.min(MAX_LOAD_SEEDS),
         ..args.seeds
@@ -263,29 +282,36 @@ fn measure_latency_under_load(
         .iter()
         .filter_map(|one| one.mean(MeasureId::Throughput as usize));
     let max_throughput = means.map(|(mean, _)| mean).fold(0.0, f64::max);
-    let (mut all, mut last) = (Vec::new(), Vec::<LoadTestResult>::new());
+    let mut all = Vec::new();
+    let mut last = Vec::<LoadTestResult>::new();
     let mut saturated: Vec<Option<String>> = Vec::new();
+
     for tried in 0.. {
         let rate = match rates.is_empty() {
             true => choose_next_request_rate(max_throughput, tried, &last)
                 .filter(|rate| rate * base.comparison.duration.as_secs_f64() <= MAX_OPERATIONS),
             false => rates.get(tried).copied(),
         };
+
         let Some(rate) = rate.filter(|_| base.worst_code != ExitCode::Interrupted) else {
             break;
         };
+
         let set = [&args.options.set[..], &[format!("clients.rate={rate:?}")]].concat();
         let mut contestants = read_contestants(args, &set, session)?;
         contestants.retain(|one| !saturated.contains(&one.name));
+
         let runs = simulate_contestants(args, seeds, &contestants, session)?;
         base.worst_code = base.worst_code.choose_worse_exit_code(runs.worst_code);
         last = LoadTestResult::from_comparison(&runs.comparison, rate);
+
         let ignoring = last
             .iter()
             .filter(|result| result.ignores_request_rate(base.comparison.duration));
         base.ignoring_rate
             .extend(ignoring.map(|result| result.contestant.clone()));
         last.retain(|result| !base.ignoring_rate.contains(&result.contestant));
+
         if runs
             .comparison
             .contestants
@@ -294,12 +320,14 @@ fn measure_latency_under_load(
         {
             base.failed_loads.push((set, runs.comparison));
         }
+
         let newly_saturated = last
             .iter()
             .filter(|result| rates.is_empty() && result.is_cluster_saturated());
         saturated.extend(newly_saturated.map(|result| Some(result.contestant.clone())));
         all.extend(last.iter().cloned());
     }
+
     Ok(all)
 }
 
@@ -317,6 +345,7 @@ fn write_comparison_report(
     if args.options.json {
         session.write_json(document)?;
     }
+
     let is_quiet = session.quiet;
     let text = session.choose_output_stream();
     if !is_quiet {
@@ -324,17 +353,20 @@ fn write_comparison_report(
         if !document.load.is_empty() {
             write!(text, "\n{}", format_latency_under_load(&document.load))?;
         }
+
         let mut sections = vec![(
             "losses, unanswered operations and outages",
             describe_losses_and_outages(comparison),
         )];
         sections.extend(describe_contestant_differences(comparison));
+
         for (title, lines) in sections.into_iter().filter(|(_, lines)| !lines.is_empty()) {
             writeln!(text, "\n{}", style_text(HEADING, title))?;
             lines
                 .iter()
                 .try_for_each(|line| writeln!(text, "  {line}"))?;
         }
+
         if comparison.seeds.len() < MIN_SAMPLE {
             writeln!(
                 text,
@@ -342,20 +374,25 @@ fn write_comparison_report(
             )?;
         }
     }
+
     text.write_all(format_failed_runs(args, &args.options.set, comparison).as_bytes())?;
     for (set, comparison) in &runs.failed_loads {
         text.write_all(format_failed_runs(args, set, comparison).as_bytes())?;
     }
+
     for name in &runs.ignoring_rate {
         let note = format!("no load test of {name}: its clients ignore the key `clients.rate`");
         writeln!(text, "\n{}", style_text(WARNING, note))?;
     }
+
     if let Some(changes) = changes {
         write_baseline_changes(changes, args.bound, text)?;
     }
+
     if let Some((_, Some(note))) = results.filter(|_| !is_quiet) {
         writeln!(text, "\n{note}")?;
     }
+
     let worse = changes.and_then(|changes| describe_regressions(changes, args.bound));
     let result = changes.map(|_| worse.as_deref().unwrap_or("no regression"));
     let result = result.map_or(String::new(), |result| {
@@ -363,11 +400,13 @@ fn write_comparison_report(
     });
     let (code, verdict) = decide_verdict(runs, changes, worse);
     session.exit_code = code;
+
     let count = comparison.contestants.len() as u64 * comparison.runs;
     let summary_line = format!(
         "{count} runs compared{result}.{}",
         summarize_losses_and_outages(comparison)
     );
+
     session.write_verdict_and_paths(
         &summary_line,
         (code, &verdict),
@@ -404,6 +443,7 @@ fn decide_verdict(
     let max_unknown = (1.0 - MIN_COMPLETE) * *count as f64;
     let shares_no_contestant = changes.is_some_and(|changes| changes.compared == 0);
     let unknown = |why: &str| (ExitCode::Unknown, format!("unknown: {why}"));
+
     match runs.worst_code {
         ExitCode::Interrupted => (
             ExitCode::Interrupted,
@@ -447,6 +487,7 @@ fn format_failed_runs(args: &CompareArguments, set: &[String], comparison: &Comp
             shorten_text(name),
             comparison.runs
         );
+
         text += &format!("\n{}\n", style_text(BAD, title));
         let suffix = if args.protocols.is_some() {
             protocol
@@ -454,17 +495,20 @@ fn format_failed_runs(args: &CompareArguments, set: &[String], comparison: &Comp
             name
         };
         let named = format!("{}#{suffix}", args.scenario);
+
         for ((seed, reason), &violation) in results.failures.iter().zip(&results.violation_times) {
             let replay = format_replay_command(&named, set, *seed, violation, &args.options.out);
             text += &format!("  {seed}  {reason}\n  {}\n", style_text(FAINT, replay));
         }
     }
+
     let excluded = comparison.runs - comparison.seeds.len() as u64;
     if excluded > 0 {
         let seeds = pluralize(excluded, "seed is", "seeds are");
         let note = format!("{seeds} excluded: a contestant's run was cut short");
         text += &format!("\n{}\n", style_text(WARNING, note));
     }
+
     text
 }
 
@@ -478,10 +522,12 @@ fn write_baseline_changes(
         .notes
         .iter()
         .try_for_each(|note| writeln!(text, "  {}", style_text(WARNING, note)))?;
+
     for change in &changes.changes {
         let style = if change.worse_by > bound { BAD } else { FAINT };
         writeln!(text, "  {}", style_text(style, &change.text))?;
     }
+
     if changes.changes.is_empty() {
         writeln!(text, "  no difference detected")?;
     }

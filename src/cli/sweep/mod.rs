@@ -78,6 +78,7 @@ pub(super) fn sweep_scenarios(args: &SweepArguments, session: &mut CommandContex
         first: 0,
         count: default_count,
     });
+
     let shard = args.shard.as_deref().map(str::parse::<Shard>).transpose();
     let shard = shard.map_err(|why| format!("invalid value for `--shard`: {why}"))?;
     let min_seeds = |of: u64| {
@@ -87,6 +88,7 @@ pub(super) fn sweep_scenarios(args: &SweepArguments, session: &mut CommandContex
             of
         }
     };
+
     if let Some(Shard { of, .. }) = shard.filter(|shard| min_seeds(shard.of) > all.count) {
         let why = format!(
             "; a guided sweep gives each shard whole batches of {} seeds",
@@ -100,9 +102,11 @@ pub(super) fn sweep_scenarios(args: &SweepArguments, session: &mut CommandContex
         )
         .into());
     }
+
     let seeds = shard.map_or(all, |shard| all.select_seeds_of_shard(shard, args.guided));
     let scenarios = load_sweep_scenarios(args, session)?;
     session.interrupt.listen_for_signals()?;
+
     let plan = SweepPlan {
         seconds: args.time.map(|time| time.as_ns() as f64 / 1e9),
         shard: shard.map(|shard| (shard, all)),
@@ -111,6 +115,7 @@ pub(super) fn sweep_scenarios(args: &SweepArguments, session: &mut CommandContex
         requires_regressions: args.regressions.is_some(),
         ..SweepPlan::new(&args.options, scenarios, seeds, args.require_coverage)
     };
+
     run_sweep(&plan, session)
 }
 
@@ -126,6 +131,7 @@ fn load_sweep_scenarios(
                 &file,
                 &args.options.set,
             )?;
+
             for (named, mut scenario) in all {
                 scenario.records_states = args.guided;
                 if let Some(other) = subjects
@@ -138,6 +144,7 @@ fn load_sweep_scenarios(
                     );
                     return Err(format!("{names}, and would use the same results folder").into());
                 }
+
                 let dir = args.regressions.as_deref();
                 let regressions = regressions::find_regressions_file(dir, &file, &scenario);
                 let why = regressions::explain_missing_regressions_file(&scenario);
@@ -154,6 +161,7 @@ fn load_sweep_scenarios(
             }
         }
     }
+
     Ok(subjects)
 }
 
@@ -240,6 +248,7 @@ pub(super) fn run_sweep(plan: &SweepPlan, session: &mut CommandContext) -> Resul
                 .map_err(refuse)?;
         }
     }
+
     let sweeps = plan.scenarios.iter().map(|subject| {
         let mut sweep = ScenarioSweep::new(plan, subject, session.verbose);
         sweep.table = Some(SweepTable::new(plan, subject)?);
@@ -251,34 +260,44 @@ pub(super) fn run_sweep(plan: &SweepPlan, session: &mut CommandContext) -> Resul
         "seeds",
         session.quiet,
     );
+
     let watch = Stopwatch::start();
     let guides = SweepGuides::new(plan);
     let result = run_all_seeds(plan, &first, &guides, &mut sweeps, (&bar, watch), session);
     guides.describe_state_coverage(plan, &mut sweeps, session.protocols);
+
     let SweepEarlyStop {
         reason,
         mut failure,
     } = result.err().unwrap_or_default();
     bar.finish_and_clear();
+
     let seconds = watch.elapsed_seconds();
     let finished: u64 = sweeps.iter().map(|sweep| sweep.statistics.runs()).sum();
+
     // Results are printed even if they cannot be saved. Results are saved even if stdout is closed.
     let mut printed = Ok(());
     session.exit_code = ExitCode::Success;
-    let (mut failed, mut notes, mut unsaved) = (0, Vec::new(), Vec::new());
+    let mut failed = 0;
+    let mut notes = Vec::new();
+    let mut unsaved = Vec::new();
+
     for (mut sweep, subject) in sweeps.into_iter().zip(&plan.scenarios) {
         sweep.stop_reason = reason;
         let error = sweep.save_sweep_results().err();
         if !matches!(failure, Some(CommandError::File(_))) {
             failure = error.map(CommandError::File).or(failure);
         }
+
         unsaved.extend(sweep.saved.is_none().then_some(&*subject.scenario.name));
         failed += u64::from(sweep.choose_exit_code_and_verdict().0 != ExitCode::Success);
+
         // The scenarios run in parallel, so only the speed of the whole sweep is known.
         let own_seconds = (!plan.has_several_scenarios).then_some(seconds);
         printed = sweep.print_report(own_seconds, session).and(printed);
         notes.extend(sweep.saved.into_iter().flat_map(|saved| saved.notes));
     }
+
     match failure {
         None => printed?,
         Some(CommandError::File(why)) => {
@@ -294,11 +313,14 @@ pub(super) fn run_sweep(plan: &SweepPlan, session: &mut CommandContext) -> Resul
                 notes.retain(|_| !session.is_for_program);
                 let _ = writeln!(session.err, "{}", [&[note], &notes[..]].concat().join("\n"));
             }
+
             return Err(failure);
         }
     }
+
     if plan.has_several_scenarios {
-        let (code, scenarios) = (session.exit_code, plan.scenarios.len());
+        let code = session.exit_code;
+        let scenarios = plan.scenarios.len();
         let result = match code {
             ExitCode::Interrupted | ExitCode::Usage => "interrupted".to_owned(),
             _ if failed == 0 => "all valid or as expected".to_owned(),
@@ -307,15 +329,15 @@ pub(super) fn run_sweep(plan: &SweepPlan, session: &mut CommandContext) -> Resul
                 pluralize(failed, "scenario", "scenarios")
             ),
         };
+
         let total = format!("{scenarios} scenarios, {finished} runs in {seconds:.2} s: {result}");
-        let (label, total) = (
-            style_text(FAINT, "together "),
-            style_text(code.choose_verdict_color(), total),
-        );
+        let label = style_text(FAINT, "together ");
+        let total = style_text(code.choose_verdict_color(), total);
         let text = session.choose_output_stream();
         writeln!(text, "\n{label}{total}")?;
         text.flush()?;
     }
+
     Ok(())
 }
 
@@ -328,12 +350,14 @@ fn run_all_seeds(
     (bar, watch): (&ProgressBar, Stopwatch),
     session: &mut CommandContext,
 ) -> Result<(), SweepEarlyStop> {
-    let (runner, interrupt) = (session.runner, session.interrupt.clone());
+    let runner = session.runner;
+    let interrupt = session.interrupt.clone();
     let threads = plan
         .options
         .threads
         .map_or_else(count_available_threads, usize::from);
     let turns = plan.scenarios.len() as u64;
+
     let task = |index: u64| match first.get(index as usize) {
         Some((subject, regression)) => (*subject, regression.seed, Some(regression)),
         None => {
@@ -345,6 +369,7 @@ fn run_all_seeds(
             )
         }
     };
+
     bar.inc_length(first.len() as u64);
     let work = |index| {
         // After the time limit, started runs still finish, so that the seeds in the table have no
@@ -355,6 +380,7 @@ fn run_all_seeds(
         {
             return Ok(None);
         }
+
         let (subject, seed, regression) = task(index);
         let seed = regression.map_or_else(
             || guides.choose_run(subject, seed),
@@ -368,8 +394,10 @@ fn run_all_seeds(
             plan.options.check_determinism,
             &interrupt,
         )?;
+
         Ok(Some(Box::new(run.discard_history_unless_failed())))
     };
+
     let mut failed = 0;
     let count = first.len() as u64 + plan.seeds.count * turns;
     let window = if plan.is_guided {
@@ -377,6 +405,7 @@ fn run_all_seeds(
     } else {
         MAX_UNDELIVERED * threads
     };
+
     in_order_with_window(
         count,
         threads,
@@ -386,12 +415,15 @@ fn run_all_seeds(
             let Some(mut execution) = execution? else {
                 return Err(SweepEarlyStop::default());
             };
+
             let (subject, _, regression) = task(index);
             let sweep = &mut sweeps[subject];
             execution.results.regression = regression.map(|_| true);
+
             if regression.is_none() {
                 execution.results.new_states = guides.add_run(subject, &execution.outcome);
             }
+
             let record = progress::create_run_record(&execution);
             failed += u64::from(record.ending.is_failure());
             bar.inc(1);
@@ -404,12 +436,14 @@ fn run_all_seeds(
                     )
                 }
             });
+
             let similar = match regression {
                 Some(known) => {
                     sweep.add_regression_run(&record, !known.has_same_digest(&record.digest))
                 }
                 None => sweep.add_run(&record),
             };
+
             let is_shown = similar == 1 || plan.options.json || session.verbose;
             let print = || {
                 sweep.print_run_result(
@@ -420,16 +454,20 @@ fn run_all_seeds(
                     session,
                 )
             };
+
             let printed = is_shown.then(|| bar.suspend(print)).transpose();
+
             // A finished run is saved even if its output line could not be printed.
             sweep.save_run_data(&record, &execution, similar)?;
             printed?;
+
             if plan.max_failures.is_some_and(|max| failed >= max) {
                 return Err(SweepEarlyStop {
                     reason: Some(StopReason::MaxFailures),
                     failure: None,
                 });
             }
+
             Ok(())
         },
     )
@@ -500,6 +538,7 @@ fn read_regression_seeds(plan: &SweepPlan) -> Result<Vec<(usize, RegressionSeed)
             );
         }
     }
+
     Ok(all)
 }
 
@@ -515,6 +554,7 @@ fn describe_save_error(
     } else {
         unsaved.join(", ")
     };
+
     format!(
         "{error}\n{finished} of {count} seeds were finished{printed}; tables not saved: {tables}"
     )
@@ -525,12 +565,14 @@ pub(super) fn create_progress_bar(count: Option<u64>, unit: &str, is_quiet: bool
     if is_quiet {
         return ProgressBar::hidden();
     }
+
     let template = match count {
         Some(_) => {
             format!("{{wide_bar}} {{pos}}/{{len}} {unit}  {{per_sec}}  {{msg}}  {{eta}} left")
         }
         None => format!("{{spinner}} {{pos}} {unit}  {{per_sec}}  {{msg}}"),
     };
+
     let style =
         ProgressStyle::with_template(&template).unwrap_or_else(|_| ProgressStyle::default_bar());
     ProgressBar::with_draw_target(count, ProgressDrawTarget::stderr()).with_style(style)

@@ -83,6 +83,7 @@ impl SeedCounts {
         if !record.ending.is_failure() {
             return 0;
         }
+
         self.first_failure
             .get_or_insert_with(|| (record.forked_seed(), record.violation_time));
         self.kinds
@@ -109,18 +110,21 @@ pub(in crate::cli) fn create_run_record(execution: &FinishedRun) -> Record {
     } = execution;
     let is_wanted =
         || results.expected.is_none() && crate::sweep::is_expected_violation(&results.sometimes);
+
     let ending = match code {
         ExitCode::Mismatch => Ending::Differs,
         ExitCode::Violation if is_wanted() => Ending::Wanted,
         ExitCode::Violation => Ending::Failed,
         _ => Ending::Passed,
     };
+
     let reason = match outcome.violation() {
         _ if !ending.is_failure() => String::new(),
         _ if mismatch.is_some() => "not deterministic".to_owned(),
         Some(check) => format_violation_reason(check),
         None => format!("{}, not as expected", outcome.verdict),
     };
+
     Record::new(outcome, results, ending, &reason)
 }
 
@@ -190,23 +194,27 @@ impl<'a> ScenarioSweep<'a> {
         if self.verbose {
             work.extend(record.counters.list_non_fault_counters());
         }
+
         let mut events = vec![("liveness_demanded", record.liveness_demanded)];
         events.extend(record.protocol_events.list_counters());
         let mut faults: Vec<_> = record.counters.faults().collect();
         if record.has_lost_history() {
             (work, events, faults) = Default::default();
         }
+
         self.statistics.add(record.verdict, &work, &events, &faults);
-        record
-            .election
-            .iter()
-            .for_each(|election| self.statistics.elections.add(election));
+        if let Some(election) = &record.election {
+            self.statistics.elections.add(election);
+        }
+
         self.statistics.measures.add(&record.measures);
         self.statistics
             .figures
             .add(&record.forked_seed(), &record.figures);
+
         let lost = record.figures.get(FigureGroup::Losses, FigureField::Lost);
         self.has_loss_without_violation |= lost > Some(0) && record.verdict != Verdict::Invalid;
+
         for (count, _) in self
             .observations
             .iter_mut()
@@ -215,6 +223,7 @@ impl<'a> ScenarioSweep<'a> {
         {
             count.add(record.forked_seed());
         }
+
         self.seeds.add_run(record)
     }
 
@@ -231,19 +240,20 @@ impl<'a> ScenarioSweep<'a> {
             session.write_json(&execution.results)?;
             session.out.flush()?;
         }
+
         if similar != 1 && !session.verbose {
             return Ok(());
         }
+
         let text = session.choose_output_stream();
-        let (
-            seed,
-            Record {
-                verdict,
-                digest,
-                reason,
-                ..
-            },
-        ) = (record.forked_seed(), record);
+        let seed = record.forked_seed();
+        let Record {
+            verdict,
+            digest,
+            reason,
+            ..
+        } = record;
+
         if !record.ending.is_failure() {
             let name = self.format_scenario_prefix();
             let ok = pluralize(record.operations.ok, "operation", "operations");
@@ -255,11 +265,13 @@ impl<'a> ScenarioSweep<'a> {
                 palette::choose_verdict_style(*verdict),
                 format!("{verdict:7}"),
             );
+
             return writeln!(
                 text,
                 "seed {seed}  {verdict}  {name}{ok} ok, {terms}{digest}"
             );
         }
+
         let label = if is_regression {
             "regression seed"
         } else {
@@ -271,6 +283,7 @@ impl<'a> ScenarioSweep<'a> {
             "{label} {seed}  {}  {replay}",
             style_text(BAD, reason)
         )?;
+
         if let Some(mismatch) = execution.and_then(|execution| execution.mismatch.as_ref()) {
             report_nondeterminism(mismatch, text)?;
         }
@@ -306,12 +319,14 @@ impl<'a> ScenarioSweep<'a> {
         let scenario = &self.subject.scenario;
         let is_failed = record.ending == Ending::Failed;
         let is_regression = run.results.regression.is_some();
+
         // The table is saved with this row even if another file of the run cannot be written.
         self.add_table_row(record, is_regression)?;
         if is_failed && self.seeds.failures <= MAX_FOLDERS {
             let folder = self.subject.folder.join(record.forked_seed().to_string());
             results_folder::save_run_results(&folder, scenario, run)?;
         }
+
         let has_room =
             similar <= MAX_REGRESSIONS_OF_KIND && self.added_regressions < MAX_REGRESSIONS;
         let is_added = is_failed && !is_regression && has_room && self.regressions_error.is_none();
@@ -325,6 +340,7 @@ impl<'a> ScenarioSweep<'a> {
                 Err(failure) => return Err(failure),
             }
         }
+
         Ok(())
     }
 
@@ -350,6 +366,7 @@ impl<'a> ScenarioSweep<'a> {
         let Some(table) = self.table.take().filter(|_| self.seeds.runs > 0) else {
             return Ok(());
         };
+
         let mut saved = table.save_sweep_table(&summary)?;
         if saved.is_table {
             let (count, remaining) =
@@ -359,18 +376,22 @@ impl<'a> ScenarioSweep<'a> {
             };
             let removed =
                 (count > 0).then(|| format!("removed {}: fixed or outdated", what(count)));
-            let (first, rows) = (self.plan.seeds.first, self.seeds.runs);
+            let first = self.plan.seeds.first;
+            let rows = self.seeds.runs;
+
             let is_in_table = |seed: &ForkedSeed| {
                 seed.last_seed()
                     .0
                     .checked_sub(first)
                     .is_some_and(|index| index < rows)
             };
+
             let kept = remaining.iter().filter(|seed| !is_in_table(seed)).count() as u64;
             let kept = (kept > 0)
                 .then(|| format!("kept {} that are not in the new sweep.csv", what(kept)));
             saved.notes.extend([removed, kept].into_iter().flatten());
         }
+
         self.saved = Some(saved);
         Ok(())
     }
@@ -391,6 +412,7 @@ impl<'a> ScenarioSweep<'a> {
                 let counter = json!({ "median": median, "runs": runs });
                 (name.replace(' ', "_"), counter)
             });
+
         let kinds = self.seeds.kinds.iter_with_names().map(|(name, kind)| {
             let seeds: Vec<String> = kind.seeds.iter().map(ToString::to_string).collect();
             json!({ "failure_kind": name, "kind": kind.shape, "count": kind.count, "seeds": seeds })
@@ -409,6 +431,7 @@ impl<'a> ScenarioSweep<'a> {
                 } = sometimes;
                 let mut observation =
                     json!({ "sight": sight, "check": check, "runs": runs, "first": first });
+
                 if let Some(target) = target {
                     observation["target"] = target.to_string().into();
                 }
@@ -439,6 +462,7 @@ impl<'a> ScenarioSweep<'a> {
             "elections": self.statistics.elections.to_json(),
             "sometimes": sometimes.collect::<Value>(),
         });
+
         self.add_figures_to_summary(&mut summary);
         if !self.failed_outside_table.is_empty() {
             summary["failed_regression_seeds"] = self
@@ -447,6 +471,7 @@ impl<'a> ScenarioSweep<'a> {
                 .map(ToString::to_string)
                 .collect();
         }
+
         if !scenario.warnings.is_empty() {
             summary["warnings"] = scenario
                 .warnings
@@ -454,9 +479,11 @@ impl<'a> ScenarioSweep<'a> {
                 .map(convert_warning_to_json)
                 .collect();
         }
+
         if self.plan.is_guided {
             summary["guided"] = true.into();
         }
+
         if !scenario.measures.is_empty() {
             summary["measures"] = self.statistics.measures.to_json(&scenario.measures);
         }
@@ -472,6 +499,7 @@ impl<'a> ScenarioSweep<'a> {
         if let Some(counters) = figures.convert_counters_to_json() {
             summary["protocol_counters"] = counters;
         }
+
         let not_reported = figures.list_unreported_names();
         if !not_reported.is_empty() {
             summary["not_reported"] = not_reported.into();
@@ -491,8 +519,10 @@ impl<'a> ScenarioSweep<'a> {
         if self.plan.shard.is_some() || self.seeds.runs == self.seeds.lost_histories {
             return Vec::new();
         }
+
         let injected = FaultCoverage::list_injected_faults(&self.subject.scenario);
         let faults = self.statistics.find_faults_with_low_coverage(&injected);
+
         // Scheduled and random faults of the same kind can have different counters.
         let mut seen = BTreeSet::new();
         faults
@@ -526,6 +556,7 @@ impl<'a> ScenarioSweep<'a> {
         } = self.statistics;
         let lacks_coverage = self.subject.scenario.expect.is_none()
             && self.explain_missing_fault_coverage().is_some();
+
         match (invalid, unknown) {
             (1.., _) => Verdict::Invalid,
             _ if !self.failed_outside_table.is_empty() => Verdict::Invalid,
@@ -546,6 +577,7 @@ impl<'a> ScenarioSweep<'a> {
     fn has_expected_result(&self) -> Option<bool> {
         let has_no_failure = self.seeds.failures == 0;
         let is_complete = self.plan.seconds.is_some() || self.seeds.runs == self.plan.seeds.count;
+
         // An expected event may still occur with a later seed or in another shard.
         if is_complete
             && self.plan.shard.is_none()
@@ -553,6 +585,7 @@ impl<'a> ScenarioSweep<'a> {
         {
             return Some(false);
         }
+
         let is_expected = self.seeds.expected_violations > 0 && has_no_failure;
         (self.subject.scenario.expect.is_some() || is_expected).then_some(has_no_failure)
     }
@@ -569,6 +602,7 @@ impl<'a> ScenarioSweep<'a> {
         let was = if missing.len() == 1 { "was" } else { "were" };
         let missing =
             (!missing.is_empty()).then(|| format!("{} {was} never observed", missing.join(", ")));
+
         [verdict, missing]
             .into_iter()
             .flatten()
@@ -585,6 +619,7 @@ impl<'a> ScenarioSweep<'a> {
         let (code, verdict) = self.choose_exit_code_and_verdict();
         let name = self.format_scenario_prefix();
         session.exit_code = session.exit_code.choose_worse_exit_code(code);
+
         let is_quiet = session.quiet;
         let text = session.choose_output_stream();
         if is_quiet {
@@ -596,6 +631,7 @@ impl<'a> ScenarioSweep<'a> {
                     kind.count, kind.seeds[0]
                 )?;
             }
+
             if self.has_loss_without_violation {
                 writeln!(text, "{name}{}", self.format_summary_line())?;
             }
@@ -603,17 +639,20 @@ impl<'a> ScenarioSweep<'a> {
             self.write_sweep_statistics(text)?;
             self.print_speed_and_warnings(seconds, text)?;
         }
+
         let first = self
             .regressions
             .first_failure
             .as_ref()
             .or(self.seeds.first_failure.as_ref());
+
         // With `--quiet`, the summary does not repeat the replay command of the first failure.
         let replay = first
             .filter(|_| !is_quiet)
             .map(|(seed, at)| self.format_replay_command(seed, *at));
         let summary_line = self.format_summary_line();
         let results = self.saved.as_ref().and_then(|saved| saved.path.as_deref());
+
         session.write_verdict_and_paths(
             &summary_line,
             (code, &(name + &verdict)),
@@ -635,6 +674,7 @@ impl<'a> ScenarioSweep<'a> {
             .map(|is_met| if is_met { Ok(()) } else { Err(&*unmet) });
         let line = self
             .add_losses_and_outages(&self.statistics.summarize_sweep(mismatches, expected, first));
+
         let SeedCounts {
             runs,
             failures,
@@ -645,11 +685,13 @@ impl<'a> ScenarioSweep<'a> {
         let Some((seed, _)) = first_failure else {
             return line;
         };
+
         let seeds = pluralize(runs, "regression seed", "regression seeds");
         let regressions = format!(
             "{} of {seeds} failed; first at seed {seed}.",
             failures + mismatches
         );
+
         // The regression seeds run first, so `--max-failures` can end a sweep before any other seed
         // runs.
         if self.seeds.runs == 0 {
@@ -676,6 +718,7 @@ impl<'a> ScenarioSweep<'a> {
             .iter()
             .map(|level| level.find_check_name())
             .collect();
+
         surround_verdict(losses.as_deref(), &levels, verdict, outage.as_deref())
     }
 
@@ -689,6 +732,7 @@ impl<'a> ScenarioSweep<'a> {
             .histogram(FigureGroup::Losses, FigureField::Lost)
             .total
             > 0;
+
         if has_account && !figures.has_runs_of_earlier_release() {
             return measures
                 .create_table_without(requested, &["acknowledged", "lost", "dirty_reads"])
@@ -708,24 +752,26 @@ impl<'a> ScenarioSweep<'a> {
         let table = self
             .statistics
             .format_sweep_statistics(&injected, self.verbose);
-        let (name, seeds) = (
-            style_text(HEADING, &scenario.name),
-            self.format_seed_range(),
-        );
+        let name = style_text(HEADING, &scenario.name);
+        let seeds = self.format_seed_range();
         writeln!(
             text,
             "{name}: {}, seeds {seeds}\n\n{table}",
             scenario.protocol
         )?;
+
         if !scenario.measures.is_empty() {
             writeln!(text, "{}", self.format_measurement_table())?;
         }
+
         self.state_coverage
             .iter()
             .try_for_each(|coverage| writeln!(text, "{coverage}"))?;
+
         if !scenario.sometimes.is_empty() {
             let mut table = TextTable::default();
             table.add_heading("sometimes", ["in runs", "first seed"]);
+
             for count in &self.observations {
                 let first = count
                     .first
@@ -734,8 +780,10 @@ impl<'a> ScenarioSweep<'a> {
                 let label = format!("  {}", count.to_string().replace('`', ""));
                 table.add_row(&label, [count.runs.to_string(), first]);
             }
+
             writeln!(text, "{table}")?;
         }
+
         let all = [
             ("failures by kind", &self.seeds.kinds),
             ("regressions by kind", &self.regressions.kinds),
@@ -746,10 +794,12 @@ impl<'a> ScenarioSweep<'a> {
         {
             let mut table = TextTable::default();
             table.add_heading(heading, ["seeds", "first seed"]);
+
             for (name, kind) in kinds.iter_with_names().take(MAX_KINDS) {
                 let cells = [kind.count.to_string(), kind.seeds[0].to_string()];
                 table.add_row(&format!("  {name}"), cells);
             }
+
             writeln!(text, "{table}")?;
             let count = kinds.iter().count();
             if count > MAX_KINDS {
@@ -759,6 +809,7 @@ impl<'a> ScenarioSweep<'a> {
                 )?;
             }
         }
+
         Ok(())
     }
 
@@ -769,11 +820,13 @@ impl<'a> ScenarioSweep<'a> {
     ) -> io::Result<()> {
         if let Some(seconds) = seconds {
             let rate = |amount: f64| amount / seconds.max(1e-9);
-            let (seeds, simulated) = (rate(self.seeds.runs as f64), rate(self.seeds.sim_seconds));
+            let seeds = rate(self.seeds.runs as f64);
+            let simulated = rate(self.seeds.sim_seconds);
             let took =
                 format!("took {seconds:.2} s: {seeds:.1} seeds a second, {simulated:.1} simulated");
             writeln!(text, "{}", style_text(FAINT, took + " seconds a second"))?;
         }
+
         let ScenarioSweep {
             subject,
             changed_regressions: changed,
@@ -796,6 +849,7 @@ impl<'a> ScenarioSweep<'a> {
             .as_deref()
             .or(subject.why_no_regressions)
             .filter(|_| failures > 0);
+
         let path = subject
             .regressions
             .as_ref()
@@ -806,6 +860,7 @@ impl<'a> ScenarioSweep<'a> {
             "run ended in a panic and is",
             "runs ended in a panic and are",
         );
+
         let again = format!(
             "{} of {runs} failed again (run first, not counted above)",
             failed + mismatches
@@ -815,6 +870,7 @@ impl<'a> ScenarioSweep<'a> {
         let coverage = self
             .describe_low_fault_coverage()
             .filter(|_| self.seeds.runs >= MIN_COVERED_RUNS);
+
         let note = |count: u64, note: String| (count > 0).then_some(note);
         let notes = [
             note(
@@ -840,6 +896,7 @@ impl<'a> ScenarioSweep<'a> {
                 ),
             ),
         ];
+
         let saved = self.saved.iter().flat_map(|saved| saved.notes.clone());
         let stop = self
             .describe_early_stop()
@@ -853,7 +910,8 @@ impl<'a> ScenarioSweep<'a> {
     }
 
     fn describe_early_stop(&self) -> Option<String> {
-        let (finished, count) = (self.seeds.runs, self.plan.seeds.count);
+        let finished = self.seeds.runs;
+        let count = self.plan.seeds.count;
         let stop = match self.stop_reason? {
             StopReason::Interrupted => "interrupted after",
             StopReason::OutputClosed => "the output was closed after",
@@ -861,6 +919,7 @@ impl<'a> ScenarioSweep<'a> {
             StopReason::MaxFailures => "ended by --max-failures after",
             StopReason::ShardsMissing => "shards are missing: these are",
         };
+
         match self.plan.seconds {
             Some(_) => Some(format!("{stop} {}", pluralize(finished, "seed", "seeds"))),
             None => (finished < count).then(|| format!("{stop} {finished} of {count} seeds")),
@@ -868,9 +927,11 @@ impl<'a> ScenarioSweep<'a> {
     }
 
     pub(super) fn choose_exit_code_and_verdict(&self) -> (ExitCode, String) {
-        let (expect, failures) = (self.subject.scenario.expect.as_ref(), self.seeds.failures);
+        let expect = self.subject.scenario.expect.as_ref();
+        let failures = self.seeds.failures;
         let stop = self.describe_early_stop();
         let cause = self.stop_reason.filter(|_| stop.is_some());
+
         // If shards are missing, or if the reader of stdout closed the pipe, some seeds have not
         // run and may fail.
         let is_open = matches!(
@@ -882,6 +943,7 @@ impl<'a> ScenarioSweep<'a> {
         } else {
             (self.verdict(), self.has_expected_result())
         };
+
         let mismatches = self.seeds.mismatches + self.regressions.mismatches;
         let code = match cause {
             Some(StopReason::Interrupted) => ExitCode::Interrupted,
@@ -889,6 +951,7 @@ impl<'a> ScenarioSweep<'a> {
             _ if self.regressions.failures > 0 => ExitCode::Violation,
             _ => ExitCode::from_verdict(verdict, is_met),
         };
+
         let stop = stop.map_or(String::new(), |note| format!("; {note}"));
         if mismatches > 0 {
             return (
@@ -899,6 +962,7 @@ impl<'a> ScenarioSweep<'a> {
                 ),
             );
         }
+
         let only_regressions_failed = failures == 0 && self.regressions.failures > 0;
         let mut text = match (expect, is_met) {
             (None, _) if only_regressions_failed => Verdict::Invalid.to_string(),
@@ -917,19 +981,23 @@ impl<'a> ScenarioSweep<'a> {
                 expect.filter(|_| !is_open).zip(Some(failures == 0)),
             ),
         };
+
         let missing = self.list_missing_expected_events();
         if is_met == Some(false) && !missing.is_empty() {
             text += &format!(", but never observed: {}", missing.join(", "));
         }
+
         if self.plan.options.check_determinism {
             text += ", deterministic";
         }
+
         if let Some(note) = self
             .explain_missing_fault_coverage()
             .filter(|_| !only_regressions_failed)
         {
             text += &format!("; no violation, but {note}");
         }
+
         let SeedCounts { runs, failures, .. } = self.regressions;
         if failures > 0 {
             text += &format!("; regression seeds: {failures} of {runs} failed");

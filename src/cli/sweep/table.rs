@@ -51,6 +51,7 @@ impl SweepTable {
             folder.push(results_folder::SHARDS);
             name = results_folder::format_shard_file_name(shard);
         }
+
         let mut draft = FileBatch::new(&folder)?;
         let file = draft.open(&name)?;
         let header = plan
@@ -63,6 +64,7 @@ impl SweepTable {
             Some(_) => Record::format_table_heading(),
             None => Record::format_heading_with_counters(&[]),
         });
+
         let shard = header.map(|header| (header, plan.seeds.count));
         let mut table = SweepTable {
             draft,
@@ -74,6 +76,7 @@ impl SweepTable {
             shard,
             counters: Vec::new(),
         };
+
         lines
             .iter()
             .try_for_each(|line| table.write_table_line(line))?;
@@ -118,13 +121,16 @@ impl SweepTable {
                 "{}",
                 Record::format_heading_with_counters(&self.counters)
             )?;
+
             for row in BufReader::new(rows).lines().skip(1) {
                 let record = Record::parse(&row?).ok_or(io::ErrorKind::InvalidData)?;
                 writeln!(file, "{}", record.format_row_with_counters(&self.counters))?;
             }
+
             Ok(())
         })?;
         self.draft = draft;
+
         Ok(())
     }
 
@@ -139,14 +145,17 @@ impl SweepTable {
         if let Some((header, count)) = self.shard.take() {
             return self.save_shard_results(&header, count);
         }
+
         if !self.counters.is_empty() {
             self.add_counter_columns()?;
         }
+
         self.draft
             .write(FILES[1], |file| writeln!(file, "{summary}"))?;
         let SweepTable { draft, folder, .. } = self;
         let (is_table, note) =
             results_folder::publish_results(draft, &folder, FILES, summary, &[])?;
+
         Ok(SavedSweep {
             path: Some(folder),
             is_table,
@@ -171,6 +180,7 @@ impl SweepTable {
             Ok(before) if before.has_all_seeds() => Some("is complete"),
             Ok(before) => (before.records.len() as u64 > self.rows).then_some("has more seeds"),
         };
+
         if let Some(why) = why_kept {
             let note = format!("{shown} {why} and is kept; the finished seeds are not saved");
             return Ok(SavedSweep {
@@ -179,6 +189,7 @@ impl SweepTable {
                 is_table: false,
             });
         }
+
         let difference = before
             .ok()
             .and_then(|before| header.find_different_header_field(&before.header));
@@ -187,6 +198,7 @@ impl SweepTable {
         });
         self.write_table_line(&format!("end,{},{}", self.rows, self.digest))?;
         self.draft.save_files()?;
+
         Ok(SavedSweep {
             path: Some(path),
             notes: Vec::from_iter(note),
@@ -221,6 +233,7 @@ impl ShardHeader {
         } = &subject.scenario;
         let mut expectations = Digest::new();
         expectations.write(format!("{expect:?} {sometimes:?}").as_bytes());
+
         ShardHeader {
             scenario: subject.scenario.name.clone(),
             named: subject.named.clone(),
@@ -242,19 +255,27 @@ impl ShardHeader {
                 value.replace('\\', r"\\").replace('\n', r"\n")
             ));
         };
+
         add("atropos", env!("CARGO_PKG_VERSION"));
         add("digest_scheme", &DIGEST_SCHEME.to_string());
         add("scenario", &self.scenario);
         add("named", &self.named);
-        self.set.iter().for_each(|set| add("set", set));
-        self.settings
-            .iter()
-            .for_each(|settings| add("settings", settings));
+
+        for set in &self.set {
+            add("set", set);
+        }
+
+        for settings in &self.settings {
+            add("settings", settings);
+        }
+
         add("expectations", &self.expectations);
         add("check_determinism", &self.check_determinism.to_string());
+
         if self.is_guided {
             add("guided", "true");
         }
+
         add("first", &self.seeds.seed(0).to_string());
         add("count", &self.seeds.count.to_string());
         add("shard", &self.shard.to_string());
@@ -263,7 +284,8 @@ impl ShardHeader {
 
     fn parse_header_lines(lines: &[&str]) -> Option<Self> {
         let value = |name| list_header_values(lines, name).next();
-        let (Seed(first), count) = (value("first")?.parse().ok()?, value("count")?.parse().ok()?);
+        let Seed(first) = value("first")?.parse().ok()?;
+        let count = value("count")?.parse().ok()?;
         Some(ShardHeader {
             scenario: value("scenario")?,
             named: value("named")?,
@@ -300,6 +322,7 @@ impl ShardHeader {
             (self.seeds != other.seeds, "ranges of seeds"),
             (self.shard.of != other.shard.of, "numbers of shards"),
         ];
+
         checks
             .into_iter()
             .find(|(differ, _)| *differ)
@@ -315,6 +338,7 @@ fn list_header_values(lines: &[&str], name: &str) -> impl Iterator<Item = String
             .collect();
         parts.join(r"\")
     };
+
     lines
         .iter()
         .filter_map(move |line| line.strip_prefix(name)?.strip_prefix(' '))
@@ -342,7 +366,11 @@ impl ShardFile {
             .filter(|_| text.ends_with('\n'))
             .ok_or_else(|| damaged("it is truncated"))?;
         let mut digest = Digest::new();
-        lines.iter().for_each(|line| digest.write(line.as_bytes()));
+
+        for line in lines.iter() {
+            digest.write(line.as_bytes());
+        }
+
         let headings = [
             Record::format_table_heading(),
             Record::format_earlier_heading(),
@@ -361,6 +389,7 @@ impl ShardFile {
         if last != format!("end,{},{digest}", rows.len()) {
             return Err(damaged("its checksum is wrong"));
         }
+
         let [atropos, digest_scheme] = ["atropos", "digest_scheme"]
             .map(|name| list_header_values(header, name).next().unwrap_or_default());
         let header = ShardHeader::parse_header_lines(header)
@@ -370,15 +399,18 @@ impl ShardFile {
             .count
             .checked_sub(1)
             .and_then(|distance| seeds.first.checked_add(distance));
+
         if last.is_none() || shard.of > seeds.count {
             return Err(damaged("there is no such shard"));
         }
+
         if path
             .file_name()
             .is_none_or(|name| name != &*results_folder::format_shard_file_name(*shard))
         {
             return Err(damaged(&format!("it contains shard {shard}")));
         }
+
         if atropos != env!("CARGO_PKG_VERSION") || digest_scheme != DIGEST_SCHEME.to_string() {
             let origin =
                 format!("`{shown}` is from atropos {atropos} (digest scheme {digest_scheme})");
@@ -387,6 +419,7 @@ impl ShardFile {
                 format_version()
             ));
         }
+
         let own = seeds.select_seeds_of_shard(*shard, header.is_guided);
         let parse_rows = |rows: &[&str]| {
             let records: Option<Vec<Record>> = rows.iter().map(|row| Record::parse(row)).collect();
@@ -397,6 +430,7 @@ impl ShardFile {
         let own_seeds = (0..own.count)
             .take(records.len())
             .map(|index| own.seed(index));
+
         if !records
             .iter()
             .map(|record| record.forked_seed().last_seed())
@@ -404,6 +438,7 @@ impl ShardFile {
         {
             return Err(damaged("its seeds do not match its name"));
         }
+
         Ok(ShardFile {
             path: shown,
             header,
@@ -420,12 +455,14 @@ impl ShardFile {
 
 #[cfg(test)]
 mod tests {
-    use quickcheck::quickcheck;
 
     use super::*;
+    use crate::base::check_property;
 
-    quickcheck! {
-        fn written_shard_header_can_be_parsed(words: Vec<String>, set: Vec<String>, check: bool, seeds: (u64, u64)) -> bool {
+    #[test]
+    fn written_shard_header_can_be_parsed() {
+        #[expect(clippy::needless_pass_by_value, reason = "quickcheck passes values")]
+        fn property(words: Vec<String>, set: Vec<String>, check: bool, seeds: (u64, u64)) -> bool {
             let word = |place: usize| words.get(place).cloned().unwrap_or("\\\n a".to_owned());
             let header = ShardHeader {
                 scenario: word(0),
@@ -435,12 +472,18 @@ mod tests {
                 expectations: word(3),
                 check_determinism: check,
                 is_guided: false,
-                seeds: SeedRange { first: seeds.0, count: seeds.1 },
+                seeds: SeedRange {
+                    first: seeds.0,
+                    count: seeds.1,
+                },
                 shard: Shard { index: 3, of: 7 },
             };
             let lines = header.format_header_lines();
             let read: Vec<&str> = lines.iter().map(String::as_str).collect();
-            lines.iter().all(|line| !line.contains('\n')) && ShardHeader::parse_header_lines(&read) == Some(header)
+            lines.iter().all(|line| !line.contains('\n'))
+                && ShardHeader::parse_header_lines(&read) == Some(header)
         }
+
+        check_property(100, property as fn(_, _, _, _) -> _);
     }
 }

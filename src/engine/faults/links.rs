@@ -17,13 +17,12 @@ impl<P: Process, C> World<P, C> {
         shape: &PartitionShape,
         targets: &[NodeId],
     ) -> Option<Shape> {
-        let (topology, clients) = (
-            self.core.network.config.topology.clone(),
-            self.core.clients.len() as u32,
-        );
+        let topology = self.core.network.config.topology.clone();
+        let clients = self.core.clients.len() as u32;
         let split_clients =
             |place: &str| Some(topology.as_ref()?.split_clients_by_place(place, clients));
         let mut others = self.filter_nodes(|node| !targets.contains(&node));
+
         match shape {
             PartitionShape::Groups(groups) => Shape::create_group_partition(groups),
             PartitionShape::OneWay(from, to) => {
@@ -41,6 +40,7 @@ impl<P: Process, C> World<P, C> {
                 others.retain(|node| !one_side.contains(node));
                 let mut other_side = self.choose_targets_from_candidates(others, other, fault);
                 other_side.retain(|node| !one_side.contains(node));
+
                 let sides = [one_side, other_side];
                 match [one, other] {
                     [
@@ -126,6 +126,7 @@ impl<P: Process, C> World<P, C> {
             self.core
                 .message_faults
                 .retain(|active| active.entry != fault);
+
             let active = ActiveMessageFault {
                 entry: fault,
                 ends,
@@ -151,6 +152,7 @@ impl<P: Process, C> World<P, C> {
             };
             return self.core.schedule_event(self.core.now, Event::Fault(end));
         }
+
         if let Some(LinkFault {
             fault, from, to, ..
         }) = self.core.network.link_faults.end_fault(id)
@@ -167,6 +169,7 @@ impl<P: Process, C> World<P, C> {
                 },
             );
         }
+
         self.core.update_link_fault_flags();
         self.release_stalled_messages();
     }
@@ -220,6 +223,7 @@ pub(crate) fn find_message_fault_effect(
             if !(is_end(from, link.from) && is_end(to, link.to) && is_kind) {
                 return true;
             }
+
             *match_count += 1;
             if *match_count >= fault.nth {
                 effect = effect.or(Some(fault.effect));
@@ -227,6 +231,7 @@ pub(crate) fn find_message_fault_effect(
             *match_count < fault.nth.saturating_add(fault.count - 1)
         },
     );
+
     effect
 }
 
@@ -238,7 +243,10 @@ mod tests {
     #[test]
     fn message_fault_affects_only_selected_messages() {
         let mut fault = TargetedMessageFault::from(MessageFault::new(MessageEffect::Drop));
-        (fault.message, fault.nth, fault.count) = (Some("Vote".to_owned()), 2, 2);
+        fault.message = Some("Vote".to_owned());
+        fault.nth = 2;
+        fault.count = 2;
+
         let ends = [vec![NodeId(0)], Vec::new()];
         let mut faults = vec![ActiveMessageFault {
             entry: 0,
@@ -258,6 +266,7 @@ mod tests {
             find_message_fault_effect(&mut faults, LinkId::new(NodeId(from), NodeId(2)), kind)
                 .is_some()
         });
+
         assert_eq!(hits, [false, false, false, true, true, false]);
         assert!(faults.is_empty(), "the fault has affected all its messages");
     }

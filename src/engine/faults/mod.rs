@@ -50,7 +50,9 @@ impl<P: Process> FaultSchedule<P> {
         }: WorldConfig<P>,
     ) -> Self {
         let occurrences = vec![0; faults.len()];
-        let (sequences, moment, stay_crashed) = (Vec::new(), None, Vec::new());
+        let sequences = Vec::new();
+        let moment = None;
+        let stay_crashed = Vec::new();
         FaultSchedule {
             faults,
             occurrences,
@@ -80,6 +82,7 @@ impl<P: Process, C> World<P, C> {
         {
             self.core.latest_fault = self.core.now;
         }
+
         match event {
             FaultEvent::Occurrence { .. }
             | FaultEvent::AtMoment { .. }
@@ -103,10 +106,10 @@ impl<P: Process, C> World<P, C> {
             }
             FaultEvent::Heal { partition } => self.heal_partition(partition, observer),
             FaultEvent::EndLinkFault { link_fault, last } => {
-                self.end_link_fault(link_fault, last, observer)
+                self.end_link_fault(link_fault, last, observer);
             }
             FaultEvent::EndClockFault { node, number } => {
-                self.end_clock_fault(node, number, observer)
+                self.end_clock_fault(node, number, observer);
             }
             FaultEvent::ClockPoll { node } => self.core.synchronize_node_clock(node),
             FaultEvent::Corrupted(message) => {
@@ -130,10 +133,12 @@ impl<P: Process, C> World<P, C> {
             .random_stream(RandomStreamId::Nemesis(fault));
         let next = when.next(self.core.now, &mut draws);
         let lasts = lasts.map(|lasts| lasts.sample(&mut draws));
+
         if let Some(next) = next {
             self.core
                 .schedule_event(next, Event::Fault(FaultEvent::Occurrence { fault }));
         }
+
         let mut targets = match action.target() {
             Some(target) if action.damages_durable_data() => {
                 self.select_disks_to_damage(target, fault)
@@ -141,15 +146,18 @@ impl<P: Process, C> World<P, C> {
             Some(target) => self.select_fault_targets(target, fault),
             None => Vec::new(),
         };
+
         // A rolling restart checks `max_down` before each crash.
         if let (Some(max_down), false) = (max_down, matches!(action, Action::RollingRestart { .. }))
         {
             self.limit_unavailable_nodes(max_down, action.target(), &mut targets);
         }
+
         self.schedule.occurrences[fault as usize] += 1;
         if targets.is_empty() && action.target().is_some() {
             return self.core.counters.misses += 1;
         }
+
         action.resolve_link_endpoints(|word, _| self.select_fault_targets(word, fault));
         targets.hash(&mut self.core.digest);
         observer.on_happening(
@@ -160,18 +168,21 @@ impl<P: Process, C> World<P, C> {
                 lasts,
             },
         );
+
         if !matches!(
             action,
             Action::Partition(_) | Action::CrashLoop { .. } | Action::RollingRestart { .. }
         ) {
             self.log_injection(fault, (&action, &targets, lasts), None);
         }
+
         match &action {
             Action::Partition(shape) => {
                 let shape = self.choose_partition_shape(fault, shape, &targets);
                 if shape.is_some() {
                     self.log_injection(fault, (&action, &targets, lasts), shape.as_ref());
                 }
+
                 let partitions = &mut self.core.network.partitions;
                 match shape.and_then(|shape| partitions.begin_partition(shape, lasts.is_none())) {
                     None => self.core.counters.misses += 1,
@@ -196,6 +207,7 @@ impl<P: Process, C> World<P, C> {
                         .network
                         .link_faults
                         .begin_fault(fault, ends, *effect);
+
                     // A repeated `clog` fault ends its previous occurrence, which must release its
                     // messages.
                     self.release_stalled_messages();
@@ -208,7 +220,7 @@ impl<P: Process, C> World<P, C> {
             }
             Action::Messages(messages) => self.inject_message_fault(fault, messages.clone().into()),
             Action::TargetedMessages(messages) => {
-                self.inject_message_fault(fault, messages.clone())
+                self.inject_message_fault(fault, messages.clone());
             }
             Action::CrashLoop { .. } | Action::RollingRestart { .. } => {
                 self.schedule.sequences.push(CrashSequence {
@@ -224,6 +236,7 @@ impl<P: Process, C> World<P, C> {
                 }
             }
         }
+
         self.core.update_link_fault_flags();
     }
 
@@ -237,17 +250,22 @@ impl<P: Process, C> World<P, C> {
         let Some(mut log) = self.core.injections.take() else {
             return;
         };
+
         if action.damages_durable_data() {
             log.exceeds_disk_limit |= self.limit_damaged_disks(targets.to_vec()) != targets;
         }
+
         let list_blocked = |shape: &Shape| {
             let receivers = |from| {
                 self.filter_nodes(|to| from != to && shape.blocks_link(LinkId::new(from, to)))
             };
             self.list_all_nodes().into_iter().map(receivers).collect()
         };
+
         let blocked = partition.map(list_blocked).unwrap_or_default();
-        let (at, action, targets) = (self.core.now, action.clone(), targets.to_vec());
+        let at = self.core.now;
+        let action = action.clone();
+        let targets = targets.to_vec();
         log.faults.push(InjectedFault {
             at,
             index,
@@ -266,12 +284,14 @@ impl<P: Process, C> World<P, C> {
         } else {
             target
         };
+
         if matches!(
             selection,
             Target::Nodes(_) | Target::Place { .. } | Target::All
         ) {
             return self.select_fault_targets(target, fault);
         }
+
         let candidates = self.filter_nodes(|node| self.tolerates_disk_damage(node));
         let targets = self.choose_targets_from_candidates(candidates, target, fault);
         self.limit_damaged_disks(targets)
@@ -288,6 +308,7 @@ impl<P: Process, C> World<P, C> {
             is_admitted
         });
         self.core.damaged_disks = before;
+
         targets
     }
 
@@ -327,6 +348,7 @@ impl<P: Process, C> World<P, C> {
             }
             _ => (self.list_all_nodes(), target),
         };
+
         let count = match target {
             Target::Next => {
                 let occurrence = self.schedule.occurrences[fault as usize];
@@ -337,6 +359,7 @@ impl<P: Process, C> World<P, C> {
                 let Some(CriticalMomentNodes { node, peer }) = self.schedule.moment else {
                     return Vec::new();
                 };
+
                 let node = if *target == Target::Peer {
                     peer
                 } else {
@@ -357,11 +380,13 @@ impl<P: Process, C> World<P, C> {
             Target::Minority => (group.len() - 1) / 2,
             _ => return group,
         };
+
         let count = count.min(candidates.len());
         let mut draws = self
             .core
             .decisions
             .random_stream(RandomStreamId::Nemesis(fault));
+
         choose_random_nodes(candidates, count, &mut draws)
     }
 
@@ -410,19 +435,23 @@ impl<P: Process, C> World<P, C> {
         (&healthy, &faulty).hash(&mut self.core.digest);
         observer.on_happening(self.core.now, &Happening::Settled { core: &healthy });
         self.core.counters.heals += self.core.network.partitions.heal_all_partitions();
+
         // Each faulty node either crashes or is isolated by a partition, with equal probability.
         let mut draws = self.core.decisions.random_stream(RandomStreamId::Healing);
         let (isolated, crashed): (Vec<NodeId>, _) =
             faulty.into_iter().partition(|_| draws.below(2) == 0);
         self.schedule.stay_crashed = crashed.clone();
+
         for node in crashed {
             if self.core.nodes[node.index()].is_up() {
                 self.crash_node(node, None, observer);
             }
         }
+
         if let Some(shape) = Shape::create_group_partition(&[healthy.clone(), isolated]) {
             self.core.network.partitions.begin_partition(shape, true);
         }
+
         self.clear_faults_of_links_and_random_faults();
         for node in healthy {
             self.recover_node(node, observer);
@@ -467,9 +496,11 @@ impl<P: Process, C> World<P, C> {
         self.schedule.is_over = true;
         self.core.clock.poll = None;
         self.core.calm_share = Probability::ALWAYS;
+
         for partition in healing {
             self.core.network.partitions.heal_partition(partition);
         }
+
         self.clear_faults_of_links_and_random_faults();
 
         restarting.retain(|node| !self.schedule.stay_crashed.contains(node));
@@ -489,6 +520,7 @@ impl<P: Process, C> World<P, C> {
             .iter()
             .filter(|_| !self.schedule.is_over)
             .filter(recurs);
+
         faults
             .filter(|fault| fault.when.until > self.core.now)
             .map(|fault| fault.action.clone())
@@ -518,6 +550,7 @@ impl<P: Process, C> World<P, C> {
         if !is_partial || intact.len() < majority {
             return all;
         }
+
         let count = draws.between(majority as u64, intact.len() as u64) as usize;
         let healthy = choose_random_nodes(intact, count, draws);
         if self.is_majority_of_voters(&healthy) {
@@ -536,20 +569,24 @@ impl<P: Process, C> World<P, C> {
             .writes
             .as_mut()
             .map_or(Vec::new(), |writes| writes.disk.clear_disk_faults(now));
+
         if let Some(inbox) = state.inbox.as_mut() {
             inbox.slowdowns.clear();
+
             // A node without faults handles its next event no later than `latest`.
             let latest = now + self.core.service_time;
             let is_late = inbox
                 .wakes_at
                 .is_some_and(|at| inbox.paused_until > now || at > latest);
             inbox.paused_until = inbox.paused_until.min(now);
+
             if is_late {
                 inbox.wakes_at = Some(now);
                 self.core
                     .schedule_event(now, Event::Wake { node, incarnation });
             }
         }
+
         for journal in stalled {
             self.core.schedule_event(
                 now,
@@ -560,6 +597,7 @@ impl<P: Process, C> World<P, C> {
                 },
             );
         }
+
         if self.core.nodes[node.index()]
             .clock
             .as_ref()
@@ -567,15 +605,18 @@ impl<P: Process, C> World<P, C> {
         {
             self.core.change_clock(node, Clock::clear_clock_faults);
         }
+
         if self.processes[node.index()]
             .as_ref()
             .is_some_and(|process| !process.takes_part())
         {
             self.crash_node(node, None, observer);
         }
+
         if !self.core.nodes[node.index()].is_up() {
             self.restart_node(node, observer);
         }
+
         debug_assert!(
             self.core.nodes[node.index()].is_up(),
             "{node} is down after its recovery"
@@ -595,9 +636,12 @@ impl<P: Process, C> World<P, C> {
                 .events
                 .peek_value(slot)
                 .and_then(Event::find_network_link);
+
             if link.is_some_and(|link| self.core.network.is_fifo_link(link)) {
-                (time, sequence) = (self.core.now, self.core.queue.take_sequence_number());
+                time = self.core.now;
+                sequence = self.core.queue.take_sequence_number();
             }
+
             self.core.queue.push(time, sequence, slot);
         }
     }

@@ -50,6 +50,7 @@ impl<P: Process, C> World<P, C> {
                 if disk_fault.damages_durable_data() {
                     self.core.damaged_disks.mark_disk_damaged(node);
                 }
+
                 let state = &mut self.core.nodes[node.index()];
                 state
                     .writes
@@ -82,6 +83,7 @@ impl<P: Process, C> World<P, C> {
         if !state.is_up() {
             return self.core.counters.misses += 1;
         }
+
         state.clear_volatile_state();
         self.processes[node.index()] = None;
         let mut draws = self
@@ -99,11 +101,13 @@ impl<P: Process, C> World<P, C> {
             torn,
             forgotten,
         } = loss;
+
         let incarnation = state.incarnation;
         (lost, survived, torn).hash(&mut self.core.digest);
         self.core.counters.crashes += 1;
         self.core.counters.writes_lost += lost;
         self.core.counters.writes_torn += torn;
+
         if forgotten > 0 {
             forgotten.hash(&mut self.core.digest);
             self.core.damaged_disks.mark_disk_lost(node);
@@ -114,6 +118,7 @@ impl<P: Process, C> World<P, C> {
                 observer,
             );
         }
+
         let bit_rot = self.core.disk.bit_rot;
         let rots = !bit_rot.is_zero()
             && self
@@ -121,9 +126,11 @@ impl<P: Process, C> World<P, C> {
                 .decisions
                 .random_stream(RandomStreamId::Rot(node))
                 .chance(bit_rot);
+
         if rots && self.tolerates_disk_damage(node) {
             self.corrupt_disk_record(node, observer);
         }
+
         observer.on_happening(
             self.core.now,
             &Happening::Crashed {
@@ -140,6 +147,7 @@ impl<P: Process, C> World<P, C> {
         if self.core.nodes[node.index()].is_up() {
             return self.core.counters.misses += 1;
         }
+
         self.core.counters.restarts += 1;
         let writes = self.core.nodes[node.index()].writes.as_mut();
         let is_replacement = writes.is_some_and(|writes| writes.disk.is_empty_replacement_disk());
@@ -162,6 +170,7 @@ impl<P: Process, C> World<P, C> {
         if was_up {
             self.crash_node(node, lasts, observer);
         }
+
         self.core.nodes[node.index()]
             .writes
             .get_or_init()
@@ -170,6 +179,7 @@ impl<P: Process, C> World<P, C> {
         self.core.damaged_disks.mark_disk_lost(node);
         self.core.counters.disks_lost += 1;
         self.report_disk_fault(node, DiskFaultEffect::Lost, observer);
+
         if was_up && lasts.is_none() {
             self.restart_node(node, observer);
         }
@@ -191,6 +201,7 @@ impl<P: Process, C> World<P, C> {
             max_down,
             ..
         } = &self.schedule.faults[*fault as usize];
+
         let index = *fault;
         let limit = max_down.map(|max_down| (max_down, action.target().cloned()));
         let mut draws = self
@@ -200,6 +211,7 @@ impl<P: Process, C> World<P, C> {
         let lasts = lasts
             .as_ref()
             .map_or(SimDuration::ZERO, |lasts| lasts.sample(&mut draws));
+
         let (mut crashing, steps, up, is_rolling) = match *action {
             Action::CrashLoop { times, up, .. } => (targets.clone(), times, up, false),
             Action::RollingRestart { up, .. } => (
@@ -210,6 +222,7 @@ impl<P: Process, C> World<P, C> {
             ),
             _ => return,
         };
+
         *step += 1;
         if *step == steps {
             targets.clear();
@@ -217,9 +230,11 @@ impl<P: Process, C> World<P, C> {
             self.core
                 .schedule_fault_event(Some(lasts + up), FaultEvent::NextStep { sequence });
         }
+
         if let Some((max_down, target)) = limit {
             self.limit_unavailable_nodes(max_down, target.as_ref(), &mut crashing);
         }
+
         if !crashing.is_empty() {
             self.log_injection(
                 index,
@@ -227,10 +242,12 @@ impl<P: Process, C> World<P, C> {
                 None,
             );
         }
+
         let before = self.core.counters.crashes;
-        crashing
-            .iter()
-            .for_each(|node| self.crash_node(*node, Some(lasts), observer));
+        for node in crashing.iter() {
+            self.crash_node(*node, Some(lasts), observer);
+        }
+
         let crashes = self.core.counters.crashes - before;
         let counters = &mut self.core.counters;
         *if is_rolling {
@@ -245,6 +262,7 @@ impl<P: Process, C> World<P, C> {
         if !state.is_up() {
             return self.core.counters.misses += 1;
         }
+
         state.flags.may_be_busy = true;
         let inbox = state.inbox.get_or_init();
         inbox.paused_until = inbox.paused_until.max(self.core.now + lasts);
@@ -268,6 +286,7 @@ impl<P: Process, C> World<P, C> {
         if !writes.is_some_and(|writes| writes.disk.corrupt_record(&mut draws)) {
             return self.core.counters.misses += 1;
         }
+
         self.core.damaged_disks.mark_disk_damaged(node);
         self.core.counters.records_rotted += 1;
         self.report_disk_fault(node, DiskFaultEffect::Rotted, observer);
@@ -301,6 +320,7 @@ impl<P: Process, C> World<P, C> {
                 return self.report_disk_fault(node, DiskFaultEffect::Stalled { until }, observer);
             }
         }
+
         self.core.counters.syncs += 1;
         let writes = self.core.nodes[node.index()].writes.as_ref();
         let has_all_writes =
@@ -328,12 +348,13 @@ impl<P: Process, C> World<P, C> {
     ) {
         let mut number = None;
         let has_timer = self.core.change_clock(node, |clock, now| {
-            number = clock.apply_clock_change(now, change)
+            number = clock.apply_clock_change(now, change);
         });
         if let Some(number) = number {
             self.core
                 .schedule_fault_event(lasts, FaultEvent::EndClockFault { node, number });
         }
+
         let counters = &mut self.core.counters;
         *match change {
             _ if !has_timer => &mut counters.misses,
@@ -351,8 +372,9 @@ impl<P: Process, C> World<P, C> {
     ) {
         let mut ended = None;
         self.core.change_clock(node, |clock, now| {
-            ended = clock.end_clock_fault(now, number)
+            ended = clock.end_clock_fault(now, number);
         });
+
         if let Some(change) = ended {
             let action = Action::Clock {
                 target: Target::Nodes(vec![node]),

@@ -53,13 +53,16 @@ impl HistoryBuilder {
         if !parsed.has_process {
             self.without_process.push(index as u32);
         }
+
         if !parsed.has_f {
             self.without_f.push(index as u32);
         }
+
         if parsed.fraction > 0 {
             self.fractions.resize(index, 0);
             self.fractions.push(parsed.fraction);
         }
+
         if let Some(name) = parsed.process_name.take() {
             let named = &mut self.named;
             let position = *self.positions.get_or_insert_with(name.clone(), || {
@@ -77,6 +80,7 @@ impl HistoryBuilder {
             process.invokes |=
                 parsed.event.kind == Kind::Invoke && !parsed.has_field_error(Field::Type);
             process.events += 1;
+
             let locate = |error: Box<ParseError>| {
                 let passed = &text.as_bytes()[parsed.start..error.offset];
                 place.advance_past_text(passed).create_error(error.message)
@@ -87,6 +91,7 @@ impl HistoryBuilder {
                 .or_else(|| parsed.first_error_to_report().map(locate));
             parsed.event.process = FIRST_NAMED + position as u64;
         }
+
         self.history.push(place, parsed.jepsen_index, parsed.event);
         if parsed.is_final {
             self.history.origin.mark_final(index);
@@ -100,6 +105,7 @@ impl HistoryBuilder {
             self.is_field_missing_in_all_events(Field::Process, &self.without_process)?;
         self.is_field_missing_in_all_events(Field::F, &self.without_f)?;
         self.remove_non_client_events();
+
         if lacks_processes {
             assign_processes_to_events(self.history)
         } else {
@@ -115,9 +121,11 @@ impl HistoryBuilder {
             (1_000_000, "milliseconds"),
             (1_000, "microseconds"),
         ];
+
         if self.fractions.is_empty() {
             return;
         }
+
         let times = self.history.events.iter().filter_map(|event| event.time);
         let end = times.max().unwrap_or_default().as_ns().saturating_add(1);
         let Some((ns, unit)) = UNITS
@@ -126,12 +134,14 @@ impl HistoryBuilder {
         else {
             return;
         };
+
         self.fractions.resize(self.history.events.len(), 0);
         for (event, &billionths) in self.history.events.iter_mut().zip(&self.fractions) {
             let scale =
                 |time: SimTime| time.as_ns() * ns + u64::from(billionths) * ns / 1_000_000_000;
             event.time = event.time.map(|time| SimTime::from_ns(scale(time)));
         }
+
         self.history.remarks.time_unit = Some(unit);
     }
 
@@ -142,11 +152,13 @@ impl HistoryBuilder {
                 .iter()
                 .any(|event| event.process < FIRST_NAMED)
         };
+
         if !self.named.iter().any(|process| process.is_client) && !has_numbered() {
-            self.named
-                .iter_mut()
-                .for_each(|process| process.is_client = process.invokes);
+            for process in &mut self.named {
+                process.is_client = process.invokes;
+            }
         }
+
         let clients = self.named.iter().filter(|process| process.is_client);
         let errors = clients.filter_map(|process| process.error.as_ref());
         errors
@@ -176,6 +188,7 @@ impl HistoryBuilder {
         if 1 + without.count() == events.iter().filter(|event| self.is_client(event)).count() {
             return Ok(true);
         }
+
         let message = format!(
             "{}, but other events have one",
             field.describe_missing_field()
@@ -187,6 +200,7 @@ impl HistoryBuilder {
         if self.named.is_empty() {
             return;
         }
+
         let history = &mut self.history;
         let numbers = history
             .events
@@ -194,6 +208,7 @@ impl HistoryBuilder {
             .map(|event| event.process)
             .filter(|&number| number < FIRST_NAMED);
         let mut unused = numbers.max().map_or(0, |max| max + 1)..;
+
         let assign = |process: &NamedProcess| {
             if process.is_client {
                 unused.next()
@@ -201,6 +216,7 @@ impl HistoryBuilder {
                 None
             }
         };
+
         let numbers: Vec<Option<u64>> = self.named.iter().map(assign).collect();
         let mut kept: Vec<u32> = Vec::with_capacity(history.events.len());
         for (index, event) in (0..).zip(&mut history.events) {
@@ -212,9 +228,11 @@ impl HistoryBuilder {
             }
             kept.push(index);
         }
+
         if kept.len() < history.events.len() {
             history.reorder_events(&kept);
         }
+
         for (process, number) in self.named.drain(..).zip(numbers) {
             match number {
                 Some(number) => drop(history.origin.process_names.insert(number, process.name)),
@@ -229,6 +247,7 @@ fn assign_processes_to_events(mut history: History) -> Result<History, HistoryEr
     /// Each completion is compared with all open invocations, so the number of open invocations is
     /// limited.
     const OPEN_MAX: usize = 100;
+
     let mut open: Vec<usize> = Vec::new();
     let mut next = 0;
     for index in 0..history.events.len() {
@@ -241,22 +260,27 @@ fn assign_processes_to_events(mut history: History) -> Result<History, HistoryEr
                 );
                 return Err(history.create_error_at(index, message));
             }
+
             open.push(index);
             next += 1;
             next - 1
         } else {
             let Some(ended) = find_matching_invocation(event, &open, &history) else {
-                let (kind, f) = (event.kind, &event.f);
+                let kind = event.kind;
+                let f = &event.f;
                 let message = format!(
                     "this `{kind}` of `{f}` completes no operation: no event has a `process`, \
                      and no open invocation matches"
                 );
                 return Err(history.create_error_at(index, message));
             };
+
             history.events[open.remove(ended)].process
         };
+
         history.events[index].process = process;
     }
+
     Ok(history)
 }
 
@@ -273,6 +297,7 @@ fn find_matching_invocation(
     let matching = candidates
         .clone()
         .find(|(_, one)| is_possible_result(&one.value, &completion.value));
+
     // The value of a `fail` or `info` event is often an error message.
     let any = || {
         if completion.kind == Kind::Ok {
@@ -281,6 +306,7 @@ fn find_matching_invocation(
             candidates.next()
         }
     };
+
     matching.or_else(any).map(|(position, _)| position)
 }
 
@@ -306,6 +332,7 @@ pub(super) fn apply_config(
         split_keys_from_values(&mut history)?;
         history.remarks.has_recognised_keys = has_recognised_keys;
     }
+
     if config.by_time {
         sort_events_by_time(history)
     } else {
@@ -328,6 +355,7 @@ fn has_key_value_pairs(events: &[Event]) -> bool {
     let mut reads = invocations
         .filter(|event| has_no_argument(&event.f))
         .peekable();
+
     let is_flat_cas = |event: &Event| event.key.is_none() && extract_flat_cas(event).is_some();
     let shows_keys = reads.peek().is_some() || events.iter().any(is_flat_cas);
     shows_keys && reads.all(is_key_and_nil) && events.iter().all(may_be_pair)
@@ -362,6 +390,7 @@ fn split_keys_from_values(history: &mut History) -> Result<(), HistoryError> {
         if event.key.is_some() {
             continue;
         }
+
         // The value of a `fail` or `info` event may be an error without a key, such as
         // `[:timeout 3]`.
         let has_value = matches!(event.kind, Kind::Invoke | Kind::Ok);
@@ -381,6 +410,7 @@ fn split_keys_from_values(history: &mut History) -> Result<(), HistoryError> {
             _ => {}
         }
     }
+
     Ok(())
 }
 
@@ -392,26 +422,31 @@ pub(super) fn sort_events_by_time(mut history: History) -> Result<History, Histo
             "this event has no numeric `time`: the events can be sorted only if each has one";
         return Err(history.create_error_at(index, message.to_owned()));
     }
+
     let mut latest: HashTable<u64, Option<SimTime>> = HashTable::new();
     let is_earlier = |e: &Event| {
         latest
             .insert(e.process, e.time)
             .is_some_and(|last| e.time < last)
     };
+
     if let Some(index) = events.iter().position(is_earlier) {
         let message = "this event is earlier than the previous event of its process: the clock \
              went backwards, so the events cannot be sorted by time";
         return Err(history.create_error_at(index, message.to_owned()));
     }
+
     let time = |&index: &u32| events[index as usize].time;
     let mut order: Vec<u32> = (0..events.len() as u32).collect();
     order.sort_by_key(time);
+
     for group in order
         .chunk_by_mut(|one, other| time(one) == time(other))
         .filter(|group| group.len() > 1)
     {
         sort_invocations_before_completions(events, group);
     }
+
     if !order.is_sorted() {
         history.reorder_events(&order);
     }
@@ -425,6 +460,7 @@ fn sort_invocations_before_completions(events: &[Event], group: &mut [u32]) {
     let is_completion = |index: u32| events[index as usize].kind != Kind::Invoke;
     let mut by_process: Vec<u32> = group.to_vec();
     by_process.sort_by_key(|&index| process(index));
+
     let mut ranked: Vec<(usize, bool, u32)> = Vec::with_capacity(group.len());
     for own in by_process.chunk_by(|&one, &other| process(one) == process(other)) {
         // The first of a process's simultaneous events may complete an operation that began
@@ -436,11 +472,11 @@ fn sort_invocations_before_completions(events: &[Event], group: &mut [u32]) {
                 .map(|(&index, at)| (at / 2, is_completion(index), index)),
         );
     }
+
     ranked.sort_unstable();
-    group
-        .iter_mut()
-        .zip(ranked)
-        .for_each(|(place, (_, _, index))| *place = index);
+    for (place, (_, _, index)) in group.iter_mut().zip(ranked) {
+        *place = index;
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -466,8 +502,10 @@ impl History {
                 times.count += 1;
                 times.largest_ns = times.largest_ns.max(before.since(time).as_ns());
             }
+
             before = time;
         }
+
         found
     }
 }
@@ -492,6 +530,7 @@ mod tests {
             .ignored
             .iter()
             .map(|(name, events)| format!("{name} {events}"));
+
         Ok((names.collect(), ignored.collect()))
     }
 
@@ -507,17 +546,20 @@ mod tests {
             ["a", "1", "1", "a"].map(str::to_owned).to_vec(),
             vec!["nemesis 2".to_owned()],
         );
+
         assert_eq!(
             read_process_names(clients),
             Ok(expected.clone()),
             "in JSON Lines"
         );
+
         let array = format!("[{}]", clients.replace('\n', ","));
         assert_eq!(
             read_process_names(&array),
             Ok(expected.clone()),
             "in an array"
         );
+
         let edn = "{:process :a :type :invoke :f :write :value 1} {:process :nemesis :type :info :f :kill :value 1.5}
             {:process \"1\" :type :invoke :f :read} {:process :nemesis :type :sleep :f [:x]}
             {:process 1 :type :ok :f :read :value 1} {:process a :type :info :f :write :value 0.5}";
@@ -532,7 +574,9 @@ mod tests {
                  {{\"process\":\"a\",\"type\":\"ok\",\"f\":\"read\",\"value\":1.5}}"
             ))
         };
+
         assert_eq!(with("start"), with("read"), "the process completes a read");
+
         let error = with("read").unwrap_err();
         assert!(
             error.starts_with("line 2, column 47: expected a whole number, but `1.5`"),
@@ -570,6 +614,7 @@ mod tests {
             ),
             "{error}"
         );
+
         let error = read_process_numbers(&"{:type :invoke :f :read}\n".repeat(101)).unwrap_err();
         assert!(
             error.starts_with("line 101, column 1: no event has a `process`, and 100 invocations"),
@@ -596,8 +641,10 @@ mod tests {
             } else {
                 "?".to_owned()
             };
+
             format!("{key}: {} -> {output}", operation.input)
         });
+
         Ok(texts.collect())
     }
 
@@ -617,6 +664,7 @@ mod tests {
             describe_operations(PAIRS, KeyDetection::Independent),
             Ok(split)
         );
+
         let plain = ["-: [7,[1,2]] -> ?", "-: [8,null] -> [8,5]"]
             .map(str::to_owned)
             .to_vec();
@@ -624,6 +672,7 @@ mod tests {
             describe_operations(PAIRS, KeyDetection::Plain),
             Ok(plain.clone())
         );
+
         let mixed = format!("{PAIRS} {{:process 2 :type :invoke :f :read :value nil}}");
         assert_eq!(
             describe_operations(&mixed, KeyDetection::Recognised).unwrap()[0],
@@ -633,6 +682,7 @@ mod tests {
             describe_operations(PAIRS.lines().next().unwrap(), KeyDetection::Recognised).unwrap(),
             plain[..1]
         );
+
         let error = describe_operations(&mixed, KeyDetection::Independent).unwrap_err();
         assert!(
             error.ends_with("expected an independent value [key value], found null"),
@@ -648,6 +698,7 @@ mod tests {
             describe_operations(locks, KeyDetection::Recognised),
             Ok(vec!["1: null -> null".to_owned()])
         );
+
         let odd = locks.replace(
             ":ok :f :acquire :value [1 nil]",
             ":ok :f :acquire :value nil",
@@ -689,6 +740,7 @@ mod tests {
         history
             .operations()
             .expect("each completion follows its invocation");
+
         let texts = history.events.iter().enumerate().map(|(index, event)| {
             format!(
                 "{} {} {}",
@@ -697,6 +749,7 @@ mod tests {
                 history.file_positions().locate_event(index).line
             )
         });
+
         texts.collect()
     }
 
@@ -714,6 +767,7 @@ mod tests {
         let merged =
             sort_and_describe_events(&[(0, Invoke, 1), (0, Ok, 2), (1, Invoke, 2), (1, Ok, 3)]);
         assert_eq!(merged, ["0 invoke 1", "1 invoke 3", "0 ok 2", "1 ok 4"]);
+
         // The operations of a single client remain sequential.
         let events = [
             (0, Invoke, 1),
@@ -747,6 +801,7 @@ mod tests {
             error.starts_with("line 2, column 1: this event is earlier"),
             "{error}"
         );
+
         let text = b"{\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"time\":-1}";
         let error = read_history_with_config(text, None, BY_TIME)
             .unwrap_err()
@@ -772,6 +827,7 @@ mod tests {
             .unwrap()
             .find_decreasing_times()
         };
+
         assert_eq!(decreasing_times(&[1, 2, 2, 5]), None);
         assert_eq!(
             decreasing_times(&[9, 2, 8, 7]),

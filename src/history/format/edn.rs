@@ -23,10 +23,8 @@ use crate::history::{Function, History, HistoryError, Kind, Map, Text, Value};
 
 /// If `requires_keys` is set, each event of a client must have a key.
 pub(super) fn read(text: &str, requires_keys: bool) -> Result<History, HistoryError> {
-    let (mut builder, mut find_place) = (
-        HistoryBuilder::new(text.len()),
-        create_position_finder(text),
-    );
+    let mut builder = HistoryBuilder::new(text.len());
+    let mut find_place = create_position_finder(text);
     let mut parser = EdnParser::new(text, "the end of the file");
     let events = parser.parse_events(|parsed| {
         let may_be_client = parsed.process_name.is_none() || parsed.is_known_client_event();
@@ -36,6 +34,7 @@ pub(super) fn read(text: &str, requires_keys: bool) -> Result<History, HistoryEr
         builder.push(text, find_place(parsed.start), parsed);
         Ok(())
     });
+
     events.map_err(|error| error.into_history_error(text))?;
     Ok(History {
         notation: parser.notation,
@@ -75,6 +74,7 @@ impl<'a> EdnParser<'a> {
         let mut push_event = |parser: &mut Self| push(parser.parse_event()?);
         self.peek()?;
         let start = self.at;
+
         // The first tag of an EDN file belongs to the list of events, or to the first event.
         self.skip_tag();
         if matches!(self.peek()?, Some(b'[' | b'(')) {
@@ -85,6 +85,7 @@ impl<'a> EdnParser<'a> {
                 push_event(self)?;
             }
         }
+
         if self.peek()?.is_some() {
             self.reject_next("the end of the file")
         } else {
@@ -97,6 +98,7 @@ impl<'a> EdnParser<'a> {
         if self.peek()? != Some(b'{') {
             return self.reject_next("an operation `{:type …}`");
         }
+
         let mut parsed = ParsedEvent::new(self.at);
         self.parse_items(|parser| {
             let start = parser.at;
@@ -111,8 +113,10 @@ impl<'a> EdnParser<'a> {
                 let name = excerpt(&parser.text[start..end]);
                 return parser.reject_next(&format!("the value of `{name}`"));
             }
+
             parsed.read(field, start, parser)
         })?;
+
         parsed.validate_event()
     }
 
@@ -133,7 +137,7 @@ impl<'a> EdnParser<'a> {
                     self.parse_nested(|parser| {
                         parser.at += 2;
                         parser.skip_value()
-                    })?
+                    })?;
                 }
                 next => return Ok(next.copied()),
             }
@@ -177,6 +181,7 @@ impl<'a> EdnParser<'a> {
             b'[' => b']',
             _ => b'}',
         };
+
         self.at += 1;
         loop {
             match self.peek()? {
@@ -185,7 +190,8 @@ impl<'a> EdnParser<'a> {
                     return Ok(());
                 }
                 None | Some(b')' | b']' | b'}') => {
-                    let (open, close) = (&self.text[start..=start], char::from(close));
+                    let open = &self.text[start..=start];
+                    let close = char::from(close);
                     let line =
                         FilePosition::START.advance_past_text(&self.text.as_bytes()[..start]);
                     return self
@@ -241,6 +247,7 @@ impl<'a> EdnParser<'a> {
         if list.len() % 2 == 1 {
             return reject_at(at, "this map has a key without a value");
         }
+
         let mut values = list.into_iter();
         let entries = std::iter::from_fn(|| Some((values.next()?, values.next()?))).collect();
         Map::new(entries)
@@ -257,8 +264,10 @@ impl<'a> EdnParser<'a> {
         if !self.is_next_byte(b'{') {
             return self.reject_next("a set `#{…}` or a tag");
         }
+
         let mut list = self.parse_list()?;
         list.sort();
+
         // The keyword `:a` and the string `"a"` become the same text.
         let is_duplicate = |pair: &&[Value]| pair[0] == pair[1] && !contains_string(&pair[0]);
         if let Some(pair) = list.windows(2).find(is_duplicate) {
@@ -267,6 +276,7 @@ impl<'a> EdnParser<'a> {
                 format!("this set contains {} twice", excerpt(&pair[0].to_string())),
             );
         }
+
         list.dedup();
         let set = Value::from(list);
         self.notation.sets.insert(set.clone(), ());
@@ -290,16 +300,19 @@ impl<'a> EdnParser<'a> {
         let start = self.at;
         let mut text = String::new();
         self.at += 1;
+
         loop {
             let rest = &self.text[self.at..];
             let Some(length) = rest.bytes().position(|byte| matches!(byte, b'"' | b'\\')) else {
                 return reject_at(start, "this string is not terminated: expected `\"`");
             };
+
             text.push_str(&rest[..length]);
             self.at += length + 1;
             if rest.as_bytes()[length] == b'"' {
                 return Ok(text);
             }
+
             text.push(self.parse_escape_sequence()?);
         }
     }
@@ -309,6 +322,7 @@ impl<'a> EdnParser<'a> {
         let Some(letter) = self.text[self.at..].chars().next() else {
             return self.reject_next("an escape");
         };
+
         self.at += letter.len_utf8();
         match letter {
             't' => Ok('\t'),
@@ -335,6 +349,7 @@ impl<'a> EdnParser<'a> {
             let Some(unit) = digits.and_then(|digits| u16::from_str_radix(digits, 16).ok()) else {
                 return reject_at(start, "expected four hexadecimal digits after `\\u`");
             };
+
             self.at += 4;
             units.push(unit);
             let is_half = units.len() == 1 && matches!(unit, 0xd800..0xdc00);
@@ -343,6 +358,7 @@ impl<'a> EdnParser<'a> {
             }
             self.at += 2;
         }
+
         let c = char::decode_utf16(units).next().and_then(Result::ok);
         c.map_or_else(
             || reject_at(start, "this half of a surrogate pair is not a character"),
@@ -356,9 +372,11 @@ impl<'a> EdnParser<'a> {
         let Some(first) = self.text[self.at..].chars().next() else {
             return self.reject_next("a character");
         };
+
         // An EDN character literal may contain a delimiter, as in `\(`.
         self.at += first.len_utf8();
         self.take_token();
+
         match &self.text[at + 1..self.at] {
             "newline" => Ok('\n'),
             "space" => Ok(' '),
@@ -441,6 +459,7 @@ impl FieldParser for EdnParser<'_> {
             self.remaining_bytes(),
             [b'-' | b'+', b'0'..=b'9', ..] | [b'0'..=b'9', ..]
         );
+
         match self.parse_value() {
             Ok(Value::Int(number @ 0..)) => Ok(Some(ProcessId::Number(number as u64))),
             Ok(Value::Int(number)) => {
@@ -516,6 +535,7 @@ fn parse_number(at: usize, token: &str) -> ParseResult<Value> {
     if !digits.bytes().all(|byte| byte.is_ascii_digit()) {
         return reject_non_integer_number(at, token);
     }
+
     parse_integer_token(at, token, "a whole number").map(Value::Int)
 }
 
@@ -589,6 +609,7 @@ mod tests {
             (1, 3)
         );
         assert_eq!(stream.events[1].time, Some(SimTime::from_ns(8)));
+
         for text in [
             format!("[{}]", maps.join("\n")),
             format!("( {} )", maps.join(",\n")),
@@ -675,6 +696,7 @@ mod tests {
             ("#inst \"2026\"", "2026".into()),
             ("#:ns{:a 1}", map(&[("a".into(), 1.into())])),
         ];
+
         for (text, expected) in cases {
             assert_eq!(parse_value(text), Ok(expected), "{text}");
         }
@@ -729,6 +751,7 @@ mod tests {
             ("", "expected the value of `:value`, found `}`"),
             ("#a", "expected a value, found `}`"),
         ];
+
         for (text, expected) in cases {
             let error = parse_value(text).unwrap_err();
             assert!(error.contains(expected), "{text}\n{error}");
@@ -746,6 +769,7 @@ mod tests {
             ] {
                 assert!(parse(&text).is_err(), "{}", &text[..40]);
             }
+
             assert!(
                 parse_value(&bomb)
                     .unwrap_err()
@@ -754,6 +778,7 @@ mod tests {
                 &bomb[..4]
             );
         }
+
         let deep = |depth: usize| parse_value(&("[".repeat(depth) + &"]".repeat(depth)));
         assert!(deep(DEPTH_MAX).is_ok() && deep(DEPTH_MAX + 1).is_err());
     }
@@ -831,6 +856,7 @@ mod tests {
                 "line 2, column 1: this event has no `f`, but other events have one",
             ),
         ];
+
         for (text, expected) in cases {
             let error = parse(&text).unwrap_err();
             assert!(error.contains(expected), "{text}\n{error}");
@@ -845,6 +871,7 @@ mod tests {
             (&history.events[0].key, &history.events[0].f),
             (&Some("x".into()), &Function::Put)
         );
+
         let error = parse_history_with_format(
             Format::Porcupine,
             "\n{:process 0 :type :invoke :f :get}",
@@ -868,6 +895,7 @@ mod tests {
     fn file_may_omit_all_processes_and_functions() {
         let history = parse("{:process 0 :type :invoke :value [[:r 1 nil]]}").unwrap();
         assert_eq!(history.events[0].f, Function::Txn);
+
         let history = parse(
             "#jepsen.history.Op{:index 0, :time -1, :type :invoke, :process nil, :f nil, :value 1}",
         )

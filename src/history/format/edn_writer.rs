@@ -49,6 +49,7 @@ pub(crate) fn write_edn_for_checkers(
     let used: BTreeSet<u64> = history.events.iter().map(|event| event.process).collect();
     let mut unused = (0_u64..).filter(|number| !used.contains(number));
     let mut renumbered: HashTable<u64, u64> = HashTable::new();
+
     // A process has crashed if its last event is an `info`.
     let mut crashed: HashTable<u64, ()> = HashTable::new();
     let mut open: HashTable<u64, &Event> = HashTable::new();
@@ -72,9 +73,11 @@ pub(crate) fn write_edn_for_checkers(
                     Some(&event.value).filter(|value| event.kind != Kind::Ok && !value.is_nil());
             }
         }
+
         if event.kind == Kind::Info {
             crashed.insert(event.process, ());
         }
+
         adapted.process = renumbered
             .get(&event.process)
             .copied()
@@ -101,16 +104,20 @@ impl EventWriter<'_> {
             event.kind.name()
         )?;
         write_keyword_or_string(event.f.name(), line)?;
+
         if let Some(key) = &event.key {
             line.push_str(", :key ");
             self.write_value(key, line)?;
         }
+
         line.push_str(", :value ");
         self.write_argument_or_result(&event.f, &event.value, line)?;
+
         if let Some(error) = error {
             line.push_str(", :error ");
             self.write_value(error, line)?;
         }
+
         if let Some(time) = event.time {
             write!(line, ", :time {}", time.as_ns())?;
         }
@@ -130,6 +137,7 @@ impl EventWriter<'_> {
                     let Value::List(parts) = step else {
                         return self.write_value(step, line);
                     };
+
                     write_items(
                         parts.iter().enumerate(),
                         LIST,
@@ -219,6 +227,7 @@ mod tests {
                 .unwrap()
                 .to_owned()
         };
+
         written.lines().map(value).collect()
     }
 
@@ -235,7 +244,8 @@ mod tests {
             ["[:x \"x\" [1] #{1}]", "[:x :x #{1} #{1}]"],
             ["#{:a \"a\"}", "#{:a}"],
         ] {
-            let (read, mut written) = (parse_test_history(&event(source)), Vec::new());
+            let read = parse_test_history(&event(source));
+            let mut written = Vec::new();
             write_edn(&read, &mut written).unwrap();
             assert_eq!(String::from_utf8(written).unwrap(), event(expected));
         }
@@ -250,6 +260,7 @@ mod tests {
                 '\n'
             )
         };
+
         assert_eq!(write_values_for_knossos(&with("add")), ["[1 2]", "#{1 2}"]);
         assert_eq!(
             write_values_for_knossos(&with("write")),
@@ -291,6 +302,7 @@ mod tests {
             (0, "ok"),
             (0, "invoke"),
         ];
+
         let expected = [
             (0, "invoke"),
             (0, "info"),

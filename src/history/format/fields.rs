@@ -57,13 +57,18 @@ pub(super) trait FieldParser {
     /// Returns the offset of the next token. The caller can change this offset to parse a token
     /// again.
     fn position(&mut self) -> &mut usize;
+
     fn skip_value(&mut self) -> ParseResult;
     fn parse_value(&mut self) -> ParseResult<Value>;
+
     /// Returns `None` for nil.
     fn parse_process(&mut self) -> ParseResult<Option<ProcessId>>;
+
     fn parse_type(&mut self) -> ParseResult<Kind>;
+
     /// Returns `None` for nil.
     fn parse_function(&mut self) -> ParseResult<Option<Function>>;
+
     /// Returns the result of [`parse_decimal_number`], or `None` for values that are not numbers.
     fn parse_number(&mut self) -> ParseResult<Option<(u64, u32)>>;
 }
@@ -98,6 +103,7 @@ pub(super) fn parse_decimal_number(token: &str) -> Option<(u64, u32)> {
             .collect();
         return Some((whole.parse().ok()?, nine.parse().ok()?));
     }
+
     // Only the float parser accepts an exponent, as in `1e9`.
     let number = token
         .parse::<f64>()
@@ -137,6 +143,7 @@ impl ParsedEvent {
             value: Value::Nil,
             time: None,
         };
+
         ParsedEvent {
             start,
             given: 0,
@@ -161,6 +168,7 @@ impl ParsedEvent {
         if self.given & field.presence_bit() != 0 {
             return reject_at(at, format!("`{}` occurs twice", field.name()));
         }
+
         self.given |= field.presence_bit();
         let start = *parser.position();
         let parsed = match field {
@@ -188,6 +196,7 @@ impl ParsedEvent {
                 .map(|mark| self.is_final = mark == Value::Bool(true)),
             Field::Other => parser.skip_value(),
         };
+
         parsed.or_else(|error| self.skip_invalid_field(error, field, start, parser))
     }
 
@@ -217,6 +226,7 @@ impl ParsedEvent {
             self.set_process(Some(ProcessId::Number(number)));
             return Ok(());
         }
+
         if field == Field::Final {
             return parser.skip_value();
         }
@@ -227,6 +237,7 @@ impl ParsedEvent {
             let earlier = self.errors.iter().find(|(field, _)| *field != Field::Value);
             return Err(earlier.map_or(error, |(_, earlier)| earlier.clone()));
         }
+
         self.errors.push((field, error));
         Ok(())
     }

@@ -17,7 +17,8 @@ use crate::history::{History, Kind};
 pub(super) fn read(text: &str) -> Result<History, HistoryError> {
     let mut builder = HistoryBuilder::new(text.len());
     let mut parser = EdnParser::new(text, "the end of the line");
-    let (mut start, mut has_operations) = (0, false);
+    let mut start = 0;
+    let mut has_operations = false;
     for (index, line) in text.split_inclusive('\n').enumerate() {
         let content = line.trim_end_matches(['\n', '\r']);
         if let Some(logged) = find_logged_operation(content) {
@@ -34,10 +35,13 @@ pub(super) fn read(text: &str) -> Result<History, HistoryError> {
                 line: index + 1,
                 column: parsed.start - start + 1,
             };
+
             builder.push(text, place, parsed);
         }
+
         start += line.len();
     }
+
     if !has_operations && !text.trim().is_empty() {
         let offset = text.len() - text.trim_start().len();
         let message = "no line contains an operation: expected lines such as `0 :invoke :read nil`";
@@ -47,6 +51,7 @@ pub(super) fn read(text: &str) -> Result<History, HistoryError> {
         }
         .into_history_error(text));
     }
+
     Ok(History {
         notation: parser.notation,
         ..builder.finish()?
@@ -62,10 +67,12 @@ struct OperationLogLine<'a> {
 /// In the log line of an operation, the type stands between the process and the function.
 fn find_logged_operation(line: &str) -> Option<OperationLogLine<'_>> {
     let has_logger = line.contains("jepsen.util");
-    let (mut end, mut before) = (0, None);
+    let mut end = 0;
+    let mut before = None;
     for word in line.split([' ', '\t']) {
         let start = end;
         end += word.len() + 1;
+
         if let Some(kind) = word.strip_prefix(':') {
             let (process_start, process) = before.unwrap_or((start, ""));
             let is_known = Kind::from_name(kind).is_some();
@@ -78,6 +85,7 @@ fn find_logged_operation(line: &str) -> Option<OperationLogLine<'_>> {
             let is_logged = has_logger || line[..start].ends_with('\t');
             let is_certain = is_logged && (is_number(process) || is_known && process.is_empty());
             let precedes_function = || line[end.min(line.len())..].trim_start().starts_with(':');
+
             if is_certain || is_known && is_name && precedes_function() {
                 return Some(OperationLogLine {
                     process,
@@ -86,10 +94,12 @@ fn find_logged_operation(line: &str) -> Option<OperationLogLine<'_>> {
                 });
             }
         }
+
         if !word.is_empty() {
             before = Some((start, word));
         }
     }
+
     None
 }
 
@@ -115,6 +125,7 @@ pub(super) fn is_operation_log_line(line: &str) -> bool {
             let has_client = process
                 .chars()
                 .all(|c| c.is_alphanumeric() || "-_.".contains(c));
+
             has_kind
                 && words.next().is_some_and(|f| f.starts_with(':'))
                 && has_client
@@ -133,9 +144,11 @@ fn parse_event(
     if line.process.is_empty() {
         return parser.reject_next("a process");
     }
+
     let mut parsed = ParsedEvent::new(start);
     parsed.read(Field::Process, start, parser)?;
     parser.at = offset + line.kind_start;
+
     for (field, name) in [
         (Field::Type, "type"),
         (Field::F, "function"),
@@ -150,6 +163,7 @@ fn parse_event(
                     .map_or(error, |(_, first)| first.clone())
             });
         }
+
         parsed.read(field, *parser.position(), parser)?;
         let end = *parser.position();
         if end < parser.text.len() && !parser.text[end..].starts_with(['\t', ' ']) {
@@ -159,9 +173,11 @@ fn parse_event(
             );
         }
     }
+
     // The log line of an operation always contains a process and a function, although both can be
     // nil.
-    (parsed.has_process, parsed.has_f) = (true, true);
+    parsed.has_process = true;
+    parsed.has_f = true;
     parsed.validate_event()
 }
 
@@ -208,6 +224,7 @@ mod tests {
             ),
             (4, 2, 10)
         );
+
         let operations = history.operations().unwrap();
         assert_eq!(
             (&operations[0].input, operations[0].outcome),
@@ -226,6 +243,7 @@ mod tests {
             (&Some(7.into()), &Value::new_pair(1.into(), 2.into()))
         );
         assert_eq!(operations[1].key, Some(8.into()));
+
         let error = parse("0\t:invoke\t:read\tnil", true).unwrap_err();
         assert_eq!(
             error,
@@ -273,6 +291,7 @@ mod tests {
             "line 2, column 3: unknown type `okk`: expected invoke, ok, fail or info; did you \
              mean `ok`?"
         );
+
         let history = parse(
             "INFO\u{a0}jepsen.util\u{a0}0\u{a0}:invoke\u{202f}:read\u{a0}nil",
             false,
@@ -293,6 +312,7 @@ mod tests {
             "process client-1"
         );
         assert_eq!(history.file_warnings().ignored, [("nemesis".into(), 1)]);
+
         let broken = parse(&text.replace(":ok\t:write\t1", ":ok\t:write\t[1"), false).unwrap_err();
         assert!(
             broken.starts_with("line 3, column 23: expected a value, or `]`"),
@@ -346,6 +366,7 @@ mod tests {
                 "line 1, column 3: expected a process, but -1 is negative",
             ),
         ];
+
         for (text, expected) in cases {
             let error = parse(text, false).unwrap_err();
             assert!(error.contains(expected), "{text:?}\n{error}");

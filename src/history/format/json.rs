@@ -15,10 +15,8 @@ use crate::history::place::{
 use crate::history::{Function, History, Kind, Map, Value};
 
 pub(super) fn read(text: &str) -> Result<History, HistoryError> {
-    let (mut builder, mut find_place) = (
-        HistoryBuilder::new(text.len()),
-        create_position_finder(text),
-    );
+    let mut builder = HistoryBuilder::new(text.len());
+    let mut find_place = create_position_finder(text);
     let items = JsonParser::new(text, false).parse_objects(|parser| {
         let parsed = parser.parse_event()?;
         builder.push(text, find_place(parsed.start), parsed);
@@ -119,6 +117,7 @@ impl<'a> JsonParser<'a> {
             None if self.by_line => "the end of the line".to_owned(),
             None => "the end of the file".to_owned(),
         };
+
         reject_at(self.at, format!("expected {expected}, found {found}"))
     }
 
@@ -130,6 +129,7 @@ impl<'a> JsonParser<'a> {
         if self.depth == DEPTH_MAX {
             return reject_at(self.at, format!("nested deeper than {DEPTH_MAX}"));
         }
+
         self.depth += 1;
         let parsed = self.expect_byte(open).and_then(|()| {
             let mut is_complete = self.take_byte(close);
@@ -142,6 +142,7 @@ impl<'a> JsonParser<'a> {
             }
             Ok(())
         });
+
         self.depth -= 1;
         parsed
     }
@@ -158,6 +159,7 @@ impl<'a> JsonParser<'a> {
                 return self.reject_next("`,` or `]`");
             }
         }
+
         self.at += usize::from(is_array);
         if self.peek().is_some() {
             self.reject_next("the end of the file")
@@ -171,8 +173,11 @@ impl<'a> JsonParser<'a> {
         if self.peek() != Some(b'"') {
             return self.reject_next("a string");
         }
-        let (start, bytes) = (self.at + 1, self.text.as_bytes());
+
+        let start = self.at + 1;
+        let bytes = self.text.as_bytes();
         let mut end = start;
+
         // The search can compare single bytes, because UTF-8 uses no ASCII bytes in non-ASCII
         // characters.
         while bytes
@@ -181,16 +186,19 @@ impl<'a> JsonParser<'a> {
         {
             end += 1;
         }
+
         if bytes.get(end) != Some(&b'"') {
             return self.parse_escaped_string();
         }
+
         self.at = end + 1;
         Ok(Cow::Borrowed(&self.text[start..end]))
     }
 
     #[cold]
     fn parse_escaped_string(&mut self) -> ParseResult<Cow<'a, str>> {
-        let (start, bytes) = (self.at, self.text.as_bytes());
+        let start = self.at;
+        let bytes = self.text.as_bytes();
         let mut end = start + 1;
         loop {
             match bytes.get(end) {
@@ -200,6 +208,7 @@ impl<'a> JsonParser<'a> {
                 _ => return reject_at(start, "this string is not terminated: expected `\"`"),
             }
         }
+
         self.at = end + 1;
         let text = serde_json::from_str::<String>(&self.text[start..=end]).map(Cow::Owned);
         text.or_else(|_| {
@@ -217,8 +226,10 @@ impl<'a> JsonParser<'a> {
             Some(b'0'..=b'9') => 1,
             _ => return self.reject_next(what),
         };
+
         let digits = &self.text.as_bytes()[self.at + usize::from(sign < 0)..];
-        let (mut length, mut number) = (0, 0_i64);
+        let mut length = 0;
+        let mut number = 0_i64;
         for &byte in digits {
             let digit = byte.wrapping_sub(b'0');
             if digit > 9 {
@@ -227,11 +238,13 @@ impl<'a> JsonParser<'a> {
             number = number.wrapping_mul(10).wrapping_add(i64::from(digit));
             length += 1;
         }
+
         // A number of up to 18 digits fits into 64 bits.
         let is_usual = (1..=18).contains(&length) && (length == 1 || digits[0] != b'0');
         if !is_usual || digits.get(length).is_some_and(|&byte| is_number_byte(byte)) {
             return parse_integer_token(self.at, self.take_number_token(), what);
         }
+
         self.at += length + usize::from(sign < 0);
         Ok(sign * number)
     }
@@ -268,6 +281,7 @@ impl<'a> JsonParser<'a> {
                     parser.expect_byte(b':')?;
                     parser.parse_value().map(|value| entries.push((key, value)))
                 })?;
+
                 Map::new(entries)
                     .map(Value::Map)
                     .or_else(|why| reject_at(at, why))
@@ -280,7 +294,8 @@ impl<'a> JsonParser<'a> {
     pub(super) fn parse_event(&mut self) -> ParseResult<ParsedEvent> {
         let mut parsed = ParsedEvent::new(*self.position());
         self.expect_byte(b'{')?;
-        let (mut likely, mut is_complete) = (0, self.take_byte(b'}'));
+        let mut likely = 0;
+        let mut is_complete = self.take_byte(b'}');
         while !is_complete {
             let at = *self.position();
             let field = self.parse_field_name(&mut likely)?;
@@ -290,6 +305,7 @@ impl<'a> JsonParser<'a> {
                 return self.reject_next("`,` or `}`");
             }
         }
+
         parsed.validate_event()
     }
 
@@ -309,6 +325,7 @@ impl<'a> JsonParser<'a> {
                 return Ok(field);
             }
         };
+
         *likely = field as usize + 1;
         Ok(field)
     }
@@ -330,7 +347,8 @@ impl FieldParser for JsonParser<'_> {
                 parser.skip_value()
             }),
             Some(b'-' | b'0'..=b'9') => {
-                let (at, token) = (self.at, self.take_number_token());
+                let at = self.at;
+                let token = self.take_number_token();
                 match serde_json::from_str::<f64>(token) {
                     Err(error) if !error.to_string().starts_with("number out of range") => {
                         reject_at(at, format!("expected a number, found `{}`", excerpt(token)))
@@ -373,11 +391,13 @@ impl FieldParser for JsonParser<'_> {
     #[inline]
     fn parse_type(&mut self) -> ParseResult<Kind> {
         let at = *self.position();
+
         // The parser first checks for `invoke` and `ok`, because most events have one of these
         // types.
         if self.take_bytes(b"\"invoke\"") {
             return Ok(Kind::Invoke);
         }
+
         if self.take_bytes(b"\"ok\"") {
             Ok(Kind::Ok)
         } else {
@@ -415,6 +435,7 @@ pub(super) fn parse_integer_token(at: usize, token: &str, what: &str) -> ParseRe
     if digits.is_empty() || (digits.len() > 1 && digits.starts_with('0')) {
         return reject_at(at, format!("expected {what}, found `{}`", excerpt(token)));
     }
+
     number.parse().or_else(|_| {
         let is_integer = digits.bytes().all(|byte| byte.is_ascii_digit());
         let why = if is_integer {
@@ -422,6 +443,7 @@ pub(super) fn parse_integer_token(at: usize, token: &str, what: &str) -> ParseRe
         } else {
             "is not a whole number"
         };
+
         reject_at(
             at,
             format!("expected {what}, but `{}` {why}", excerpt(token)),
@@ -445,6 +467,7 @@ pub(in crate::history) fn parse_json_key(text: &str) -> Value {
     } else {
         Value::Nil
     };
+
     // The key `-0` remains a string, because atropos would write the number 0 as `0`.
     if !value.contains_map() && value.to_string() == text {
         value
@@ -492,6 +515,7 @@ mod tests {
         for number in [0, 1, -1, 999_999_999_999_999_999, i64::MAX, i64::MIN] {
             assert_eq!(number.to_string().parse(), Ok(Value::Int(number)));
         }
+
         assert_eq!("-0".parse(), Ok(Value::Int(0)));
         for (text, why) in [
             (
@@ -520,10 +544,12 @@ mod tests {
             ("null", Value::Nil),
             ("\"null\"", "null".into()),
         ];
+
         for (text, expected) in keys {
             assert_eq!(parse_json_key(text), expected);
             assert_eq!(expected.to_json_key(), text);
         }
+
         assert_eq!(parse_json_key("[1,{}]"), "[1,{}]".into());
         assert_eq!(parse_json_key("x"), "x".into());
     }
@@ -554,6 +580,7 @@ mod tests {
             ),
             (&Function::Txn, 2)
         );
+
         let map = Value::Map(Map::new(vec![(0.into(), Vec::new().into())]).unwrap());
         assert_eq!(
             array.events[1].value,
@@ -592,6 +619,7 @@ mod tests {
                 "line 1, column 31: this event has no `process`, but other events have one",
             ),
         ];
+
         for (text, expected) in cases {
             let error = parse_file(text).unwrap_err();
             assert!(error.contains(expected), "{text}\n{error}");

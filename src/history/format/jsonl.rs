@@ -64,14 +64,17 @@ impl JsonLines {
             self.read_lines(&line)?;
             bytes = &bytes[newline + 1..];
         }
+
         let end = bytes
             .iter()
             .rposition(|&byte| byte == b'\n')
             .map_or(0, |newline| newline + 1);
         let (lines, rest) = bytes.split_at(end);
+
         if !lines.is_empty() {
             self.read_lines(lines)?;
         }
+
         self.rest.extend_from_slice(rest);
         Ok(())
     }
@@ -96,6 +99,7 @@ impl JsonLines {
             },
         )?;
         let mut parser = JsonParser::new(text, true);
+
         loop {
             self.lines += 1;
             let start = parser.at;
@@ -104,9 +108,11 @@ impl JsonLines {
                 column: offset - start + 1,
             };
             let locate = |error: Box<ParseError>| place(error.offset).create_error(error.message);
+
             if let Some(parsed) = parse_event_line(&mut parser).map_err(locate)? {
                 self.builder.push(text, place(parsed.start), parsed);
             }
+
             if !parser.advance_to_next_line() {
                 return Ok(());
             }
@@ -119,6 +125,7 @@ fn parse_event_line(parser: &mut JsonParser<'_>) -> ParseResult<Option<ParsedEve
     if parser.peek().is_none() {
         return Ok(None);
     }
+
     let mut parsed = parser.parse_event()?;
     if !(parsed.has_process && parsed.has_f) {
         let field = if parsed.has_process {
@@ -130,10 +137,12 @@ fn parse_event_line(parser: &mut JsonParser<'_>) -> ParseResult<Option<ParsedEve
         if parsed.process_name.is_none() {
             return Err(error);
         }
+
         // With an error in [`Field::F`], a client could look like a nemesis, whose errors the
         // reader ignores.
         parsed.errors.push((Field::Other, error));
     }
+
     if parser.peek().is_some() {
         parser.reject_next("the end of the line")
     } else {
@@ -153,9 +162,11 @@ fn write_event(event: &Event, line: &mut String) -> fmt::Result {
         event.kind.name()
     )?;
     write_quoted_string(event.f.name(), line)?;
+
     if let Some(key) = &event.key {
         write!(line, ",\"key\":{key}")?;
     }
+
     write!(line, ",\"value\":{}", event.value)?;
     if let Some(time) = event.time {
         write!(line, ",\"time\":{}", time.as_ns())?;
@@ -166,6 +177,7 @@ fn write_event(event: &Event, line: &mut String) -> fmt::Result {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::check_property;
     use crate::history::{Function, Kind, Value};
 
     #[test]
@@ -182,6 +194,7 @@ mod tests {
             value: Value::Nil,
             time: None,
         };
+
         assert_eq!(history.events, [expected]);
         assert_eq!(history.file_positions().locate_event(0).line, 3);
         assert!(read_jsonl(b"").unwrap().events.is_empty());
@@ -261,10 +274,12 @@ mod tests {
                 "expected `,` or `}`, found the end of the line",
             ),
         ];
+
         for (line, expected) in cases {
             let error = read_jsonl(line.as_bytes()).unwrap_err().to_string();
             assert!(error.contains(expected), "{line}\n{error}");
         }
+
         assert_eq!(
             read_jsonl(b"\n  \xff").unwrap_err().to_string(),
             "line 2, column 3: this byte is not valid UTF-8"
@@ -279,8 +294,9 @@ mod tests {
         assert_eq!(String::from_utf8(written).unwrap(), line);
     }
 
-    quickcheck::quickcheck! {
-        fn file_blocks_of_any_size_give_the_same_history(sizes: Vec<u8>, damage: u16) -> bool {
+    #[test]
+    fn file_blocks_of_any_size_give_the_same_history() {
+        fn property(sizes: Vec<u8>, damage: u16) -> bool {
             let mut file = include_bytes!("../../../tests/mutation/odd.jsonl").to_vec();
             file.splice(..0, *b"\xef\xbb\xbf");
             let length = file.len();
@@ -293,16 +309,27 @@ mod tests {
                 result = result.and_then(|()| lines.push(block));
                 rest = further;
             }
-            let result = result.and_then(|()| lines.push(rest)).and_then(|()| lines.finish());
+            let result = result
+                .and_then(|()| lines.push(rest))
+                .and_then(|()| lines.finish());
             result == read_jsonl(&file)
         }
 
-        fn parser_does_not_panic_on_damaged_lines(text: String, cut: usize) -> bool {
-            let mut line = br#"{"process":0,"type":"ok","f":"read","key":[1,{"a":"\n"}],"time":12}"#.to_vec();
+        check_property(100, property as fn(_, _) -> _);
+    }
+
+    #[test]
+    fn parser_does_not_panic_on_damaged_lines() {
+        #[expect(clippy::needless_pass_by_value, reason = "quickcheck passes values")]
+        fn property(text: String, cut: usize) -> bool {
+            let mut line =
+                br#"{"process":0,"type":"ok","f":"read","key":[1,{"a":"\n"}],"time":12}"#.to_vec();
             let at = cut % line.len();
             line.splice(at..at + (cut % 7).min(line.len() - at), text.bytes());
             let _ = read_jsonl(&line);
             true
         }
+
+        check_property(100, property as fn(_, _) -> _);
     }
 }

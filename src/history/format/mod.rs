@@ -106,6 +106,7 @@ pub fn read_history_with_config(
         Format::ElleJson => json::read(&text()?),
         Format::PorcupineJson => porcupine_json::read(&text()?),
     };
+
     builder::apply_config(history?, config)
 }
 
@@ -125,6 +126,7 @@ impl Format {
         let text = String::from_utf8_lossy(&bytes[..bytes.len().min(EXAMINED_MAX)]);
         let text = replace_unicode_spaces(&text);
         let text = text.trim_start_matches('\u{feff}').trim_start();
+
         // A Jepsen log may begin with any character, so the first character does not reveal this
         // format.
         if text
@@ -134,6 +136,7 @@ impl Format {
         {
             return Some(Format::JepsenLog);
         }
+
         let in_array = text.strip_prefix('[').map(str::trim_start);
         match (
             text.chars().next()?,
@@ -208,11 +211,14 @@ fn replace_unicode_spaces(text: &str) -> Cow<'_, str> {
             '\u{a0}' | '\u{1680}' | '\u{2000}'..='\u{200b}' | '\u{202f}' | '\u{205f}' | '\u{3000}'
         )
     };
+
     if !text.contains(is_special) {
         return Cow::Borrowed(text);
     }
+
     let mut plain = String::with_capacity(text.len());
-    let (mut in_string, mut is_escaped) = (false, false);
+    let mut in_string = false;
+    let mut is_escaped = false;
     for c in text.chars() {
         in_string ^= c == '"' && !is_escaped;
         // A closing quote may be missing in a log, so a line feed also ends a string.
@@ -224,6 +230,7 @@ fn replace_unicode_spaces(text: &str) -> Cow<'_, str> {
             plain.push(c);
         }
     }
+
     Cow::Owned(plain)
 }
 
@@ -249,6 +256,7 @@ mod tests {
 
     use super::*;
     use crate::base::SimTime;
+    use crate::base::check_property;
     use crate::history::{Function, Kind, Map, Value};
 
     #[test]
@@ -357,6 +365,7 @@ mod tests {
             ("[]", None),
             ("hello", None),
         ];
+
         for (text, format) in cases {
             assert_eq!(Format::detect(text.as_bytes()), format, "{text}");
         }
@@ -428,6 +437,7 @@ mod tests {
             _ => write_jsonl(&history, &mut written),
         }
         .unwrap();
+
         let again = read(&written, Some(format), ReadOptions::default());
         assert_eq!(
             again.as_ref(),
@@ -435,17 +445,26 @@ mod tests {
             "{}",
             String::from_utf8_lossy(&written)
         );
+
         let detected = Format::detect(&written);
         history.events.is_empty() || detected == Some(format) || detected == Some(Format::Porcupine)
     }
 
-    quickcheck::quickcheck! {
-        fn json_lines_preserve_events(events: Vec<ArbitraryEvent>) -> bool {
+    #[test]
+    fn json_lines_preserve_events() {
+        fn property(events: Vec<ArbitraryEvent>) -> bool {
             events_survive_round_trip(events, Format::Jsonl)
         }
 
-        fn edn_preserves_events(events: Vec<ArbitraryEvent>) -> bool {
+        check_property(100, property as fn(_) -> _);
+    }
+
+    #[test]
+    fn edn_preserves_events() {
+        fn property(events: Vec<ArbitraryEvent>) -> bool {
             events_survive_round_trip(events, Format::Edn)
         }
+
+        check_property(100, property as fn(_) -> _);
     }
 }

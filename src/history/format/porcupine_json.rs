@@ -35,13 +35,15 @@ pub(super) fn begins_with_porcupine_operation(text: &str) -> bool {
     };
     let flat_end = text.split_inclusive('}').take(3).map(str::len).sum();
     let object = text[..text.find(is_end).unwrap_or(text.len()).max(flat_end)].to_ascii_lowercase();
+
     ["\"input\"", "\"call\"", "\"return\""]
         .iter()
         .all(|name| object.contains(name))
 }
 
 pub(super) fn read(text: &str) -> Result<History, HistoryError> {
-    let (mut operations, mut find_place) = (Vec::new(), create_position_finder(text));
+    let mut operations = Vec::new();
+    let mut find_place = create_position_finder(text);
     let mut ignored_fields = BTreeSet::new();
     let items = JsonParser::new(text, false).parse_objects(|parser| {
         let place = find_place(*parser.position());
@@ -79,11 +81,17 @@ fn parse_operation(
     ignored_fields: &mut BTreeSet<String>,
 ) -> ParseResult<PorcupineOperation> {
     let at = *parser.position();
-    let (mut client, mut input, mut output, mut call, mut ret) = (0, None, Value::Nil, None, None);
+    let mut client = 0;
+    let mut input = None;
+    let mut output = Value::Nil;
+    let mut call = None;
+    let mut ret = None;
     parser.expect_byte(b'{')?;
+
     while !parser.take_byte(b'}') {
         let name = parser.parse_string()?.to_string();
         parser.expect_byte(b':')?;
+
         match name.to_ascii_lowercase().as_str() {
             "clientid" | "client_id" => client = parser.parse_integer("the number of a client")?,
             "input" => input = Some(parser.parse_value()?),
@@ -95,14 +103,17 @@ fn parse_operation(
                 ignored_fields.insert(name);
             }
         }
+
         if !parser.take_byte(b',') && parser.peek() != Some(b'}') {
             return parser.reject_next("`,` or `}`");
         }
     }
+
     let expected = |what: &str| reject_at(at, format!("expected {what}"));
     let (Some(input), Some(call), Some(ret)) = (input, call, ret) else {
         return expected("an operation of Porcupine with `Input`, `Call` and `Return`");
     };
+
     if ret < call {
         let message = format!(
             "this operation returns at {ret}, before it is called at {call}: expected a later \
@@ -110,9 +121,11 @@ fn parse_operation(
         );
         return reject_at(at, message);
     }
+
     let Value::Map(input) = &input else {
         return expected("an `Input` such as {\"Op\": 0, \"Key\": \"x\", \"Value\": \"\"}");
     };
+
     let f = match find_json_field(input, FUNCTION_FIELDS) {
         Some(Value::Int(0)) => Function::Get,
         Some(Value::Int(1)) => Function::Put,
@@ -126,12 +139,14 @@ fn parse_operation(
             .cloned()
             .unwrap_or_default()
     };
+
     add_ignored_fields(
         "Input",
         input,
         &[FUNCTION_FIELDS, &["key"], VALUE_FIELDS],
         ignored_fields,
     );
+
     let mut error = None;
     if let Value::Map(fields) = &output {
         add_ignored_fields(
@@ -143,18 +158,21 @@ fn parse_operation(
         error = find_output_error(fields, &f);
         output = value(fields);
     }
+
     if error.is_some() || output == "".into() {
         output = Value::Nil;
     }
 
     let client = u64::try_from(client).unwrap_or_default();
     let key = find_json_field(input, &["key"]).cloned();
+
     // Go writes the unused `Value` of a get, too.
     let input = if f.is_read() {
         Value::Nil
     } else {
         value(input)
     };
+
     Ok(PorcupineOperation {
         place,
         client,
@@ -239,6 +257,7 @@ fn find_output_error(output: &Map, f: &Function) -> Option<OutputError> {
     if let Some(unknown) = find_flag("unknown", true) {
         return Some(create(unknown, Kind::Info));
     }
+
     let mut errors = ["err", "error"]
         .into_iter()
         .filter_map(|name| find_json_entry(output, &[name]));
@@ -253,6 +272,7 @@ fn classify_error(error: &Value, f: &Function) -> Option<Kind> {
         Value::Text(name) => name.to_ascii_lowercase().replace([' ', '_', '-'], ""),
         _ => return Some(Kind::Info),
     };
+
     let contains_any = |parts: &[&str]| parts.iter().any(|part| name.contains(part));
 
     match name.as_str() {
@@ -269,6 +289,7 @@ fn convert_operations_to_history(
     mut operations: Vec<PorcupineOperation>,
 ) -> Result<History, HistoryError> {
     operations.sort_by_key(|operation| (operation.call, operation.ret));
+
     // A history has no negative times, so the earliest call gets the time 0 if Porcupine's time is
     // negative.
     let origin = operations.first().map_or(0, |first| first.call.min(0));
@@ -279,6 +300,7 @@ fn convert_operations_to_history(
         .max()
         .unwrap_or(0);
     let mut busy_until: HashTable<u64, i64> = HashTable::new();
+
     for PorcupineOperation {
         place,
         client,
@@ -298,6 +320,7 @@ fn convert_operations_to_history(
             process = next;
             next += 1;
         }
+
         busy_until.insert(process, ret);
         let result = if f.is_read() { output } else { input.clone() };
         let mut push = |kind, value, time: i64| {
@@ -315,19 +338,23 @@ fn convert_operations_to_history(
                 },
             );
         };
+
         push(Kind::Invoke, input, call);
         if ret == NEVER {
             continue;
         }
+
         push(
             error.as_ref().map_or(Kind::Ok, |error| error.outcome),
             result,
             ret,
         );
+
         if let Some(OutputError { text, outcome }) = error {
             *history.remarks.errors.entry((text, outcome)).or_default() += 1;
         }
     }
+
     sort_events_by_time(history)
 }
 
@@ -358,11 +385,13 @@ mod tests {
             } else {
                 operation.output.to_string()
             };
+
             format!(
                 "{}: {}{key} {} -> {output}",
                 operation.process, operation.f, operation.input
             )
         });
+
         texts.collect()
     }
 
@@ -374,6 +403,7 @@ mod tests {
             describe_operations(text),
             ["0: put \"x\" \"a\" -> \"a\"", "1: get \"x\" null -> \"a\""]
         );
+
         let kinds = parse(text)
             .unwrap()
             .events

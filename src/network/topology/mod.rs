@@ -87,6 +87,7 @@ impl Topology {
             self.jitter
                 .calculate_latency_range(self.one_way_latency(from, to))[0]
         };
+
         pairs.map(latency).min().unwrap_or_default()
     }
 
@@ -110,6 +111,7 @@ impl Topology {
     /// Returns the node nearest to each client, or an empty list if clients have no location.
     pub fn find_nearest_node_per_client(&self, nodes: u32) -> Vec<NodeId> {
         let round_trip = |from, to| self.one_way_latency(from, to) + self.one_way_latency(to, from);
+
         // The search needs only one node per place, because all nodes of a place have the same
         // latency.
         let nodes = || (0..).map(NodeId).zip(&self.nodes).take(nodes as usize);
@@ -128,6 +130,7 @@ impl Topology {
         if nodes < 2 {
             return SimDuration::ZERO;
         }
+
         let counts = self.count_nodes_by_place(nodes);
         let to_majority = |from: usize| {
             let others = |to| {
@@ -136,6 +139,7 @@ impl Topology {
                     counts[to] - u32::from(from == to),
                 )
             };
+
             let mut round_trips: Vec<(SimDuration, u32)> = (0..counts.len()).map(others).collect();
             round_trips.sort_unstable();
             let mut reached = 0;
@@ -143,10 +147,12 @@ impl Topology {
                 reached += count;
                 (time, reached)
             });
+
             times
                 .find(|(_, reached)| *reached >= nodes / 2)
                 .map_or(SimDuration::ZERO, |(time, _)| time)
         };
+
         (0..counts.len())
             .filter(|place| counts[*place] > 0)
             .map(to_majority)
@@ -156,7 +162,9 @@ impl Topology {
 
     fn count_nodes_by_place(&self, nodes: u32) -> Vec<u32> {
         let mut counts = vec![0; self.places.len()];
-        (0..nodes).for_each(|node| counts[self.find_place_index_of_node(NodeId(node))] += 1);
+        for node in 0..nodes {
+            counts[self.find_place_index_of_node(NodeId(node))] += 1;
+        }
         counts
     }
 
@@ -184,12 +192,14 @@ impl Topology {
             &self.clients
         };
         let index = end.index();
+
         // The modulo operation is slow, so the code skips it for small indices.
         let index = if index < places.len() {
             index
         } else {
             index % places.len().max(1)
         };
+
         places.get(index).copied()
     }
 
@@ -199,10 +209,8 @@ impl Topology {
         link: LinkId,
         draws: &mut impl Draw,
     ) -> Option<SimDuration> {
-        let (from, to) = (
-            self.find_place_index(link.from)?,
-            self.find_place_index(link.to)?,
-        );
+        let from = self.find_place_index(link.from)?;
+        let to = self.find_place_index(link.to)?;
         Some(
             self.jitter
                 .add_jitter_to_latency(self.one_way_latency(from, to), draws),
@@ -214,6 +222,7 @@ impl Topology {
         let Some(place) = Place::parse(name) else {
             return Default::default();
         };
+
         [true, false].map(|is_inside| {
             let is_selected = |own: &Place| place.contains_place(own) == is_inside;
             let clients = (0..clients).map(ClientId);

@@ -75,6 +75,7 @@ pub fn read_route_endpoints(route: &Settings) -> Result<[Place; 2], KeyProblem> 
         .texts("between")
         .ok_or_else(|| problem("a route needs two places".to_owned()))?;
     let places: Vec<Place> = names.iter().filter_map(|name| Place::parse(name)).collect();
+
     match &places[..] {
         [one, other] if one == other => Err(problem(format!(
             "a route connects two different places, not `{one}` with itself"

@@ -66,11 +66,13 @@ impl TopologyConfig {
                 return Err(TopologyError::TooManyPlaces);
             }
         }
+
         let routes = match &self.distances {
             LatencySource::Routes(routes) => self.compute_route_latencies(&places, routes)?,
             LatencySource::Matrix(_) => Vec::new(),
         };
         let mut latencies = Vec::with_capacity(places.len() * places.len());
+
         for (i, from) in places.iter().enumerate() {
             for (j, to) in places.iter().enumerate() {
                 let latency = match &self.distances {
@@ -82,16 +84,19 @@ impl TopologyConfig {
                             .or_else(|| matrix.get(&regions).copied())
                     }
                 };
+
                 latencies
                     .push(latency.ok_or_else(|| TopologyError::NoRoute(from.clone(), to.clone()))?);
             }
         }
+
         let index = |place: &Place| {
             places
                 .iter()
                 .position(|other| other == place)
                 .unwrap_or_default()
         };
+
         let [nodes, clients] =
             [&self.nodes, &self.clients].map(|list| list.iter().map(index).collect());
         Ok(Topology {
@@ -127,6 +132,7 @@ impl TopologyConfig {
                 return Err(TopologyError::TooManyPlaces);
             }
         }
+
         let mut latencies: Vec<Vec<Option<SimDuration>>> = vec![vec![None; all.len()]; all.len()];
         for Route {
             between: [one, other],
@@ -141,11 +147,13 @@ impl TopologyConfig {
                 }
             }
         }
+
         for (row, from) in latencies.iter_mut().zip(&all) {
             for (latency, to) in row.iter_mut().zip(&all) {
                 *latency = latency.or_else(|| self.find_latency_within_region(from, to));
             }
         }
+
         // Floyd-Warshall algorithm: each step adds paths through the place `via`.
         for via in 0..all.len() {
             for from in 0..all.len() {
@@ -157,6 +165,7 @@ impl TopologyConfig {
                 }
             }
         }
+
         Ok(latencies)
     }
 }

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use petgraph::algo::dijkstra;
 use petgraph::graph::{DiGraph, NodeIndex};
-use quickcheck::quickcheck;
 
 use super::*;
+use crate::base::check_property;
 use crate::base::{Draw, Latency, LinkId, Probability, RandomStream, RandomStreamId, Seed};
 
 fn parse_place(name: &str) -> Place {
@@ -49,6 +49,7 @@ fn find_shortest_paths(direct: &[Vec<Option<u64>>]) -> Vec<Vec<Option<u64>>> {
             }
         }
     }
+
     let find_paths = |from: &NodeIndex| {
         let reached = dijkstra(&graph, *from, None, |edge| *edge.weight());
         nodes.iter().map(|to| reached.get(to).copied()).collect()
@@ -58,26 +59,44 @@ fn find_shortest_paths(direct: &[Vec<Option<u64>>]) -> Vec<Vec<Option<u64>>> {
 
 const FEW: usize = 9;
 
-quickcheck! {
-    fn messages_take_the_shortest_path(ways: Vec<(u8, u8, u16, u16)>) -> bool {
+#[test]
+fn messages_take_the_shortest_path() {
+    #[expect(clippy::needless_pass_by_value, reason = "quickcheck passes values")]
+    fn property(ways: Vec<(u8, u8, u16, u16)>) -> bool {
         let name = |i: u8| format!("p{}", usize::from(i) % FEW);
         let routes: Vec<Route> = ways
             .iter()
             .filter(|(one, other, ..)| name(*one) != name(*other))
             .map(|(one, other, there, back)| {
-                create_route(&name(*one), &name(*other), u64::from(*there), u64::from(*back))
+                create_route(
+                    &name(*one),
+                    &name(*other),
+                    u64::from(*there),
+                    u64::from(*back),
+                )
             })
             .collect();
         let mut direct = vec![vec![None; FEW]; FEW];
-        for Route { between: [one, other], there, back } in &routes {
+        for Route {
+            between: [one, other],
+            there,
+            back,
+        } in &routes
+        {
             let index = |place: &Place| place.region()[1..].parse::<usize>().unwrap();
             let (one, other) = (index(one), index(other));
-            let shorter = |known: Option<u64>, ns: u64| Some(known.map_or(ns, |known| known.min(ns)));
+            let shorter =
+                |known: Option<u64>, ns: u64| Some(known.map_or(ns, |known| known.min(ns)));
             direct[one][other] = shorter(direct[one][other], there.as_ns());
             direct[other][one] = shorter(direct[other][one], back.as_ns());
         }
         let shortest = find_shortest_paths(&direct);
-        match create_topology_config(&["p0", "p1", "p2", "p3", "p4"], LatencySource::Routes(routes)).build_topology() {
+        match create_topology_config(
+            &["p0", "p1", "p2", "p3", "p4"],
+            LatencySource::Routes(routes),
+        )
+        .build_topology()
+        {
             Err(gap) => {
                 let missing = |from: usize, to: usize| from != to && shortest[from][to].is_none();
                 let any = (0..5).any(|from| (0..5).any(|to| missing(from, to)));
@@ -92,25 +111,41 @@ quickcheck! {
         }
     }
 
-    fn min_majority_round_trip_matches_brute_force(latencies: Vec<u16>, nodes: u8) -> bool {
+    check_property(100, property as fn(_) -> _);
+}
+
+#[test]
+fn min_majority_round_trip_matches_brute_force() {
+    #[expect(clippy::needless_pass_by_value, reason = "quickcheck passes values")]
+    fn property(latencies: Vec<u16>, nodes: u8) -> bool {
         let nodes = u32::from(nodes % 9) + 1;
         let names = ["a", "b", "c", "d"];
         let at = |i: usize| SimDuration::from_ns(latencies.get(i).copied().map_or(7, u64::from));
         let matrix: BTreeMap<(String, String), SimDuration> = (0..16)
             .map(|i| ((names[i / 4].to_owned(), names[i % 4].to_owned()), at(i)))
             .collect();
-        let topology = create_topology_config(&names, LatencySource::Matrix(matrix)).build_topology().unwrap();
+        let topology = create_topology_config(&names, LatencySource::Matrix(matrix))
+            .build_topology()
+            .unwrap();
         let trip = |one: u32, other: u32| {
-            topology.latency(NodeId(one), NodeId(other)) + topology.latency(NodeId(other), NodeId(one))
+            topology.latency(NodeId(one), NodeId(other))
+                + topology.latency(NodeId(other), NodeId(one))
         };
         let of_majority = |one: u32| {
-            let mut trips: Vec<SimDuration> = (0..nodes).filter(|other| *other != one).map(|other| trip(one, other)).collect();
+            let mut trips: Vec<SimDuration> = (0..nodes)
+                .filter(|other| *other != one)
+                .map(|other| trip(one, other))
+                .collect();
             trips.sort_unstable();
             // The node itself belongs to the majority, so `nodes / 2` other nodes are enough.
-            (nodes / 2).checked_sub(1).map_or(SimDuration::ZERO, |last| trips[last as usize])
+            (nodes / 2)
+                .checked_sub(1)
+                .map_or(SimDuration::ZERO, |last| trips[last as usize])
         };
         topology.find_min_majority_round_trip(nodes) == (0..nodes).map(of_majority).min().unwrap()
     }
+
+    check_property(100, property as fn(_, _) -> _);
 }
 
 #[test]
@@ -152,6 +187,7 @@ fn route_between_regions_connects_their_zones() {
         "racks of a zone without a latency"
     );
     assert_eq!(latency(2, 2), SimDuration::from_us(10), "one rack");
+
     // The list of places has only five entries, so nodes 0 and 5 have the same place.
     assert_eq!(latency(0, 5), duration_from_ms(2));
 }
@@ -197,6 +233,7 @@ fn unknown_latency_is_an_error() {
         )),
         TopologyError::NoRoute(parse_place("a"), parse_place("b"))
     );
+
     let many: Vec<String> = (0..300).map(|i| format!("a/{i}")).collect();
     let many: Vec<&str> = many.iter().map(String::as_str).collect();
     assert_eq!(
@@ -213,6 +250,7 @@ fn jitter_has_the_configured_range_and_mean() {
             jitter.calculate_latency_range(duration_from_ms(10))[0].as_ns(),
             least
         );
+
         let drawn: Vec<u64> = (0..200_000)
             .map(|_| {
                 jitter
@@ -221,17 +259,22 @@ fn jitter_has_the_configured_range_and_mean() {
             })
             .collect();
         assert!(drawn.iter().all(|ns| (least..=most).contains(ns)));
+
         drawn.iter().sum::<u64>() as f64 / drawn.len() as f64
     };
+
     let share = Jitter::Share(Probability::new(0.1).unwrap());
+
     // A uniform distribution of width w has the standard deviation w / √12.
     let sigma = |width: f64| width / 12f64.sqrt() / 200_000f64.sqrt();
     assert!((mean(share, 9_000_000, 11_000_000) - 1e7).abs() < 3.0 * sigma(2e6));
+
     let added = Jitter::Added(Latency::Uniform {
         min: duration_from_ms(1),
         max: duration_from_ms(3),
     });
     assert!((mean(added, 11_000_000, 13_000_000) - 1.2e7).abs() < 3.0 * sigma(2e6));
+
     let all = Jitter::Share(Probability::ALWAYS);
     assert!((mean(all, 0, 20_000_000) - 1e7).abs() < 3.0 * sigma(2e7));
 }
@@ -244,6 +287,7 @@ fn topology_ignores_clients_without_a_place() {
             0
         }
     }
+
     let matrix = ["aa", "ab", "ba", "bb"].map(|pair| {
         (
             (pair[..1].to_owned(), pair[1..].to_owned()),
@@ -255,11 +299,13 @@ fn topology_ignores_clients_without_a_place() {
         clients: parse_place_names(&["a"]),
         ..nowhere.clone()
     };
+
     let latency = |plan: &TopologyConfig, link| {
         plan.build_topology()
             .unwrap()
             .sample_latency(link, &mut AlwaysZeroRng)
     };
+
     let link = LinkId::new(ClientId(1), NodeId(1));
     assert_eq!(latency(&nowhere, link), None);
     assert_eq!(latency(&placed, link), Some(duration_from_ms(7)));
@@ -290,6 +336,7 @@ fn nearest_node_has_the_shortest_round_trip() {
         create_route("c", "b", 4, 4),
         create_route("a", "b", 20, 20),
     ];
+
     let topology = |clients: &[&str]| {
         let plan =
             create_topology_config(&["a", "b", "b/2"], LatencySource::Routes(routes.clone()));
@@ -300,6 +347,7 @@ fn nearest_node_has_the_shortest_round_trip() {
         .build_topology()
         .unwrap()
     };
+
     let placed = topology(&["c", "a"]);
     assert_eq!(
         placed.find_nearest_node_per_client(7),
@@ -315,6 +363,7 @@ fn place_names_have_one_to_three_parts() {
     for wrong in ["", "/", "a/", "/a", "a//b", "a/b/c/d", "a b", "a:b"] {
         assert_eq!(Place::parse(wrong), None, "{wrong}");
     }
+
     assert_eq!(
         ["a", "a/b", "a/b/c"].map(|name| parse_place(name).place_level()),
         PlaceLevel::ALL

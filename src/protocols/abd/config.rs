@@ -110,6 +110,7 @@ impl AbdConfig {
         if let Some(problem) = check_node_count(nodes, NodeSet::CAPACITY) {
             return vec![problem];
         }
+
         let impossible = |size| format!("a quorum of {size} is impossible with {nodes} nodes");
         let (key, message, against) = if read > nodes {
             ("read_quorum", impossible(read), "nodes")
@@ -129,6 +130,7 @@ impl AbdConfig {
         } else {
             return Vec::new();
         };
+
         vec![KeyProblem::new(key, message).conflicting_with(against)]
     }
 }
@@ -177,6 +179,7 @@ mod tests {
                 settings.insert_setting(key, SettingValue::Count(size));
             }
         }
+
         let config = AbdConfig::from_settings(&settings, nodes, &[]);
         let sizes = (config.read_quorum, config.write_quorum);
         config
@@ -223,6 +226,7 @@ mod tests {
             }
             .max_damaged_disks()
         };
+
         assert_eq!([limit(3, 3), limit(2, 4), limit(1, 5)], [2, 1, 0]);
     }
 }

@@ -119,6 +119,7 @@ impl Process for Abd {
             unsynced: VecDeque::new(),
         };
         ctx.observe(RegisterEvent::Started);
+
         let mut lacks_state =
             boot.kind == BootKind::Replacement && !config.bugs.has_bug(Bug::Amnesia);
         let mut is_damaged = false;
@@ -126,7 +127,7 @@ impl Process for Abd {
             match record {
                 Ok(DiskRecord::Stored { key, version }) => node.restore_version(key, version),
                 Ok(DiskRecord::Disk { node: other, disk }) => {
-                    node.handle_disk_replacement(other, disk)
+                    node.handle_disk_replacement(other, disk);
                 }
                 Ok(DiskRecord::Recovered) => lacks_state = false,
                 // A node acknowledges only durable records, so a torn record was never
@@ -135,6 +136,7 @@ impl Process for Abd {
                 Err(Damaged::Corrupt) => is_damaged = true,
             }
         }
+
         if lacks_state || is_damaged {
             node.disks.record_new_disk(node.id, boot.incarnation as u32);
             node.status = NodeStatus::Recovering {
@@ -146,6 +148,7 @@ impl Process for Abd {
         } else {
             node.report_state_to_monitor(ctx);
         }
+
         node
     }
 
@@ -154,7 +157,8 @@ impl Process for Abd {
             Message::Everything { .. } => self.on_peer_state(from, &message, ctx),
             _ if self.status != NodeStatus::Available => {}
             Message::Query { operation, key } => {
-                let (version, disks) = (self.find_register(key).latest, self.disks.clone());
+                let version = self.find_register(key).latest;
+                let disks = self.disks.clone();
                 self.send_after_register_sync(
                     from,
                     key,
@@ -185,7 +189,7 @@ impl Process for Abd {
                 operation, version, ..
             } => self.on_query_response(from, operation, version, ctx),
             Message::Stored { operation, .. } => {
-                self.on_store_acknowledgement(from, operation, ctx)
+                self.on_store_acknowledgement(from, operation, ctx);
             }
             Message::Recover { disk } => self.on_state_request(from, disk, ctx),
         }
@@ -216,6 +220,7 @@ impl Process for Abd {
         if self.status != NodeStatus::Available {
             return;
         }
+
         if let AbdRequest::Write { session, .. } = request
             && session != self.incarnation
             && !self.config.bugs.has_bug(Bug::RepeatsUnderNewTag)
@@ -228,10 +233,12 @@ impl Process for Abd {
             };
             return ctx.reply(client, id, response);
         }
+
         let key = match request {
             AbdRequest::Open => 0,
             AbdRequest::Read { key } | AbdRequest::Write { key, .. } => key,
         };
+
         // A retry of the last request receives the stored response. Earlier requests are ignored.
         let lane = (client, id.lane());
         let number = (id, request != AbdRequest::Open);
@@ -245,6 +252,7 @@ impl Process for Abd {
             }
             return;
         }
+
         self.started_operations += 1;
         let operation = OperationId {
             incarnation: self.incarnation,
@@ -255,12 +263,17 @@ impl Process for Abd {
             operation,
             response: None,
         };
+
         if let Some(abandoned) = self.latest_requests.insert(lane, latest) {
             self.operations.remove(&abandoned.operation);
             ctx.cancel_timer(Timer::Operation(abandoned.operation));
         }
-        let (responded, holders, version) = (NodeSet::EMPTY, NodeSet::EMPTY, Version::default());
-        let (is_storing, resend_after) = (false, self.config.resend_after);
+
+        let responded = NodeSet::EMPTY;
+        let holders = NodeSet::EMPTY;
+        let version = Version::default();
+        let is_storing = false;
+        let resend_after = self.config.resend_after;
         let min_tag = self.answered.get(&key).copied().unwrap_or_default();
         let new = ClientOperation {
             lane,
@@ -273,6 +286,7 @@ impl Process for Abd {
             is_storing,
             resend_after,
         };
+
         self.operations.insert(operation, new);
         self.request_missing_responses(operation, ctx);
         self.on_query_response(self.id, operation, self.find_register(key).latest, ctx);
@@ -287,11 +301,13 @@ impl Process for Abd {
         if result.is_err() {
             return self.stop_node(ctx);
         }
+
         if matches!(self.status, NodeStatus::Recovering { write: Some(last), .. } if last == write)
         {
             self.status = NodeStatus::Available;
             self.report_state_to_monitor(ctx);
         }
+
         while let Some(synced) = self
             .unsynced
             .front()
@@ -305,6 +321,7 @@ impl Process for Abd {
                 register.durable <= register.latest.tag,
                 "a durable tag is at most the latest tag"
             );
+
             if let Some(operation) = synced.operation {
                 self.on_store_acknowledgement(self.id, operation, ctx);
             }
@@ -330,12 +347,14 @@ impl Process for Abd {
             );
             return Some(text);
         }
+
         let operation = self.operations.values().next()?;
         let request = match operation.request {
             AbdRequest::Open => "opens a session".to_owned(),
             AbdRequest::Read { key } => format!("reads key {key}"),
             AbdRequest::Write { key, value, .. } => format!("writes {value} to key {key}"),
         };
+
         let phase = match operation.is_storing {
             false => format!("has received the tags of {:?}", operation.responded),
             true => format!("has stored the value on {:?}", operation.holders),
@@ -346,6 +365,7 @@ impl Process for Abd {
         } else {
             format!(" (and {more} more operations)")
         };
+
         Some(format!("{request} and {phase}{more}"))
     }
 }
@@ -360,9 +380,9 @@ impl Abd {
     fn stop_node(&mut self, ctx: &mut Context<Self>) {
         self.status = NodeStatus::Stopped;
         let operations = std::mem::take(&mut self.operations);
-        operations
-            .into_keys()
-            .for_each(|operation| ctx.cancel_timer(Timer::Operation(operation)));
+        for operation in operations.into_keys() {
+            ctx.cancel_timer(Timer::Operation(operation));
+        }
         ctx.cancel_timer(Timer::Recovery);
         self.unsynced.clear();
     }
@@ -382,9 +402,9 @@ impl Abd {
     ) {
         let StoredRegister { latest, durable } = self.find_register(key);
         if latest.tag == durable {
-            ctx.send_now(to, message)
+            ctx.send_now(to, message);
         } else {
-            ctx.send(to, message)
+            ctx.send(to, message);
         }
     }
 
@@ -441,6 +461,7 @@ impl Abd {
         let Some(operation) = self.operations.get_mut(&id) else {
             return;
         };
+
         if operation.is_storing {
             // A replica that reports an equal or higher tag does not need to store the version.
             if held.tag >= operation.version.tag || self.config.bugs.has_bug(Bug::CountsLateAnswers)
@@ -449,19 +470,24 @@ impl Abd {
             }
             return;
         }
+
         operation.responded = operation.responded.with_node(from);
         let has_one_value =
             held.tag != operation.version.tag || held.value == operation.version.value;
         assert!(has_one_value, "a tag belongs to one value");
+
         if held.tag > operation.version.tag {
-            (operation.version, operation.holders) = (held, NodeSet::EMPTY);
+            operation.version = held;
+            operation.holders = NodeSet::EMPTY;
         }
+
         let register = self.registers.get(&operation.key);
         let is_durable =
             from != self.id || register.is_none_or(|register| register.durable >= held.tag);
         if held.tag == operation.version.tag && is_durable {
             operation.holders = operation.holders.with_node(from);
         }
+
         if self.config.is_read_quorum(operation.responded) {
             self.complete_query_phase(id, ctx);
         }
@@ -471,10 +497,12 @@ impl Abd {
         let Some(operation) = self.operations.get_mut(&id) else {
             return;
         };
+
         assert!(
             operation.version.tag >= operation.min_tag,
             "a read quorum reports every completed write"
         );
+
         match operation.request {
             // A node opens a session only if it can reach a read quorum.
             AbdRequest::Open => {
@@ -505,16 +533,20 @@ impl Abd {
                 let tag = Tag::new(highest.tag_counter() + 1, writer);
                 let write = u64::from(operation.lane.0.0) << 32 | value as u64 & 0xffff_ffff;
                 ctx.observe(RegisterEvent::Tagged { key, tag, write });
-                (operation.version, operation.holders) = (Version { tag, value }, NodeSet::EMPTY);
+                operation.version = Version { tag, value };
+                operation.holders = NodeSet::EMPTY;
             }
         }
-        (operation.is_storing, operation.resend_after) = (true, self.config.resend_after);
+
+        operation.is_storing = true;
+        operation.resend_after = self.config.resend_after;
         let ClientOperation {
             key,
             version,
             holders,
             ..
         } = *operation;
+
         // The coordinator sends the version to the replicas without waiting for its own disk write.
         self.request_missing_responses(id, ctx);
         if !holders.contains(self.id) {
@@ -530,6 +562,7 @@ impl Abd {
         else {
             return;
         };
+
         operation.holders = operation.holders.with_node(from);
         if self.config.is_write_quorum(operation.holders) {
             self.complete_operation(id, ctx);
@@ -540,6 +573,7 @@ impl Abd {
         let Some(operation) = self.operations.get(&id) else {
             return;
         };
+
         let ClientOperation {
             request,
             key,
@@ -547,6 +581,7 @@ impl Abd {
             ..
         } = *operation;
         let is_read = matches!(request, AbdRequest::Read { .. });
+
         if self.config.write_back || !is_read {
             let answered = self.answered.get_or_insert_with(key, Tag::default);
             *answered = version.tag.max(*answered);
@@ -555,6 +590,7 @@ impl Abd {
                 tag: version.tag,
             });
         }
+
         let value = (version.tag != Tag::NONE).then_some(version.value);
         let response = if is_read {
             AbdResponse::Value(value)
@@ -587,6 +623,7 @@ impl Abd {
             resend_after,
             ..
         } = self.operations[&operation];
+
         let (responded, message) = match is_storing {
             false => (responded, Message::Query { operation, key }),
             true => (
@@ -598,8 +635,11 @@ impl Abd {
                 },
             ),
         };
+
         let missing = self.peers().filter(|node| !responded.contains(*node));
-        missing.for_each(|node| ctx.send_now(node, message.clone()));
+        for node in missing {
+            ctx.send_now(node, message.clone());
+        }
         ctx.set_timer(Timer::Operation(operation), resend_after);
     }
 
@@ -615,7 +655,8 @@ impl Abd {
 
     fn report_state_to_monitor(&self, ctx: &mut Context<Self>) {
         for (&key, StoredRegister { latest, .. }) in &self.registers {
-            let (tag, value) = (latest.tag, latest.value as u64);
+            let tag = latest.tag;
+            let value = latest.value as u64;
             ctx.observe(RegisterEvent::Holds { key, tag, value });
         }
         ctx.observe(RegisterEvent::Whole);
@@ -629,9 +670,12 @@ impl Abd {
         else {
             return;
         };
+
         let disk = self.disks.disk_generation(self.id);
         let missing = self.peers().filter(|node| !copied.contains(*node));
-        missing.for_each(|node| ctx.send_now(node, Message::Recover { disk }));
+        for node in missing {
+            ctx.send_now(node, Message::Recover { disk });
+        }
         ctx.set_timer(Timer::Recovery, self.config.max_retry_interval());
     }
 
@@ -640,6 +684,7 @@ impl Abd {
         if disk < self.disks.disk_generation(from) {
             return; // The node `from` has already replaced the disk.
         }
+
         self.handle_disk_replacement(from, disk);
         ctx.persist(DiskRecord::Disk { node: from, disk });
         let registers: Arc<[_]> = self
@@ -668,6 +713,7 @@ impl Abd {
         else {
             return;
         };
+
         let NodeStatus::Recovering {
             copied,
             write: None,
@@ -675,15 +721,19 @@ impl Abd {
         else {
             return;
         };
+
         if *disk != self.disks.disk_generation(self.id) {
             return;
         }
-        registers
-            .iter()
-            .for_each(|(key, version)| self.restore_version(*key, *version));
-        disks
-            .replaced_disks()
-            .for_each(|(node, disk)| self.handle_disk_replacement(node, disk));
+
+        for (key, version) in registers.iter() {
+            self.restore_version(*key, *version);
+        }
+
+        for (node, disk) in disks.replaced_disks() {
+            self.handle_disk_replacement(node, disk);
+        }
+
         let copied = copied.with_node(from);
         let mut write = None;
         if copied.len(self.config.nodes) >= self.config.max_quorum_size() {
@@ -697,23 +747,26 @@ impl Abd {
                 key,
                 version: register.latest,
             });
+
             write = Some(ctx.compact(disks.chain(stored).chain([DiskRecord::Recovered]).collect()));
         }
+
         self.status = NodeStatus::Recovering { copied, write };
     }
 
     fn is_response_from_current_disk(&mut self, from: NodeId, disks: &ReplacedDisks) -> bool {
-        disks
-            .replaced_disks()
-            .for_each(|(node, disk)| self.handle_disk_replacement(node, disk));
+        for (node, disk) in disks.replaced_disks() {
+            self.handle_disk_replacement(node, disk);
+        }
         disks.disk_generation(from) == self.disks.disk_generation(from)
     }
 
     fn handle_disk_replacement(&mut self, node: NodeId, disk: u32) {
         if self.disks.record_new_disk(node, disk) {
             let operations = self.operations.values_mut();
-            operations
-                .for_each(|operation| operation.holders = operation.holders.without_node(node));
+            for operation in operations {
+                operation.holders = operation.holders.without_node(node);
+            }
         }
     }
 }

@@ -44,12 +44,14 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
     let Some(nodes) = around.nodes else {
         return Vec::new();
     };
+
     let config = AbdConfig::from_settings(settings, nodes, &[]);
     let mut problems = config.problems();
     if around.loses_all_messages() && config.max_quorum_size() > 1 {
         let message = "no operation can complete: every message between nodes is lost";
         problems.push(KeyProblem::new("loss", message));
     }
+
     // If the coordinator of a session is unavailable, the client cannot write until its operation
     // times out.
     let client_timeout = around.client_timeout.unwrap_or_default() + SimDuration::from_secs(1);
@@ -80,12 +82,14 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         |settings: &Settings| AbdConfig::from_settings(settings, scenario.nodes, &scenario.bugs);
     let config = read_config(&scenario.protocol_settings);
     assert_eq!(config.problems(), [], "a validated scenario");
+
     // The recovery time covers four retries at the longest interval, and eight slow round trips.
     let recovery = scenario.find_longest_time(|settings| {
         let config = read_config(settings);
         config.max_retry_interval() * 4 + scenario.estimate_slow_round_trip() * 8
     });
     let write_log = WriteLog::default();
+
     Simulation::<Abd, _, _>::new(config)
         .with_node_settings(scenario, read_config)
         .with_clients(ServiceClient::all(
@@ -159,10 +163,8 @@ mod tests {
     #[test]
     fn clients_replace_cas_with_write() {
         let adapt = |drawn| AbdService.offer(drawn, 1, SimTime::ZERO);
-        let (read, write) = (
-            Operation::Read { key: 1 },
-            Operation::Write { key: 1, value: 9 },
-        );
+        let read = Operation::Read { key: 1 };
+        let write = Operation::Write { key: 1, value: 9 };
         assert_eq!([adapt(read), adapt(write)], [read, write]);
         assert_eq!(
             adapt(Operation::Cas {

@@ -25,11 +25,13 @@ pub(super) fn list_surviving_writes(state: &FinalState<Abd>, log: &WriteLog) -> 
                 .map(|node| node.find_register(key).latest.tag)
                 .max()
         };
+
         if Some(tag) <= *highest_tags.get_or_insert_with(key, find_highest)
             && listed.insert((key, value), ()).is_none()
         {
             lineage.add_write(key, value);
         }
     }
+
     vec![lineage]
 }

@@ -24,36 +24,46 @@ impl ProcessHost<Abd> for RecordingHost {
     fn now(&self) -> SimTime {
         SimTime::ZERO
     }
+
     fn id(&self) -> NodeId {
         self.id
     }
+
     fn send_message(&mut self, to: NodeId, message: Message, when: SendTiming) {
         self.sent.push((to.0, message, when));
     }
+
     fn reply(&mut self, client: ClientId, _: RequestId, response: AbdResponse) {
         self.replies.push((client.0, response));
     }
+
     fn write_record(&mut self, _: JournalId, record: DiskRecord, _: bool) -> Ticket {
         self.journal.push(record);
         Ticket(self.journal.len() as u64 - 1)
     }
+
     fn compact_journal(&mut self, _: JournalId, records: Vec<DiskRecord>) -> Ticket {
         self.journal = records;
         Ticket(self.journal.len() as u64 - 1)
     }
+
     fn set_timer(&mut self, timer: Timer, after: SimDuration) {
         self.timers.retain(|(set, _)| *set != timer);
         self.timers.push((timer, after));
     }
+
     fn cancel_timer(&mut self, timer: Timer) {
         self.timers.retain(|(set, _)| *set != timer);
     }
+
     fn draw_random_number(&mut self) -> u64 {
         unreachable!("ABD draws no random numbers")
     }
+
     fn has_monitors(&self) -> bool {
         false
     }
+
     fn observe(&mut self, _: RegisterEvent) {}
 }
 
@@ -84,6 +94,7 @@ impl TestNode {
             replies: Vec::new(),
             journal,
         };
+
         let boot = Boot::new(kind, earlier, vec![(JournalId(0), records)]);
         let abd = Abd::start(&config, boot, &mut host);
         TestNode { abd, host, durable }
@@ -158,9 +169,11 @@ impl TestNode {
         for from in [1, 2] {
             self.receive_message(from, new_query_response(operation, Version::default()));
         }
+
         for from in [1, 2] {
             self.receive_message(from, new_store_acknowledgement(operation));
         }
+
         self.sync_disk();
         assert_eq!(self.take_responses(), [AbdResponse::Written]);
     }
@@ -249,8 +262,10 @@ fn read_takes_one_round_if_a_write_quorum_has_its_value() {
         },
     );
     node.sync_disk();
+
     let sent = node.send_request(1, 1, READ);
     assert_eq!(find_receivers(&sent, is_query_message), [1, 2, 3, 4]);
+
     let operation = node.latest_operation();
     assert!(
         node.receive_message(3, new_query_response(operation, OLD))
@@ -289,6 +304,7 @@ fn read_stores_its_value_on_a_write_quorum() {
     node.send_request(1, 1, READ);
     let operation = node.latest_operation();
     node.receive_message(1, new_query_response(operation, OLD));
+
     let sent = node.receive_message(2, new_query_response(operation, NEW));
     assert_eq!(
         find_receivers(&sent, is_store_message),
@@ -366,6 +382,7 @@ fn new_tag_exceeds_all_tags_of_a_read_quorum() {
     node.send_request(1, 1, new_write_request(node.abd.incarnation, 50));
     let operation = node.latest_operation();
     node.receive_message(1, new_query_response(operation, NEW));
+
     let sent = node.receive_message(2, new_query_response(operation, OLD));
     assert_eq!(find_receivers(&sent, is_store_message), [1, 2, 3, 4]);
     assert_eq!(node.stored_version(), create_version(5, 0, 50));
@@ -409,6 +426,7 @@ fn concurrent_writes_have_different_tags() {
             );
             node.latest_operation()
         };
+
         let operations = [start(1), start(2)];
         operations.map(|operation| {
             for from in [1, 2] {
@@ -417,6 +435,7 @@ fn concurrent_writes_have_different_tags() {
             node.stored_version().tag
         })
     };
+
     assert_eq!(
         tags(five_node_config()),
         [create_version(4, 0, 0).tag, create_version(5, 0, 0).tag]
@@ -437,6 +456,7 @@ fn restarted_node_reuses_no_tag() {
         }
         node.stored_version().tag
     };
+
     let mut node = TestNode::new();
     let first = tag(&mut node, 1);
     let mut node = node.restart_node();
@@ -445,6 +465,7 @@ fn restarted_node_reuses_no_tag() {
         Version::default(),
         "the write was not durable"
     );
+
     let second = tag(&mut node, 2);
     assert!(
         first != second && first.tag_counter() == second.tag_counter(),
@@ -459,11 +480,13 @@ fn replica_reports_only_durable_versions() {
         incarnation: Incarnation(1),
         number: 1,
     };
+
     let store = |version| Message::Store {
         operation,
         key: KEY,
         version,
     };
+
     let when = |sent: Vec<(u32, Message, SendTiming)>| {
         sent.into_iter().map(|(.., when)| when).collect::<Vec<_>>()
     };
@@ -518,6 +541,7 @@ fn coordinator_resends_to_unresponsive_replicas() {
         find_receivers(&node.fire_timer(), is_store_message),
         [1, 2, 3]
     );
+
     for _ in 0..9 {
         node.fire_timer();
     }
@@ -559,6 +583,7 @@ fn retried_write_takes_effect_once() {
         (node.take_responses(), node.stored_version().tag),
         (vec![AbdResponse::Written], tag)
     );
+
     let second = new_write_request(node.abd.incarnation, 20);
     assert!(!node.send_request(1, 2, second).is_empty());
     assert!(node.send_request(1, 2, second).is_empty());
@@ -580,6 +605,7 @@ fn restarted_coordinator_rejects_writes_of_old_sessions() {
             .is_empty()
     );
     assert_eq!(node.take_responses(), [AbdResponse::Elsewhere(NodeId(3))]);
+
     let session = node.abd.incarnation;
     node.complete_client_write(1, 10);
     let mut node = node.restart_node();
@@ -588,6 +614,7 @@ fn restarted_coordinator_rejects_writes_of_old_sessions() {
             .is_empty()
     );
     assert_eq!(node.take_responses(), [AbdResponse::SessionEnded]);
+
     let mut node =
         TestNode::start_node_with_config(config_with_planted_bug(Bug::RepeatsUnderNewTag));
     assert_eq!(
@@ -638,9 +665,9 @@ fn start_node_with_replaced_disk(config: AbdConfig) -> TestNode {
 
 fn new_state_message(disk: u32, registers: &[(Key, Version)], disks: &[(u32, u32)]) -> Message {
     let mut known = ReplacedDisks::default();
-    disks.iter().for_each(|(node, disk)| {
+    for (node, disk) in disks.iter() {
         known.record_new_disk(NodeId(*node), *disk);
-    });
+    }
     Message::Everything {
         disk,
         registers: Arc::from(registers),
@@ -699,10 +726,12 @@ fn node_with_a_replaced_disk_copies_state_from_other_nodes() {
     node.sync_disk();
     assert!(node.abd.takes_part() && node.host.timers.is_empty());
     assert_eq!(node.stored_version(), create_version(4, 2, 40));
+
     let answer = node.receive_message(1, query);
     assert!(
         matches!(&answer[..], [(1, Message::Held { disks, .. }, _)] if disks.disk_generation(NodeId(0)) == 1 && disks.disk_generation(NodeId(4)) == 6)
     );
+
     let records: Vec<_> = node.host.journal.iter().copied().map(Ok).collect();
     let node = TestNode::start_node(five_node_config(), 0, (BootKind::Replacement, 2), records);
     assert!(node.abd.takes_part());
@@ -727,6 +756,7 @@ fn only_corrupt_records_require_recovery() {
         ];
         TestNode::start_node(five_node_config(), 0, (BootKind::Restart, 1), records)
     };
+
     assert!(!start(Damaged::Corrupt).abd.takes_part());
     assert!(start(Damaged::Torn).abd.takes_part());
 }
@@ -747,11 +777,13 @@ fn acknowledgements_from_a_replaced_disk_do_not_count() {
         for from in [1, 2] {
             node.receive_message(from, new_query_response(operation, Version::default()));
         }
+
         node.receive_message(1, new_store_acknowledgement(operation));
         event(&mut node, operation);
         node.sync_disk();
         node.take_responses()
     };
+
     let mut disks = ReplacedDisks::default();
     disks.record_new_disk(NodeId(1), 1);
     let reports_new_disk = Message::Stored {
@@ -763,6 +795,7 @@ fn acknowledgements_from_a_replaced_disk_do_not_count() {
     };
     let reported =
         responses_after(&|node, _| drop(node.receive_message(2, reports_new_disk.clone())));
+
     let announced = responses_after(&|node, operation| {
         let sent = node.receive_message(1, Message::Recover { disk: 1 });
         assert!(
@@ -774,6 +807,7 @@ fn acknowledgements_from_a_replaced_disk_do_not_count() {
     let same_disk = responses_after(&|node, operation| {
         drop(node.receive_message(2, new_store_acknowledgement(operation)));
     });
+
     assert_eq!(
         (reported, announced, same_disk),
         (vec![], vec![], vec![AbdResponse::Written])

@@ -94,6 +94,7 @@ impl BackupTool {
         let Some(command) = self.commands.front_mut() else {
             return;
         };
+
         if let Command::Restore { value, .. } = command {
             let Some(start) = self.restore_at else { return };
             if ctx.now() < start {
@@ -101,8 +102,10 @@ impl BackupTool {
             }
             *value = value.saturating_add(RESTORE_MARK);
         }
+
         let command = *command;
-        (self.is_pending, self.requests) = (true, self.requests + 1);
+        self.is_pending = true;
+        self.requests += 1;
         self.record(Kind::Invoke, ctx);
         router.send(
             NodeId(0),
@@ -122,11 +125,13 @@ impl BackupTool {
         if !self.is_pending {
             return;
         }
+
         match response {
             Response::Scanned(records) => {
                 self.is_pending = false;
                 let mut progress = self.progress.borrow_mut();
-                (progress.scans_left, progress.last_scan) = (progress.scans_left - 1, ctx.now());
+                progress.scans_left -= 1;
+                progress.last_scan = ctx.now();
                 progress.writes_left += self.restore_at.map_or(0, |_| records.len() as u64);
                 self.commands
                     .extend(records.iter().map(|&(key, record)| Command::Restore {
@@ -144,14 +149,17 @@ impl BackupTool {
                     },
                     ctx,
                 );
+
                 let mut progress = self.progress.borrow_mut();
-                (progress.writes_left, progress.last_write) = (progress.writes_left - 1, ctx.now());
+                progress.writes_left -= 1;
+                progress.last_write = ctx.now();
             }
             _ => {
                 self.end_request(Kind::Info, ctx);
                 return ctx.set_timer(BACKUP, self.retry);
             }
         }
+
         self.commands.pop_front();
         self.on_timer(router, ctx);
     }
@@ -166,12 +174,11 @@ impl BackupTool {
         let Some(&Command::Restore { key, value, .. }) = self.commands.front() else {
             return;
         };
+
         let process = (FIRST_TOOL_PROCESS + self.requests) * self.clients;
-        let (key, value, time) = (
-            Some(Value::Int(key.into())),
-            Value::Int(value),
-            Some(ctx.now()),
-        );
+        let key = Some(Value::Int(key.into()));
+        let value = Value::Int(value);
+        let time = Some(ctx.now());
         ctx.record(Event {
             process,
             kind,

@@ -154,6 +154,7 @@ impl Plan {
             } else {
                 with_data.without(order[0])
             };
+
             (
                 first_full.unwrap_or(order[0]),
                 duplicates,
@@ -164,6 +165,7 @@ impl Plan {
             let Some(master) = choose_available_master(&order, version) else {
                 return Some(Plan::settled(replicas, order[0]));
             };
+
             let full = with_data.filter(|node| version(node).content == Content::Full);
             (
                 master,
@@ -177,6 +179,7 @@ impl Plan {
         } else {
             replicas
         };
+
         let witnesses = (with_data | evading) - replicas;
         Some(Plan {
             replicas,
@@ -216,7 +219,8 @@ impl Plan {
         key: ClusterKey,
         regime: u32,
     ) -> Version {
-        let (is_master, is_replica) = (node == self.working_master, self.replicas.contains(node));
+        let is_master = node == self.working_master;
+        let is_replica = self.replicas.contains(node);
         let has_duplicates = !self.duplicates.is_empty();
         let content = match is_replica || is_master {
             false if self.immigrants.is_empty() => return old.dropped(),
@@ -232,6 +236,7 @@ impl Plan {
             true if !has_duplicates && !self.immigrants.contains(node) => Content::Full,
             _ => Content::Subset,
         };
+
         let is_evading = content == Content::Subset
             && (old.is_evading || !config.is_consistent() && old.content == Content::Nothing);
         let family = if has_duplicates { node.0 as u8 + 1 } else { 0 };
@@ -267,12 +272,14 @@ fn is_available(
     index: usize,
     [members, trusted, full]: [NodeSet; 3],
 ) -> bool {
-    let (roster, roster_replicas) = (layout.roster.len(), layout.roster_replicas(index));
+    let roster = layout.roster.len();
+    let roster_replicas = layout.roster_replicas(index);
     let is_majority = trusted.len() * 2 > roster;
     let is_supermajority = roster - trusted.len() < config.replication_factor
         && (is_majority || members == layout.roster);
     let has_quorum = is_majority && !(trusted & roster_replicas).is_empty()
         || trusted.len() * 2 == roster && trusted.contains(layout.roster_master(index));
+
     members.len() >= config.replication_factor
         && (is_supermajority
             || trusted.contains_all(roster_replicas)
@@ -312,7 +319,8 @@ fn find_duplicates(
     master: NodeId,
     version: &impl Fn(NodeId) -> Version,
 ) -> NodeSet {
-    let (mut lineages, mut duplicates) = (Vec::new(), NodeSet::EMPTY);
+    let mut lineages = Vec::new();
+    let mut duplicates = NodeSet::EMPTY;
     for content in [Content::Full, Content::Subset] {
         for &node in [master]
             .iter()
@@ -325,6 +333,7 @@ fn find_duplicates(
             }
         }
     }
+
     duplicates.without(master)
 }
 
@@ -359,18 +368,16 @@ mod tests {
         version: impl Fn(NodeId) -> Version,
     ) -> Option<Plan> {
         let mut census = Census::default();
-        members
-            .iter()
-            .for_each(|node| census.add(node, &version(node)));
+        for node in members.iter() {
+            census.add(node, &version(node));
+        }
         Plan::new(config, layout, index, members, census, &version)
     }
 
     /// Returns the mean percentage of available partitions for each number of members.
     fn check_all_subclusters(nodes: u32) -> Vec<usize> {
-        let (config, layout) = (
-            create_config(nodes, Mode::Consistent),
-            Layout::new(nodes, 2, Racks::modulo(nodes, 1), None),
-        );
+        let config = create_config(nodes, Mode::Consistent);
+        let layout = Layout::new(nodes, 2, Racks::modulo(nodes, 1), None);
         let mut counts = vec![(0, 0); nodes as usize];
         for subset in 1..1_u32 << nodes {
             let members = layout.roster.filter(|node| subset >> node.0 & 1 == 1);
@@ -383,18 +390,23 @@ mod tests {
                         Content::Nothing
                     }
                 };
+
                 let plan = create_plan(&config, &layout, index, members, |node| {
                     create_version(content(node), 1, false)
                 });
-                let (master, replica) = (members.contains(order[0]), members.contains(order[1]));
+                let master = members.contains(order[0]);
+                let replica = members.contains(order[1]);
                 let expected = master && replica
                     || members.len() * 2 > nodes && (master || replica)
                     || members.len() * 2 == nodes && master;
                 assert_eq!(plan.is_some(), expected, "partition {index} in {members:?}");
+
                 let (available, all) = &mut counts[members.len() as usize - 1];
-                (*available, *all) = (*available + usize::from(expected), *all + 1);
+                *available += usize::from(expected);
+                *all += 1;
             }
         }
+
         counts
             .iter()
             .map(|(available, all)| available * 100 / all)
@@ -410,10 +422,8 @@ mod tests {
     /// Partition 0 has the succession list n2, n0, n1, n4, n3.
     #[test]
     fn available_mode_selects_masters_and_duplicates() {
-        let (config, layout) = (
-            create_config(5, Mode::Available),
-            Layout::new(5, 2, Racks::modulo(5, 1), None),
-        );
+        let config = create_config(5, Mode::Available);
+        let layout = Layout::new(5, 2, Racks::modulo(5, 1), None);
         let plan = |members, versions: [Version; 3]| {
             let version = |node: NodeId| versions.get(node.index()).copied().unwrap_or_default();
             let plan = create_plan(&config, &layout, 0, members, version).unwrap();
@@ -422,24 +432,26 @@ mod tests {
                 plan.working_master, plan.duplicates, plan.immigrants
             )
         };
-        let (full, none) = (
-            |key, is_master| create_version(Content::Full, key, is_master),
-            Version::default(),
-        );
+
+        let full = |key, is_master| create_version(Content::Full, key, is_master);
+        let none = Version::default();
         assert_eq!(
             plan(layout.roster, [full(1, false), none, full(1, true)]),
             "n2 [] []"
         );
+
         let after_crash = layout.roster.without(NodeId(2));
         assert_eq!(
             plan(after_crash, [full(1, false), none, none]),
             "n0 [] [n1]"
         );
+
         let restarted = create_version(Content::Subset, 1, false);
         assert_eq!(
             plan(layout.roster, [full(2, true), full(2, false), restarted]),
             "n0 [n2] [n0, n2]"
         );
+
         let served_alone = full(3, true);
         assert_eq!(
             plan(layout.roster, [full(2, true), full(2, false), served_alone]),

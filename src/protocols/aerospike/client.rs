@@ -54,6 +54,7 @@ impl AerospikeClient {
             rollbacks: rollbacks.clone(),
             clients: workload.clients.into(),
         };
+
         ServiceClient::all(
             CommandService {
                 delete_one_in: config.delete_one_in,
@@ -74,6 +75,7 @@ impl Client<Aerospike> for AerospikeClient {
             .random()
             .between(1, self.router.config.tend_interval.as_ns());
         ctx.set_timer(TEND, SimDuration::from_ns(phase));
+
         if let Some(at) = self
             .router
             .config
@@ -82,6 +84,7 @@ impl Client<Aerospike> for AerospikeClient {
         {
             ctx.set_timer(BACKUP, at);
         }
+
         self.workload.start(&mut RoutingContext {
             ctx,
             router: &mut self.router,
@@ -98,6 +101,7 @@ impl Client<Aerospike> for AerospikeClient {
         let Some((asked, response)) = self.router.on_response(from, id, response, ctx) else {
             return;
         };
+
         self.rollbacks.record(self.clients, ctx);
         match &mut self.backup {
             Some(backup) if id.lane() == BackupTool::LANE => {
@@ -194,6 +198,7 @@ impl Router {
             serial: Serial::default(),
             ignored_claims: 0,
         };
+
         let map = (0..layout.partitions.len()).map(owner).collect();
         let connections = vec![Connection::default(); config.nodes as usize];
         Router {
@@ -221,10 +226,12 @@ impl Router {
             attempt.asked = asked;
             return;
         }
+
         let owner = self.map[self.layout.index_of(command.partition())].node;
         self.attempt_count += 1;
-        let (number, is_write, is_pending) =
-            (self.attempt_count, command.is_write(), owner.is_some());
+        let number = self.attempt_count;
+        let is_write = command.is_write();
+        let is_pending = owner.is_some();
         self.attempts.insert(
             id.lane(),
             Attempt {
@@ -235,6 +242,7 @@ impl Router {
                 asked,
             },
         );
+
         if let Some(owner) = owner {
             let incarnation = self.connections[owner.index()].serial.0;
             ctx.send(
@@ -263,10 +271,11 @@ impl Router {
                 return None;
             }
             Response::ConnectionReset => {
-                ctx.send(from, RequestId::default(), Request::Tend { known: None })
+                ctx.send(from, RequestId::default(), Request::Tend { known: None });
             }
             _ => {}
         }
+
         let current = self
             .attempts
             .get_mut(&id.lane())
@@ -276,6 +285,7 @@ impl Router {
             Response::ConnectionReset if !current.is_write => return None,
             _ => current.is_pending = false,
         }
+
         Some((current.asked, response))
     }
 
@@ -283,14 +293,15 @@ impl Router {
         ctx.set_timer(TEND, self.config.tend_interval);
         for node in self.layout.roster.iter() {
             if self.connections[node.index()].failed_polls == MAX_FAILED_POLLS {
-                self.map
-                    .iter_mut()
-                    .for_each(|owner| owner.node = owner.node.filter(|owner| *owner != node));
+                for owner in &mut self.map {
+                    owner.node = owner.node.filter(|owner| *owner != node);
+                }
                 // The removed node may have replaced the claims of other nodes.
-                self.connections
-                    .iter_mut()
-                    .for_each(|connection| connection.has_map = false);
+                for connection in &mut self.connections {
+                    connection.has_map = false;
+                }
             }
+
             let connection = &mut self.connections[node.index()];
             connection.failed_polls = connection.failed_polls.saturating_add(1);
             let known = connection.has_map.then_some(connection.serial);
@@ -306,7 +317,10 @@ impl Router {
         let Some(claims) = claims.filter(|_| serial >= connection.serial) else {
             return;
         };
-        (connection.serial, connection.has_map) = (serial, true);
+
+        connection.serial = serial;
+        connection.has_map = true;
+
         for &(partition, regime) in claims {
             let owner = &mut self.map[self.layout.index_of(partition)];
             // A cluster that has lost all disks starts with low regimes. Operators then restart
@@ -322,6 +336,7 @@ impl Router {
                 };
                 continue;
             }
+
             let is_claimed = owner
                 .node
                 .is_some_and(|node| self.connections[node.index()].serial == owner.serial);

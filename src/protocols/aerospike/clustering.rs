@@ -79,6 +79,7 @@ impl Clustering {
     pub(super) fn on_tick(&mut self, heartbeats: &mut Heartbeats, ctx: &mut Ctx) {
         self.ticks_since_change += 1;
         self.ticks_to_quantum -= 1;
+
         if let Some(proposal) = &mut self.proposal {
             proposal.age += 1;
             if proposal.age > self.quantum / 2 {
@@ -93,15 +94,19 @@ impl Clustering {
                 self.send_proposal(ctx);
             }
         }
+
         if self.cluster == Cluster::ORPHAN
             && let Some(target) = self.choose_join_target(heartbeats)
         {
             send(target, ClusteringMessage::JoinRequest, ctx);
         }
+
         if self.ticks_to_quantum > 0 {
             return;
         }
+
         self.ticks_to_quantum = self.quantum;
+
         // The heartbeats do not show a recent change yet.
         if self.proposal.is_none() && self.ticks_since_change > self.quantum / 2 {
             self.start_quantum(heartbeats, ctx);
@@ -124,6 +129,7 @@ impl Clustering {
             }
             return;
         };
+
         let remaining = in_cluster(self.cluster.key).with(self.id);
         if (neighbours - remaining - in_cluster(Cluster::ORPHAN.key)).contains(principal) {
             return self.become_orphan();
@@ -131,6 +137,7 @@ impl Clustering {
         if remaining.highest() != Some(self.id) {
             return;
         }
+
         let members =
             heartbeats.admit(self.id, heartbeats.find_clique(self.id, remaining), joiners);
         if members != self.cluster.members || remaining != members || self.needs_recluster {
@@ -159,6 +166,7 @@ impl Clustering {
             neighbours.contains_all(*members)
                 && heartbeats.find_clique(self.id, *members | nodes) == *members | nodes
         };
+
         clusters
             .filter(is_joinable)
             .max_by_key(|members| rank(*members))
@@ -170,6 +178,7 @@ impl Clustering {
         if let Some(members) = self.find_joinable_cluster(NodeSet::of(self.id), heartbeats) {
             return members.highest();
         }
+
         let neighbours = heartbeats.list_neighbours(self.id);
         // The principal of a cluster may have failed or restarted. The highest remaining member
         // then takes over.
@@ -183,7 +192,9 @@ impl Clustering {
     }
 
     fn become_orphan(&mut self) {
-        (self.cluster, self.ticks_since_change, self.proposal) = (Cluster::ORPHAN, 0, None);
+        self.cluster = Cluster::ORPHAN;
+        self.ticks_since_change = 0;
+        self.proposal = None;
     }
 
     fn propose(&mut self, members: NodeSet, heartbeats: &mut Heartbeats, ctx: &mut Ctx) {
@@ -192,7 +203,9 @@ impl Clustering {
             sequence > self.promised,
             "the hybrid clock has seen every promised round"
         );
-        (self.promised, self.accepted) = (sequence, Some(sequence));
+        self.promised = sequence;
+        self.accepted = Some(sequence);
+
         let acceptances = vec![(self.id, self.incarnation)];
         self.proposal = Some(Proposal {
             sequence,
@@ -209,24 +222,29 @@ impl Clustering {
         let Some(proposal) = &self.proposal else {
             return;
         };
-        let (sequence, missing) = (proposal.sequence, proposal.list_missing_acceptors());
+
+        let sequence = proposal.sequence;
+        let missing = proposal.list_missing_acceptors();
         if !proposal.is_prepared() {
             let silent = proposal.members - proposal.promises;
             return silent
                 .iter()
                 .for_each(|node| send(node, ClusteringMessage::PaxosPrepare(sequence), ctx));
         }
+
         if !missing.is_empty() {
             return missing
                 .iter()
                 .for_each(|node| send(node, ClusteringMessage::PaxosAccept(sequence), ctx));
         }
+
         let hash =
             mix_bits(mix_bits(sequence.0.as_ns()) ^ (self.incarnation << 8 | u64::from(self.id.0)));
         let cluster = Cluster {
             key: ClusterKey(hash >> 16 | 1 << 47),
             members: proposal.members,
         };
+
         for &(node, incarnation) in &proposal.acceptances[1..] {
             send(
                 node,
@@ -238,6 +256,7 @@ impl Clustering {
                 ctx,
             );
         }
+
         self.learn(sequence, cluster);
     }
 
@@ -247,8 +266,10 @@ impl Clustering {
             .take_if(|accepted| *accepted == sequence)
             .is_some()
         {
-            (self.cluster, self.learned) = (cluster, sequence);
-            (self.ticks_since_change, self.needs_recluster) = (0, false);
+            self.cluster = cluster;
+            self.learned = sequence;
+            self.ticks_since_change = 0;
+            self.needs_recluster = false;
         }
     }
 
@@ -324,7 +345,8 @@ impl Clustering {
 
     fn promise(&mut self, sequence: Sequence, heartbeats: &mut Heartbeats) {
         heartbeats.merge_hybrid_clock(sequence.0);
-        (self.promised, self.proposal) = (sequence, None);
+        self.promised = sequence;
+        self.proposal = None;
     }
 
     fn find_proposal(&mut self, sequence: Sequence) -> Option<&mut Proposal> {

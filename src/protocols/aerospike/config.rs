@@ -228,6 +228,7 @@ impl Config {
             ..
         } = *self;
         let mut problems = Vec::from_iter(check_node_count(nodes, NodeSet::CAPACITY));
+
         for (key, count, noun) in [
             ("replication_factor", replication_factor, "replicas"),
             ("racks", racks, "racks"),
@@ -238,32 +239,34 @@ impl Config {
                 problems.push(KeyProblem::new(key, message).conflicting_with("nodes"));
             }
         }
+
         if self.is_consistent() && self.commit_level == CommitLevel::Master {
             let message = "strong consistency always waits for all replicas: set `mode = \"ap\"`";
             problems.push(KeyProblem::new("commit_level", message).conflicting_with("mode"));
         }
+
         if self.restore_at.is_some() && self.backup_at > self.restore_at {
             problems.push(KeyProblem::new(
                 "restore_at",
                 "a restore needs a backup: set an earlier `backup_at`",
             ));
         }
+
         if self.racks_from_topology && racks > 1 {
             let message = "the topology already defines the racks: remove `racks`";
             problems
                 .push(KeyProblem::new("racks", message).conflicting_with("racks_from_topology"));
         }
+
         problems
     }
 
     /// Lists the keys that differ from their defaults, but have no effect with the other settings.
     pub(super) fn list_unused_settings(&self) -> Vec<KeyProblem> {
         let default = Config::from_settings(&Settings::default(), self.nodes, &[]);
-        let (sc, is_synced, has_no_restore) = (
-            self.is_consistent(),
-            self.commit_to_device,
-            self.restore_at.is_none(),
-        );
+        let sc = self.is_consistent();
+        let is_synced = self.commit_to_device;
+        let has_no_restore = self.restore_at.is_none();
         let keys = [
             (
                 "conflict_resolution",
@@ -296,12 +299,14 @@ impl Config {
                 "set",
             ),
         ];
+
         let describe = |(key, _, other, value)| {
             let message = format!("this key has no effect unless `{other}` is {value}");
             KeyProblem::new(key, message)
                 .conflicting_with(other)
                 .mark_unused_setting()
         };
+
         keys.into_iter()
             .filter(|(_, is_unused, ..)| *is_unused)
             .map(describe)

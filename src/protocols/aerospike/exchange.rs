@@ -46,7 +46,8 @@ pub(super) struct Rebalance {
 
 impl Exchange {
     pub(super) fn at_rest(cluster: Cluster) -> Self {
-        let (missing_reports, ready) = (NodeSet::EMPTY, NodeSet::EMPTY);
+        let missing_reports = NodeSet::EMPTY;
+        let ready = NodeSet::EMPTY;
         Exchange {
             cluster,
             reports: Vec::new(),
@@ -79,9 +80,9 @@ impl Exchange {
 
     /// Sends the messages of the current phase that have no response yet.
     pub(super) fn send_pending_messages(&self, ctx: &mut Ctx) {
-        self.missing_reports
-            .iter()
-            .for_each(|node| self.send_report(node, true, ctx));
+        for node in self.missing_reports.iter() {
+            self.send_report(node, true, ctx);
+        }
         if let (Phase::ReadyToCommit(_), Some(principal)) = (&self.phase, self.cluster.principal())
             && principal != ctx.id()
         {
@@ -97,19 +98,24 @@ impl Aerospike {
         if cluster == Cluster::ORPHAN || cluster == self.exchange.cluster {
             return;
         }
+
         ctx.report_moment(&moments::CLUSTER_CHANGED, cluster.principal());
         ctx.observe(Event::ClusterChanged {
             cluster: cluster.key,
             members: cluster.members,
         });
+
         let mut reports = vec![None; self.config.nodes as usize];
-        let (regime, versions) = (self.storage.regime(), self.storage.versions().encode());
+        let regime = self.storage.regime();
+        let versions = self.storage.versions().encode();
         reports[self.id.index()] = Some(Broadcast::new(Report {
             previous: self.cluster.key,
             regime,
             versions,
         }));
-        let (missing_reports, ready) = (cluster.members.without(self.id), NodeSet::EMPTY);
+
+        let missing_reports = cluster.members.without(self.id);
+        let ready = NodeSet::EMPTY;
         self.exchange = Exchange {
             cluster,
             reports,
@@ -147,7 +153,7 @@ impl Aerospike {
                 self.count_ready_member(from, ctx);
             }
             ExchangeMessage::ReadyToCommit => {
-                self.exchange.send(from, ExchangeMessage::Commit, ctx)
+                self.exchange.send(from, ExchangeMessage::Commit, ctx);
             }
             ExchangeMessage::Commit => self.commit_exchange(ctx),
         }
@@ -164,6 +170,7 @@ impl Aerospike {
         if !missing_reports.is_empty() {
             return;
         }
+
         let regime = reports
             .iter()
             .flatten()
@@ -175,9 +182,11 @@ impl Aerospike {
             .iter()
             .flatten()
             .all(|report| report.previous == self.cluster.key);
+
         let plans = self.planner.plan(&self.config, &self.layout, reports);
         let principal = cluster.principal();
         self.storage.promise(regime, &plans.unavailable, ctx);
+
         let previous = is_common.then_some(self.cluster.key);
         self.exchange.phase = Phase::ReadyToCommit(Rebalance {
             regime,
@@ -193,11 +202,9 @@ impl Aerospike {
         let exchange = &mut self.exchange;
         exchange.ready = exchange.ready.with(node);
         if exchange.ready == exchange.cluster.members {
-            exchange
-                .ready
-                .without(self.id)
-                .iter()
-                .for_each(|node| exchange.send(node, ExchangeMessage::Commit, ctx));
+            for node in exchange.ready.without(self.id).iter() {
+                exchange.send(node, ExchangeMessage::Commit, ctx);
+            }
             self.commit_exchange(ctx);
         }
     }
@@ -227,6 +234,7 @@ impl Aerospike {
         self.cluster = self.exchange.cluster;
         self.map_changes += 1;
         self.is_revived = false;
+
         let Cluster { key, members } = self.cluster;
         self.roles = Roles::new(Rc::clone(plans), self.id, regime);
         let own: Vec<_> = self
@@ -234,6 +242,7 @@ impl Aerospike {
             .list_own()
             .map(|(index, role)| (index, role.plan))
             .collect();
+
         // A node without data and without a role keeps its version, unless the node evades.
         let versions = self.storage.versions();
         let is_used = |index: &usize| {
@@ -243,6 +252,7 @@ impl Aerospike {
             .iter()
             .map(|(index, _)| *index)
             .filter(|index| !is_used(index));
+
         let advance = |index: usize| {
             Some((
                 index,
@@ -255,12 +265,14 @@ impl Aerospike {
                 ),
             ))
         };
+
         let changes = (0..versions.len())
             .filter(is_used)
             .chain(indices)
             .filter_map(advance)
             .collect();
         self.storage.update_versions(regime, changes, ctx);
+
         let emigrations = own
             .iter()
             .map(|(_, plan)| plan.count_emigrations(self.id))
@@ -274,6 +286,7 @@ impl Aerospike {
             emigrations,
             unavailable,
         });
+
         for (index, plan) in own {
             if plan.working_master == self.id {
                 ctx.observe(Event::Master {
@@ -281,11 +294,13 @@ impl Aerospike {
                     regime,
                 });
             }
+
             if self.storage.versions()[index].content == Content::Full {
                 self.observe_full_replica(index, ctx);
             }
             self.queue_first_migrations(index, &plan);
         }
+
         self.start_migrations(ctx);
     }
 }

@@ -29,6 +29,7 @@ impl Heartbeats {
             ..Pulse::default()
         };
         let latest = vec![(Broadcast::new(pulse), 0); config.nodes as usize];
+
         Heartbeats {
             other_nodes: NodeSet::all(config.nodes).without(id).iter().collect(),
             latest,
@@ -47,17 +48,16 @@ impl Heartbeats {
         cluster: Cluster,
         ctx: &mut Ctx,
     ) {
-        let (id, now, timeout) = (
-            ctx.id(),
-            ctx.now(),
-            config.count_ticks(config.node_timeout()),
-        );
+        let id = ctx.id();
+        let now = ctx.now();
+        let timeout = config.count_ticks(config.node_timeout());
         let min_tick = serial.1.saturating_sub(timeout);
         let silent = self
             .latest
             .iter()
             .enumerate()
             .filter(|(_, (_, tick))| *tick < min_tick);
+
         self.adjacent =
             (self.adjacent - silent.map(|(node, _)| NodeId(node as u32)).collect()).with(id);
         let hybrid_clock = self.read_hybrid_clock(now);
@@ -69,6 +69,7 @@ impl Heartbeats {
             hybrid_clock,
             clock_lag,
         });
+
         self.latest[id.index()] = (pulse.clone(), serial.1);
         ctx.send_to_each(&self.other_nodes, &Message::Pulse(pulse), SendTiming::Now);
     }
@@ -81,7 +82,8 @@ impl Heartbeats {
     /// Applies the heartbeats that have arrived during `tick`. Only the handler of a tick reads
     /// heartbeats.
     pub(super) fn apply_pulses(&mut self, tick: u64, merges_clock: bool) {
-        let (mut adjacent, mut hybrid_clock) = (self.adjacent, self.hybrid_clock);
+        let mut adjacent = self.adjacent;
+        let mut hybrid_clock = self.hybrid_clock;
         for (from, pulse) in self.received.drain(..) {
             hybrid_clock = hybrid_clock.max(pulse.hybrid_clock);
             let latest = &mut self.latest[from.index()];
@@ -90,6 +92,7 @@ impl Heartbeats {
                 adjacent = adjacent.with(from);
             }
         }
+
         self.adjacent = adjacent;
         if merges_clock {
             self.hybrid_clock = hybrid_clock;
@@ -126,6 +129,7 @@ impl Heartbeats {
                 self.pulse_of(node).adjacent
             }
         };
+
         while !nodes.iter().all(|node| adjacent(node).contains_all(nodes)) {
             let count_links = |node: &NodeId| {
                 (nodes & adjacent(*node))
@@ -137,6 +141,7 @@ impl Heartbeats {
             };
             nodes = nodes.without(worst);
         }
+
         nodes
     }
 
@@ -167,6 +172,7 @@ impl Heartbeats {
             .iter()
             .max_by_key(lag)
             .zip(nodes.iter().min_by_key(lag));
+
         extremes
             .map(|(max, min)| (lag(&max) - lag(&min), NodeSet::of(max).with(min)))
             .unwrap_or_default()

@@ -53,6 +53,7 @@ impl Racks {
             } = Server::from_topology(NodeId(node), topology);
             (region, zone, rack)
         };
+
         let places: BTreeSet<_> = (0..nodes).map(locate).collect();
         let of_node = (0..nodes)
             .map(|node| places.range(..locate(node)).count())
@@ -85,17 +86,22 @@ impl Layout {
         keys: Option<u32>,
     ) -> Self {
         let mut is_used = [keys.is_none(); PARTITIONS];
-        (0..keys.unwrap_or(0))
-            .for_each(|key| is_used[usize::from(PartitionId::of_key(key).0)] = true);
+        for key in 0..keys.unwrap_or(0) {
+            is_used[usize::from(PartitionId::of_key(key).0)] = true;
+        }
+
         let partitions: Vec<PartitionId> = (0..PARTITIONS as u16)
             .filter(|id| is_used[usize::from(*id)])
             .map(PartitionId)
             .collect();
         let mut indices = vec![u16::MAX; PARTITIONS];
-        (0..)
-            .zip(&partitions)
-            .for_each(|(index, id)| indices[usize::from(id.0)] = index);
-        let (roster, replication_factor) = (NodeSet::all(nodes), replication_factor as usize);
+
+        for (index, id) in (0..).zip(&partitions) {
+            indices[usize::from(id.0)] = index;
+        }
+
+        let roster = NodeSet::all(nodes);
+        let replication_factor = replication_factor as usize;
         let mut layout = Layout {
             roster,
             partitions,
@@ -104,6 +110,7 @@ impl Layout {
             indices,
             successions: Vec::new(),
         };
+
         let prefixes: Vec<u64> = roster.iter().map(hash_node).collect();
         let order = |partition: &PartitionId| {
             let suffix = hash_fnv(&u32::from(partition.0).to_le_bytes());
@@ -113,14 +120,17 @@ impl Layout {
             };
             let mut scores: Vec<u128> = (0..).zip(&prefixes).map(score).collect();
             scores.sort_unstable();
+
             let mut order: Vec<NodeId> = scores
                 .iter()
                 .rev()
                 .map(|score| NodeId(*score as u32))
                 .collect();
             layout.spread_over_racks(&mut order);
+
             order
         };
+
         layout.successions = layout.partitions.iter().map(order).collect();
         layout
     }
@@ -226,15 +236,15 @@ pub struct Movement {
 /// The function panics unless `0 < replication_factor < nodes < 128`.
 pub fn measure_movement(nodes: u32, replication_factor: u32) -> Movement {
     assert!(0 < replication_factor && replication_factor < nodes && nodes < NodeSet::CAPACITY);
-    let (layout, before) = (
-        Layout::new(
-            nodes + 1,
-            replication_factor,
-            Racks::modulo(nodes + 1, 1),
-            None,
-        ),
-        NodeSet::all(nodes),
+
+    let layout = Layout::new(
+        nodes + 1,
+        replication_factor,
+        Racks::modulo(nodes + 1, 1),
+        None,
     );
+    let before = NodeSet::all(nodes);
+
     let measure = |after: NodeSet| {
         let replicas =
             |index, members| layout.select_replicas(&layout.list_succession(index, members));
@@ -242,6 +252,7 @@ pub fn measure_movement(nodes: u32, replication_factor: u32) -> Movement {
             (0..PARTITIONS).map(|index| (replicas(index, after) - replicas(index, before)).len());
         f64::from(moved.sum::<u32>()) / f64::from(PARTITIONS as u32 * replication_factor)
     };
+
     Movement {
         join: measure(layout.roster),
         min_join: 1.0 / f64::from(nodes + 1),
@@ -279,6 +290,7 @@ mod tests {
                     .collect::<NodeSet>()
                     .len()
             };
+
             for subset in 1..64 {
                 let members = layout.roster.filter(|node| subset >> node.0 & 1 == 1);
                 for index in 0..layout.partitions.len() {

@@ -92,6 +92,7 @@ impl<T: Hash> Broadcast<T> {
 
 impl<T> Deref for Broadcast<T> {
     type Target = T;
+
     fn deref(&self) -> &T {
         &self.0.1
     }
@@ -286,6 +287,7 @@ impl Fabric {
             Fabric::ProxyResponse(_, _, Response::Scanned(records)) => records.len(),
             _ => 0,
         };
+
         HEADER_BYTES + items as u32 * ITEM_BYTES
     }
 

@@ -61,9 +61,9 @@ impl Aerospike {
         if plan.list_sources(plan.final_master).contains(self.id) {
             self.queue_migration(index, plan, plan.final_master);
         } else if self.id == plan.final_master && plan.list_sources(self.id).is_empty() {
-            plan.immigrants
-                .iter()
-                .for_each(|to| self.queue_migration(index, plan, to));
+            for to in plan.immigrants.iter() {
+                self.queue_migration(index, plan, to);
+            }
         }
     }
 
@@ -85,6 +85,7 @@ impl Aerospike {
         self.migrations
             .running
             .resize_with(self.config.migrate_threads, || None);
+
         let may_fill = self.migrations.ticks_since_rebalance
             >= self.config.count_ticks(self.config.migrate_fill_delay);
         while let Some(thread) = self.migrations.running.iter().position(Option::is_none) {
@@ -94,12 +95,14 @@ impl Aerospike {
                 running,
                 ..
             } = &mut self.migrations;
+
             let Some(task) = queue
                 .pop_front()
                 .or_else(|| may_fill.then(|| delayed.pop_front())?)
             else {
                 return;
             };
+
             let message = if task.is_signal {
                 MigrationMessage::AllDone
             } else {
@@ -125,6 +128,7 @@ impl Aerospike {
                 self.send_emigration(thread, ctx);
             }
         }
+
         self.start_migrations(ctx);
     }
 
@@ -132,6 +136,7 @@ impl Aerospike {
         let Some(running) = &mut self.migrations.running[thread] else {
             return;
         };
+
         running.sent_at_tick = Some(self.tick);
         let partition = self.layout.partitions[running.task.index];
         if !self.stuck_partitions.contains(&partition) {
@@ -153,6 +158,7 @@ impl Aerospike {
         let Some(role) = self.roles.get(index) else {
             return;
         };
+
         let response = match message {
             MigrationMessage::Start if role.sources.contains(from) => {
                 let incoming = &mut self.migrations.incoming;
@@ -161,6 +167,7 @@ impl Aerospike {
                 {
                     return;
                 }
+
                 incoming.insert((index, from));
                 let has_data = !role.plan.empty.contains(self.id);
                 MigrationMessage::StartAck(
@@ -181,6 +188,7 @@ impl Aerospike {
             }
             ack => return self.on_migration_ack(index, from, &ack, ctx),
         };
+
         ctx.send(
             from,
             Fabric::Migration(self.cluster.key, partition, response).into(),
@@ -204,12 +212,14 @@ impl Aerospike {
         let Some((thread, running)) = found else {
             return;
         };
+
         match (&running.message, ack) {
             (Start, StartAck(known)) => {
                 return self.start_transfer(thread, running.task, known.as_deref(), ctx);
             }
             (Records(records), RecordsAck) => {
-                let (partition, records) = (self.layout.partitions[index], records.len());
+                let partition = self.layout.partitions[index];
+                let records = records.len();
                 let is_complete = self
                     .roles
                     .get(index)
@@ -227,6 +237,7 @@ impl Aerospike {
             (AllDone, AllDoneAck) => {}
             _ => return,
         }
+
         self.migrations.running[thread] = None;
         self.start_migrations(ctx);
     }
@@ -250,6 +261,7 @@ impl Aerospike {
             });
             !was_sent && theirs.is_none_or(|theirs| record.compare(&theirs, config).is_gt())
         };
+
         let records: Records = self
             .storage
             .list_records(task.index)
@@ -266,6 +278,7 @@ impl Aerospike {
             Timer::Transfer(thread),
             SimDuration::from_ns(ns.min(1 << 60) as u64),
         );
+
         let message = MigrationMessage::Records(records);
         self.migrations.running[thread] = Some(Emigration {
             task,
@@ -285,6 +298,7 @@ impl Aerospike {
         else {
             return;
         };
+
         let Task { index, to, .. } = *task;
         if let Some(role) = self
             .roles
@@ -297,14 +311,17 @@ impl Aerospike {
                 is_master: false,
                 ..self.storage.versions()[index]
             };
+
             if !role.plan.replicas.contains(self.id) {
                 version.content = Content::Subset;
                 ctx.observe(Event::Subset {
                     partition: self.layout.partitions[index],
                 });
             }
+
             self.storage.set_version(index, version, ctx);
         }
+
         self.send_emigration(thread, ctx);
     }
 
@@ -316,12 +333,15 @@ impl Aerospike {
                 false => self.storage.merge(key, record, ctx),
             }
         }
+
         self.migrations.incoming.remove(&(index, from));
         let Some(role) = self.roles.get_own_mut(index) else {
             return;
         };
+
         role.sources = role.sources.without(from);
-        let (plan, mut version) = (role.plan, self.storage.versions()[index]);
+        let plan = role.plan;
+        let mut version = self.storage.versions()[index];
         if self.id != plan.final_master {
             role.master = plan.final_master;
         } else if from == plan.working_master {
@@ -335,6 +355,7 @@ impl Aerospike {
                 regime: role.regime,
             });
         }
+
         let is_full = role.sources.is_empty();
         if is_full {
             version = Version {
@@ -344,16 +365,18 @@ impl Aerospike {
                 ..version
             };
         }
+
         self.storage.set_version(index, version, ctx);
         ctx.report_moment(&moments::MIGRATED, Some(from));
+
         if is_full {
             self.observe_full_replica(index, ctx);
         }
+
         if is_full && self.id == plan.final_master {
-            plan.immigrants
-                .without(self.id)
-                .iter()
-                .for_each(|to| self.queue_migration(index, &plan, to));
+            for to in plan.immigrants.without(self.id).iter() {
+                self.queue_migration(index, &plan, to);
+            }
             self.count_filled_replica(index, self.id);
             self.start_migrations(ctx);
         }
@@ -367,6 +390,7 @@ impl Aerospike {
         else {
             return;
         };
+
         role.unfilled = role.unfilled.without(replica);
         if role.unfilled.is_empty() {
             self.migrations
@@ -381,10 +405,8 @@ impl Aerospike {
 
     pub(super) fn observe_full_replica(&self, index: usize, ctx: &mut Ctx) {
         if self.config.is_consistent() {
-            let (partition, regime) = (
-                self.layout.partitions[index],
-                self.storage.versions()[index].regime,
-            );
+            let partition = self.layout.partitions[index];
+            let regime = self.storage.versions()[index].regime;
             ctx.observe(Event::Full {
                 partition,
                 regime,

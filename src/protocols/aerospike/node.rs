@@ -75,8 +75,9 @@ impl Process for Aerospike {
         boot: Boot<DiskRecord>,
         ctx: &mut Ctx,
     ) -> Self {
-        let (id, incarnation, is_first) =
-            (ctx.id(), boot.incarnation, boot.kind == BootKind::First);
+        let id = ctx.id();
+        let incarnation = boot.incarnation;
+        let is_first = boot.kind == BootKind::First;
         let cluster = if is_first {
             Cluster::initial(layout.roster)
         } else {
@@ -105,6 +106,7 @@ impl Process for Aerospike {
             attempts: HashTable::new(),
             stuck_partitions: BTreeSet::new(),
         };
+
         if is_first {
             let plans = Rc::clone(&planner.initial);
             node.rebalance(
@@ -116,6 +118,7 @@ impl Process for Aerospike {
                 ctx,
             );
         }
+
         let phase = ctx.random().between(1, config.tick().as_ns());
         ctx.set_timer(Timer::Tick, SimDuration::from_ns(phase));
         node
@@ -144,11 +147,13 @@ impl Process for Aerospike {
                     .roles
                     .list_own()
                     .filter(|(_, role)| role.master == self.id);
+
                 let list_claims = || {
                     claims
                         .map(|(index, role)| (self.layout.partitions[index], role.regime))
                         .collect()
                 };
+
                 ctx.reply(
                     client,
                     id,
@@ -203,6 +208,7 @@ impl Process for Aerospike {
                     .with(*id)
                     .contains_all(all)
             };
+
             let quorum = Quorum {
                 role: "nodes of a cluster without a split",
                 members: Vec::new(),
@@ -210,6 +216,7 @@ impl Process for Aerospike {
             };
             return (!available.iter().all(hears_all)).then(|| vec![quorum]);
         }
+
         let needed = first.config.nodes as usize / 2 + 1;
         let can_serve = !available.iter().any(|(_, node)| node.is_revived)
             && first.can_serve_all_partitions(available);
@@ -228,6 +235,7 @@ impl Process for Aerospike {
             members,
             needed,
         }];
+
         if available.iter().any(|(_, node)| node.has_stopped_writes) {
             quorums.push(Quorum {
                 role: "nodes of a cluster without clock skew",
@@ -235,11 +243,13 @@ impl Process for Aerospike {
                 needed,
             });
         }
+
         Some(quorums)
     }
 
     fn waits_for(&self) -> Option<String> {
-        let (members, unavailable) = (self.cluster.members, self.roles.plans.unavailable.len());
+        let members = self.cluster.members;
+        let unavailable = self.roles.plans.unavailable.len();
         if self.clustering.cluster == Cluster::ORPHAN {
             Some("is an orphan".to_owned())
         } else if self.exchange.is_running() {
@@ -271,9 +281,10 @@ impl Aerospike {
         let members: NodeSet = nodes.iter().map(|(id, _)| *id).collect();
         (0..self.layout.partitions.len()).all(|index| {
             let mut census = Census::default();
-            nodes
-                .iter()
-                .for_each(|(id, node)| census.add(*id, &node.storage.versions()[index]));
+            for (id, node) in nodes.iter() {
+                census.add(*id, &node.storage.versions()[index]);
+            }
+
             let version = |id: NodeId| {
                 let (_, node) = nodes
                     .iter()
@@ -281,6 +292,7 @@ impl Aerospike {
                     .expect("a member has the data");
                 node.storage.versions()[index]
             };
+
             census
                 .apply_rules(&self.config, &self.layout, index, members, &version)
                 .is_some()
@@ -303,9 +315,11 @@ impl Aerospike {
             .copied()
             .filter(is_evading)
             .collect();
+
         if partitions.is_empty() || !self.has_dead_partitions() || self.exchange.is_running() {
             return;
         }
+
         self.is_revived = true;
         let trust = |id: &PartitionId| {
             let index = self.layout.index_of(*id);
@@ -317,6 +331,7 @@ impl Aerospike {
                 },
             )
         };
+
         let changes = partitions.iter().map(trust).collect();
         ctx.observe(Event::Revived { partitions });
         self.storage
@@ -340,7 +355,7 @@ impl Aerospike {
                 self.on_migration_message(from, partition, message, ctx);
             }
             Fabric::Transaction(key, message) => {
-                self.on_transaction_message(from, key, message, ctx)
+                self.on_transaction_message(from, key, message, ctx);
             }
             // An earlier incarnation may have executed a command of another cluster, so a rejection
             // would be unsafe.
@@ -369,6 +384,7 @@ impl Aerospike {
             }
             *latest = request.attempt;
         }
+
         self.on_command(request, ctx);
     }
 
@@ -379,6 +395,7 @@ impl Aerospike {
             config.has_bug(Bug::CountsSkewOfOrphans) && self.cluster == Cluster::ORPHAN;
         self.heartbeats.apply_pulses(self.tick, !ignores_clocks);
         self.tick += 1;
+
         if self.tick % 2 == 1 {
             self.heartbeats.send_pulses(
                 &config,
@@ -387,20 +404,24 @@ impl Aerospike {
                 ctx,
             );
         }
+
         self.clustering.on_tick(&mut self.heartbeats, ctx);
         self.follow_cluster_change(ctx);
+
         if !self.exchange.is_running() {
             self.resend_transactions(ctx);
             self.resend_migrations(ctx);
         } else if self.tick.is_multiple_of(RESEND_TICKS) {
             self.exchange.send_pending_messages(ctx);
         }
+
         if self
             .tick
             .is_multiple_of(config.count_ticks(config.flush_interval))
         {
             self.storage.flush(ctx);
         }
+
         if config.is_consistent()
             && self
                 .tick

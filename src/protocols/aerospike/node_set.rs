@@ -74,6 +74,7 @@ impl FromIterator<NodeId> for NodeSet {
 
 impl BitOr for NodeSet {
     type Output = Self;
+
     fn bitor(self, other: Self) -> Self {
         NodeSet(self.0 | other.0)
     }
@@ -81,6 +82,7 @@ impl BitOr for NodeSet {
 
 impl BitAnd for NodeSet {
     type Output = Self;
+
     fn bitand(self, other: Self) -> Self {
         NodeSet(self.0 & other.0)
     }
@@ -88,6 +90,7 @@ impl BitAnd for NodeSet {
 
 impl Sub for NodeSet {
     type Output = Self;
+
     fn sub(self, other: Self) -> Self {
         NodeSet(self.0 & !other.0)
     }

@@ -71,9 +71,11 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
     let Some(nodes) = around.nodes else {
         return Vec::new();
     };
+
     let config = Config::from_settings(settings, nodes, &[]);
     let mut problems = config.problems();
     problems.extend(config.list_unused_settings());
+
     if config.racks_from_topology
         && around
             .network
@@ -82,6 +84,7 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
         let message = "the scenario has no `[topology]`: add one, or set `racks`";
         problems.push(KeyProblem::new("racks_from_topology", message));
     }
+
     let late = [
         ("restore_at", config.restore_at),
         ("backup_at", config.backup_at),
@@ -93,12 +96,14 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
             around.duration.filter(|duration| at >= Some(*duration))?,
         ))
     });
+
     if let Some((key, duration)) = late {
         problems.push(KeyProblem::new(
             key,
             format!("the run ends at {duration}: set an earlier time"),
         ));
     }
+
     let client_timeout = around.client_timeout.unwrap_or_default();
     problems.extend(around.check_recovery_time(estimate_recovery_time(&config, client_timeout)));
     problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
@@ -147,6 +152,7 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         "a partition has one replica: raise `replication_factor`",
         of_replicas,
     );
+
     let of_migrations = [
         "migrate_threads",
         "migrate_max_incoming",
@@ -192,6 +198,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         |settings: &Settings| Config::from_settings(settings, scenario.nodes, &scenario.bugs);
     let config = read_config(&scenario.protocol_settings);
     assert_eq!(config.problems(), [], "a validated scenario");
+
     let keys = (!config.all_partitions).then_some(scenario.clients.keys);
     let racks = match config.racks_from_topology {
         true => Racks::from_topology(config.nodes, scenario.network.topology.as_deref()),
@@ -203,9 +210,11 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         racks,
         keys,
     ));
-    let (planner, rollbacks) = (Rc::new(Planner::new(&layout)), Rollbacks::default());
+    let planner = Rc::new(Planner::new(&layout));
+    let rollbacks = Rollbacks::default();
     let backup = Rc::default();
     let lineages = Lineages::default();
+
     let configure = |config| {
         (
             config,
@@ -214,6 +223,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
             lineages.clone(),
         )
     };
+
     let recovery = scenario.find_longest_time(|settings| {
         estimate_recovery_time(&read_config(settings), scenario.clients.timeout)
             + scenario.estimate_slow_round_trip() * 8
@@ -244,16 +254,19 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .with_surviving_writes(list_surviving_writes)
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher);
+
     exclude_rollbacks(scenario, rollbacks.count_recorded(), &mut outcome);
     outcome.protocol_counters.push((
         "writes_discarded",
         outcome.losses.map_or(0, |losses| losses.lost),
     ));
+
     if config.backup_at.is_some() {
         outcome
             .protocol_counters
             .extend(backup.take().list_counters());
     }
+
     outcome
 }
 
@@ -264,6 +277,7 @@ fn exclude_rollbacks(scenario: &Scenario, rollbacks: u64, outcome: &mut Outcome)
     if rollbacks == 0 || scenario.measures.is_empty() || !is_complete {
         return;
     }
+
     let history = remove_rollbacks(&outcome.history, scenario.clients.clients.into());
     let case = CheckInput::new(&history, &Register::new(ModelName::CasRegister, Value::Nil));
     let case = case.expect("the history stays well-formed without the rollbacks");

@@ -29,16 +29,15 @@ impl Record {
 
     /// `Greater` means that this version wins a conflict with `other`.
     pub(super) fn compare(&self, other: &Record, config: &Config) -> Ordering {
-        let (by_generation, by_time) = (
-            self.generation.cmp(&other.generation),
-            self.updated.cmp(&other.updated),
-        );
+        let by_generation = self.generation.cmp(&other.generation);
+        let by_time = self.updated.cmp(&other.updated);
         if !config.is_consistent() {
             return match config.conflict_resolution {
                 ConflictResolution::Generation => by_generation.then(by_time),
                 ConflictResolution::LastUpdateTime => by_time.then(by_generation),
             };
         }
+
         let distance = self
             .updated
             .max(other.updated)
@@ -46,6 +45,7 @@ impl Record {
         if config.has_bug(Bug::LongPauseBeatsRegime) && distance > MAX_SAFE_PAUSE {
             return by_time;
         }
+
         self.regime.cmp(&other.regime).then(by_generation)
     }
 }

@@ -34,16 +34,18 @@ impl Plans {
             .filter(|(plan, _)| plan.is_none());
         let unavailable = unavailable.map(|(_, partition)| *partition).collect();
         let mut by_node = vec![Vec::new(); layout.roster.len() as usize];
+
         for (index, plan) in all
             .iter()
             .enumerate()
             .filter_map(|(index, plan)| Some((index, plan.as_ref()?)))
         {
             let nodes = (plan.replicas | plan.duplicates).with(plan.working_master);
-            nodes
-                .iter()
-                .for_each(|node| by_node[node.index()].push(index));
+            for node in nodes.iter() {
+                by_node[node.index()].push(index);
+            }
         }
+
         Plans {
             all,
             unavailable,
@@ -70,6 +72,7 @@ impl Planner {
                 layout.roster_master(index),
             ))
         };
+
         Planner {
             initial: Rc::new(Plans::new(layout, plan)),
             latest: RefCell::new(None),
@@ -92,6 +95,7 @@ impl Planner {
         {
             return Rc::clone(plans);
         }
+
         let members = layout.roster.filter(|node| reports[node.index()].is_some());
         let versions = |node: NodeId| {
             &reports[node.index()]
@@ -99,18 +103,20 @@ impl Planner {
                 .expect("a member has reported")
                 .versions
         };
+
         let mut censuses = vec![Census::default(); layout.partitions.len()];
         for node in members.iter() {
-            versions(node)
-                .iter()
-                .zip(&mut censuses)
-                .for_each(|(version, census)| census.add(node, version));
+            for (version, census) in versions(node).iter().zip(&mut censuses) {
+                census.add(node, version);
+            }
         }
+
         let plan = |index: usize| {
             Plan::new(config, layout, index, members, censuses[index], &|node| {
                 versions(node).get(index)
             })
         };
+
         Rc::clone(
             &latest
                 .insert((digest.value(), Rc::new(Plans::new(layout, plan))))
@@ -180,6 +186,7 @@ impl Role {
         } else {
             plan.final_master
         };
+
         Role {
             master,
             sources: plan.list_sources(id),
@@ -231,13 +238,16 @@ mod tests {
                     ..Version::default()
                 },
             );
+
             let report = Broadcast::new(Report {
                 previous: ClusterKey(1),
                 regime: 2,
                 versions: versions.encode(),
             });
+
             planner.plan(&config, &layout, &vec![Some(report); 3])
         };
+
         let [first, second, dead] = [false, false, true].map(plan);
         assert!(Rc::ptr_eq(&first, &second));
         assert_eq!([first.unavailable.len(), dead.unavailable.len()], [0, 1]);

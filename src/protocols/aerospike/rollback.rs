@@ -40,10 +40,8 @@ impl Rollbacks {
             queue.recorded += 1;
             let process = (FIRST_PROCESS + queue.recorded as u64) * clients + u64::from(ctx.id().0);
             for kind in [Kind::Invoke, Kind::Info] {
-                let (key, value) = (
-                    Some(Value::Int(key.into())),
-                    value.map_or(Value::Nil, Value::Int),
-                );
+                let key = Some(Value::Int(key.into()));
+                let value = value.map_or(Value::Nil, Value::Int);
                 ctx.record(Event {
                     process,
                     kind,

@@ -45,7 +45,8 @@ impl Storage {
         mut boot: Boot<DiskRecord>,
         ctx: &mut Ctx,
     ) -> Self {
-        let (versions, records) = (Versions::new(layout.partitions.len()), BTreeMap::new());
+        let versions = Versions::new(layout.partitions.len());
+        let records = BTreeMap::new();
         let mut storage = Storage {
             config,
             layout,
@@ -55,17 +56,19 @@ impl Storage {
             unflushed: BTreeSet::new(),
             appends_until_compaction: 0,
         };
+
         // A torn record was never acknowledged.
-        boot.take(JournalId::default())
-            .into_iter()
-            .flatten()
-            .for_each(|record| storage.replay(record));
+        for record in boot.take(JournalId::default()).into_iter().flatten() {
+            storage.replay(record);
+        }
+
         let is_empty = storage.regime == 0;
         let may_have_lost_data = match is_empty {
             true => boot.kind != BootKind::First && !config.has_bug(Bug::TrustsEmptyDisk),
             false => !config.commit_to_device && !config.has_bug(Bug::TrustsUnflushedNode),
         };
         let evades = config.is_consistent() && may_have_lost_data;
+
         if may_have_lost_data {
             ctx.observe(Event::Untrusted);
         } else if !config.is_consistent() && !is_empty {
@@ -79,6 +82,7 @@ impl Storage {
                 partitions: with_data.map(|(partition, _)| *partition).collect(),
             });
         }
+
         storage.versions.change_all(|version| {
             version.is_master = false;
             version.is_evading |= evades;
@@ -87,6 +91,7 @@ impl Storage {
             }
         });
         storage.compact(ctx);
+
         storage
     }
 
@@ -105,10 +110,9 @@ impl Storage {
             DiskRecord::Version { index, version } => self.apply_version(index, version),
             DiskRecord::AllVersions { regime, versions } => {
                 self.regime = regime;
-                versions
-                    .iter()
-                    .enumerate()
-                    .for_each(|(index, version)| self.apply_version(index, *version));
+                for (index, version) in versions.iter().enumerate() {
+                    self.apply_version(index, *version);
+                }
             }
         }
     }
@@ -116,8 +120,9 @@ impl Storage {
     fn apply_version(&mut self, index: usize, version: Version) {
         if self.drops_records(index, version) {
             let keys: Vec<u32> = self.list_records(index).map(|(key, _)| key).collect();
-            keys.into_iter()
-                .for_each(|key| _ = self.records.remove(&(index, key)));
+            for key in keys {
+                _ = self.records.remove(&(index, key));
+            }
         }
         self.versions.set(index, version);
     }
@@ -179,6 +184,7 @@ impl Storage {
             self.observe_drop(index, version, ctx);
             self.apply_version(index, version);
         }
+
         self.append(
             DiskRecord::AllVersions {
                 regime,
@@ -224,6 +230,7 @@ impl Storage {
         if record.is_tombstone() && self.config.has_bug(Bug::DeletesWithoutTombstone) {
             return;
         }
+
         if self.config.commit_to_device {
             self.append(DiskRecord::Record { key, record }, ctx);
         } else {

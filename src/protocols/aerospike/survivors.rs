@@ -41,6 +41,7 @@ pub(super) fn list_surviving_writes(state: &FinalState<Aerospike>) -> Vec<Lineag
     let Some(first) = state.nodes().next() else {
         return Vec::new();
     };
+
     let counts_disks = first.config.is_consistent() || state.running.is_empty();
     let nodes: Vec<&Aerospike> = if counts_disks {
         state.nodes().collect()
@@ -58,6 +59,7 @@ pub(super) fn list_surviving_writes(state: &FinalState<Aerospike>) -> Vec<Lineag
         };
         Some(first.lineages.find(identify_version(key, winner)))
     };
+
     state.keys.iter().filter_map(find_survivor).collect()
 }
 

@@ -50,7 +50,8 @@ enum Phase {
 
 impl Aerospike {
     pub(super) fn on_command(&mut self, request: ClientCommand, ctx: &mut Ctx) {
-        let (partition, command) = (request.command.partition(), request.command);
+        let partition = request.command.partition();
+        let command = request.command;
         let index = self.layout.index_of(partition);
         let role = match self.roles.get(index) {
             _ if self.exchange.is_running() => {
@@ -69,9 +70,11 @@ impl Aerospike {
                 return ctx.send(role.master, Fabric::Proxy(self.cluster.key, request).into());
             }
         };
+
         let Some(key) = command.key() else {
             return self.scan(request, index, &role, ctx);
         };
+
         let is_local = !self.config.is_consistent() && self.config.read_mode_ap == ReadModeAp::One;
         if is_local && !command.is_write() {
             let record = self.storage.get(key);
@@ -84,9 +87,10 @@ impl Aerospike {
                 ctx,
             );
         }
+
         match self.transactions.get_mut(&key) {
             Some(running) if running.queue.len() >= MAX_QUEUED => {
-                reject(request, Rejection::KeyBusy, ctx)
+                reject(request, Rejection::KeyBusy, ctx);
             }
             Some(running) => running.queue.push_back(request),
             None => self.advance(key, request, false, self.tick, ctx),
@@ -97,6 +101,7 @@ impl Aerospike {
         if !role.list_duplicates(self.id).is_empty() {
             return reject(request, Rejection::ClusterChange, ctx);
         }
+
         let records: Vec<_> = self
             .storage
             .list_records(index)
@@ -124,6 +129,7 @@ impl Aerospike {
         else {
             return reject(request, Rejection::ClusterChange, ctx);
         };
+
         let phase = match self.choose_phase(key, request.command, &role, is_resolved, ctx) {
             Ok(phase) => phase,
             Err(reason) => return reject(request, reason, ctx),
@@ -136,8 +142,11 @@ impl Aerospike {
             Phase::Replicating(_) if self.config.has_bug(Bug::SkipsReplication) => NodeSet::EMPTY,
             _ => role.plan.replicas.without(self.id),
         };
+
         self.rounds += 1;
-        let (round, sent_at_tick, queue) = (self.rounds, self.tick, VecDeque::new());
+        let round = self.rounds;
+        let sent_at_tick = self.tick;
+        let queue = VecDeque::new();
         let transaction = Transaction {
             request,
             started_at_tick,
@@ -147,6 +156,7 @@ impl Aerospike {
             waiting_for,
             queue,
         };
+
         transaction.send(self.cluster.key, key, ctx);
         let is_asynchronous =
             self.config.commit_level == CommitLevel::Master && !self.config.is_consistent();
@@ -172,12 +182,14 @@ impl Aerospike {
         is_resolved: bool,
         ctx: &mut Ctx,
     ) -> Result<Phase, Rejection> {
-        let (stored, is_consistent) = (self.storage.get(key), self.config.is_consistent());
+        let stored = self.storage.get(key);
+        let is_consistent = self.config.is_consistent();
         let is_current = is_consistent && stored.is_some_and(|record| record.regime == role.regime);
         if !is_resolved && !is_current && !role.list_duplicates(self.id).is_empty() {
             ctx.observe(Event::ResolvesDuplicates { key });
             return Ok(Phase::ResolvingDuplicates);
         }
+
         let unreplicated = stored.filter(|record| is_consistent && !record.is_replicated);
         if self.has_stopped_writes && (command.is_write() || unreplicated.is_some()) {
             if unreplicated.is_some() && self.config.has_bug(Bug::StaysReReplicating) {
@@ -185,6 +197,7 @@ impl Aerospike {
             }
             return Err(Rejection::ClockSkew);
         }
+
         if let Some(record) = unreplicated {
             // The current regime makes this version win against unreplicated versions on missing
             // nodes.
@@ -195,15 +208,18 @@ impl Aerospike {
             self.storage.put(key, record, ctx);
             return Ok(Phase::ReReplicating(record));
         }
+
         ctx.observe(Event::Read {
             key,
             record: stored,
         });
+
         let value = match self.evaluate(command, stored) {
             Ok(value) => value,
             Err(answer) => return Ok(Phase::CheckingRegime(role.regime, answer)),
         };
         let generation = stored.map_or(1, |record| record.generation + 1);
+
         // The update time of a record never decreases, even if the clock of the master does.
         let updated = stored.map_or(ctx.now(), |record| {
             ctx.now().max(record.updated + SimDuration::from_ns(1))
@@ -215,11 +231,13 @@ impl Aerospike {
             updated,
             is_replicated: false,
         };
+
         ctx.observe(Event::Written {
             key,
             record,
             parent: stored,
         });
+
         let parent = match command {
             // A restore brings back the writes up to the backup, and discards the writes that it
             // overwrites.
@@ -228,11 +246,13 @@ impl Aerospike {
             } => Some((key, find_backed_up_value(value), generation)),
             _ => stored.map(|stored| identify_version(key, stored)),
         };
+
         self.lineages.add_version(key, record, parent);
         if matches!(command, Command::Restore { .. }) {
             let was_deleted = stored.is_some_and(|record| record.is_tombstone());
             ctx.observe(Event::RestoredRecord { key, was_deleted });
         }
+
         self.storage.put(key, record, ctx);
         Ok(Phase::Replicating(record))
     }
@@ -256,6 +276,7 @@ impl Aerospike {
                     RestorePolicy::NoGeneration => true,
                     RestorePolicy::Unique => false,
                 };
+
                 (overwrites || stored.is_none_or(|record| record.is_tombstone()))
                     .then_some(value)
                     .ok_or(Answer::CasFailed)
@@ -271,6 +292,7 @@ impl Aerospike {
             queue,
             ..
         } = transaction;
+
         match phase {
             Phase::ResolvingDuplicates => self.advance(key, request, true, started_at_tick, ctx),
             Phase::ReReplicating(record) => {
@@ -283,9 +305,10 @@ impl Aerospike {
             }
             Phase::CheckingRegime(_, answer) => respond(request, Response::Done(answer), ctx),
         }
-        queue
-            .into_iter()
-            .for_each(|request| self.on_command(request, ctx));
+
+        for request in queue {
+            self.on_command(request, ctx);
+        }
     }
 
     fn commit(&mut self, key: u32, record: Record, ctx: &mut Ctx) {
@@ -293,9 +316,11 @@ impl Aerospike {
             self.storage.mark_replicated(key, record);
             return ctx.observe(Event::committed(key, record));
         }
+
         let Some(role) = self.roles.get(self.layout.index_of_key(key)) else {
             return;
         };
+
         let holders = match self.config.commit_level {
             CommitLevel::All => role.plan.replicas,
             // A migration that has already started does not contain the write.
@@ -306,6 +331,7 @@ impl Aerospike {
             }
             CommitLevel::Master => NodeSet::of(self.id),
         };
+
         ctx.observe(Event::Acknowledged {
             key,
             record,
@@ -328,6 +354,7 @@ impl Aerospike {
         let Some(role) = role.filter(|_| is_current || is_old_write) else {
             return;
         };
+
         let step = match step {
             Step::DuplicateRequest => Step::DuplicateResponse(self.storage.get(key)),
             Step::ReplicaWrite(Record { regime, .. }) | Step::RegimeCheck(regime)
@@ -338,6 +365,7 @@ impl Aerospike {
             Step::RegimeCheck(_) => Step::ReplicaAck,
             Step::ReplicaWrite(record) => {
                 role.regime = role.regime.max(record.regime);
+
                 // With two replicas, the master is the only other replica.
                 let is_replicated =
                     self.config.is_consistent() && role.plan.replicas.with(from).len() == 2;
@@ -349,6 +377,7 @@ impl Aerospike {
                     },
                     ctx,
                 );
+
                 if is_replicated {
                     ctx.observe(Event::committed(key, record));
                 }
@@ -356,6 +385,7 @@ impl Aerospike {
             }
             _ => return self.on_transaction_response(from, message, ctx),
         };
+
         ctx.send(
             from,
             Fabric::Transaction(cluster, TransactionMessage { key, round, step }).into(),
@@ -375,6 +405,7 @@ impl Aerospike {
         else {
             return;
         };
+
         running.waiting_for = running.waiting_for.without(from);
         let is_complete = running.waiting_for.is_empty();
         match step {
@@ -387,16 +418,15 @@ impl Aerospike {
             }
             _ => {}
         }
+
         if is_complete && let Some(transaction) = self.transactions.remove(&key) {
             self.finish_phase(key, transaction, ctx);
         }
     }
 
     pub(super) fn resend_transactions(&mut self, ctx: &mut Ctx) {
-        let (timeout, mut expired) = (
-            self.config.count_ticks(self.config.transaction_timeout),
-            Vec::new(),
-        );
+        let timeout = self.config.count_ticks(self.config.transaction_timeout);
+        let mut expired = Vec::new();
         for (&key, running) in &mut self.transactions {
             if self.tick - running.started_at_tick > timeout {
                 expired.push(key);
@@ -405,9 +435,10 @@ impl Aerospike {
                 running.send(self.cluster.key, key, ctx);
             }
         }
-        expired
-            .into_iter()
-            .for_each(|key| self.abort(key, Rejection::Timeout, ctx));
+
+        for key in expired {
+            self.abort(key, Rejection::Timeout, ctx);
+        }
     }
 
     pub(super) fn abort_all_transactions(&mut self, ctx: &mut Ctx) {
@@ -426,15 +457,17 @@ impl Aerospike {
         else {
             return;
         };
+
         match phase {
             Phase::Replicating(_) if !self.config.has_bug(Bug::FailsWriteInDoubt) => {
                 respond(request, Response::InDoubt, ctx);
             }
             _ => reject(request, reason, ctx),
         }
-        queue
-            .into_iter()
-            .for_each(|request| reject(request, reason, ctx));
+
+        for request in queue {
+            reject(request, reason, ctx);
+        }
     }
 }
 
@@ -445,6 +478,7 @@ impl Transaction {
             Phase::ReReplicating(record) | Phase::Replicating(record) => Step::ReplicaWrite(record),
             Phase::CheckingRegime(regime, _) => Step::RegimeCheck(regime),
         };
+
         for node in self.waiting_for.iter() {
             ctx.send(
                 node,

@@ -48,7 +48,8 @@ impl Versions {
     }
 
     pub(super) fn encode(&self) -> VersionRuns {
-        let (mut runs, mut end): (Vec<(usize, Version)>, usize) = (Vec::new(), 0);
+        let mut runs: Vec<(usize, Version)> = Vec::new();
+        let mut end: usize = 0;
         for shared in self.positions.chunk_by(u16::eq) {
             let version = self[end];
             end += shared.len();
@@ -57,12 +58,14 @@ impl Versions {
                 _ => runs.push((end, version)),
             }
         }
+
         VersionRuns(runs.into())
     }
 }
 
 impl Index<usize> for Versions {
     type Output = Version;
+
     fn index(&self, index: usize) -> &Version {
         &self.values[usize::from(self.positions[index])]
     }
@@ -98,19 +101,23 @@ mod tests {
     #[test]
     fn versions_and_their_runs_match_a_plain_list() {
         for seed in 0..50 {
-            let (mut versions, mut plain) = (Versions::new(12), [Version::default(); 12]);
+            let mut versions = Versions::new(12);
+            let mut plain = [Version::default(); 12];
             for word in (0..30).map(|step| mix_bits(seed * 30 + step)) {
-                let (index, number) = ((word % 14) as usize, (word >> 63) as u32);
+                let index = (word % 14) as usize;
+                let number = (word >> 63) as u32;
+
                 // An index beyond the list stands for a change of all versions.
                 if let Some(old) = plain.get_mut(index) {
                     old.regime = number;
                     versions.set(index, *old);
                 } else {
-                    plain
-                        .iter_mut()
-                        .for_each(|version| version.promised = number);
+                    for version in plain.iter_mut() {
+                        version.promised = number;
+                    }
                     versions.change_all(|version| version.promised = number);
                 }
+
                 let runs = versions.encode();
                 assert!(
                     versions.iter().eq(&plain) && runs.iter().eq(&plain),

@@ -103,6 +103,7 @@ impl Admin {
     pub(super) fn parse(text: &str) -> Option<Admin> {
         let mut words = text.split_whitespace();
         let name = words.next()?;
+
         // The validation rejects numbers that are too large.
         let numbers: Vec<u32> = words.map(|word| word.parse().unwrap_or(u32::MAX)).collect();
         let number = |position: usize| numbers.get(position).copied();
@@ -147,6 +148,7 @@ impl Admin {
                 first + config.dbservers - 1,
             )
         };
+
         match self {
             Admin::MoveShard { .. } | Admin::CleanOut(_) | Admin::ScaleDbServers(_)
                 if config.secondaries > 0 =>

@@ -48,6 +48,7 @@ impl AgencyCache {
             }
             return false;
         }
+
         let is_newer = self
             .state
             .as_ref()

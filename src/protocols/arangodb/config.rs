@@ -263,6 +263,7 @@ impl Config {
             shards,
             ..*own
         };
+
         Config {
             active_dbservers,
             active_coordinators,
@@ -288,6 +289,7 @@ impl Config {
             },
             self.active_dbservers,
         );
+
         let factor = ("replication_factor", self.replication_factor);
         let ok_threshold = ("ok_threshold", self.ok_threshold);
         let election = ("election_timeout_min", self.election_timeout_min);
@@ -354,6 +356,7 @@ impl Config {
             )
             .filter(|_| is_async),
         ];
+
         problems.into_iter().flatten().collect()
     }
 
@@ -373,6 +376,7 @@ impl Config {
             "no secondary on another host is left for the primary {node}: move a secondary to \
              another rack of `[topology]`"
         );
+
         Some(KeyProblem::new("secondaries", message))
     }
 }

@@ -36,7 +36,8 @@ struct PendingRequest {
 
 impl Coordinator {
     pub(super) fn new(cache: AgencyCache, cluster: &ClusterConfig) -> Self {
-        let (hosts, client_timeout) = (cluster.hosts.clone(), cluster.client_timeout);
+        let hosts = cluster.hosts.clone();
+        let client_timeout = cluster.client_timeout;
         Coordinator {
             cache,
             hosts,
@@ -79,6 +80,7 @@ impl Coordinator {
         {
             return;
         }
+
         self.pending.insert(
             origin,
             PendingRequest {
@@ -100,10 +102,12 @@ impl Coordinator {
         else {
             return;
         };
+
         if *waited >= self.client_timeout {
             self.pending.remove(&origin);
             return;
         }
+
         if let Some(current) = self
             .cache
             .state()
@@ -118,6 +122,7 @@ impl Coordinator {
                 },
             );
         }
+
         let pause = (*waited).clamp(self.cache.config.resend_interval(), MAX_PAUSE);
         *waited = *waited + pause;
         ctx.set_timer(Timer::Retry(origin), pause);
@@ -129,6 +134,7 @@ impl Coordinator {
                 if let Some(state) = state {
                     self.update_cache(&state, ctx);
                 }
+
                 if let Some(step) = self
                     .cache
                     .state()
@@ -143,7 +149,7 @@ impl Coordinator {
                 ..
             } => {}
             Message::ShardResponse { origin, id, result } => {
-                self.finish_request(origin, id, result, ctx)
+                self.finish_request(origin, id, result, ctx);
             }
             Message::Forward { shard, request } if self.is_serving() => {
                 self.start_request(shard, request, ctx);
@@ -162,6 +168,7 @@ impl Coordinator {
         let Some(before) = before.filter(|_| has_changed) else {
             return;
         };
+
         for PendingRequest { shard, request, .. } in self.pending.values() {
             let current = state.currents[*shard];
             if current.epoch != before.currents[*shard].epoch {
@@ -190,15 +197,17 @@ impl Coordinator {
         {
             return;
         }
+
         self.pending.remove(&origin);
         ctx.cancel_timer(Timer::Retry(origin));
+
         match (origin, result) {
             (Origin::Client { client, .. }, ShardResult::Done(answer)) => {
                 ctx.reply(ClientId(client), id, Response::Done(answer));
             }
             (Origin::Client { .. }, _) => unreachable!("only the tool requests dumps"),
             (Origin::Tool { node }, result) => {
-                ctx.send(NodeId(node), Message::ToolResponse { id, result })
+                ctx.send(NodeId(node), Message::ToolResponse { id, result });
             }
         }
     }
@@ -215,6 +224,7 @@ impl Coordinator {
                 }),
             )
         };
+
         let shards = 0..config.shards as ShardId;
         match state.target.bootstrap {
             Bootstrap::Waiting => {
@@ -222,12 +232,14 @@ impl Coordinator {
                     .servers_of(Role::DbServer)
                     .filter(|server| state.mode(server) == Mode::Active);
                 servers.iter().find(|server| state.is_good(*server))?;
+
                 let settings =
                     PlacementSettings::new(PlacementMethod::Ranges, config.shards.into());
                 let placement = Placement::new(
                     settings,
                     servers.iter().map(|id| self.hosts.locate(id)).collect(),
                 );
+
                 Some(
                     shards.fold(enter(Bootstrap::Building), |transaction, shard| {
                         let replicas = placement

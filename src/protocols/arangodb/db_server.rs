@@ -44,10 +44,8 @@ struct Replica {
 impl DbServer {
     pub(super) fn start(cache: AgencyCache, storage: Storage, release: u32, ctx: &mut Ctx) -> Self {
         ctx.set_timer(Timer::Resend, cache.config.resend_interval());
-        let (replicas, last_number) = (
-            vec![Replica::default(); cache.config.shards as usize],
-            cache.reboot_id,
-        );
+        let replicas = vec![Replica::default(); cache.config.shards as usize];
+        let last_number = cache.reboot_id;
         DbServer {
             cache,
             storage,
@@ -134,6 +132,7 @@ impl DbServer {
                 let Some(leadership) = &mut self.replicas[shard].leadership else {
                     return;
                 };
+
                 leadership.on_sync_request(
                     from,
                     (epoch, following_term),
@@ -180,13 +179,12 @@ impl DbServer {
                 ctx.observe(Event::LearnedTerm { shard, term });
             }
         };
+
         match message {
             Message::AgencyUpdate { state: Some(state) } => {
-                state
-                    .plans
-                    .iter()
-                    .enumerate()
-                    .for_each(|(shard, plan)| learn(shard, plan.term));
+                for (shard, plan) in state.plans.iter().enumerate() {
+                    learn(shard, plan.term);
+                }
             }
             Message::NotFollowing { shard, term, .. } => learn(*shard, *term),
             _ => {}
@@ -206,7 +204,8 @@ impl DbServer {
         request: &ShardRequest,
         ctx: &mut Ctx,
     ) -> Option<ShardResult> {
-        let (config, replica) = (&self.cache.config, &mut self.replicas[shard]);
+        let config = &self.cache.config;
+        let replica = &mut self.replicas[shard];
         let read = if let Action::Document(Operation::Read { key }) = request.action {
             Some(key)
         } else {
@@ -214,9 +213,11 @@ impl DbServer {
         };
         let is_isolated =
             config.secondaries > 0 && ctx.now().since(self.agency_contact) > config.isolation_limit;
+
         if is_isolated && request.action.is_write() && !config.has_bug(Bug::IsolatedPrimaryWrites) {
             return Some(ShardResult::ReadOnly);
         }
+
         match (&mut replica.leadership, read.zip(self.storage.get(shard))) {
             (Some(leadership), _) => leadership.on_request(from, request, &mut self.storage, ctx),
             (None, Some((key, data)))
@@ -246,11 +247,13 @@ impl DbServer {
                         .find_established(shard)
                         .is_some_and(|current| current.in_sync.contains(self.cache.id))
             });
+
         ctx.observe(Event::Refused {
             shard,
             following_term,
             is_listed,
         });
+
         let term = state.map_or(0, |state| state.plans[shard].term);
         ctx.send(
             from.node(),
@@ -269,23 +272,30 @@ impl DbServer {
                 clock: self.agency_contact,
             });
         }
+
         let Some(state) = state.filter(|state| self.cache.update(state.clone(), ctx)) else {
             return;
         };
+
         let primary = if let Mode::SecondaryOf(primary) = state.mode(self.cache.id) {
             Some(primary)
         } else {
             None
         };
+
         if primary != self.applier.map(|applier| applier.primary) {
             self.applier = primary.map(Applier::new);
             self.poll_primary(ctx);
         }
-        (0..self.replicas.len()).for_each(|shard| self.apply_plan(&state, shard, ctx));
+
+        for shard in 0..self.replicas.len() {
+            self.apply_plan(&state, shard, ctx);
+        }
     }
 
     fn apply_plan(&mut self, state: &AgencyState, shard: ShardId, ctx: &mut Ctx) {
-        let (id, plan) = (self.cache.id, state.plans[shard]);
+        let id = self.cache.id;
+        let plan = state.plans[shard];
         match &mut self.replicas[shard].leadership {
             Some(leadership) if leadership.term() == plan.term => {
                 return leadership.on_agency_update(state, ctx);
@@ -293,6 +303,7 @@ impl DbServer {
             Some(_) => self.step_down(shard),
             None => {}
         }
+
         let following = self.replicas[shard].following;
         if plan.is_led_by(id) {
             let is_copying = following.is_some_and(|following| !following.has_copy());
@@ -326,6 +337,7 @@ impl DbServer {
         if state.plans[shard].term <= self.replicas[shard].deposed_term {
             return;
         }
+
         if self.storage.get(shard).is_none() {
             let others = state.currents[shard].candidates.without(self.cache.id);
             if !others.is_empty() && !self.cache.config.has_bug(Bug::EmptyLeaderWipesFollowers) {
@@ -333,6 +345,7 @@ impl DbServer {
             }
             self.storage.replace(&[(shard, Some(Arc::default()))], ctx);
         }
+
         self.replicas[shard].leadership = Some(Box::new(Leadership::new(
             &self.cache,
             state,
@@ -365,11 +378,10 @@ impl DbServer {
         if state.has_failed(self.cache.id) {
             return;
         }
+
         self.last_number += 1;
-        let (current, following) = (
-            (shard, &state.currents[shard]),
-            &mut self.replicas[shard].following,
-        );
+        let current = (shard, &state.currents[shard]);
+        let following = &mut self.replicas[shard].following;
         *following = Some(Following::start(
             &self.cache.config,
             current,
@@ -385,12 +397,14 @@ impl DbServer {
         let Some(state) = self.cache.state().cloned() else {
             return;
         };
+
         for shard in 0..self.replicas.len() {
             let Replica {
                 leadership,
                 following,
                 ..
             } = &mut self.replicas[shard];
+
             if let Some(leadership) = leadership {
                 leadership.on_resend_timer(ctx);
             } else if let Some((following, current)) =
@@ -417,6 +431,7 @@ impl DbServer {
         let Some(state) = self.cache.state() else {
             return 0;
         };
+
         let is_lost = |shard: &ShardId| {
             state.currents[*shard].candidates.contains(self.cache.id)
                 && self.storage.get(*shard).is_none()

@@ -71,6 +71,7 @@ impl DumpTool {
         } else {
             Action::Dump
         };
+
         Some((
             shard,
             ShardRequest {
@@ -95,6 +96,7 @@ impl DumpTool {
             }
             _ => {}
         }
+
         let (phase, next) = match (phase, shard + 1) {
             (Phase::Dumping, next) if next == self.shards => {
                 self.dump = std::mem::take(&mut self.copied);
@@ -102,13 +104,15 @@ impl DumpTool {
             }
             other => other,
         };
+
         match phase {
             Phase::Verifying if next == self.shards - 1 => {
-                ctx.observe(Event::Counted("dumps_consistent", 1))
+                ctx.observe(Event::Counted("dumps_consistent", 1));
             }
             Phase::Restoring if next == self.shards => ctx.observe(Event::Counted("restores", 1)),
             _ => self.enter(phase, next),
         }
+
         self.progress.is_none()
     }
 

@@ -59,6 +59,7 @@ impl Following {
                 hashes,
             },
         );
+
         let has_new_leader = |previous: &Following| previous.has_copy() && previous.epoch != epoch;
         let kept = previous
             .filter(has_new_leader)
@@ -67,6 +68,7 @@ impl Following {
         let attempts = previous
             .filter(|previous| previous.epoch == epoch)
             .map_or(0, |previous| previous.attempts + 1);
+
         Following {
             shard,
             leader,
@@ -100,12 +102,14 @@ impl Following {
         if self.has_copy() {
             return;
         }
+
         let data = storage
             .get(shard)
             .unwrap_or(&ShardData::default())
             .merge_differences(buckets, differences);
         storage.replace(&[(shard, Some(Arc::new(data)))], ctx);
-        (self.tick, self.waited) = (Some(tick), SimDuration::ZERO);
+        self.tick = Some(tick);
+        self.waited = SimDuration::ZERO;
         ctx.observe(Event::Synchronised { shard });
         ctx.report_moment(&SHARD_SYNCED, Some(leader.node()));
         ctx.send(
@@ -139,14 +143,14 @@ impl Following {
         else {
             return;
         };
+
         let known = own
             .checked_sub(after)
             .expect("the leader continues after an acknowledged tick");
-        entries
-            .iter()
-            .skip(known as usize)
-            .flatten()
-            .for_each(|change| storage.apply(shard, change, ctx));
+        for change in entries.iter().skip(known as usize).flatten() {
+            storage.apply(shard, change, ctx);
+        }
+
         let tick = own.max(after + entries.len() as u64);
         self.tick = Some(tick);
         ctx.send(
@@ -162,7 +166,8 @@ impl Following {
     /// Counts one `resend_interval`. Returns true if the follower must synchronise again.
     pub(super) fn has_timed_out(&mut self, config: &Config, is_listed: bool) -> bool {
         if is_listed && self.has_copy() {
-            (self.waited, self.attempts) = (SimDuration::ZERO, 0);
+            self.waited = SimDuration::ZERO;
+            self.attempts = 0;
             return false;
         }
         self.waited = self.waited + config.resend_interval();

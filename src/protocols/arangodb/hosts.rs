@@ -28,6 +28,7 @@ impl Hosts {
                 server
             }
         };
+
         Hosts((0..nodes).map(NodeId).map(locate).collect())
     }
 
@@ -77,10 +78,12 @@ impl Hosts {
                 self.measure_overlap(*id, ServerSet::only(primary)),
             )
         });
+
         for secondary in candidates {
             if visited.contains(secondary) {
                 continue;
             }
+
             *visited = visited.with(secondary);
             let owner = find_owner(pairs, secondary);
             if owner.is_none_or(|(other, _)| self.add_pair(other, secondaries, visited, pairs)) {
@@ -89,6 +92,7 @@ impl Hosts {
                 return true;
             }
         }
+
         false
     }
 }

@@ -26,6 +26,7 @@ impl Jobs<'_> {
         if self.state.target.bootstrap == Bootstrap::Waiting {
             return Vec::new();
         }
+
         let mut steps = Vec::from_iter(self.scale_coordinators());
         // Only the scheduler fails over to secondaries.
         if self.config.secondaries == 0 {
@@ -38,6 +39,7 @@ impl Jobs<'_> {
                     .or_else(|| self.rebalance()),
             );
         }
+
         steps
     }
 
@@ -57,12 +59,14 @@ impl Jobs<'_> {
         if self.state.has_failed(plan.leader) || self.has_lost(plan.leader, shard) {
             return self.replace_leader(shard);
         }
+
         let changed = match plan.job {
             Some(job) => self.continue_move(shard, job),
             None => self
                 .vacate_server(shard)
                 .or_else(|| self.restore_replication_factor(shard)),
         };
+
         Some(Transaction::default().set_plan(self.state, shard, changed?))
     }
 
@@ -99,14 +103,13 @@ impl Jobs<'_> {
 
     /// `Agency/FailedLeader.cpp`. The old leader stays in the Plan as a follower.
     fn replace_leader(&self, shard: ShardId) -> Option<Transaction> {
-        let (state, plan, current) = (
-            self.state,
-            self.state.plans[shard],
-            self.state.currents[shard],
-        );
+        let state = self.state;
+        let plan = self.state.plans[shard];
+        let current = self.state.currents[shard];
         let with_data = current
             .candidates
             .filter(|server| !self.has_lost(server, shard));
+
         if with_data.is_empty() && current.candidates.len() > 1 {
             // Every copy is lost. The leader continues with an empty shard.
             let only = ServerSet::only(plan.leader);
@@ -118,6 +121,7 @@ impl Jobs<'_> {
             };
             return Some(Transaction::default().set(state, Entry::Current(shard, emptied)));
         }
+
         let with_data = if self.config.has_bug(Bug::PromotesStaleFollower) {
             plan.servers
         } else {
@@ -148,23 +152,23 @@ impl Jobs<'_> {
                 state.health[plan.leader.index()],
             ))
             .require(Entry::Health(successor, Health::Good));
+
         Some(transaction)
     }
 
     /// `Agency/MoveShard.cpp`: wait until `to` is in sync, let a leader resign, swap, and remove
     /// `from`.
     fn continue_move(&self, shard: ShardId, job: MoveShard) -> Option<Plan> {
-        let (
-            plan,
-            MoveShard {
-                from,
-                to,
-                keeps_source,
-            },
-        ) = (self.state.plans[shard], job);
+        let plan = self.state.plans[shard];
+        let MoveShard {
+            from,
+            to,
+            keeps_source,
+        } = job;
         let current = self.state.find_established(shard);
         let has_lost_target =
             current.is_some_and(|current| current.has_resigned && !current.in_sync.contains(to));
+
         if self.state.has_failed(to) || has_lost_target {
             let resumed = if plan.is_resigning {
                 plan.with_leader(plan.leader)
@@ -176,6 +180,7 @@ impl Jobs<'_> {
                 ..resumed
             });
         }
+
         let current =
             current.filter(|current| current.in_sync.contains(to) && self.state.is_good(to))?;
         if plan.leader == from {
@@ -188,6 +193,7 @@ impl Jobs<'_> {
                 (true, true) => Some(plan.with_leader(to)),
             };
         }
+
         let remaining = plan.servers.without(from);
         if remaining
             .difference(current.in_sync)
@@ -196,6 +202,7 @@ impl Jobs<'_> {
         {
             return None;
         }
+
         let is_wrong = |_: &ServerId| self.config.has_bug(Bug::RemovesWrongFollower);
         let removed = remaining
             .without(plan.leader)
@@ -208,6 +215,7 @@ impl Jobs<'_> {
         } else {
             plan.servers.without(removed)
         };
+
         Some(Plan {
             servers,
             job: None,
@@ -226,7 +234,8 @@ impl Jobs<'_> {
 
     /// `Agency/CleanOutServer.cpp` and `Agency/ResignLeadership.cpp`.
     fn vacate_server(&self, shard: ShardId) -> Option<Plan> {
-        let (state, plan) = (self.state, self.state.plans[shard]);
+        let state = self.state;
+        let plan = self.state.plans[shard];
         if let Some(from) = plan
             .servers
             .iter()
@@ -249,6 +258,7 @@ impl Jobs<'_> {
                 },
             ));
         }
+
         let current = state
             .find_established(shard)
             .filter(|_| state.servers[plan.leader.index()].is_resigning)?;
@@ -257,6 +267,7 @@ impl Jobs<'_> {
             .without(plan.leader)
             .iter()
             .find(|server| state.is_good(*server))?;
+
         Some(self.start_move(
             shard,
             MoveShard {
@@ -269,7 +280,8 @@ impl Jobs<'_> {
 
     /// `Agency/FailedFollower.cpp`, `Agency/AddFollower.cpp` and `Agency/RemoveFollower.cpp`.
     fn restore_replication_factor(&self, shard: ShardId) -> Option<Plan> {
-        let (plan, factor) = (self.state.plans[shard], self.config.replication_factor);
+        let plan = self.state.plans[shard];
+        let factor = self.config.replication_factor;
         let working = plan.servers.filter(|server| !self.state.has_failed(server));
         if working.len() < factor {
             let added =
@@ -279,6 +291,7 @@ impl Jobs<'_> {
                 ..plan
             });
         }
+
         let in_sync = self
             .state
             .find_established(shard)
@@ -292,6 +305,7 @@ impl Jobs<'_> {
                 self.rank_server(*server, in_sync),
             )
         })?;
+
         Some(Plan {
             servers: plan.servers.without(removed),
             ..plan
@@ -306,6 +320,7 @@ impl Jobs<'_> {
                 .iter()
                 .any(|current| current.candidates.contains(server))
         };
+
         let mut cleaned = self.list_in_mode(Role::DbServer, Mode::CleaningOut).iter();
         let server =
             cleaned.find(|server| state.count_shards(*server) == 0 && !is_listed(*server))?;
@@ -316,11 +331,13 @@ impl Jobs<'_> {
             .iter()
             .enumerate()
             .map(|(shard, plan)| Entry::Plan(shard, *plan));
+
         Some(plans.fold(transaction, Transaction::require))
     }
 
     fn scale_dbservers(&self) -> Option<Transaction> {
-        let (state, active) = (self.state, self.list_in_mode(Role::DbServer, Mode::Active));
+        let state = self.state;
+        let active = self.list_in_mode(Role::DbServer, Mode::Active);
         let (server, mode) = if active.len() > state.target.dbservers {
             (active.iter().last()?, Mode::CleaningOut)
         } else {
@@ -329,6 +346,7 @@ impl Jobs<'_> {
                 .servers_of(Role::DbServer)
                 .difference(active)
                 .iter();
+
             (
                 unused.find(|server| {
                     active.len() < state.target.dbservers && state.is_good(*server)
@@ -336,6 +354,7 @@ impl Jobs<'_> {
                 Mode::Active,
             )
         };
+
         let target = Entry::Target(Target {
             is_rebalancing: true,
             ..state.target
@@ -358,6 +377,7 @@ impl Jobs<'_> {
             Ordering::Equal => return None,
             Ordering::Greater => (active.iter().last()?, Mode::Spare),
         };
+
         Some(self.change_mode(Role::Coordinator, server, mode))
     }
 
@@ -378,10 +398,12 @@ impl Jobs<'_> {
     /// Moves one shard at a time, until the numbers of shards differ by at most one. No move brings
     /// the replicas of a shard closer together.
     fn rebalance(&self) -> Option<Transaction> {
-        let (state, usable) = (self.state, self.list_usable());
+        let state = self.state;
+        let usable = self.list_usable();
         if !state.target.is_rebalancing || state.plans.iter().any(|plan| plan.job.is_some()) {
             return None;
         }
+
         let list_moves = |shard: ShardId| {
             let servers = state.plans[shard].servers;
             let sources = servers.filter(|server| usable.contains(server)).iter();
@@ -395,6 +417,7 @@ impl Jobs<'_> {
                 (self.hosts.measure_overlap(to, others) <= overlap).then_some((shard, from, to))
             })
         };
+
         let moves = (0..state.plans.len()).flat_map(list_moves);
         let best = moves.min_by_key(|(_, from, to)| {
             (Reverse(state.count_shards(*from)), state.count_shards(*to))
@@ -407,6 +430,7 @@ impl Jobs<'_> {
             return (usable.len() == state.target.dbservers)
                 .then(|| Transaction::default().set(state, finished));
         };
+
         let plan = self.start_move(
             shard,
             MoveShard {
@@ -415,6 +439,7 @@ impl Jobs<'_> {
                 keeps_source: false,
             },
         );
+
         Some(Transaction::default().set_plan(state, shard, plan))
     }
 
@@ -424,7 +449,9 @@ impl Jobs<'_> {
         command: Admin,
         random: &mut impl Draw,
     ) -> Result<Transaction, &'static str> {
-        let (config, state, target) = (self.config, self.state, self.state.target);
+        let config = self.config;
+        let state = self.state;
+        let target = self.state.target;
         let mut draw = |min: u32, max: u32| random.between(min.into(), max.into()) as u32;
         let changed = match command {
             Admin::MoveShard { shard, from, to } => {
@@ -436,6 +463,7 @@ impl Jobs<'_> {
                 if remaining < config.replication_factor {
                     return Err("fewer DB servers than `replication_factor` would remain");
                 }
+
                 let server = choose_server(server, self.list_usable(), random)
                     .ok_or("the server is not active and GOOD")?;
                 let target = Entry::Target(Target {
@@ -470,6 +498,7 @@ impl Jobs<'_> {
                 return Err("the command is not for the Agency");
             }
         };
+
         Ok(Transaction::default().set(state, Entry::Target(changed)))
     }
 
@@ -502,6 +531,7 @@ impl Jobs<'_> {
                 keeps_source: false,
             },
         );
+
         Ok(Transaction::default().set_plan(self.state, shard, plan))
     }
 }

@@ -100,6 +100,7 @@ impl Leadership {
             (leadership.current.version > 0).then_some(previous.node()),
         );
         leadership.advance(ctx);
+
         leadership
     }
 
@@ -131,16 +132,17 @@ impl Leadership {
 
     /// The caller has checked that the term of the Plan is unchanged.
     pub(super) fn on_agency_update(&mut self, state: &AgencyState, ctx: &mut Ctx) {
-        let (plan, current, had_taken_over) = (
-            state.plans[self.shard],
-            state.currents[self.shard],
-            self.has_taken_over(),
-        );
+        let plan = state.plans[self.shard];
+        let current = state.currents[self.shard];
+        let had_taken_over = self.has_taken_over();
         let is_new_plan = plan.version != self.plan.version;
         if is_new_plan || current.version != self.current.version {
             // The proposal has either succeeded, or its preconditions can never hold again.
-            (self.plan, self.current, self.proposal) = (plan, current, None);
+            self.plan = plan;
+            self.current = current;
+            self.proposal = None;
         }
+
         if self.has_taken_over() && !had_taken_over {
             ctx.observe(Event::TookOver {
                 shard: self.shard,
@@ -148,6 +150,7 @@ impl Leadership {
                 epoch: current.epoch,
             });
         }
+
         // An unlisted follower may have deleted its copy because of a Plan that the leader has
         // missed.
         let may_lack_copy = |server| is_new_plan && !current.candidates.contains(server);
@@ -170,10 +173,9 @@ impl Leadership {
     ) -> Option<ShardResult> {
         let has_resigned =
             self.plan.is_resigning && !self.config().has_bug(Bug::ReclaimsResignedShard);
-        let (shard, data) = (
-            self.shard,
-            storage.get(self.shard).expect("a leader has its shard"),
-        );
+        let shard = self.shard;
+        let data = storage.get(self.shard).expect("a leader has its shard");
+
         // A read-only shard cannot confirm its leadership, but an operator still needs its
         // documents.
         if matches!(request.action, Action::Dump) && self.has_taken_over() && self.is_read_only() {
@@ -185,9 +187,11 @@ impl Leadership {
                 self.list_committed_documents(data),
             )));
         }
+
         if self.committed_tick < TAKEOVER_TICK || has_resigned {
             return Some(ShardResult::NotLeader);
         }
+
         if let (Action::Document(Operation::Read { key }), false) =
             (&request.action, self.config().fence_reads)
         {
@@ -201,10 +205,12 @@ impl Leadership {
                 .map_or(data.read(*key), |(_, old)| old.value);
             return Some(ShardResult::Done(Answer::Value(value)));
         }
+
         if self.is_read_only() {
             ctx.observe(Event::Counted("refusals_by_write_concern", 1));
             return Some(ShardResult::ReadOnly);
         }
+
         let (result, change) = self.execute(request, data)?;
         if !request.action.is_write() {
             ctx.observe(Event::ServedRead {
@@ -212,6 +218,7 @@ impl Leadership {
                 term: self.plan.term,
             });
         }
+
         let written = change.iter().flat_map(|change| &change.documents);
         let overwritten = written
             .map(|(key, _)| (*key, data.copy_document(*key)))
@@ -224,9 +231,12 @@ impl Leadership {
             });
             storage.apply(shard, change, ctx);
         }
+
         self.last_tick += 1;
         self.log.push_back(change);
-        let (tick, origin, id) = (self.last_tick, request.origin, request.id);
+        let tick = self.last_tick;
+        let origin = request.origin;
+        let id = request.id;
         self.pending.push_back(PendingRequest {
             tick,
             coordinator,
@@ -237,6 +247,7 @@ impl Leadership {
         });
         self.replicate(false, ctx);
         self.advance(ctx);
+
         None
     }
 
@@ -260,6 +271,7 @@ impl Leadership {
                 }
             });
         }
+
         documents
     }
 
@@ -278,6 +290,7 @@ impl Leadership {
             .answers
             .get(&origin)
             .filter(|_| !self.config().has_bug(Bug::RetryWritesTwice));
+
         let (answer, mut documents) = match (action, latest) {
             (Action::Document(Operation::Read { key }), _) => {
                 return Some((ShardResult::Done(Answer::Value(data.read(*key))), None));
@@ -314,6 +327,7 @@ impl Leadership {
                     .keys()
                     .filter(|key| !dump.contains_key(key))
                     .map(|key| (*key, Document::default()));
+
                 (
                     Answer::Written,
                     dump.iter()
@@ -323,9 +337,11 @@ impl Leadership {
                 )
             }
         };
+
         for (_, document) in &mut documents {
             document.revision = (self.epoch(), self.last_tick + 1);
         }
+
         Some((
             ShardResult::Done(answer),
             Some(Arc::new(Change {
@@ -356,8 +372,11 @@ impl Leadership {
         {
             return;
         }
+
         self.drop_follower(from, ctx);
-        let (shard, tick, status) = (self.shard, self.last_tick, FollowerStatus::Copying);
+        let shard = self.shard;
+        let tick = self.last_tick;
+        let status = FollowerStatus::Copying;
         let waited = SimDuration::ZERO;
         self.followers.insert(
             from,
@@ -369,6 +388,7 @@ impl Leadership {
                 waited,
             },
         );
+
         let (buckets, mut data) = storage
             .get(shard)
             .expect("a leader has its shard")
@@ -401,9 +421,11 @@ impl Leadership {
         let Some(follower) = self.find_follower(from, following_term) else {
             return;
         };
+
         if tick > follower.acknowledged || follower.status == FollowerStatus::Copying {
             follower.acknowledged = follower.acknowledged.max(tick);
-            (follower.status, follower.waited) = (FollowerStatus::Joined, SimDuration::ZERO);
+            follower.status = FollowerStatus::Joined;
+            follower.waited = SimDuration::ZERO;
             self.replicate(false, ctx);
             self.advance(ctx);
         }
@@ -420,22 +442,23 @@ impl Leadership {
     pub(super) fn on_resend_timer(&mut self, ctx: &mut Ctx) {
         self.send_proposal(ctx);
         self.replicate(true, ctx);
-        let (interval, timeout) = (
-            self.config().resend_interval(),
-            self.config().follower_timeout,
-        );
+        let interval = self.config().resend_interval();
+        let timeout = self.config().follower_timeout;
         let last_tick = self.last_tick;
+
         for server in self
             .list_followers(|follower| follower.waited >= timeout)
             .iter()
         {
             self.drop_follower(server, ctx);
         }
+
         for follower in self.followers.values_mut() {
             if follower.acknowledged < last_tick || follower.status == FollowerStatus::Copying {
                 follower.waited = follower.waited + interval;
             }
         }
+
         self.advance(ctx);
     }
 
@@ -460,6 +483,7 @@ impl Leadership {
         let Some(follower) = self.followers.get_mut(&server) else {
             return;
         };
+
         if std::mem::replace(&mut follower.status, FollowerStatus::Dropped)
             == FollowerStatus::Joined
         {
@@ -474,11 +498,9 @@ impl Leadership {
     /// Each message repeats all unacknowledged entries, so that followers need not reorder
     /// messages.
     fn replicate(&mut self, is_resend: bool, ctx: &mut Ctx) {
-        let (shard, release, base) = (
-            self.shard,
-            self.release,
-            self.last_tick - self.log.len() as u64,
-        );
+        let shard = self.shard;
+        let release = self.release;
+        let base = self.last_tick - self.log.len() as u64;
         for (server, follower) in &mut self.followers {
             let Follower {
                 following_term,
@@ -487,6 +509,7 @@ impl Leadership {
             } = *follower;
             let end = self.last_tick.min(after + WINDOW);
             let is_due = end > follower.sent || is_resend && !follower.waited.is_zero();
+
             if is_due && follower.status != FollowerStatus::Dropped {
                 follower.sent = end;
                 let entries = self
@@ -515,6 +538,7 @@ impl Leadership {
             .pending
             .partition_point(|pending| pending.tick <= self.committed_tick);
         let epoch = self.epoch();
+
         for pending in self.pending.drain(..committed) {
             let PendingRequest {
                 tick,
@@ -524,6 +548,7 @@ impl Leadership {
                 result,
                 overwritten,
             } = pending;
+
             for (key, _) in overwritten {
                 ctx.observe(Event::Acknowledged {
                     shard: self.shard,
@@ -531,11 +556,13 @@ impl Leadership {
                     revision: (epoch, tick),
                 });
             }
+
             ctx.send(
                 coordinator.node(),
                 Message::ShardResponse { origin, id, result },
             );
         }
+
         let active = self
             .followers
             .values()
@@ -545,6 +572,7 @@ impl Leadership {
             .max()
             .unwrap_or(0);
         self.log.drain(..self.log.len() - needed as usize);
+
         if self.proposal.is_none() {
             let wanted = self.describe_followers();
             if wanted != self.current {
@@ -565,6 +593,7 @@ impl Leadership {
                 0
             };
         }
+
         let joined = self.list_followers(|follower| follower.status == FollowerStatus::Joined);
         let mut required = joined;
         if !self.config().has_bug(Bug::DropsFollowerAfterAnswer) {
@@ -577,6 +606,7 @@ impl Leadership {
                 .union(proposed)
                 .without(self.cache.id);
         }
+
         let find_tick = |server| {
             if joined.contains(server) {
                 self.followers[&server].acknowledged
@@ -584,6 +614,7 @@ impl Leadership {
                 0
             }
         };
+
         required
             .iter()
             .map(find_tick)
@@ -593,12 +624,14 @@ impl Leadership {
 
     /// Returns what Current should say, with the version that it has now.
     fn describe_followers(&self) -> Current {
-        let (id, reboot_id) = (self.cache.id, self.cache.reboot_id);
+        let id = self.cache.id;
+        let reboot_id = self.cache.reboot_id;
         let has_resigned = self.plan.is_resigning && self.pending.is_empty();
         let mut in_sync = self.list_followers(|follower| {
             follower.status == FollowerStatus::Joined
                 && follower.acknowledged >= self.committed_tick
         });
+
         if let Some(job) = self
             .plan
             .job
@@ -606,6 +639,7 @@ impl Leadership {
         {
             in_sync = in_sync.without(job.to);
         }
+
         let in_sync = in_sync.with(id);
         let is_writable = in_sync.len() >= self.config().write_concern;
         let candidates = if is_writable {
@@ -613,7 +647,10 @@ impl Leadership {
         } else {
             in_sync.union(self.current.candidates)
         };
-        let (version, term, epoch) = (self.current.version, self.plan.term, self.epoch());
+        let version = self.current.version;
+        let term = self.plan.term;
+        let epoch = self.epoch();
+
         Current {
             version,
             term,
@@ -630,6 +667,7 @@ impl Leadership {
         let Some(proposal) = self.proposal else {
             return;
         };
+
         let preconditions = vec![
             Entry::Plan(self.shard, self.plan),
             Entry::Current(self.shard, self.current),
@@ -645,14 +683,13 @@ impl Leadership {
     }
 
     pub(super) fn describe_wait(&self) -> String {
-        let (
-            shard,
-            Current {
-                in_sync,
-                candidates,
-                ..
-            },
-        ) = (self.shard, self.current);
+        let shard = self.shard;
+        let Current {
+            in_sync,
+            candidates,
+            ..
+        } = self.current;
+
         match self.proposal {
             Some(_) => format!("leads shard {shard} and waits for the Agency"),
             None if self.plan.is_resigning => format!("has resigned from shard {shard}"),

@@ -237,6 +237,7 @@ impl Monitor<Event> for ClusterMonitor {
 
         let server = ServerId(node.0);
         self.record(server, event);
+
         match *event {
             // An agent can crash between a transaction and its report, and then restart from a
             // snapshot.
@@ -323,6 +324,7 @@ impl ClusterMonitor {
             .copied()
             .filter(|check| !unchecked.contains(check))
             .collect();
+
         ClusterMonitor {
             config: *config,
             hosts,
@@ -420,9 +422,9 @@ impl ClusterMonitor {
                 own.heartbeats.insert(server);
             }
             Event::LostDisk => {
-                self.shards
-                    .iter_mut()
-                    .for_each(|shard| shard.without_disk = shard.without_disk.with(server));
+                for shard in &mut self.shards {
+                    shard.without_disk = shard.without_disk.with(server);
+                }
             }
             Event::Loaded {
                 shard,
@@ -485,7 +487,8 @@ impl ClusterMonitor {
     }
 
     fn check_against_own_history(&mut self, at: SimTime, server: ServerId, event: &Event) {
-        let (own, node) = (&self.servers[server.index()], server.node());
+        let own = &self.servers[server.index()];
+        let node = server.node();
         let (check, evidence) = match *event {
             Event::ServedRead { shard, term } if own.learned_terms.get(&shard) > Some(&term) => {
                 let message = format!(
@@ -495,6 +498,7 @@ impl ClusterMonitor {
                     node,
                     |event| matches!(*event, Event::LearnedTerm { shard: own, .. } if own == shard),
                 );
+
                 (
                     DEPOSED_READS,
                     Evidence::new("deposed-read", message).with_clash(learned),
@@ -510,6 +514,7 @@ impl ClusterMonitor {
                 );
                 let elected =
                     self.find_last_report(node, |event| matches!(event, Event::Supervises { .. }));
+
                 (
                     HEALTH,
                     Evidence::new("no-heartbeat", message)
@@ -559,6 +564,7 @@ impl ClusterMonitor {
                 let message = format!("at index {} of the log, {differs}", position.index);
                 let logged =
                     self.find_last_report(primary, |event| matches!(event, Event::Logged { .. }));
+
                 (
                     SECONDARY,
                     Evidence::new("documents-differ", message)
@@ -568,6 +574,7 @@ impl ClusterMonitor {
             }
             _ => return,
         };
+
         self.report(at, check, evidence.with_nodes([node]));
     }
 
@@ -602,8 +609,10 @@ impl ClusterMonitor {
                 .with_nodes([node])
                 .with_nodes(writer.map(ServerId::node))
                 .with_clash(self.find_update_of_plan(shard, version));
+
             self.report(at, ONE_LEADER, evidence);
         }
+
         let silence = self.servers[server.index()]
             .agency_contact
             .map(|contact| clock.since(contact));
@@ -636,11 +645,13 @@ impl ClusterMonitor {
                     .get(&server)
                     .and_then(|stored| stored.get(key))
             };
+
             let mut acknowledged = history.acknowledged.range(keys.clone());
             acknowledged
                 .find(|(key, revision)| stored(*key) < Some(revision))
                 .map(|(key, revision)| (server.node(), *key, *revision))
         });
+
         if let Some((node, key, revision)) = missing {
             let detail = format!(
                 "Current lists {node} for shard {shard}, but {node} lacks an acknowledged write \
@@ -654,6 +665,7 @@ impl ClusterMonitor {
                 } => (s, k, r) == (shard, key, revision),
                 _ => false,
             });
+
             // If the current observation is the acknowledgement, it contradicts Current.
             let clash = acknowledged.or_else(|| self.find_update_of_current(shard));
             self.report(
@@ -677,6 +689,7 @@ impl ClusterMonitor {
         {
             history.acknowledged.clear();
         }
+
         history.without_disk = history.without_disk.without(server);
         self.check_candidates(at, shard, 0..=u32::MAX);
     }
@@ -704,6 +717,7 @@ impl ClusterMonitor {
             let evidence = Evidence::new("different-transactions", detail)
                 .with_nodes([node])
                 .with_clash(other);
+
             self.report(at, AGREEMENT, evidence);
         }
     }
@@ -712,11 +726,13 @@ impl ClusterMonitor {
         if state.revision <= self.state.revision {
             return;
         }
+
         let before = std::mem::replace(&mut self.state, state.clone());
         // The reports in between may have been lost in a crash.
         if state.revision > before.revision + 1 {
             return;
         }
+
         self.count("agency_transactions", true);
         for update in &transaction.updates {
             match *update {
@@ -735,6 +751,7 @@ impl ClusterMonitor {
                         "servers_cleaned_out",
                         (old.mode, record.mode) == (Mode::CleaningOut, Mode::Spare),
                     );
+
                     let was_secondary = matches!(old.mode, Mode::SecondaryOf(_));
                     self.count(
                         "secondaries_replaced",
@@ -748,14 +765,17 @@ impl ClusterMonitor {
     }
 
     fn on_new_plan(&mut self, at: SimTime, shard: ShardId, before: &AgencyState) {
-        let (old, new): (Plan, Plan) = (before.plans[shard], self.state.plans[shard]);
+        let old: Plan = before.plans[shard];
+        let new: Plan = self.state.plans[shard];
         self.shards[shard]
             .writers
             .insert(new.version, (!new.is_resigning).then_some(new.leader));
+
         let has_new_leader = old.version > 0 && new.leader != old.leader;
         let removed = old.servers.difference(new.servers);
         self.count("failovers", has_new_leader && new.job.is_none());
         self.count("shards_moved", old.job.is_some() && !removed.is_empty());
+
         let candidates = before.currents[shard].candidates;
         let is_eligible =
             candidates.is_empty() || candidates.contains(new.leader) || self.config.secondaries > 0;
@@ -791,6 +811,7 @@ impl ClusterMonitor {
                     .map(ServerId::node),
             )
             .with_clash(self.find_update_of_plan(shard, old.version));
+
         self.report(at, PRECONDITIONS, evidence);
     }
 
@@ -807,6 +828,7 @@ impl ClusterMonitor {
                 .next();
             history.dropped = history.dropped.difference(removed);
             self.count("followers_dropped", removed.len());
+
             if let Some(node) = needless.map(ServerId::node) {
                 let detail = format!(
                     "Current of shard {shard} no longer lists {node}, but the leader has not \
@@ -819,6 +841,7 @@ impl ClusterMonitor {
                 self.report(at, KEEPS_FOLLOWERS, evidence);
             }
         }
+
         self.check_candidates(at, shard, 0..=u32::MAX);
     }
 }

@@ -22,6 +22,7 @@ use crate::replication::LogRequest;
 /// The protocol that replicates the Agency.
 pub(crate) trait Consensus: Process<Request = LogRequest<Transaction>> + 'static {
     const VOTE_BYTES: u64;
+
     /// The kinds of message of the whole cluster.
     const MESSAGE_KINDS: &'static [&'static str];
 
@@ -31,6 +32,7 @@ pub(crate) trait Consensus: Process<Request = LogRequest<Transaction>> + 'static
         boot: Boot<Self::Record>,
         ctx: &mut Context<Self>,
     ) -> Self;
+
     fn store(&self) -> &AgencyStore;
     fn store_mut(&mut self) -> &mut AgencyStore;
 }
@@ -50,15 +52,19 @@ impl<G: Consensus> OutputWrapper<Node<G>, Task> for TaskScope {
     fn wrap_message(&self, inner: Message) -> Either<Message, G::Message> {
         Either::First(inner)
     }
+
     fn wrap_record(&self, inner: Record) -> Either<Record, G::Record> {
         Either::First(inner)
     }
+
     fn wrap_timer(&self, inner: Timer) -> Either<Timer, G::Timer> {
         Either::First(inner)
     }
+
     fn wrap_response(&self, inner: Response) -> Response {
         inner
     }
+
     fn wrap_observation(&self, inner: Event) -> Option<Event> {
         Some(inner)
     }
@@ -72,27 +78,35 @@ impl<G: Consensus> OutputWrapper<Node<G>, G> for ConsensusScope {
     fn wrap_message(&self, inner: G::Message) -> Either<Message, G::Message> {
         Either::Second(inner)
     }
+
     fn wrap_record(&self, inner: G::Record) -> Either<Record, G::Record> {
         Either::Second(inner)
     }
+
     fn wrap_timer(&self, inner: G::Timer) -> Either<Timer, G::Timer> {
         Either::Second(inner)
     }
+
     fn wrap_response(&self, _: G::Response) -> Response {
         unreachable!("`route_response` sends no response of an agent to a client")
     }
+
     fn wrap_observation(&self, _: G::Observation) -> Option<Event> {
         None
     }
+
     fn has_monitors(&self) -> bool {
         false
     }
+
     fn to_cluster_node_id(&self, inner: NodeId) -> NodeId {
         NodeId(inner.0 + self.first_agent)
     }
+
     fn to_nested_node_id(&self, outer: NodeId) -> NodeId {
         NodeId(outer.0 - self.first_agent)
     }
+
     fn route_response(
         &self,
         _: ClientId,
@@ -137,6 +151,7 @@ impl<G: Consensus> Process for Node<G> {
                 state: Arc::new(AgencyState::new(config)),
                 unreported: Vec::new(),
             };
+
             let scope = ConsensusScope {
                 first_agent: config.coordinators,
             };
@@ -148,6 +163,7 @@ impl<G: Consensus> Process for Node<G> {
             delayed_timers: Vec::new(),
             reported_revision: 0,
         };
+
         node.connect_agent(ctx);
         node
     }
@@ -155,16 +171,17 @@ impl<G: Consensus> Process for Node<G> {
     fn on_message(&mut self, from: NodeId, message: Self::Message, ctx: &mut Context<Self>) {
         match message {
             Either::First(message) => {
-                self.run_task(ctx, |task, ctx| task.on_message(from, message, ctx))
+                self.run_task(ctx, |task, ctx| task.on_message(from, message, ctx));
             }
             Either::Second(_) if self.is_stopped() => {}
             Either::Second(message) => {
                 let from = NodeId(from.0 - self.task.cluster.config.coordinators);
                 self.run_consensus(ctx, |consensus, ctx| {
-                    consensus.on_message(from, message, ctx)
+                    consensus.on_message(from, message, ctx);
                 });
             }
         }
+
         self.connect_agent(ctx);
     }
 
@@ -173,7 +190,7 @@ impl<G: Consensus> Process for Node<G> {
             Either::First(timer) => self.run_task(ctx, |task, ctx| task.on_timer(timer, ctx)),
             Either::Second(timer) if self.is_stopped() => self.delayed_timers.push(timer),
             Either::Second(timer) => {
-                self.run_consensus(ctx, |consensus, ctx| consensus.on_timer(timer, ctx))
+                self.run_consensus(ctx, |consensus, ctx| consensus.on_timer(timer, ctx));
             }
         }
         self.connect_agent(ctx);
@@ -205,7 +222,7 @@ impl<G: Consensus> Process for Node<G> {
             return self.run_task(ctx, |task, ctx| task.on_durable(write, result, ctx));
         }
         self.run_consensus(ctx, |consensus, ctx| {
-            consensus.on_durable(write, result, ctx)
+            consensus.on_durable(write, result, ctx);
         });
         self.connect_agent(ctx);
     }
@@ -241,6 +258,7 @@ impl<G: Consensus> Process for Node<G> {
             members: servers.iter().map(ServerId::node).collect(),
             needed: needed as usize,
         };
+
         let mut quorums = vec![require(
             "agents",
             config.servers_of(Role::Agent),
@@ -251,18 +269,21 @@ impl<G: Consensus> Process for Node<G> {
                 .scheduler()
                 .map(|scheduler| require("schedulers", ServerSet::only(scheduler), 1)),
         );
+
         let states = available
             .iter()
             .filter_map(|(_, node)| Some(&node.consensus.as_ref()?.store().state));
         let Some(state) = states.max_by_key(|state| state.revision) else {
             return Some(quorums);
         };
+
         let is_active = |server| state.mode(server) == Mode::Active;
         quorums.push(require(
             "active coordinators",
             config.servers_of(Role::Coordinator).filter(is_active),
             1,
         ));
+
         for (shard, (plan, current)) in state.plans.iter().zip(&state.currents).enumerate() {
             let has_no_copy = |server: ServerId| {
                 let storage = available
@@ -271,6 +292,7 @@ impl<G: Consensus> Process for Node<G> {
                     .and_then(|(_, node)| node.task.storage());
                 storage.is_some_and(|storage| storage.get(shard).is_none())
             };
+
             let usable = config.data_servers().filter(is_active).union(plan.servers);
             quorums.push(require("DB servers", usable, config.write_concern));
             let with_copy = current.candidates.filter(|server| !has_no_copy(server));
@@ -283,6 +305,7 @@ impl<G: Consensus> Process for Node<G> {
                 (!successors.is_empty()).then(|| require("in-sync servers", successors, 1)),
             );
         }
+
         quorums.sort_by_key(|quorum| (quorum.role, quorum.members.clone()));
         quorums.dedup();
         Some(quorums)
@@ -362,6 +385,7 @@ impl<G: Consensus> Node<G> {
                     consensus.on_request(ClientId(0), RequestId(0), request, ctx);
                 });
             }
+
             for timer in std::mem::take(&mut self.delayed_timers) {
                 ctx.set_timer(
                     Either::Second(timer),
@@ -369,13 +393,16 @@ impl<G: Consensus> Node<G> {
                 );
             }
         }
+
         let Some(consensus) = &mut self.consensus else {
             return;
         };
+
         for (transaction, state) in consensus.store_mut().unreported.drain(..) {
             self.reported_revision = state.revision;
             ctx.observe(Event::Transacted { state, transaction });
         }
+
         let state = &consensus.store().state;
         if state.revision > self.reported_revision {
             self.reported_revision = state.revision;
@@ -383,8 +410,10 @@ impl<G: Consensus> Node<G> {
                 state: state.clone(),
             });
         }
+
         if let TaskState::Agent(agent) = &mut self.task.state {
-            let (term, state) = (consensus.leads(), &consensus.store().state);
+            let term = consensus.leads();
+            let state = &consensus.store().state;
             ctx.run_process(&TaskScope, |ctx| agent.on_consensus_step(term, state, ctx));
         }
     }

@@ -81,6 +81,7 @@ impl Operator {
         let Some(first) = self.commands.front_mut().filter(|_| is_awaited) else {
             return;
         };
+
         first.waited = SimDuration::ZERO;
         let number = first.number;
         if self.tool.on_result(result, ctx) {
@@ -95,6 +96,7 @@ impl Operator {
         let Some(started) = self.commands.front().map(|first| first.number) else {
             return;
         };
+
         self.coordinator = ServerId((self.coordinator.0 + 1) % self.config.coordinators);
         self.commands.retain_mut(|pending| {
             pending.waited = pending.waited + self.config.resend_interval();
@@ -106,6 +108,7 @@ impl Operator {
             }
             !has_timed_out
         });
+
         if self
             .commands
             .front()
@@ -135,6 +138,7 @@ impl Operator {
         else {
             return;
         };
+
         if let Some((shard, request)) = self.tool.create_request() {
             ctx.send_now(self.coordinator.node(), Message::Forward { shard, request });
         } else {
@@ -142,6 +146,7 @@ impl Operator {
                 ctx.send_now(agent.node(), Message::Operate { number, command });
             }
         }
+
         ctx.set_timer(Timer::ResendCommand, self.config.resend_interval());
     }
 }

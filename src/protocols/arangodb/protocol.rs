@@ -76,6 +76,7 @@ fn validate<G: Consensus>(settings: &Settings, around: &ValidationContext<'_>) -
         problems
             .extend(config.check_hosts(&Hosts::new(config.nodes(), network.topology.as_deref())));
     }
+
     if around.loses_all_messages() {
         problems.push(KeyProblem::new(
             "loss",
@@ -89,6 +90,7 @@ fn validate<G: Consensus>(settings: &Settings, around: &ValidationContext<'_>) -
         let timeout = ("election_timeout_max", config.election_timeout_max);
         problems.extend(check_election_timeout("Agency leader", vote, timeout, 1));
     }
+
     problems.extend(around.check_recovery_time(config.usual_recovery_time()));
     problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
     problems.extend(around.declare_effects(|effects| declare_scopes_of_keys(&config, effects)));
@@ -138,6 +140,7 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         .into_iter()
         .map(Into::into)
         .chain(["follower_timeout"]);
+
     let has_followers =
         config.replication_factor > 1 || !has_secondaries && effects.may_send(MOVES);
     effects.require(
@@ -198,6 +201,7 @@ fn declare_scopes_of_keys(config: &Config, effects: &mut Effects<'_>) {
         0..first_data_server,
         ["prompt_handover"],
     );
+
     let supervisors = (first_agent..first_data_server).chain(scheduler..config.nodes());
     effects.apply_to_role(
         "agents and schedulers",
@@ -224,13 +228,12 @@ fn run_cluster<G: Consensus>(
         hosts: hosts.clone(),
         client_timeout: scenario.clients.timeout,
     };
+
     let recovery = scenario.find_longest_time(|settings| {
         let config = read_config(settings).config;
         let timeouts = (config.election_timeout_min, config.election_timeout_max);
-        let (latency, vote) = (
-            scenario.network.tail_latency(),
-            scenario.estimate_vote_time(timeouts.0),
-        );
+        let latency = scenario.network.tail_latency();
+        let vote = scenario.estimate_vote_time(timeouts.0);
         // A failover and a resynchronisation take several transactions.
         let steps =
             config.usual_recovery_time() + config.grace + scenario.estimate_slow_round_trip() * 20;
@@ -250,6 +253,7 @@ fn run_cluster<G: Consensus>(
         .with_surviving_writes(list_surviving_writes)
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher);
+
     outcome
         .protocol_counters
         .splice(0..0, list_counters_of_accounts(&outcome));
@@ -278,6 +282,7 @@ fn list_counters_of_accounts(outcome: &Outcome) -> [(&'static str, u64); 3] {
     let longest = summaries
         .filter_map(|summary| summary.longest)
         .max_by_key(|outage| outage.duration);
+
     [
         (
             "acknowledged_writes_lost",

@@ -59,6 +59,7 @@ impl Scheduler {
                     stored_shards,
                     silence: SimDuration::ZERO,
                 };
+
                 let wanted = self
                     .cache
                     .state()
@@ -80,6 +81,7 @@ impl Scheduler {
         let Some(before) = before.filter(|_| has_changed) else {
             return;
         };
+
         for server in self.cache.config.data_servers().iter() {
             if before.mode(server) == Mode::Active
                 && matches!(state.mode(server), Mode::SecondaryOf(_))
@@ -121,9 +123,11 @@ impl Scheduler {
     pub(super) fn supervise(&mut self, ctx: &mut Ctx) {
         let interval = self.cache.config.supervision_interval;
         ctx.set_timer(Timer::Supervise, interval);
-        self.tasks
-            .iter_mut()
-            .for_each(|task| task.silence = task.silence + interval);
+
+        for task in &mut self.tasks {
+            task.silence = task.silence + interval;
+        }
+
         let state = self
             .cache
             .state()
@@ -136,11 +140,15 @@ impl Scheduler {
             .iter()
             .filter_map(|server| self.replace_task(&state, server))
             .collect();
+
         if self.cache.config.secondaries > 0 {
             steps.extend(self.assign_secondaries(&state, ctx));
         }
+
         steps.extend(self.continue_upgrade(&state));
-        steps.iter().for_each(|step| self.cache.transact(step, ctx));
+        for step in steps.iter() {
+            self.cache.transact(step, ctx);
+        }
     }
 
     /// Gives a spare on another host to each primary that has no secondary, or a lost one. If the
@@ -153,6 +161,7 @@ impl Scheduler {
                 .iter()
                 .find(|id| state.mode(*id) == Mode::SecondaryOf(primary))
         };
+
         let primaries = servers.filter(|id| {
             let needs_secondary =
                 find_secondary(id).is_none_or(|secondary| self.is_lost(secondary));
@@ -162,6 +171,7 @@ impl Scheduler {
             .filter(|id| state.mode(id) == Mode::Spare && !self.is_lost(id))
             .iter()
             .collect();
+
         spares.sort_by_key(|spare| !self.is_running(*spare));
         let pairs = self.hosts.pair_secondaries(primaries, &spares);
 
@@ -169,6 +179,7 @@ impl Scheduler {
         for primary in unprotected.difference(self.unprotected).iter() {
             ctx.observe(Event::LacksSecondary { primary });
         }
+
         self.unprotected = unprotected;
         let mut updates = Vec::new();
         for (primary, spare) in pairs
@@ -180,6 +191,7 @@ impl Scheduler {
             );
             updates.push(state.create_mode_entry(spare, Mode::SecondaryOf(primary)));
         }
+
         // A delayed transaction must not give a primary a second secondary.
         let preconditions = servers
             .iter()
@@ -199,6 +211,7 @@ impl Scheduler {
             Role::Coordinator => (config.servers_of(Role::Coordinator), Mode::Spare),
             _ => (config.data_servers(), Mode::SecondaryOf(lost)),
         };
+
         // A secondary without its first copy would replace the shards with empty ones.
         let has_copy = |server: ServerId| {
             let is_stored =
@@ -208,6 +221,7 @@ impl Scheduler {
             };
             (0..state.plans.len()).filter(is_needed).all(is_stored)
         };
+
         let is_ready =
             |server: &ServerId| state.mode(*server) == wanted && self.is_running(*server);
         let successor = successors
@@ -222,6 +236,7 @@ impl Scheduler {
         let mut transaction = Transaction::default()
             .set(state, state.create_mode_entry(lost, demoted))
             .set(state, state.create_mode_entry(successor, Mode::Active));
+
         // The scheduler does not check how far the secondary lags.
         for (shard, plan) in state
             .plans
@@ -229,7 +244,8 @@ impl Scheduler {
             .enumerate()
             .filter(|(_, plan)| plan.leader == lost)
         {
-            let (only, current) = (ServerSet::only(successor), state.currents[shard]);
+            let only = ServerSet::only(successor);
+            let current = state.currents[shard];
             let current = Current {
                 version: current.version + 1,
                 in_sync: only,
@@ -246,6 +262,7 @@ impl Scheduler {
             );
             transaction.updates.push(Entry::Current(shard, current));
         }
+
         Some(transaction)
     }
 
@@ -264,15 +281,18 @@ impl Scheduler {
             self.is_running(server)
                 && self.tasks[server.index()].running >= Some(record(server).release)
         };
+
         let is_in_sync = |(shard, plan): (usize, &Plan)| {
             plan.job.is_none()
                 && state
                     .find_established(shard)
                     .is_some_and(|current| current.in_sync == plan.servers)
         };
+
         if !tasks.iter().all(is_settled) || !state.plans.iter().enumerate().all(is_in_sync) {
             return None;
         }
+
         let is_resigning = state
             .plans
             .iter()
@@ -287,6 +307,7 @@ impl Scheduler {
             is_resigning,
             ..record(server)
         };
+
         (changed != record(server))
             .then(|| Transaction::default().set(state, Entry::Server(server, changed)))
     }

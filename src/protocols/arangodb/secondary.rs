@@ -49,9 +49,9 @@ impl Applier {
     ) -> bool {
         let (end, has_more) = match message {
             Message::LogTail { poll, end, changes } if self.poll == Some(poll) => {
-                changes
-                    .iter()
-                    .for_each(|(shard, change)| storage.apply(*shard, change, ctx));
+                for (shard, change) in changes.iter() {
+                    storage.apply(*shard, change, ctx);
+                }
                 (end, changes.len() == CHUNK)
             }
             Message::ServerCopy { poll, end, shards } if self.poll == Some(poll) => {
@@ -60,12 +60,15 @@ impl Applier {
             }
             _ => return false,
         };
-        (self.poll, self.position) = (None, Some(end));
+
+        self.poll = None;
+        self.position = Some(end);
         ctx.observe(Event::CaughtUp {
             server: self.primary,
             position: end,
             digest: storage.digest(),
         });
+
         has_more
     }
 }
@@ -83,6 +86,7 @@ pub(super) fn answer_poll(
         position: end,
         digest: storage.digest(),
     });
+
     let Some((after, log)) = after.and_then(|after| Some((after, storage.read_log(after)?))) else {
         return Message::ServerCopy {
             poll,
@@ -90,6 +94,7 @@ pub(super) fn answer_poll(
             shards: storage.shards().to_vec(),
         };
     };
+
     let changes: Vec<_> = log.take(CHUNK).cloned().collect();
     let end_of_chunk = LogPosition {
         index: after.index + changes.len() as u64,
@@ -100,5 +105,6 @@ pub(super) fn answer_poll(
     } else {
         end_of_chunk
     };
+
     Message::LogTail { poll, end, changes }
 }

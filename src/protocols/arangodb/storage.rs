@@ -137,6 +137,7 @@ impl ShardData {
             let hash = &mut hashes[find_bucket(*key)];
             *hash = hash.wrapping_add(mix_bits(mix_bits(mix_bits(u64::from(*key)) ^ epoch) ^ tick));
         }
+
         hashes
     }
 
@@ -190,11 +191,13 @@ impl Storage {
             },
         };
         let mut has_gap = false;
+
         for record in records {
             match record {
                 Ok(Record::Checkpoint { number, shards }) => {
-                    (storage.shards, storage.last_record, storage.last_checkpoint) =
-                        (shards, number, number);
+                    storage.shards = shards;
+                    storage.last_record = number;
+                    storage.last_checkpoint = number;
                     has_gap = false;
                 }
                 Ok(Record::Change {
@@ -212,10 +215,14 @@ impl Storage {
                 Err(Damaged::Corrupt) => return None,
             }
         }
+
         if has_gap {
             storage.write_checkpoint(ctx);
         }
-        (0..storage.shards.len()).for_each(|shard| storage.report_content(shard, ctx));
+
+        for shard in 0..storage.shards.len() {
+            storage.report_content(shard, ctx);
+        }
         Some(storage)
     }
 
@@ -245,6 +252,7 @@ impl Storage {
             shard,
             change: change.clone(),
         });
+
         for &(
             key,
             Document {
@@ -259,11 +267,13 @@ impl Storage {
                 revision,
             });
         }
+
         if let Some(log) = &mut self.log {
             log.push_back((shard, change.clone()));
             log.drain(..log.len().saturating_sub(MAX_LOG_LENGTH));
             self.log_end.index += 1;
         }
+
         if self.last_record - self.last_checkpoint >= RECORDS_PER_CHECKPOINT {
             self.write_checkpoint(ctx);
         }
@@ -271,13 +281,15 @@ impl Storage {
 
     /// Replaces or removes whole shards in one atomic write.
     pub(super) fn replace(&mut self, shards: &[(ShardId, Option<Arc<ShardData>>)], ctx: &mut Ctx) {
-        shards
-            .iter()
-            .for_each(|(shard, data)| self.shards[*shard].clone_from(data));
+        for (shard, data) in shards.iter() {
+            self.shards[*shard].clone_from(data);
+        }
+
         self.write_checkpoint(ctx);
-        shards
-            .iter()
-            .for_each(|(shard, _)| self.report_content(*shard, ctx));
+        for (shard, _) in shards.iter() {
+            self.report_content(*shard, ctx);
+        }
+
         self.log.iter_mut().for_each(VecDeque::clear);
         self.log_end = LogPosition {
             log: (self.log_end.log.0, self.last_record),
@@ -343,6 +355,7 @@ mod tests {
                 },
             )
         };
+
         ShardData {
             documents: documents.map(create).collect(),
             ..ShardData::default()
@@ -352,6 +365,7 @@ mod tests {
     #[test]
     fn sync_copies_only_buckets_that_differ() {
         let leader = create_shard((0..1_000).map(|key| (key, 1)).chain([(7, 2)]));
+
         // The follower lacks a write, and has a write that the leader never stored.
         let follower = create_shard((0..1_000).map(|key| (key, 1)).chain([(5_000, 3)]));
         let (buckets, differences) = leader.find_differences(&follower.hash_buckets());

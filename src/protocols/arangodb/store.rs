@@ -190,12 +190,15 @@ impl AgencyState {
                 Role::Secondary => Mode::Spare,
                 _ => Mode::Active,
             };
+
             ServerRecord {
                 mode,
                 ..ServerRecord::default()
             }
         };
-        let (dbservers, coordinators) = (config.active_dbservers, config.active_coordinators);
+
+        let dbservers = config.active_dbservers;
+        let coordinators = config.active_coordinators;
         AgencyState {
             revision: 0,
             target: Target {
@@ -230,7 +233,8 @@ impl AgencyState {
 
     /// Returns Current if the planned leader has taken over.
     pub(super) fn find_established(&self, shard: ShardId) -> Option<&Current> {
-        let (plan, current) = (&self.plans[shard], &self.currents[shard]);
+        let plan = &self.plans[shard];
+        let current = &self.currents[shard];
         (plan.version > 0 && current.term == plan.term).then_some(current)
     }
 
@@ -327,13 +331,13 @@ impl StateMachine for AgencyStore {
         if self.state.meets_preconditions(transaction) {
             let state = Arc::make_mut(&mut self.state);
             state.revision += 1;
-            transaction
-                .updates
-                .iter()
-                .for_each(|entry| state.write(*entry));
+            for entry in &transaction.updates {
+                state.write(*entry);
+            }
             self.unreported
                 .push((Arc::new(transaction.clone()), self.state.clone()));
         }
+
         None
     }
 
@@ -379,6 +383,7 @@ mod tests {
                 ),
             )
             .require(Entry::Plan(0, state.plans[0]));
+
         for (order, versions) in [([&failover, &drop], (1, 0)), ([&drop, &failover], (0, 1))] {
             let mut store = AgencyStore {
                 state: Arc::new(state.clone()),
@@ -387,6 +392,7 @@ mod tests {
             for transaction in order.repeat(2) {
                 store.apply(transaction);
             }
+
             assert_eq!(
                 (
                     store.state.plans[0].version,

@@ -79,13 +79,16 @@ impl Agent {
         {
             self.supervision = term.map(|term| self.start_supervision(term, ctx));
         }
+
         if state.revision <= self.state.revision {
             return;
         }
+
         let before = std::mem::replace(&mut self.state, state.clone());
         let Some(Supervision { heartbeats, .. }) = &self.supervision else {
             return;
         };
+
         for server in heartbeats.keys() {
             ctx.send(
                 server.node(),
@@ -94,6 +97,7 @@ impl Agent {
                 },
             );
         }
+
         for (node, (&number, earlier)) in (0..).zip(state.commands.iter().zip(&before.commands)) {
             if number != *earlier {
                 ctx.send(
@@ -105,12 +109,14 @@ impl Agent {
                 );
             }
         }
+
         if self.config.prompt_handover {
             let lost_shards = |server| {
                 heartbeats
                     .get(&server)
                     .map_or(0, |heartbeat| heartbeat.list_lost_shards(state))
             };
+
             let jobs = Jobs {
                 config: &self.config,
                 hosts: &self.hosts,
@@ -134,6 +140,7 @@ impl Agent {
             .data_servers()
             .filter(|server| self.state.reboot_ids[server.index()] > 0);
         let assumed = registered.filter(|_| self.config.has_bug(Bug::AssumesServersGood));
+
         Supervision {
             term,
             since: ctx.now(),
@@ -145,6 +152,7 @@ impl Agent {
         let Some(supervision) = &mut self.supervision else {
             return;
         };
+
         match message {
             Message::Heartbeat {
                 revision,
@@ -164,6 +172,7 @@ impl Agent {
                 {
                     ctx.observe(Event::FirstHeartbeat { server: from });
                 }
+
                 let state =
                     (revision < self.state.revision || revision == 0).then(|| self.state.clone());
                 ctx.send(from.node(), Message::AgencyUpdate { state });
@@ -186,6 +195,7 @@ impl Agent {
             state: &self.state,
             lost_shards: &|_| 0,
         };
+
         if number <= self.state.commands[from.index()] {
             return ctx.send(
                 from.node(),
@@ -195,6 +205,7 @@ impl Agent {
                 },
             );
         }
+
         match jobs.plan_command(command, &mut ctx.random()) {
             Ok(transaction) => {
                 self.proposals
@@ -217,13 +228,17 @@ impl Agent {
         else {
             return;
         };
-        let (config, state, now) = (&self.config, &*self.state, ctx.now());
+
+        let config = &self.config;
+        let state = &*self.state;
+        let now = ctx.now();
         ctx.set_timer(Timer::Supervise, config.supervision_interval);
+
         // The clock may have stepped back.
         *since = now.min(*since);
-        heartbeats
-            .values_mut()
-            .for_each(|heartbeat| heartbeat.received = heartbeat.received.min(now));
+        for heartbeat in heartbeats.values_mut() {
+            heartbeat.received = heartbeat.received.min(now);
+        }
 
         let is_awaited = |server| !state.has_failed(server) && state.mode(server) != Mode::Spare;
         let silent: ServerSet = config
@@ -232,9 +247,11 @@ impl Agent {
         if silent.iter().any(is_awaited) && now.since(*since) <= config.first_grace {
             return;
         }
+
         let mut changes = Transaction::default();
         for server in config.data_servers().iter() {
-            let (heartbeat, known) = (heartbeats.get(&server), state.health[server.index()]);
+            let heartbeat = heartbeats.get(&server);
+            let known = state.health[server.index()];
             let health = match now.since(heartbeat.map_or(*since, |heartbeat| heartbeat.received)) {
                 silence if silence > config.grace => Health::Failed,
                 silence if silence > config.ok_threshold || heartbeat.is_none() => {
@@ -242,11 +259,13 @@ impl Agent {
                 }
                 _ => Health::Good,
             };
+
             if health != known {
                 ctx.observe(Event::Judged { server, health });
                 changes = changes.set(state, Entry::Health(server, health));
             }
         }
+
         self.proposals
             .extend(Some(changes).filter(|changes| !changes.updates.is_empty()));
 
@@ -255,6 +274,7 @@ impl Agent {
                 .get(&server)
                 .map_or(0, |heartbeat| heartbeat.list_lost_shards(state))
         };
+
         for transaction in (Jobs {
             config,
             hosts: &self.hosts,

@@ -28,6 +28,7 @@ pub(super) fn list_surviving_writes<G: Consensus>(state: &FinalState<Node<G>>) -
             );
         }
     }
+
     lineages
 }
 
@@ -52,5 +53,6 @@ fn rank_copy(
     } else {
         epoch
     };
+
     (epoch, is_leader, tick)
 }

@@ -71,11 +71,9 @@ impl Process for Task {
     type Timer = Timer;
 
     fn start(cluster: &ClusterConfig, mut boot: Boot<Record>, ctx: &mut Ctx) -> Self {
-        let (config, id, reboot_id) = (
-            &cluster.config,
-            ServerId(ctx.id().0),
-            (boot.incarnation + 1) << 44,
-        );
+        let config = &cluster.config;
+        let id = ServerId(ctx.id().0);
+        let reboot_id = (boot.incarnation + 1) << 44;
         let mut state = TaskState::Stopped(None);
         if config.data_servers().contains(id) {
             if boot.kind == BootKind::Replacement {
@@ -88,6 +86,7 @@ impl Process for Task {
                 TaskState::Stopped(Some(storage))
             });
         }
+
         let operator = Box::new(Operator::new(config, id, reboot_id));
         let mut task = Task {
             cluster: cluster.clone(),
@@ -97,11 +96,13 @@ impl Process for Task {
             release: 0,
             reboot_id,
         };
+
         if config.scheduler().is_none_or(|scheduler| scheduler == id) {
             task.launch(0, ctx);
         } else {
             task.send_heartbeats(ctx);
         }
+
         task
     }
 
@@ -116,7 +117,7 @@ impl Process for Task {
                 self.operator.on_command_result(number, result, ctx);
             }
             (_, Message::ToolResponse { id, result }) => {
-                self.operator.on_shard_result(id, result, ctx)
+                self.operator.on_shard_result(id, result, ctx);
             }
             (TaskState::Coordinator(coordinator), message) => coordinator.on_message(message, ctx),
             (TaskState::Agent(agent), message) => agent.on_message(from, message, ctx),
@@ -131,7 +132,7 @@ impl Process for Task {
             (_, Timer::Heartbeat) => self.send_heartbeats(ctx),
             (_, Timer::ResendCommand) => self.operator.on_resend_timer(ctx),
             (TaskState::Coordinator(coordinator), Timer::Retry(origin)) => {
-                coordinator.forward(origin, ctx)
+                coordinator.forward(origin, ctx);
             }
             (TaskState::Agent(agent), Timer::Supervise) => agent.supervise(ctx),
             (TaskState::DbServer(server), Timer::Resend) => server.on_resend_timer(ctx),
@@ -150,7 +151,7 @@ impl Process for Task {
     ) {
         match &mut self.state {
             TaskState::Coordinator(coordinator) => {
-                coordinator.on_request(client, id, operation, ctx)
+                coordinator.on_request(client, id, operation, ctx);
             }
             _ => ctx.reply(client, id, Response::Unavailable),
         }
@@ -158,6 +159,7 @@ impl Process for Task {
 
     fn on_admin(&mut self, command: Admin, ctx: &mut Ctx) {
         ctx.observe(Event::Commanded { command });
+
         // Swarm testing sends every command, whatever the settings.
         if command
             .explain_missing_effect(&self.cluster.config)
@@ -193,12 +195,11 @@ impl Task {
         let TaskState::Stopped(storage) = &mut self.state else {
             return;
         };
+
         (self.release, self.reboot_id) = (release, self.reboot_id + (1 << 24));
         let config = &self.cluster.config;
-        let (role, cache) = (
-            config.role_of(self.id),
-            AgencyCache::new(config, self.id, self.reboot_id),
-        );
+        let role = config.role_of(self.id);
+        let cache = AgencyCache::new(config, self.id, self.reboot_id);
         self.state = match (role, storage.take()) {
             (_, Some(storage)) => {
                 TaskState::DbServer(Box::new(DbServer::start(cache, storage, release, ctx)))
@@ -213,6 +214,7 @@ impl Task {
                 ctx,
             ))),
         };
+
         if config.schedulers > 0 && role != Role::Scheduler {
             ctx.observe(Event::Launched { role, release });
         }
@@ -239,11 +241,12 @@ impl Task {
             TaskState::Agent(_) if config.schedulers == 0 => return,
             TaskState::Coordinator(coordinator) => coordinator.cache.send_heartbeat(0, ctx),
             TaskState::DbServer(server) => {
-                server.cache.send_heartbeat(server.list_lost_shards(), ctx)
+                server.cache.send_heartbeat(server.list_lost_shards(), ctx);
             }
             TaskState::Scheduler(scheduler) => scheduler.cache.send_heartbeat(0, ctx),
             TaskState::Agent(_) | TaskState::Stopped(_) => {}
         }
+
         if let Some(scheduler) = config.scheduler().filter(|scheduler| *scheduler != self.id) {
             let is_running = !matches!(self.state, TaskState::Stopped(_));
             let stored_shards = self.storage().map_or(0, Storage::list_stored_shards);
@@ -254,6 +257,7 @@ impl Task {
             };
             ctx.send_now(scheduler.node(), status);
         }
+
         ctx.set_timer(Timer::Heartbeat, config.heartbeat_interval);
     }
 

@@ -29,6 +29,7 @@ impl<M: StateMachine> MultiPaxos<M> {
                 },
             );
         }
+
         // A removed node learns from the chosen commands that it is no longer a member.
         if chosen < self.applied && !self.membership.all_members().contains(from) {
             return self.on_fetch_request(
@@ -40,13 +41,16 @@ impl<M: StateMachine> MultiPaxos<M> {
                 ctx,
             );
         }
+
         if ballot > self.promised && self.has_granted_lease(ctx) {
             return;
         }
+
         self.promise_ballot(ballot, ctx);
         if !matches!(self.role, Role::Follower) {
             self.become_follower(None, ctx);
         }
+
         self.arm_election_timer(ctx);
         let accepted: Arc<[Proposal<M::Command>]> = self
             .log
@@ -69,6 +73,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             "an acceptor never promises a ballot below its last promise"
         );
         self.max_ballot = self.max_ballot.max(ballot);
+
         if ballot > self.promised {
             self.promised = ballot;
             if !self.has_planted_bug(Bug::PromiseNotPersisted) {
@@ -100,6 +105,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         else {
             return;
         };
+
         if ballot < self.promised && !self.has_planted_bug(Bug::AcceptsBelowPromise) {
             return ctx.send(
                 from,
@@ -108,6 +114,7 @@ impl<M: StateMachine> MultiPaxos<M> {
                 },
             );
         }
+
         self.follow_leader(from, ballot, ctx);
         let is_new = |(i, command): (usize, &Command<M::Command>)| {
             let slot = first.advance_by(i);
@@ -119,11 +126,14 @@ impl<M: StateMachine> MultiPaxos<M> {
                 .as_ref()
                 .is_some_and(|(old, known)| *old == ballot && known != command);
             assert!(!is_second, "a ballot has at most one command for a slot");
+
             slot > self.applied && accepted.is_none_or(|(old, _)| old < ballot)
         };
+
         if let Some(skip) = commands.as_slice().iter().enumerate().position(is_new) {
-            let (first, commands, chosen) =
-                (first.advance_by(skip), commands.skip(skip), self.applied);
+            let first = first.advance_by(skip);
+            let commands = commands.skip(skip);
+            let chosen = self.applied;
             self.store_accepted_commands(ballot, first, commands.as_slice());
             ctx.persist(DiskRecord::Accept {
                 ballot,
@@ -133,6 +143,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             });
             ctx.report_moment(&moments::STORED, Some(from));
         }
+
         self.emit_acceptance_events(message, ctx);
         let count = commands.len() as u32;
         ctx.send(
@@ -145,6 +156,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             },
         );
         self.learn_chosen_slots(chosen, ballot, ctx);
+
         if chosen > self.applied {
             self.schedule_slot_fetch(chosen, from, ctx);
         } else if count == 0 && chosen < self.applied {
@@ -156,9 +168,11 @@ impl<M: StateMachine> MultiPaxos<M> {
         if ballot > self.promised {
             self.promise_ballot(ballot, ctx);
         }
+
         if self.leader != Some(leader) || !matches!(self.role, Role::Follower) {
             self.become_follower(Some(leader), ctx);
         }
+
         self.failed_campaigns = 0;
         if self.config.reads == ReadMode::Lease {
             self.leader_heard_at = Some(ctx.now());
@@ -190,13 +204,16 @@ impl<M: StateMachine> MultiPaxos<M> {
         else {
             return;
         };
+
         let observed = if ctx.has_monitors() {
             commands.as_slice()
         } else {
             &[]
         };
+
         for (i, command) in observed.iter().enumerate() {
-            let (slot, value) = (first.advance_by(i).0, command.digest());
+            let slot = first.advance_by(i).0;
+            let value = command.digest();
             ctx.observe(SlotEvent::Accepted {
                 slot,
                 ballot,
@@ -250,13 +267,15 @@ impl<C: Clone> SlotLog<C> {
     pub fn proposals_after_slot(&self, slot: Slot) -> impl Iterator<Item = Proposal<C>> + '_ {
         let skip = slot.entries_since(self.base) as usize;
         let proposal = |(i, accepted): (usize, &Option<(Ballot, Command<C>)>)| {
-            let (slot, (ballot, command)) = (self.base.advance_by(i + 1), accepted.clone()?);
+            let slot = self.base.advance_by(i + 1);
+            let (ballot, command) = accepted.clone()?;
             Some(Proposal {
                 slot,
                 ballot,
                 command,
             })
         };
+
         self.slots
             .iter()
             .enumerate()
@@ -269,6 +288,7 @@ impl<C: Clone> SlotLog<C> {
         let Some(at) = first.position_after(self.base).filter(|_| first <= last) else {
             return Vec::new();
         };
+
         let count = max.min((last.0 - first.0 + 1) as usize);
         self.slots
             .iter()
@@ -293,9 +313,9 @@ mod tests {
 
     fn create_log_with_slots(slots: &[u64]) -> SlotLog {
         let mut log = SlotLog::default();
-        slots.iter().for_each(|slot| {
-            log.store_command(Slot(*slot), BALLOT, Command::Read { key: *slot as u32 })
-        });
+        for slot in slots.iter() {
+            log.store_command(Slot(*slot), BALLOT, Command::Read { key: *slot as u32 });
+        }
         log
     }
 
@@ -312,6 +332,7 @@ mod tests {
             (log.command_in_slot(Slot(3)), list_slots(&log, 1)),
             (None, vec![2, 4])
         );
+
         let count = |first, last| log.commands_in_slots(Slot(first), Slot(last), 9).len();
         assert_eq!(
             (count(1, 9), count(4, 9), count(1, 1), count(2, 1)),

@@ -152,6 +152,7 @@ impl MultiPaxosConfig {
             ),
             setting_problems::check_heartbeat_interval(self.heartbeat_interval, min, "acceptors"),
         ];
+
         problems.into_iter().flatten().collect()
     }
 
@@ -165,12 +166,14 @@ impl MultiPaxosConfig {
                 return Some(KeyProblem::new(key, message).conflicting_with("members"));
             }
         }
+
         let key = if let QuorumSystem::Grid { .. } = self.quorums {
             "grid_rows"
         } else {
             "phase1_quorum"
         };
         let flaw = self.quorums.find_quorum_size_problem(members as usize)?;
+
         Some(KeyProblem::new(key, flaw).conflicting_with("members"))
     }
 

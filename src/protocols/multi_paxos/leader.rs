@@ -76,8 +76,9 @@ impl<M: StateMachine> MultiPaxos<M> {
             Role::Leader(_) | Role::Stopped => {}
             _ if self.is_member() => self.start_campaign(ctx),
             _ => {
-                self.peers()
-                    .for_each(|peer| self.announce_chosen_slots(peer, ctx));
+                for peer in self.peers() {
+                    self.announce_chosen_slots(peer, ctx);
+                }
                 self.arm_election_timer(ctx);
             }
         }
@@ -97,22 +98,24 @@ impl<M: StateMachine> MultiPaxos<M> {
         self.leader = None;
         ctx.report_moment(&moments::CAMPAIGNING, self.last_leader);
         self.promise_ballot(ballot, ctx);
-        let (id, chosen, promises) = (
-            self.id,
-            self.applied,
-            ReceivedPromises {
-                nodes: NodeSet::EMPTY,
-                accepted: BTreeMap::new(),
-            },
-        );
+
+        let id = self.id;
+        let chosen = self.applied;
+        let promises = ReceivedPromises {
+            nodes: NodeSet::EMPTY,
+            accepted: BTreeMap::new(),
+        };
         self.role = Role::Candidate(Box::new(CandidateState {
             ballot,
             promises,
             max_chosen: (chosen, id),
         }));
         self.emit_role_event(monitor::Role::Candidate, ctx);
-        self.peers()
-            .for_each(|peer| ctx.send(peer, Message::Prepare { ballot, chosen }));
+
+        for peer in self.peers() {
+            ctx.send(peer, Message::Prepare { ballot, chosen });
+        }
+
         let accepted = self.log.proposals_after_slot(chosen).collect();
         self.on_promise(
             id,
@@ -123,6 +126,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             },
             ctx,
         );
+
         if !matches!(self.role, Role::Leader(_)) {
             self.arm_election_timer(ctx);
         }
@@ -142,6 +146,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         else {
             return;
         };
+
         let keeps_first = self.has_planted_bug(Bug::AdoptsFirstValue);
         match &mut self.role {
             Role::Candidate(candidacy) if candidacy.ballot == ballot => {
@@ -162,7 +167,7 @@ impl<M: StateMachine> MultiPaxos<M> {
                 self.confirm_queued_reads(ctx);
             }
             Role::Leader(leader) if leader.ballot == ballot => {
-                self.step_down_and_catch_up(chosen, from, ctx)
+                self.step_down_and_catch_up(chosen, from, ctx);
             }
             _ => {}
         }
@@ -173,6 +178,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         let Role::Candidate(candidacy) = &self.role else {
             return false;
         };
+
         if !self.config.is_quorum(
             PaxosPhase::One,
             self.members_of_next_slot(),
@@ -180,10 +186,12 @@ impl<M: StateMachine> MultiPaxos<M> {
         ) {
             return false;
         }
+
         if candidacy.max_chosen.0 > self.applied {
             self.catch_up.source = Some(candidacy.max_chosen);
             return true;
         }
+
         let CandidateState {
             ballot, promises, ..
         } = (**candidacy).clone();
@@ -191,6 +199,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             ballot, self.promised,
             "a leader has promised no ballot above its own"
         );
+
         let last_inherited = promises
             .accepted
             .keys()
@@ -216,14 +225,17 @@ impl<M: StateMachine> MultiPaxos<M> {
             last_change: Slot(0),
             peers,
         };
+
         self.role = Role::Leader(Box::new(state));
-        (self.leader, self.failed_campaigns) = (Some(self.id), 0);
+        self.leader = Some(self.id);
+        self.failed_campaigns = 0;
         self.emit_role_event(monitor::Role::Leader, ctx);
         ctx.cancel_timer(Timer::Election);
         ctx.cancel_timer(Timer::Fetch);
         self.propose_pending_commands(ctx);
         self.send_heartbeats(ctx);
         ctx.report_moment(&moments::ELECTED, self.last_leader.replace(self.id));
+
         false
     }
 
@@ -258,6 +270,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         let lane = |(client, id): RequestOrigin| (client, id.lane());
         if let Some(old) = leader
             .backlog
@@ -269,6 +282,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             }
             return;
         }
+
         leader.backlog.push_back((command, Some(request)));
         self.propose_pending_commands(ctx);
     }
@@ -281,16 +295,19 @@ impl<M: StateMachine> MultiPaxos<M> {
             let Role::Leader(leader) = &self.role else {
                 return;
             };
+
             let skip = leader.proposals.len() - count;
             let mut new = leader
                 .proposals
                 .range(skip..)
                 .map(|proposed| proposed.command.clone());
+
             let commands = match count {
                 0 => return,
                 1 => new.next().map_or(CommandBatch::None, CommandBatch::One),
                 _ => CommandBatch::from(new.collect::<Vec<_>>().as_slice()),
             };
+
             self.send_proposals(self.applied.next().advance_by(skip), commands, ctx);
         }
     }
@@ -311,12 +328,14 @@ impl<M: StateMachine> MultiPaxos<M> {
         let Role::Leader(leader) = &mut self.role else {
             return false;
         };
+
         let slot = self.applied.next().advance_by(leader.proposals.len());
         let is_inherited = slot <= leader.last_inherited;
         let exceeds_alpha = slot.entries_since(self.applied) > self.config.alpha;
         if exceeds_alpha || (!is_inherited && leader.backlog.is_empty()) {
             return false;
         }
+
         // After a membership change, the leader needs promises of the new members.
         let members = self.membership.members_at_slot(slot);
         if !self
@@ -325,21 +344,26 @@ impl<M: StateMachine> MultiPaxos<M> {
         {
             return false;
         }
+
         let next = match leader.promises.accepted.remove(&slot) {
             Some((_, command)) => Some((command, None)),
             None if is_inherited => (!leaves_gaps).then_some((Command::Noop, None)),
             None => leader.backlog.pop_front(),
         };
+
         let Some((command, requester)) = next else {
             return false;
         };
-        let (accepted_by, heartbeat) = (NodeSet::EMPTY, leader.heartbeats);
+
+        let accepted_by = NodeSet::EMPTY;
+        let heartbeat = leader.heartbeats;
         leader.proposals.push_back(PendingProposal {
             command,
             requester,
             accepted_by,
             heartbeat,
         });
+
         true
     }
 
@@ -353,11 +377,15 @@ impl<M: StateMachine> MultiPaxos<M> {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
-        let (ballot, chosen, round) = (leader.ballot, self.applied, leader.reads.round);
+
+        let ballot = leader.ballot;
+        let chosen = self.applied;
+        let round = leader.reads.round;
         assert_eq!(
             ballot, self.promised,
             "a leader proposes only in the ballot that it promised"
         );
+
         let ticket = ctx.write(DiskRecord::Accept {
             ballot,
             first,
@@ -367,11 +395,13 @@ impl<M: StateMachine> MultiPaxos<M> {
         leader
             .writes
             .push_back((ticket, first, commands.len() as u32));
+
         if self.config.max_in_flight_messages.is_some() {
             leader
                 .in_flight
                 .push_back(first.advance_by(commands.len() - 1));
         }
+
         self.store_accepted_commands(ballot, first, commands.as_slice());
         let accept = Message::Accept {
             ballot,
@@ -381,13 +411,17 @@ impl<M: StateMachine> MultiPaxos<M> {
             round,
         };
         self.emit_acceptance_events(&accept, ctx);
-        self.peers().for_each(|peer| ctx.send(peer, accept.clone()));
+
+        for peer in self.peers() {
+            ctx.send(peer, accept.clone());
+        }
     }
 
     pub(super) fn on_proposals_durable(&mut self, write: Ticket, ctx: &mut Context<Self>) {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         if let Some(&(_, first, count)) = leader
             .writes
             .front()
@@ -416,20 +450,24 @@ impl<M: StateMachine> MultiPaxos<M> {
         else {
             return;
         };
+
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
         if ballot != leader.ballot && !self.config.bugs.has_bug(Bug::MixesBallots) {
             return;
         }
+
         leader.peers[from.index()].has_responded = true;
         if count > 0 {
             self.count_acceptance(from, first, count);
             self.apply_chosen_commands(ctx);
         }
+
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         let peer = &mut leader.peers[from.index()];
         if round > peer.round {
             peer.round = round;
@@ -441,6 +479,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         for slot in first.0..first.0 + u64::from(count) {
             let position = Slot(slot).position_after(self.applied);
             if let Some(proposed) = position.and_then(|position| leader.proposals.get_mut(position))
@@ -465,7 +504,8 @@ impl<M: StateMachine> MultiPaxos<M> {
             leader.proposals.pop_front();
             if ctx.has_monitors() {
                 let NodeSet(by) = proposed.accepted_by;
-                let (ballot, value) = (leader.ballot, proposed.command.digest());
+                let ballot = leader.ballot;
+                let value = proposed.command.digest();
                 ctx.observe(SlotEvent::Chosen {
                     slot: slot.0,
                     ballot,
@@ -473,14 +513,17 @@ impl<M: StateMachine> MultiPaxos<M> {
                     by,
                 });
             }
+
             let response = self.apply(&proposed.command, ctx);
             if let (Some((client, id)), Some(response)) = (proposed.requester, response) {
                 ctx.reply(client, id, response);
             }
         }
+
         if self.applied == before {
             return;
         }
+
         ctx.report_moment(
             if is_first {
                 &moments::FIRST_COMMIT
@@ -490,11 +533,14 @@ impl<M: StateMachine> MultiPaxos<M> {
             None,
         );
         self.take_snapshot_if_due(ctx);
+
         if !self.is_member() {
-            self.peers()
-                .for_each(|peer| self.announce_chosen_slots(peer, ctx));
+            for peer in self.peers() {
+                self.announce_chosen_slots(peer, ctx);
+            }
             return self.become_follower(None, ctx);
         }
+
         self.propose_pending_commands(ctx);
         self.confirm_queued_reads(ctx);
     }
@@ -504,6 +550,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         leader.heartbeats += 1;
         let receivers = self.membership.all_members();
         for (node, peer) in (0..).map(NodeId).zip(&mut leader.peers) {
@@ -515,13 +562,17 @@ impl<M: StateMachine> MultiPaxos<M> {
                 peer.unanswered.saturating_add(1)
             };
         }
+
         let members = self.members_of_next_slot();
         let responsive = self.responsive_nodes(members, self.config.max_unanswered_heartbeats());
         if !self.config.is_quorum(PaxosPhase::Two, members, responsive) {
             return self.become_follower(None, ctx);
         }
+
         self.start_read_confirmation_round(ctx);
-        self.peers().for_each(|peer| self.send_heartbeat(peer, ctx));
+        for peer in self.peers() {
+            self.send_heartbeat(peer, ctx);
+        }
         ctx.set_timer(Timer::Heartbeat, self.config.heartbeat_interval);
     }
 
@@ -545,10 +596,14 @@ impl<M: StateMachine> MultiPaxos<M> {
         let Role::Leader(leader) = &self.role else {
             return;
         };
-        let (ballot, round, chosen) = (leader.ballot, leader.reads.round, self.applied);
+
+        let ballot = leader.ballot;
+        let round = leader.reads.round;
+        let chosen = self.applied;
         if !leader.promises.nodes.contains(peer) {
             ctx.send(peer, Message::Prepare { ballot, chosen });
         }
+
         let is_overdue = |proposed: &&PendingProposal<M::Command>| {
             proposed.heartbeat + 1 < leader.heartbeats && !proposed.accepted_by.contains(peer)
         };
@@ -558,6 +613,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             .position(|proposed| is_overdue(&proposed))
             .unwrap_or(proposed.len());
         let max = self.config.max_commands;
+
         // An unresponsive node receives only one message per heartbeat interval.
         let count = if leader.peers[peer.index()].unanswered == 0 {
             max.max(MAX_FETCHED)
@@ -568,9 +624,11 @@ impl<M: StateMachine> MultiPaxos<M> {
         let overdue: Vec<Command<M::Command>> =
             overdue.map(|proposed| proposed.command.clone()).collect();
         let first = chosen.next().advance_by(skip);
+
         // If no proposal is overdue, the leader sends an `Accept` without commands as a heartbeat.
         for start in (0..overdue.len().max(1)).step_by(max) {
-            let (first, end) = (first.advance_by(start), overdue.len().min(start + max));
+            let first = first.advance_by(start);
+            let end = overdue.len().min(start + max);
             let commands = CommandBatch::from(&overdue[start..end]);
             ctx.send(
                 peer,
@@ -636,6 +694,7 @@ impl<C: Clone> LeaderState<C> {
             .reads_in_round
             .into_iter()
             .chain(self.reads.queued_reads);
+
         for (client, id) in requests.chain(reads.map(|read| (read.client, read.id))) {
             ctx.reply(client, id, LogResponse::NotLeader { leader });
         }

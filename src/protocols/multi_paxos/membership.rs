@@ -190,7 +190,8 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     pub(super) fn change_members(&mut self, command: MultiPaxosAdmin, ctx: &mut Context<Self>) {
-        let (nodes, members) = (self.config.nodes, self.membership.latest_members());
+        let nodes = self.config.nodes;
+        let members = self.membership.latest_members();
         let responsive =
             self.responsive_nodes(NodeSet::from_node_count(nodes), MAX_UNANSWERED_HEARTBEATS);
         let Some(new) = self.choose_new_members(command, responsive) else {
@@ -199,12 +200,14 @@ impl<M: StateMachine> MultiPaxos<M> {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         let can_commit = responsive.intersection(new).len(nodes) > new.len(nodes) / 2;
         let is_pending =
             self.membership.has_pending_membership_change() || leader.last_change > self.applied;
         if new == members || !can_commit || is_pending {
             return;
         }
+
         let slot = leader.enqueue_membership_change(new, self.config.alpha, self.applied);
         ctx.observe(SlotEvent::Configured { slot: slot.0 });
         self.propose_pending_commands(ctx);
@@ -215,7 +218,9 @@ impl<M: StateMachine> MultiPaxos<M> {
         if !self.config.supports_member_changes() || self.config.alpha > MAX_ALPHA {
             return None;
         }
-        let (nodes, members) = (self.config.nodes, self.membership.latest_members());
+
+        let nodes = self.config.nodes;
+        let members = self.membership.latest_members();
         let exists = |node: &NodeId| node.0 < nodes;
         let pick = |set: NodeSet| pick_node_by_hash(set, nodes, self.applied.0);
         let spares = NodeSet::from_node_count(nodes).difference(members);
@@ -223,6 +228,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             by.or_else(|| pick(spares))
                 .filter(|node| spares.contains(*node))
         };
+
         let is_silent = |node: &NodeId| !responsive.contains(*node);
         let removed = || {
             members
@@ -230,6 +236,7 @@ impl<M: StateMachine> MultiPaxos<M> {
                 .find(is_silent)
                 .or_else(|| pick(members))
         };
+
         match command {
             MultiPaxosAdmin::Campaign => None,
             MultiPaxosAdmin::Add(node) => added(node).map(|node| members.with_node(node)),
@@ -261,6 +268,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             .filter(|node| word >> node.0 & 1 == 1)
             .collect();
         let is_enough = picked.len(nodes) >= MIN_MEMBERS;
+
         if is_enough {
             picked
         } else {
@@ -276,7 +284,8 @@ mod tests {
 
     #[test]
     fn membership_change_takes_effect_at_its_slot() {
-        let (three, five) = (NodeSet::from_node_count(3), NodeSet::from_node_count(5));
+        let three = NodeSet::from_node_count(3);
+        let five = NodeSet::from_node_count(5);
         let mut members = Membership::new(three);
         members.schedule_membership_change(Slot(7), five);
         assert_eq!(
@@ -333,6 +342,7 @@ mod tests {
         ] {
             assert_eq!(MultiPaxosAdmin::parse(text), command, "{text}");
         }
+
         assert!(
             MultiPaxosAdmin::COMMANDS
                 .iter()
@@ -348,9 +358,11 @@ mod tests {
     ) -> Option<(&'static str, Option<&'static str>)> {
         let mut settings = Settings::default();
         settings.insert_setting("members", SettingValue::Count(members));
+
         if let Some(key) = quorum {
             settings.insert_setting(key, SettingValue::Count(2));
         }
+
         let to = &Target::Nodes(vec![NodeId(4)]);
         let context = AdminRequest {
             command,
@@ -360,6 +372,7 @@ mod tests {
             has_fixed_members,
         };
         let problem = MultiPaxosAdmin::find_command_problem(&context)?;
+
         Some((problem.key, problem.against))
     }
 
@@ -408,6 +421,7 @@ mod tests {
                     "{command}"
                 );
             }
+
             assert_eq!(
                 find_conflicting_settings("campaign", (5, 4), false, Some(key)),
                 Some(("target", Some("members")))
@@ -423,8 +437,10 @@ mod tests {
     fn members_cannot_change_with_a_large_alpha() {
         let mut settings = Settings::default();
         settings.insert_setting("alpha", SettingValue::Count(MAX_ALPHA + 1));
+
         let find_conflict = |command| {
-            let (settings, to) = (&settings, &Target::All);
+            let settings = &settings;
+            let to = &Target::All;
             let context = AdminRequest {
                 command,
                 to,
@@ -432,8 +448,10 @@ mod tests {
                 nodes: 5,
                 has_fixed_members: false,
             };
+
             MultiPaxosAdmin::find_command_problem(&context)?.against
         };
+
         assert_eq!(
             [find_conflict("remove"), find_conflict("campaign")],
             [Some("alpha"), None]
@@ -458,6 +476,7 @@ mod tests {
                 "{command}"
             );
         }
+
         assert_eq!(
             find_conflicting_settings("remove", (3, 3), false, None),
             Some(("command", Some("nodes")))

@@ -113,6 +113,7 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
             }
             LogRequest::Read { key } => return self.on_read_request(Read { client, id, key }, ctx),
         };
+
         match self.role {
             Role::Stopped => {}
             Role::Leader(_) => self.propose(command, (client, id), ctx),
@@ -171,11 +172,13 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
             ],
             _ => [self.leader.is_some(), self.catch_up.source.is_some()],
         };
+
         let ballot_in_slot = |slot| {
             self.log
                 .command_in_slot(slot)
                 .map_or(0, |(ballot, _)| ballot.0)
         };
+
         let has_gap =
             ballot_in_slot(self.applied.next()) == 0 && self.log.last_slot() > self.applied;
         AbstractState::new((
@@ -217,12 +220,14 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
             .iter()
             .map(|(_, members)| *members)
             .collect();
+
         for (_, node) in available {
             let accepted = node.log.proposals_after_slot(latest.applied);
             sets.extend(
                 accepted.filter_map(|proposal| proposal.command.configured_members().copied()),
             );
         }
+
         sets.sort_by_key(|set| set.iter(NodeSet::CAPACITY).collect::<Vec<_>>());
         sets.dedup();
         let up: NodeSet = available.iter().map(|(id, _)| *id).collect();
@@ -234,6 +239,7 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
                 needed,
             }
         };
+
         Some(sets.into_iter().map(quorum).collect())
     }
 
@@ -242,7 +248,8 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
     }
 
     fn waits_for(&self) -> Option<String> {
-        let (Slot(applied), Slot(next)) = (self.applied, self.applied.next());
+        let Slot(applied) = self.applied;
+        let Slot(next) = self.applied.next();
         Some(match (&self.role, self.leader) {
             (Role::Stopped, _) => return None,
             (Role::Follower, Some(leader)) => {
@@ -257,7 +264,9 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
                     promises,
                     max_chosen: (Slot(chosen), source),
                 } = &**candidacy;
-                let (members, by) = (self.members_of_next_slot(), promises.nodes);
+                let members = self.members_of_next_slot();
+                let by = promises.nodes;
+
                 if *chosen > applied && self.config.is_quorum(PaxosPhase::One, members, by) {
                     format!(
                         "prepares ballot {ballot:?} and fetches slots {next} to {chosen} from \
@@ -310,6 +319,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             failed_campaigns: 0,
         };
         ctx.observe(SlotEvent::Recovered);
+
         // A node with a new disk has lost its promises, so it must not vote (*Paxos Made Live*,
         // §5.1).
         let lost_promises =
@@ -321,20 +331,24 @@ impl<M: StateMachine> MultiPaxos<M> {
             node.stop_node(ctx);
             return node;
         };
+
         if boot.kind != BootKind::First {
             // The node may have granted a lease just before the crash.
             node.leader_heard_at = Some(ctx.now());
         }
+
         node.emit_restored_event(ctx);
         ctx.observe(SlotEvent::Promised {
             slot: 0,
             ballot: node.promised,
         });
+
         while node.applied < chosen
             && let Some((_, command)) = node.log.command_in_slot(node.applied.next())
         {
             node.apply(&command, ctx);
         }
+
         node.take_snapshot_if_due(ctx);
         node.arm_election_timer(ctx);
         node
@@ -405,8 +419,10 @@ impl<M: StateMachine> MultiPaxos<M> {
                 Err(Damaged::Corrupt) if self.has_planted_bug(Bug::IgnoresDamage) => continue,
                 Err(Damaged::Corrupt) => return None,
             };
+
             last_chosen = last_chosen.max(chosen);
         }
+
         self.max_ballot = self.promised;
         Some(last_chosen)
     }
@@ -427,9 +443,12 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     fn stop_node(&mut self, ctx: &mut Context<Self>) {
-        (self.role, self.leader) = (Role::Stopped, None);
+        self.role = Role::Stopped;
+        self.leader = None;
         let timers = [Timer::Election, Timer::Heartbeat, Timer::Fetch];
-        timers.into_iter().for_each(|timer| ctx.cancel_timer(timer));
+        for timer in timers {
+            ctx.cancel_timer(timer);
+        }
         self.emit_role_event(monitor::Role::Stopped, ctx);
     }
 
@@ -443,10 +462,8 @@ impl<M: StateMachine> MultiPaxos<M> {
     /// After a failed campaign, a longer timeout makes a collision with another candidate less
     /// likely.
     pub(super) fn arm_election_timer(&mut self, ctx: &mut Context<Self>) {
-        let (min, max) = (
-            self.config.election_timeout_min,
-            self.config.election_timeout_max,
-        );
+        let min = self.config.election_timeout_min;
+        let max = self.config.election_timeout_max;
         let back_off = (1 << self.failed_campaigns.min(3)).min(MultiPaxosConfig::MAX_BACK_OFF);
         let timeout = ctx
             .random()

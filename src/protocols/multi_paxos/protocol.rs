@@ -46,11 +46,13 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
     let config = MultiPaxosConfig::from_settings(settings, around.nodes.unwrap_or(1), &[]);
     let mut problems = config.problems();
     problems.extend(check_quorum_grid(settings, config.quorums, config.members));
+
     let needs_promises = config
         .quorums
         .min_quorum_size(PaxosPhase::One, config.members as usize)
         > 1;
     let checks_promises = needs_promises && problems.is_empty();
+
     if around.loses_all_messages() && needs_promises {
         let message = "no node can become leader: every message between nodes is lost";
         problems.push(KeyProblem::new("loss", message));
@@ -64,6 +66,7 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
             MultiPaxosConfig::MAX_BACK_OFF,
         ));
     }
+
     problems.extend(around.check_recovery_time(config.max_election_timeout_after_back_off()));
     let timeout = ("election_timeout_min", config.election_timeout_min);
     problems.extend(check_run_duration(
@@ -73,6 +76,7 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
         "no node can become leader",
     ));
     problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
+
     problems
 }
 
@@ -92,6 +96,7 @@ fn declare_effects(config: &MultiPaxosConfig, effects: &mut Effects<'_>) {
         "with these `reads`, no leader confirms a read",
         [Bug::ReadsUnconfirmed],
     );
+
     let any_node_reads = config.reads == ReadMode::Stale;
     effects.require_choice_of_node(
         any_node_reads,
@@ -124,6 +129,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
     };
     let config = read_config(&scenario.protocol_settings);
     assert_eq!(config.problems(), [], "a validated scenario");
+
     let service = KvService {
         any_node_reads: config.reads == ReadMode::Stale,
     };
@@ -134,19 +140,20 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
             config.max_election_timeout_after_back_off(),
         );
         let max_heartbeat_delay = config.election_timeout_min - config.heartbeat_interval;
-        let (latency, vote) = (
-            scenario.network.tail_latency(),
-            scenario.estimate_vote_time(max_heartbeat_delay),
-        );
+        let latency = scenario.network.tail_latency();
+        let vote = scenario.estimate_vote_time(max_heartbeat_delay);
         estimate_election_time(4, scenario.nodes, timeouts, latency, vote)
     });
+
     let max_failures = config.quorums.max_failures(config.members as usize);
+
     // If the members can change, the quorum size is calculated for the initial members.
     let nodes = if config.supports_member_changes() {
         config.members
     } else {
         config.nodes
     };
+
     Simulation::<MultiPaxos, _, _>::new(config)
         .with_node_settings(scenario, read_config)
         .with_clients(ServiceClient::all(

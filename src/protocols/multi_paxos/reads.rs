@@ -39,7 +39,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             (Role::Stopped, _) => {}
             (_, ReadMode::Stale) if self.is_member() => read.send_value(&self.machine, ctx),
             (Role::Leader(_), mode) if mode != ReadMode::Stale => {
-                self.serve_read_as_leader(read, ctx)
+                self.serve_read_as_leader(read, ctx);
             }
             _ => ctx.reply(
                 read.client,
@@ -58,9 +58,11 @@ impl<M: StateMachine> MultiPaxos<M> {
             read.send_value(&self.machine, ctx);
             return ctx.report_moment(&moments::LEASE_READ, None);
         }
+
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         leader.reads.queued_reads.push(read);
         self.confirm_queued_reads(ctx);
     }
@@ -82,12 +84,14 @@ impl<M: StateMachine> MultiPaxos<M> {
         let (Role::Leader(leader), ReadMode::Lease) = (&self.role, self.config.reads) else {
             return false;
         };
+
         let ppm = if self.has_planted_bug(Bug::LeaseIgnoresDrift) {
             0
         } else {
             self.config.drift_bound_ppm
         };
         let length = calculate_lease_duration(self.config.election_timeout_min, ppm);
+
         // An acceptor that has acknowledged a recent heartbeat still grants a lease.
         let is_recent = |(_, start): &&(u64, SimTime)| now.since(*start) < length;
         let oldest = leader.reads.round_starts.iter().find(is_recent);
@@ -98,12 +102,14 @@ impl<M: StateMachine> MultiPaxos<M> {
         let Role::Leader(leader) = &self.role else {
             return false;
         };
+
         let has_acknowledged =
             |node: &NodeId| *node == self.id || leader.peers[node.index()].round >= round;
         let acceptors = (0..self.config.nodes)
             .map(NodeId)
             .filter(has_acknowledged)
             .collect();
+
         self.config
             .is_quorum(PaxosPhase::Two, self.members_of_next_slot(), acceptors)
     }
@@ -112,8 +118,10 @@ impl<M: StateMachine> MultiPaxos<M> {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         let reads = &mut leader.reads;
         reads.round += 1;
+
         if self.config.reads == ReadMode::Lease {
             reads.round_starts.push_back((reads.round, ctx.now()));
             if reads.round_starts.len() > MAX_ROUND_STARTS {
@@ -127,19 +135,27 @@ impl<M: StateMachine> MultiPaxos<M> {
         let Role::Leader(leader) = &self.role else {
             return;
         };
+
         let reads = &leader.reads;
         let can_start = !reads.queued_reads.is_empty() && reads.reads_in_round.is_empty();
         if !can_start || !self.has_applied_slots_of_earlier_leaders() {
             return;
         }
+
         self.start_read_confirmation_round(ctx);
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
-        let (ballot, round, reads) = (leader.ballot, leader.reads.round, &mut leader.reads);
+
+        let ballot = leader.ballot;
+        let round = leader.reads.round;
+        let reads = &mut leader.reads;
         reads.read_round = round;
         std::mem::swap(&mut reads.queued_reads, &mut reads.reads_in_round);
-        let (first, commands, chosen) = (Slot(0), CommandBatch::None, self.applied);
+
+        let first = Slot(0);
+        let commands = CommandBatch::None;
+        let chosen = self.applied;
         let heartbeat = Message::Accept {
             ballot,
             first,
@@ -147,8 +163,10 @@ impl<M: StateMachine> MultiPaxos<M> {
             chosen,
             round,
         };
-        self.peers()
-            .for_each(|peer| ctx.send(peer, heartbeat.clone()));
+
+        for peer in self.peers() {
+            ctx.send(peer, heartbeat.clone());
+        }
         self.answer_confirmed_reads(ctx);
     }
 
@@ -158,12 +176,11 @@ impl<M: StateMachine> MultiPaxos<M> {
             && self.is_round_acknowledged_by_quorum(leader.reads.read_round)
             && let Role::Leader(leader) = &mut self.role
         {
-            leader
-                .reads
-                .reads_in_round
-                .drain(..)
-                .for_each(|read| read.send_value(&self.machine, ctx));
+            for read in leader.reads.reads_in_round.drain(..) {
+                read.send_value(&self.machine, ctx);
+            }
         }
+
         self.confirm_queued_reads(ctx);
     }
 }

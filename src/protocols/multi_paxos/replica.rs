@@ -74,16 +74,18 @@ impl<M: StateMachine> MultiPaxos<M> {
         if chosen <= self.applied {
             return;
         }
+
         while self.applied < chosen {
             let accepted = self.log.command_in_slot(self.applied.next());
             match accepted.filter(|(accepted, _)| *accepted == ballot) {
                 Some((_, command)) => _ = self.apply(&command, ctx),
                 None if self.has_planted_bug(Bug::AppliesPastGaps) => {
-                    self.applied = self.applied.next()
+                    self.applied = self.applied.next();
                 }
                 None => break,
             }
         }
+
         self.take_snapshot_if_due(ctx);
     }
 
@@ -102,16 +104,20 @@ impl<M: StateMachine> MultiPaxos<M> {
             self.membership
                 .schedule_membership_change(Slot(self.applied.0 + alpha), members);
         }
+
         let response = command.apply(
             &mut self.machine,
             self.config.bugs.has_bug(Bug::RepeatsCommands),
         );
         self.membership.discard_former_members(self.applied);
+
         if ctx.has_monitors() {
-            let (slot, value) = (self.applied.0, command.digest());
+            let slot = self.applied.0;
+            let value = command.digest();
             let state = state_digest(&self.machine, &self.membership.latest_members());
             ctx.observe(SlotEvent::Applied { slot, value, state });
         }
+
         response
     }
 
@@ -133,6 +139,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         {
             self.catch_up.source = Some((chosen, source));
         }
+
         if !is_scheduled {
             let delay = SimDuration::from_ns((self.config.heartbeat_interval.as_ns() / 2).max(1));
             ctx.set_timer(Timer::Fetch, delay);
@@ -147,6 +154,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         else {
             return self.catch_up.source = None;
         };
+
         let source = self
             .catch_up
             .incoming
@@ -174,11 +182,9 @@ impl<M: StateMachine> MultiPaxos<M> {
     pub(super) fn on_fetch_timeout(&mut self, ctx: &mut Context<Self>) {
         let has_progress = self.catch_up.progress != (self.applied, self.received_snapshot_bytes());
         if !has_progress && self.catch_up.fetches >= MAX_FETCHES {
-            (
-                self.catch_up.source,
-                self.catch_up.incoming,
-                self.catch_up.fetches,
-            ) = (None, None, 0);
+            self.catch_up.source = None;
+            self.catch_up.incoming = None;
+            self.catch_up.fetches = 0;
         }
         self.fetch_missing_slots(ctx);
     }
@@ -201,6 +207,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         if chosen < self.log.base {
             return self.send_snapshot_piece(to, arrived, ctx);
         }
+
         let first = chosen.next();
         let commands = self.log.commands_in_slots(first, self.applied, MAX_FETCHED);
         if !commands.is_empty() {
@@ -230,15 +237,18 @@ impl<M: StateMachine> MultiPaxos<M> {
         else {
             return;
         };
+
         if matches!(self.role, Role::Leader(_)) {
             if chosen > self.applied {
                 self.step_down_and_catch_up(chosen, from, ctx);
             }
             return;
         }
+
         if chosen > self.applied && (commands.is_empty() || first > self.applied.next()) {
             return self.schedule_slot_fetch(chosen, from, ctx);
         }
+
         let mut applied = (first.0..=self.applied.0)
             .map(Slot)
             .zip(commands.as_slice());
@@ -247,14 +257,17 @@ impl<M: StateMachine> MultiPaxos<M> {
                 .command_in_slot(slot)
                 .is_none_or(|(_, known)| known == *command)
         };
+
         assert!(
             applied.all(is_equal),
             "at most one command is chosen for a slot"
         );
+
         let new = commands.skip(self.applied.next().entries_since(first) as usize);
         if new.is_empty() {
             return;
         }
+
         let first = self.applied.next();
         for (i, command) in new.as_slice().iter().enumerate() {
             let slot = first.advance_by(i);
@@ -265,6 +278,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             });
             self.apply(command, ctx);
         }
+
         ctx.write(DiskRecord::Learn {
             first,
             commands: new,
@@ -290,6 +304,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         if chosen > self.applied && self.catch_up.source.is_none_or(|(known, _)| known < chosen) {
             self.catch_up.source = Some((chosen, from));
         }
+
         if let Role::Candidate(candidacy) = &mut self.role {
             candidacy
                 .promises
@@ -300,13 +315,15 @@ impl<M: StateMachine> MultiPaxos<M> {
             self.arm_election_timer(ctx);
             self.try_to_become_leader(ctx);
         }
+
         if !matches!(self.role, Role::Leader(_)) {
             self.fetch_missing_slots(ctx);
         }
     }
 
     pub(super) fn announce_chosen_slots(&self, node: NodeId, ctx: &mut Context<Self>) {
-        let (first, chosen) = (self.applied.next(), self.applied);
+        let first = self.applied.next();
+        let chosen = self.applied;
         ctx.send(
             node,
             Message::Chosen {
@@ -352,7 +369,9 @@ impl<M: StateMachine> MultiPaxos<M> {
         let Some(snapshot) = self.snapshot.clone() else {
             return;
         };
-        let (base, chosen) = (self.log.base, self.applied);
+
+        let base = self.log.base;
+        let chosen = self.applied;
         let promise = DiskRecord::Promise {
             ballot: self.promised,
         };
@@ -386,10 +405,12 @@ impl<M: StateMachine> MultiPaxos<M> {
         });
         let (snapshot, offset) = started.unwrap_or_else(|| (latest.clone(), 0));
         sending.retain(|(node, _)| *node != to);
+
         let length = snapshot.piece_length(offset, self.config.snapshot_chunk);
         if offset + u64::from(length) < snapshot.size {
             sending.push((to, snapshot.clone()));
         }
+
         ctx.send(
             to,
             Message::Piece {
@@ -414,11 +435,13 @@ impl<M: StateMachine> MultiPaxos<M> {
         else {
             return;
         };
+
         // A leader learns new slots only from its own proposals, and needs no snapshots from other
         // nodes.
         if snapshot.covers.last <= self.applied || matches!(self.role, Role::Leader(_)) {
             return self.catch_up.incoming = None;
         }
+
         let id = (snapshot.covers.last.0, from);
         let started = self
             .catch_up
@@ -427,6 +450,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         let before = started.map_or(0, |known| known.received);
         let received =
             SnapshotTransfer::receive_piece(&mut self.catch_up.incoming, id, (offset, length));
+
         if received >= snapshot.size {
             self.catch_up.incoming = None;
             if self.has_planted_bug(Bug::SnapshotDropsAccepted) {
@@ -442,6 +466,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         } else {
             ctx.report_moment(&moments::SNAPSHOT_PART, Some(from));
         }
+
         self.continue_catch_up(from, snapshot.covers.last, ctx);
     }
 
@@ -484,6 +509,7 @@ impl<M: StateMachine> ReplicatedLog for MultiPaxos<M> {
             command.apply(&mut machine, false);
             slot = slot.next();
         }
+
         Some(machine)
     }
 }

@@ -114,6 +114,7 @@ impl PaxosConfig {
         if let Some(problem) = check_node_count(nodes, NodeSet::CAPACITY) {
             return vec![problem];
         }
+
         let quorums = self
             .quorums
             .find_quorum_size_problem(nodes as usize)
@@ -131,6 +132,7 @@ impl PaxosConfig {
             quorums,
             backoff,
         ];
+
         problems.into_iter().flatten().collect()
     }
 
@@ -206,8 +208,9 @@ mod tests {
 
     fn settings_from_pairs(keys: &[(&'static str, u64)]) -> Settings {
         let mut settings = Settings::default();
-        keys.iter()
-            .for_each(|(key, count)| settings.insert_setting(key, SettingValue::Count(*count)));
+        for (key, count) in keys.iter() {
+            settings.insert_setting(key, SettingValue::Count(*count));
+        }
         settings
     }
 
@@ -266,11 +269,13 @@ mod tests {
         let ms = SimDuration::from_ms;
         let config = |nodes| read_config(&[], nodes).unwrap();
         assert!(config(5).check_backoff(ms(100), "latency").is_none());
+
         let message = config(5).check_backoff(ms(250), "latency").unwrap().message;
         assert!(
             message.contains("forever") && message.contains("500ms"),
             "{message}"
         );
+
         let single = PaxosConfig {
             proposers: 1,
             ..config(5)

@@ -99,6 +99,7 @@ impl Process for Paxos {
             own_votes: VecDeque::new(),
         };
         ctx.observe(SlotEvent::Recovered);
+
         // Other nodes still rely on the promises and acceptances that were on the lost disk.
         let lost_disk = boot.kind == BootKind::Replacement && !config.bugs.has_bug(Bug::Amnesia);
         if !node.recover(boot.take(JournalId::default()), ctx) || lost_disk {
@@ -120,6 +121,7 @@ impl Process for Paxos {
                 if let Some(value) = self.decided_value(instance) {
                     return ctx.send(from, Message::Learn { instance, value });
                 }
+
                 let Acceptor { promised, accepted } = *self.acceptor(instance);
                 if ballot < promised && !self.config.bugs.has_bug(Bug::AcceptsBelowPromise) {
                     ctx.send(
@@ -161,8 +163,10 @@ impl Process for Paxos {
         let Some(proposal) = self.proposals.get_mut(&instance) else {
             return;
         };
+
         proposal.resend_after = (proposal.resend_after * 2).min(max_interval);
-        let (ballot, resend_after) = (proposal.ballot, proposal.resend_after);
+        let ballot = proposal.ballot;
+        let resend_after = proposal.resend_after;
         let (responded, message) = match proposal.stage {
             BallotStage::BackingOff => return self.start_ballot(instance, ctx),
             BallotStage::Preparing { promised, .. } => {
@@ -177,9 +181,10 @@ impl Process for Paxos {
                 },
             ),
         };
-        self.peers()
-            .filter(|node| !responded.contains(*node))
-            .for_each(|node| ctx.send(node, message));
+
+        for node in self.peers().filter(|node| !responded.contains(*node)) {
+            ctx.send(node, message);
+        }
         ctx.set_timer(Timer::Proposal(instance), resend_after);
     }
 
@@ -194,6 +199,7 @@ impl Process for Paxos {
         if !self.has_intact_disk {
             return;
         }
+
         if let Some(decided) = self.decided_value(instance) {
             ctx.reply(client, id, PaxosResponse::Decided(decided));
         } else if self.id.0 >= self.config.proposers {
@@ -204,8 +210,10 @@ impl Process for Paxos {
                 proposal.requests.push((client, id));
             }
         } else {
-            let (ballot, stage) = (Ballot::NONE, BallotStage::BackingOff);
-            let (requests, resend_after) = (vec![(client, id)], self.config.resend_after);
+            let ballot = Ballot::NONE;
+            let stage = BallotStage::BackingOff;
+            let requests = vec![(client, id)];
+            let resend_after = self.config.resend_after;
             let proposal = Proposal {
                 value,
                 requests,
@@ -214,6 +222,7 @@ impl Process for Paxos {
                 resend_after,
                 stage,
             };
+
             self.proposals.insert(instance, proposal);
             self.start_ballot(instance, ctx);
         }
@@ -229,6 +238,7 @@ impl Process for Paxos {
             // After a failed write, only a restart shows which promises the disk contains.
             return self.stop_node(ctx);
         }
+
         while let Some((ticket, vote)) = self
             .own_votes
             .front()
@@ -276,6 +286,7 @@ impl Process for Paxos {
         } else {
             Vec::new()
         };
+
         sets.into_iter()
             .map(|count| NodeSet::from_node_count(count).iter(nodes).collect())
             .collect()
@@ -291,6 +302,7 @@ impl Process for Paxos {
         let up: NodeSet = available.iter().map(|(id, _)| *id).collect();
         let first = |count: u32| NodeSet::from_node_count(count).iter(nodes).collect();
         let acceptors = quorums.min_available_nodes(NodeSet::from_node_count(nodes), up);
+
         Some(vec![
             Quorum {
                 role: "acceptors",
@@ -323,12 +335,14 @@ impl Process for Paxos {
                 format!("backs off from ballot {:?}", proposal.highest_ballot)
             }
         };
+
         let more = self.proposals.len() - 1;
         let more = if more == 0 {
             String::new()
         } else {
             format!(" (and {more} more proposals)")
         };
+
         Some(format!("{stage} for instance {instance}{more}"))
     }
 }
@@ -363,17 +377,20 @@ impl Paxos {
                 Err(Damaged::Corrupt) if self.config.bugs.has_bug(Bug::IgnoresDamage) => continue,
                 Err(Damaged::Corrupt) => return false,
             };
+
             let (DiskRecord::Promised { instance, ballot }
             | DiskRecord::Accepted {
                 instance, ballot, ..
             }) = record;
             let acceptor = self.acceptor(instance);
             acceptor.promised = acceptor.promised.max(ballot);
+
             if let DiskRecord::Accepted { value, .. } = record {
                 acceptor.accepted = Some((ballot, value));
             }
             instances.insert(instance);
         }
+
         for instance in instances {
             let Acceptor {
                 promised: ballot,
@@ -389,15 +406,17 @@ impl Paxos {
                 None => SlotEvent::Promised { slot, ballot },
             });
         }
+
         true
     }
 
     fn stop_node(&mut self, ctx: &mut Context<Self>) {
         self.has_intact_disk = false;
         let proposals = std::mem::take(&mut self.proposals);
-        proposals
-            .into_keys()
-            .for_each(|instance| ctx.cancel_timer(Timer::Proposal(instance)));
+        for instance in proposals.into_keys() {
+            ctx.cancel_timer(Timer::Proposal(instance));
+        }
+
         self.own_votes.clear();
         ctx.observe(SlotEvent::Role {
             role: Role::Stopped,
@@ -426,6 +445,7 @@ impl Paxos {
         if let Some(value) = self.decided_value(instance) {
             return ctx.send(from, Message::Learn { instance, value });
         }
+
         let acceptor = self.acceptor(instance);
         let Acceptor { promised, accepted } = *acceptor;
         if ballot < promised {
@@ -438,16 +458,19 @@ impl Paxos {
                 },
             );
         }
+
         let is_earlier = accepted.is_none_or(|(accepted, _)| accepted <= ballot);
         assert!(
             is_earlier,
             "a promise reports only proposals accepted in its ballot or a lower one"
         );
+
         if ballot > promised {
             acceptor.promised = ballot;
             if !self.config.bugs.has_bug(Bug::PromiseNotPersisted) {
                 ctx.persist(DiskRecord::Promised { instance, ballot });
             }
+
             ctx.observe(SlotEvent::Promised {
                 slot: instance.into(),
                 ballot,
@@ -455,6 +478,7 @@ impl Paxos {
             self.restart_back_off_timer(instance, ballot, ctx);
             ctx.report_moment(&moments::VOTED, Some(from));
         }
+
         ctx.send(
             from,
             Message::Promise {
@@ -475,6 +499,7 @@ impl Paxos {
         let acceptor = self.acceptor(instance);
         acceptor.promised = acceptor.promised.max(ballot);
         acceptor.accepted = Some((ballot, value));
+
         let ticket = ctx.persist(DiskRecord::Accepted {
             instance,
             ballot,
@@ -485,6 +510,7 @@ impl Paxos {
             ballot,
             value: value as u64,
         });
+
         let learners = match self.config.learning {
             VoteReceivers::All => NodeSet::from_node_count(self.config.nodes),
             VoteReceivers::Proposer => ballot.owner().into_iter().collect(),
@@ -494,11 +520,15 @@ impl Paxos {
             ballot,
             value,
         };
+
         if learners.contains(self.id) {
             self.own_votes.push_back((ticket, accepted));
         }
+
         let others = learners.without_node(self.id).iter(self.config.nodes);
-        others.for_each(|learner| ctx.send(learner, accepted));
+        for learner in others {
+            ctx.send(learner, accepted);
+        }
     }
 
     /// The new ballot exceeds every promised ballot, so a restarted node never reuses a ballot.
@@ -512,11 +542,13 @@ impl Paxos {
         let Some(proposal) = self.proposals.get_mut(&instance) else {
             return;
         };
+
         let ballot = proposal
             .highest_ballot
             .max(known)
             .next_ballot_for_node(self.id);
-        (proposal.ballot, proposal.highest_ballot) = (ballot, ballot);
+        proposal.ballot = ballot;
+        proposal.highest_ballot = ballot;
         proposal.stage = BallotStage::Preparing {
             promised: NodeSet::EMPTY,
             adopted: None,
@@ -525,6 +557,7 @@ impl Paxos {
         if ballot < promised {
             return self.on_nack(instance, ballot, promised, ctx); // Only a planted bug reuses old ballots.
         }
+
         self.acceptor(instance).promised = ballot;
         let ticket = ctx.persist(DiskRecord::Promised { instance, ballot });
         self.own_votes.push_back((
@@ -543,8 +576,11 @@ impl Paxos {
             role: Role::Candidate,
             ballot,
         });
-        self.peers()
-            .for_each(|acceptor| ctx.send(acceptor, Message::Prepare { instance, ballot }));
+
+        for acceptor in self.peers() {
+            ctx.send(acceptor, Message::Prepare { instance, ballot });
+        }
+
         ctx.set_timer(Timer::Proposal(instance), self.config.resend_after);
         ctx.report_moment(&moments::CAMPAIGNING, None);
     }
@@ -560,6 +596,7 @@ impl Paxos {
         else {
             return;
         };
+
         let adopts_first = self.config.bugs.has_bug(Bug::AdoptsFirstValue);
         let own_promise = self.promised_ballot(instance);
         let Some(proposal) = self.proposals.get_mut(&instance) else {
@@ -568,21 +605,26 @@ impl Paxos {
         if proposal.ballot != ballot {
             return; // The promise belongs to an earlier ballot of this node.
         }
+
         let BallotStage::Preparing { promised, adopted } = &mut proposal.stage else {
             return;
         };
+
         *promised = promised.with_node(from);
         if accepted > *adopted && !(adopts_first && adopted.is_some()) {
             *adopted = accepted;
         }
+
         if !self.config.is_quorum(PaxosPhase::One, *promised) {
             return;
         }
+
         if ballot < own_promise {
             // The acceptor of this node has promised a higher ballot, so it would reject the
             // proposal.
             return self.on_nack(instance, ballot, own_promise, ctx);
         }
+
         let value = adopted.map_or(proposal.value, |(_, value)| value);
         proposal.stage = BallotStage::Accepting { value };
         proposal.resend_after = self.config.resend_after;
@@ -590,9 +632,10 @@ impl Paxos {
             role: Role::Leader,
             ballot,
         });
+
         // The proposer can send `Accept` before its own vote is durable, because only durable votes
         // count.
-        self.peers().for_each(|acceptor| {
+        for acceptor in self.peers() {
             ctx.send_now(
                 acceptor,
                 Message::Accept {
@@ -600,8 +643,9 @@ impl Paxos {
                     ballot,
                     value,
                 },
-            )
-        });
+            );
+        }
+
         ctx.set_timer(Timer::Proposal(instance), self.config.resend_after);
         self.accept_value(instance, ballot, value, ctx);
         ctx.report_moment(&moments::ELECTED, None);
@@ -618,10 +662,12 @@ impl Paxos {
         let Some(proposal) = self.proposals.get_mut(&instance) else {
             return;
         };
+
         proposal.highest_ballot = proposal.highest_ballot.max(promised);
         if proposal.stage == BallotStage::BackingOff || proposal.ballot != ballot {
             return; // The rejection belongs to an earlier ballot of this node.
         }
+
         proposal.stage = BallotStage::BackingOff;
         ctx.observe(SlotEvent::Role {
             role: Role::Follower,
@@ -674,11 +720,13 @@ impl Paxos {
         else {
             return;
         };
+
         let mixes_ballots = self.config.bugs.has_bug(Bug::MixesBallots);
         let learner = self.learners.get_or_insert_with(instance, Learner::default);
         if learner.decided.is_some() {
             return;
         }
+
         let index = learner
             .votes
             .iter()
@@ -690,6 +738,7 @@ impl Paxos {
         if !self.config.is_quorum(PaxosPhase::Two, voters) {
             return;
         }
+
         ctx.observe(SlotEvent::Chosen {
             slot: instance.into(),
             ballot,
@@ -697,10 +746,13 @@ impl Paxos {
             by: voters.0,
         });
         self.learn_decision(instance, value, ctx);
+
         if self.config.learning == VoteReceivers::Proposer {
-            self.peers()
-                .for_each(|learner| ctx.send(learner, Message::Learn { instance, value }));
+            for learner in self.peers() {
+                ctx.send(learner, Message::Learn { instance, value });
+            }
         }
+
         ctx.report_moment(&moments::COMMITTED, None);
     }
 
@@ -710,6 +762,7 @@ impl Paxos {
             assert_eq!(decided, value, "an instance decides one value (§2.1)");
             return;
         }
+
         *learner = Learner {
             decided: Some(value),
             votes: Vec::new(),
@@ -718,13 +771,16 @@ impl Paxos {
             slot: instance.into(),
             value: value as u64,
         });
+
         if let Some(proposal) = self.proposals.remove(&instance) {
             ctx.cancel_timer(Timer::Proposal(instance));
             if matches!(proposal.stage, BallotStage::Accepting { .. }) {
                 self.shorten_backoff();
             }
             let requests = proposal.requests.into_iter();
-            requests.for_each(|(client, id)| ctx.reply(client, id, PaxosResponse::Decided(value)));
+            for (client, id) in requests {
+                ctx.reply(client, id, PaxosResponse::Decided(value));
+            }
         }
     }
 }
@@ -743,5 +799,6 @@ pub(super) fn list_surviving_writes(state: &FinalState<Paxos>) -> Vec<Lineage> {
             lineage.add_write(instance, value);
         }
     }
+
     vec![lineage]
 }

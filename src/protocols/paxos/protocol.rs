@@ -37,11 +37,13 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
     let config = PaxosConfig::from_settings(settings, around.nodes.unwrap_or(1), &[]);
     let mut problems = config.problems();
     problems.extend(check_quorum_grid(settings, config.quorums, config.nodes));
+
     if around.loses_all_messages() {
         problems.extend(config.find_message_loss_problem());
     } else if let (true, Some(trip)) = (problems.is_empty(), around.min_round_trip(VOTE_BYTES)) {
         problems.extend(config.check_backoff(trip.total(), trip.find_key_with_longest_delay()));
     }
+
     problems.extend(around.check_recovery_time((config.backoff_max + config.resend_after) * 4));
     problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
     problems
@@ -56,6 +58,7 @@ fn declare_effects(config: &PaxosConfig, effects: &mut Effects<'_>) {
     ];
     effects.require(false, "clients of Paxos only propose values", mix);
     effects.require_choice_of_node(false, "a client of Paxos stays with one proposer");
+
     let measures_outages = effects.scenario().measures.contains(&Measure::Outage);
     effects.require(
         measures_outages,
@@ -84,10 +87,12 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         |settings: &Settings| PaxosConfig::from_settings(settings, scenario.nodes, &scenario.bugs);
     let config = read_config(&scenario.protocol_settings);
     assert_eq!(config.problems(), [], "a validated scenario");
+
     let service = PaxosClientAdapter {
         keys: scenario.clients.keys,
         fresh_after: config.fresh_after,
     };
+
     // The recovery time covers ten ballots, each with the longest back-off and two round trips.
     let recovery = scenario.find_longest_time(|settings| {
         let config = read_config(settings);
@@ -168,6 +173,7 @@ mod tests {
             [adapt(0), adapt(99), adapt(100), adapt(1_000)],
             [2, 2, 5, 32].map(propose)
         );
+
         let generations = MAX_INSTANCES / 3;
         assert_eq!(
             adapt(100 * generations - 1),

@@ -49,6 +49,7 @@ impl Admin {
         let problem =
             |message: &str, key| Some(KeyProblem::new("command", message).conflicting_with(key));
         let target = order.target_nodes();
+
         match Admin::parse(order.command)? {
             _ if replicas < 2 => problem(
                 "there are no secondaries, so no other node can become the primary",
@@ -118,6 +119,7 @@ impl<M: StateMachine> Replica<M> {
         let Role::Primary(primary) = &mut self.role else {
             return;
         };
+
         let successor = nodes.max_by_key(|node| primary.progress[node.index()].matched);
         if let Some(to) =
             successor.filter(|_| primary.handover.is_none() && !primary.delays_new_writes())
@@ -140,6 +142,7 @@ impl<M: StateMachine> Replica<M> {
         let Some(handover) = primary.handover else {
             return;
         };
+
         let successor = &primary.progress[handover.to.index()];
         let last = self.log.last_position().index;
         let is_ready = self.commit == last && successor.matched == last && successor.has_all_data;
@@ -150,6 +153,7 @@ impl<M: StateMachine> Replica<M> {
         } else {
             has_expired
         };
+
         if has_failed {
             primary.handover = None;
             self.confirm_reads(ctx);
@@ -162,6 +166,7 @@ impl<M: StateMachine> Replica<M> {
             if self.config.supervisors == 0 {
                 return self.announce_primary(self.epoch, handover.to, ctx);
             }
+
             // The successor has all entries, so it always belongs to the new in-sync set.
             let in_sync = self.assignment.in_sync.with_node(handover.to);
             let next = self.assignment.with_next_epoch(Some(handover.to), in_sync);
@@ -174,14 +179,17 @@ impl<M: StateMachine> Replica<M> {
         if self.config.supervisors > 0 || self.forced_failover.is_some() {
             return;
         }
+
         let request_id = self.next_message_number();
         let statuses = vec![(self.id, self.create_status_report())];
         self.forced_failover = Some(ForcedFailover {
             request_id,
             statuses,
         });
-        self.other_replicas()
-            .for_each(|node| ctx.send(node, Message::HowFar { request_id }));
+
+        for node in self.other_replicas() {
+            ctx.send(node, Message::HowFar { request_id });
+        }
         ctx.set_timer(Timer::ForcedFailover, self.config.hard_stop);
     }
 
@@ -203,6 +211,7 @@ impl<M: StateMachine> Replica<M> {
         let Some(ForcedFailover { statuses, .. }) = self.forced_failover.take() else {
             return;
         };
+
         // The replica can enter a later epoch while it waits for responses.
         let latest = statuses
             .iter()
@@ -223,6 +232,7 @@ impl<M: StateMachine> Replica<M> {
         } else {
             candidates.max_by_key(|(_, status)| status.last)
         };
+
         if let Some((node, _)) = successor {
             self.announce_primary(latest, node, ctx);
         }
@@ -231,13 +241,16 @@ impl<M: StateMachine> Replica<M> {
     fn announce_primary(&mut self, latest: Epoch, primary: NodeId, ctx: &mut Context<Self>) {
         // Two replicas may start an epoch at the same time, so each replica has its own epoch
         // numbers.
-        let (replicas, own) = (u64::from(self.config.replicas), u64::from(self.id.0));
+        let replicas = u64::from(self.config.replicas);
+        let own = u64::from(self.id.0);
         let epoch = Epoch((latest.0 + 1).next_multiple_of(replicas) + own);
+
         // `on_follow_message` persists the epoch, so a restarted replica cannot start the same
         // epoch again.
         self.on_follow_message(epoch, primary, ctx);
-        self.other_replicas()
-            .for_each(|node| ctx.send(node, Message::Follow { epoch, primary }));
+        for node in self.other_replicas() {
+            ctx.send(node, Message::Follow { epoch, primary });
+        }
     }
 
     pub(super) fn on_follow_message(
@@ -248,7 +261,8 @@ impl<M: StateMachine> Replica<M> {
     ) {
         let is_new = epoch > self.epoch || epoch == self.epoch && self.primary.is_none();
         if self.config.supervisors == 0 && is_new {
-            let (revision, in_sync) = (self.assignment.revision + 1, self.assignment.in_sync);
+            let revision = self.assignment.revision + 1;
+            let in_sync = self.assignment.in_sync;
             self.learn_assignment(
                 Assignment {
                     epoch,
@@ -273,6 +287,7 @@ impl<M: StateMachine> Replica<M> {
         let Some(primary) = self.primary.filter(|primary| *primary != self.id) else {
             return;
         };
+
         if self.config.supervisors == 0 && self.verified_epoch != Some(self.epoch) {
             ctx.send(
                 primary,
@@ -290,15 +305,16 @@ impl<M: StateMachine> Replica<M> {
         let Role::Primary(primary) = &self.role else {
             return;
         };
+
         let is_silent = |node: &NodeId| primary.progress[node.index()].incarnation == 0;
         if self.config.supervisors == 0 && !self.config.pushes_entries() {
             let follow = Message::Follow {
                 epoch: self.epoch,
                 primary: self.id,
             };
-            self.other_replicas()
-                .filter(is_silent)
-                .for_each(|node| ctx.send(node, follow.clone()));
+            for node in self.other_replicas().filter(is_silent) {
+                ctx.send(node, follow.clone());
+            }
         }
     }
 }
@@ -321,6 +337,7 @@ mod tests {
         ] {
             assert_eq!(Admin::parse(text), command, "{text}");
         }
+
         assert!(
             Admin::COMMANDS
                 .iter()
@@ -343,6 +360,7 @@ mod tests {
             nodes,
             has_fixed_members: true,
         };
+
         Admin::find_command_problem(&order).map(|problem| (problem.key, problem.against))
     }
 
@@ -356,6 +374,7 @@ mod tests {
                 3,
             )
         };
+
         assert_eq!(
             find_invalid_key("failover", &[3, 5]),
             Some(("target", Some("supervisors")))

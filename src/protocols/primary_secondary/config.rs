@@ -232,6 +232,7 @@ impl Config {
             acks,
             ..
         } = *self;
+
         if form == ReplicationMode::SemiSynchronous {
             replicas.saturating_sub(acks)
         } else {
@@ -278,16 +279,19 @@ impl Config {
         } else {
             supervision + elections
         };
+
         let transport = if self.transport == LogDelivery::Poll {
             self.poll_max
         } else {
             self.push_interval
         };
+
         let catch_up = match self.form {
             ReplicationMode::Asynchronous => SimDuration::ZERO,
             ReplicationMode::SemiSynchronous => self.ack_timeout,
             ReplicationMode::InSync => self.follower_timeout + self.soft_stop + self.hard_stop,
         };
+
         failover + transport + catch_up
     }
 
@@ -303,6 +307,7 @@ impl Config {
         } else {
             SimDuration::ZERO
         };
+
         if self.supervisors == 0 {
             poll
         } else {
@@ -340,6 +345,7 @@ impl Config {
         if self.form == ReplicationMode::InSync && needs_only_majority {
             return (self.supervisors - spare_supervisors + 1) as usize;
         }
+
         let spare_replicas = match self.form {
             ReplicationMode::InSync => 0,
             ReplicationMode::SemiSynchronous => {
@@ -347,6 +353,7 @@ impl Config {
             }
             ReplicationMode::Asynchronous => self.acks.min(self.replicas.saturating_sub(1)),
         };
+
         (self.node_count() - spare_supervisors.min(spare_replicas)) as usize
     }
 
@@ -359,7 +366,9 @@ impl Config {
             min_in_sync,
             ..
         } = *self;
-        let (polls, has_supervisors) = (self.transport == LogDelivery::Poll, supervisors > 0);
+        let polls = self.transport == LogDelivery::Poll;
+        let has_supervisors = supervisors > 0;
+
         if replicas == 0 {
             let message = format!(
                 "at least one node must be a replica, but all nodes are among the {supervisors} \
@@ -367,23 +376,28 @@ impl Config {
             );
             return vec![KeyProblem::new("supervisors", message).conflicting_with("nodes")];
         }
+
         let mut problems = Vec::new();
         if replicas > Assignment::MAX_REPLICAS {
-            let (nodes, max) = (self.node_count(), Assignment::MAX_REPLICAS + supervisors);
+            let nodes = self.node_count();
+            let max = Assignment::MAX_REPLICAS + supervisors;
             let message = format!(
                 "{nodes} nodes are too many: with `supervisors = {supervisors}`, the maximum is \
                  {max} nodes"
             );
             problems.push(KeyProblem::new("nodes", message).conflicting_with("supervisors"));
         }
+
         if form == ReplicationMode::InSync && !has_supervisors {
             let message = "the in-sync set needs supervisors, which agree on it";
             problems.push(KeyProblem::new("supervisors", message).conflicting_with("form"));
         }
+
         if polls && form != ReplicationMode::Asynchronous {
             let message = "`transport = \"poll\"` needs `form = \"asynchronous\"`";
             problems.push(KeyProblem::new("transport", message).conflicting_with("form"));
         }
+
         if form == ReplicationMode::SemiSynchronous && acks >= replicas {
             let message = format!(
                 "{acks} secondaries cannot hold a write: one of the {replicas} replicas is the \
@@ -391,13 +405,16 @@ impl Config {
             );
             problems.push(KeyProblem::new("acks", message).conflicting_with("nodes"));
         }
+
         if form == ReplicationMode::InSync && min_in_sync > replicas {
             let message =
                 format!("{min_in_sync} replicas can never be in sync: there are only {replicas}");
             problems.push(KeyProblem::new("min_in_sync", message).conflicting_with("nodes"));
         }
+
         problems.extend(self.find_read_mode_problem());
-        let (election_min, election_max) = (self.election_min, self.election_max);
+        let election_min = self.election_min;
+        let election_max = self.election_max;
         for (has_effect, key, value, limit, max) in [
             (polls, "poll_min", self.poll_min, "poll_max", self.poll_max),
             (
@@ -421,7 +438,9 @@ impl Config {
                 problems.push(KeyProblem::new(key, message).conflicting_with(limit));
             }
         }
-        let (interval, threshold) = (self.heartbeat_interval, self.ok_threshold);
+
+        let interval = self.heartbeat_interval;
+        let threshold = self.ok_threshold;
         let late_heartbeat =
             check_heartbeat_interval(interval, ("grace", self.grace), "supervisors");
         if has_supervisors && late_heartbeat.is_some() {
@@ -436,6 +455,7 @@ impl Config {
                 KeyProblem::new("ok_threshold", message).conflicting_with("heartbeat_interval"),
             );
         }
+
         if form == ReplicationMode::InSync && self.hard_lag > self.soft_lag {
             let message = format!(
                 "`hard_lag` ({}) is above `soft_lag` ({})",
@@ -443,6 +463,7 @@ impl Config {
             );
             problems.push(KeyProblem::new("hard_lag", message).conflicting_with("soft_lag"));
         }
+
         problems
     }
 
@@ -501,6 +522,7 @@ impl Config {
                 "there are no supervisors",
             ),
         ];
+
         let mut problems = Vec::new();
         for (_, keys, against, why) in groups.into_iter().filter(|(has_effect, ..)| !has_effect) {
             for key in keys
@@ -516,6 +538,7 @@ impl Config {
                 );
             }
         }
+
         problems
     }
 
@@ -543,6 +566,7 @@ impl Config {
              steps down after {timeout} without responses. Set `supervisor_timeout_min` above \
              {time}"
         );
+
         (needed >= self.election_min).then(|| {
             KeyProblem::new("supervisor_timeout_min", message).conflicting_with(slowest_key)
         })
@@ -588,6 +612,7 @@ fn setting_differs_from_default(settings: &Settings, key: &str) -> bool {
         .iter()
         .find(|known| known.name == key)
         .and_then(|known| known.default);
+
     settings.is_set_by_scenario(key) && value.as_deref() != default
 }
 
@@ -786,6 +811,7 @@ mod tests {
             };
             settings.insert_setting(key, value);
         }
+
         settings
     }
 
@@ -830,6 +856,7 @@ mod tests {
             )
         );
         assert_eq!(config.grace, SimDuration::from_ms(7));
+
         let config = read_config(
             6,
             &[
@@ -846,6 +873,7 @@ mod tests {
                 AckTimeoutFallback::Asynchronous
             )
         );
+
         let config = read_config(
             6,
             &[
@@ -899,18 +927,18 @@ mod tests {
     fn max_recovery_time_covers_failover_and_catch_up() {
         let measure_recovery = |values: &[(&'static str, &str)]| {
             let config = read_config(6, values);
-            let (timeouts, none) = (
-                (config.election_min, config.election_max),
-                SimDuration::ZERO,
-            );
+            let timeouts = (config.election_min, config.election_max);
+            let none = SimDuration::ZERO;
             let elections = estimate_election_time(4, config.supervisors, timeouts, none, none);
             (config.max_recovery_time(none, none) - elections).as_ns() / 1_000_000
         };
+
         assert_eq!(measure_recovery(&[]), 1_000 + 1_000 + 55_000 + 100 + 14_000);
         assert_eq!(
             measure_recovery(&[SEMI, ("first_grace", "1ms")]),
             1_000 + 1_000 + 15_000 + 100 + 10_000
         );
+
         let poll = read_config(
             6,
             &[ASYNCHRONOUS, ("transport", "poll"), ("supervisors", "0")],
@@ -1038,27 +1066,31 @@ mod tests {
             ELECTION_KEYS,
         ]
         .concat();
+
         let find_keys_without_effect = |values: &[(&'static str, &str)], written: bool| {
             let mut given = parse_settings(values);
             let config = Config::from_settings(&given, 6, &[]);
             for key in &all {
                 let value = SettingValue::Count(7);
                 if written {
-                    given.insert_setting(key, value)
+                    given.insert_setting(key, value);
                 } else {
-                    given.set_default_value(key, value)
+                    given.set_default_value(key, value);
                 }
             }
+
             let found = config.find_keys_without_effect(&given).into_iter();
             found
                 .map(|problem| (problem.key, problem.against.unwrap()))
                 .collect::<Vec<_>>()
         };
+
         let of = |keys: &[&'static str], against| {
             keys.iter()
                 .map(move |key| (*key, against))
                 .collect::<Vec<_>>()
         };
+
         assert_eq!(
             find_keys_without_effect(&[], true),
             [of(POLL_KEYS, "transport"), of(ACK_KEYS, "form")].concat()
@@ -1067,6 +1099,7 @@ mod tests {
             find_keys_without_effect(&[SEMI], true),
             [of(POLL_KEYS, "transport"), of(SET_KEYS, "form")].concat()
         );
+
         let bare = [ASYNCHRONOUS, ("transport", "poll"), ("supervisors", "0")];
         let expected = [
             of(PUSH_KEYS, "transport"),
@@ -1089,6 +1122,7 @@ mod tests {
             let problem = read_config(6, &[]).check_heartbeat_responses(times, "sync")?;
             Some((problem.key, problem.against?))
         };
+
         let conflict = Some(("supervisor_timeout_min", "sync"));
         assert_eq!(
             [find_conflict(999, 0), find_conflict(1_000, 0)],
@@ -1102,10 +1136,8 @@ mod tests {
 
     #[test]
     fn config_detects_impossible_elections() {
-        let (secs, lone) = (
-            SimDuration::from_secs,
-            read_config(6, &[("supervisors", "1")]),
-        );
+        let secs = SimDuration::from_secs;
+        let lone = read_config(6, &[("supervisors", "1")]);
         let set = parse_settings(&[("supervisor_timeout_min", "1000ms")]);
         let ends_early =
             |config: Config, end| config.check_run_length(&set, Some(secs(end))).is_some();
@@ -1137,6 +1169,7 @@ mod tests {
                 value.store_value_in_settings(variation.key, &mut settings);
                 settings
             };
+
             // Testing all combinations of settings would take too long, so the test uses a sample.
             let step = combinations.len().div_ceil(400);
             let all = combinations.iter().step_by(step);
@@ -1145,6 +1178,7 @@ mod tests {
                 .collect();
             combinations.extend(more);
         }
+
         combinations
     }
 
@@ -1152,6 +1186,7 @@ mod tests {
     fn swarm_settings_are_always_valid() {
         let combinations = list_setting_combinations();
         assert!(combinations.len() > 2_000);
+
         for settings in &combinations {
             let usual = Settings::default();
             for nodes in [5, 6, 9] {
@@ -1183,7 +1218,7 @@ mod tests {
                     assert!((min..=max).contains(count));
                 }
                 (KeyKind::Choice(words), SettingValue::Text(word)) => {
-                    assert!(words.contains(&word.as_str()))
+                    assert!(words.contains(&word.as_str()));
                 }
                 (kind, value) => panic!("{name} is {kind:?} and not {value}"),
             }

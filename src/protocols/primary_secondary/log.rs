@@ -121,9 +121,11 @@ impl<C: Clone> Log<C> {
             .find_entry_offset(first)
             .filter(|at| *at <= self.entries.len())
         else {
-            let (base, last) = (self.base, self.last_position());
+            let base = self.base;
+            let last = self.last_position();
             panic!("entry {first} does not continue a log from {base:?} to {last:?}");
         };
+
         self.entries.truncate(offset);
         self.entries.extend_from_slice(entries);
     }
@@ -168,12 +170,14 @@ impl<M: StateMachine> Replica<M> {
         ctx: &mut Context<Self>,
     ) {
         self.log.replace_entries_from(first, entries.as_slice());
+
         // Pending disk writes contain the replaced entries, and do not make the new entries
         // durable.
         self.durable = self.durable.min(first - 1);
-        self.unsynced
-            .iter_mut()
-            .for_each(|(_, last)| *last = (*last).min(first - 1));
+        for (_, last) in &mut self.unsynced {
+            *last = (*last).min(first - 1);
+        }
+
         let record = DiskRecord::Entries {
             first,
             entries: entries.clone(),
@@ -186,6 +190,7 @@ impl<M: StateMachine> Replica<M> {
         } else {
             ctx.persist(record)
         };
+
         self.unsynced
             .push_back((ticket, self.log.last_position().index));
         self.emit_appended_events(first, ctx);
@@ -207,6 +212,7 @@ impl<M: StateMachine> Replica<M> {
         } else {
             (self.epoch, self.primary)
         };
+
         DiskRecord::Epoch {
             epoch,
             primary,
@@ -227,6 +233,7 @@ impl<M: StateMachine> Replica<M> {
         if index >= self.commit {
             return;
         }
+
         self.reset_state_machine();
         if let Some(snapshot) = self.snapshot.clone() {
             let next = snapshot.covers.last.index + 1;
@@ -234,6 +241,7 @@ impl<M: StateMachine> Replica<M> {
             self.emit_restored_event(ctx);
             self.emit_appended_events(next, ctx);
         }
+
         self.commit_entries_up_to(index, ctx);
     }
 
@@ -243,7 +251,8 @@ impl<M: StateMachine> Replica<M> {
     }
 
     pub(super) fn discard_log_and_snapshot(&mut self, ctx: &mut Context<Self>) {
-        (self.log, self.snapshot) = (Log::default(), None);
+        self.log = Log::default();
+        self.snapshot = None;
         self.reset_state_machine();
         ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Recovered));
         self.rewrite_journal(ctx);
@@ -254,6 +263,7 @@ impl<M: StateMachine> Replica<M> {
             index <= self.log.last_position().index,
             "the commit index never exceeds the last index"
         );
+
         while self.commit < index {
             let Some(entry) = self
                 .log
@@ -263,13 +273,17 @@ impl<M: StateMachine> Replica<M> {
             else {
                 break;
             };
+
             self.commit += 1;
             let response = entry.command.apply(
                 &mut self.machine,
                 self.config.bugs.has_bug(Bug::RepeatsCommands),
             );
+
             if ctx.has_monitors() {
-                let (index, term, state) = (self.commit, entry.epoch.0, self.machine.digest());
+                let index = self.commit;
+                let term = entry.epoch.0;
+                let state = self.machine.digest();
                 let digest = hash_value(&entry.command);
                 ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Applied {
                     index,
@@ -278,6 +292,7 @@ impl<M: StateMachine> Replica<M> {
                     state,
                 }));
             }
+
             if let Role::Primary(primary) = &mut self.role
                 && let (Some((client, id)), Some(response)) =
                     (primary.take_client(self.commit), response)
@@ -285,6 +300,7 @@ impl<M: StateMachine> Replica<M> {
                 ctx.reply(client, id, response);
             }
         }
+
         let uncovered = self.commit.saturating_sub(self.last_index_in_snapshot());
         if uncovered >= self.config.snapshot_after && self.compaction.is_none() {
             self.take_snapshot(ctx);
@@ -294,7 +310,8 @@ impl<M: StateMachine> Replica<M> {
     fn emit_appended_events(&self, first: u64, ctx: &mut Context<Self>) {
         let max = if ctx.has_monitors() { usize::MAX } else { 0 };
         for (index, entry) in (first..).zip(self.log.entries_from_index(first, max)) {
-            let (term, digest) = (entry.epoch.0, hash_value(&entry.command));
+            let term = entry.epoch.0;
+            let digest = hash_value(&entry.command);
             ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Appended {
                 index,
                 term,
@@ -315,6 +332,7 @@ impl<M: StateMachine> Replica<M> {
         let Some(epoch) = self.log.epoch_at_index(self.commit) else {
             return;
         };
+
         let covers = SnapshotMetadata {
             last: Position {
                 epoch,
@@ -326,6 +344,7 @@ impl<M: StateMachine> Replica<M> {
             COVERED_RANGE_BYTES,
             self.machine.create_snapshot(),
         )));
+
         let max = if let Role::Primary(own) = &self.role {
             own.last_removable_index()
         } else {
@@ -355,6 +374,7 @@ impl<M: StateMachine> Replica<M> {
                 .chain([self.create_epoch_record(), entries])
                 .collect(),
         );
+
         self.compaction = Some(ticket);
         self.unsynced
             .push_back((ticket, self.log.last_position().index));
@@ -370,6 +390,7 @@ impl<M: StateMachine> Replica<M> {
         let Some(snapshot) = self.snapshot.as_ref().filter(|_| ctx.has_monitors()) else {
             return;
         };
+
         let Position {
             epoch: Epoch(term),
             index,
@@ -392,7 +413,9 @@ impl<M: StateMachine> Replica<M> {
                     primary,
                     has_all_data,
                 }) => {
-                    (self.epoch, self.primary, self.has_all_data) = (epoch, primary, has_all_data);
+                    self.epoch = epoch;
+                    self.primary = primary;
+                    self.has_all_data = has_all_data;
                 }
                 Ok(DiskRecord::Snapshot { snapshot, base }) => {
                     self.log = Log {
@@ -417,19 +440,23 @@ impl<M: StateMachine> Replica<M> {
                 Err(Damaged::Corrupt) => return None,
             }
         }
+
         Some(commit)
     }
 
     pub(super) fn resume_with_recovered_log(&mut self, commit: u64, ctx: &mut Context<Self>) {
         let last = self.log.last_position();
         (self.durable, self.epoch) = (last.index, self.epoch.max(last.epoch));
+
         if !self.has_all_data {
             ctx.observe(PrimarySecondaryEvent::Whole(false));
         }
+
         self.emit_restored_event(ctx);
         self.emit_appended_events(self.last_index_in_snapshot() + 1, ctx);
         let commit = commit.min(last.index);
         self.commit_entries_up_to(commit, ctx);
+
         if self.config.bugs.has_bug(Bug::TruncatesToCommit) {
             self.truncate_log_after(commit, ctx);
         }

@@ -77,15 +77,19 @@ impl<R: DataNode, G: SupervisorProtocol> OutputWrapper<PrimarySecondary<R, G>, R
     fn wrap_message(&self, inner: R::Message) -> Either<R::Message, G::Message> {
         Either::First(inner)
     }
+
     fn wrap_record(&self, inner: R::Record) -> Either<R::Record, G::Record> {
         Either::First(inner)
     }
+
     fn wrap_timer(&self, inner: Timer) -> Either<Timer, G::Timer> {
         Either::First(inner)
     }
+
     fn wrap_response(&self, inner: R::Response) -> R::Response {
         inner
     }
+
     fn wrap_observation(&self, inner: PrimarySecondaryEvent) -> Option<PrimarySecondaryEvent> {
         Some(inner)
     }
@@ -105,40 +109,50 @@ impl<R: DataNode, G: SupervisorProtocol> OutputWrapper<PrimarySecondary<R, G>, G
     fn wrap_message(&self, inner: G::Message) -> Either<R::Message, G::Message> {
         Either::Second(inner)
     }
+
     fn wrap_record(&self, inner: G::Record) -> Either<R::Record, G::Record> {
         Either::Second(inner)
     }
+
     fn wrap_timer(&self, inner: G::Timer) -> Either<Timer, G::Timer> {
         Either::Second(inner)
     }
+
     fn wrap_response(&self, _: KvResponse) -> R::Response {
         unreachable!("`route_response` sends no response of a supervisor to a client")
     }
+
     fn wrap_observation(&self, _: G::Observation) -> Option<PrimarySecondaryEvent> {
         None
     }
+
     fn has_monitors(&self) -> bool {
         false
     }
+
     fn to_cluster_node_id(&self, inner: NodeId) -> NodeId {
         NodeId(inner.0 + self.first)
     }
+
     fn to_nested_node_id(&self, outer: NodeId) -> NodeId {
         NodeId(outer.0 - self.first)
     }
+
     fn route_response(
         &self,
         node: ClientId,
         id: RequestId,
         response: KvResponse,
     ) -> ResponseDestination<PrimarySecondary<R, G>> {
-        let (node, request_id) = (NodeId(node.0), id.0);
+        let node = NodeId(node.0);
+        let request_id = id.0;
         if node == self.id {
             self.local_responses
                 .borrow_mut()
                 .push((request_id, response));
             return ResponseDestination::Discarded;
         }
+
         ResponseDestination::Node(
             node,
             Either::First(Message::Told {
@@ -169,7 +183,7 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
         match (&mut self.role, message) {
             (NodeRole::Replica(replica), Either::First(message)) => {
                 ctx.run_process(&ReplicaOutputWrapper, |ctx| {
-                    replica.on_message(from, message, ctx)
+                    replica.on_message(from, message, ctx);
                 });
             }
             (_, Either::Second(message)) => {
@@ -183,12 +197,13 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
                     request,
                 }),
             ) => {
-                let (client, id) = (ClientId(from.0), RequestId(request_id));
+                let client = ClientId(from.0);
+                let id = RequestId(request_id);
                 self.run_group(ctx, |group, ctx| group.on_request(client, id, request, ctx));
             }
             (NodeRole::Supervisor { .. }, Either::First(message)) => {
                 self.run_supervisor(ctx, |supervisor, ctx| {
-                    supervisor.on_message(from, &message, ctx)
+                    supervisor.on_message(from, &message, ctx);
                 });
             }
         }
@@ -265,6 +280,7 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
                     .collect()
             }
         };
+
         if self.config.supervisors > 0 {
             sets.push(self.config.supervisor_ids().collect());
         }
@@ -286,15 +302,18 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
             .partition(|quorum| quorum.role == WITH_DATA);
         let can_continue =
             !of_primary.is_empty() && of_primary.iter().all(|quorum| quorum.is_met(&up));
+
         if config.supervisors == 0 || can_continue {
             return Some(of_primary).filter(|quorums| !quorums.is_empty());
         }
+
         let mut quorums = vec![Quorum::majority(
             "supervisors",
             config.supervisor_ids().collect(),
         )];
         let has_data = |node: &NodeId| with_data.iter().all(|quorum| quorum.members.contains(node));
         quorums.extend(with_data.iter().cloned());
+
         let assignments = available.iter().filter_map(|(_, node)| {
             let NodeRole::Supervisor {
                 supervisor, group, ..
@@ -306,6 +325,7 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
         });
         let latest =
             assignments.max_by_key(|(assignment, _)| assignment.map(|known| known.revision));
+
         if let Some((assignment, supervisor)) = latest {
             quorums.extend(supervisor.failover_quorums(assignment, has_data));
         }
@@ -359,11 +379,13 @@ impl<R: DataNode, G: SupervisorProtocol> PrimarySecondary<R, G> {
             let replica = ctx.run_process(&ReplicaOutputWrapper, |ctx| {
                 start_replica(cluster, own, ctx)
             });
+
             return PrimarySecondary {
                 config: *cluster,
                 role: NodeRole::Replica(replica),
             };
         }
+
         let own = boot.select_nested_process_records(Some, |r| {
             if let Either::Second(own) = r {
                 Some(own.clone())
@@ -374,7 +396,10 @@ impl<R: DataNode, G: SupervisorProtocol> PrimarySecondary<R, G> {
         let supervisor = ctx.run_process(&ReplicaOutputWrapper, |ctx: &mut Context<R>| {
             Box::new(Supervisor::start(cluster, boot.incarnation, ctx))
         });
-        let (id, first, local_responses) = (ctx.id(), cluster.replicas, RefCell::default());
+
+        let id = ctx.id();
+        let first = cluster.replicas;
+        let local_responses = RefCell::default();
         let scope = GroupOutputWrapper {
             id,
             first,
@@ -390,6 +415,7 @@ impl<R: DataNode, G: SupervisorProtocol> PrimarySecondary<R, G> {
             config: *cluster,
             role,
         };
+
         node.execute_local_requests(ctx);
         node
     }
@@ -446,6 +472,7 @@ impl<R: DataNode, G: SupervisorProtocol> PrimarySecondary<R, G> {
         else {
             return;
         };
+
         let own_client = ClientId(ctx.id().0);
         loop {
             let responses = scope.local_responses.take();
@@ -455,12 +482,14 @@ impl<R: DataNode, G: SupervisorProtocol> PrimarySecondary<R, G> {
                     supervisor.on_response(request_id, response, ctx);
                 }
             });
+
             let Some((request_id, request)) = supervisor.register_client.local_request.take()
             else {
                 return;
             };
+
             ctx.run_process(&*scope, |ctx| {
-                group.on_request(own_client, RequestId(request_id), request, ctx)
+                group.on_request(own_client, RequestId(request_id), request, ctx);
             });
         }
     }

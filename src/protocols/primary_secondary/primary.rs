@@ -75,7 +75,8 @@ impl<M: StateMachine> PrimaryState<M> {
 
 impl<M: StateMachine> Replica<M> {
     pub(super) fn become_primary(&mut self, ctx: &mut Context<Self>) {
-        let (now, last) = (ctx.now(), self.log.last_position().index);
+        let now = ctx.now();
+        let last = self.log.last_position().index;
         self.role = Role::Primary(Box::new(PrimaryState {
             progress: vec![
                 SecondaryProgress::new(&self.config, last);
@@ -101,10 +102,13 @@ impl<M: StateMachine> Replica<M> {
         ctx.cancel_timer(Timer::Poll);
         self.emit_role_event(monitor::Role::Leader, ctx);
         self.propose(Command::Begin, None, ctx);
+
         if self.config.pushes_entries() {
-            self.other_replicas()
-                .for_each(|node| self.send_append_message(node, ctx));
+            for node in self.other_replicas() {
+                self.send_append_message(node, ctx);
+            }
         }
+
         ctx.set_timer(Timer::Push, self.config.push_interval);
         ctx.report_moment(&moments::ELECTED, self.previous_primary);
     }
@@ -113,6 +117,7 @@ impl<M: StateMachine> Replica<M> {
         let Role::Primary(primary) = std::mem::replace(&mut self.role, Role::Secondary) else {
             return;
         };
+
         ctx.cancel_timer(Timer::Push);
         let PrimaryState {
             uncommitted,
@@ -127,6 +132,7 @@ impl<M: StateMachine> Replica<M> {
             .into_iter()
             .chain(reads.queued)
             .map(|(read, _)| (read.client, read.id));
+
         let leader = self.primary.filter(|primary| *primary != self.id);
         for (client, id) in writes.chain(delayed).chain(reads) {
             ctx.reply(client, id, LogResponse::NotLeader { leader });
@@ -151,11 +157,13 @@ impl<M: StateMachine> Replica<M> {
         if primary.delays_new_writes() {
             return primary.delayed_writes.push((caller, op));
         }
+
         let command = match op {
             LogRequest::OpenSession => Command::OpenSession,
             LogRequest::Propose(command) => Command::Kv(command),
             LogRequest::Read { .. } => return,
         };
+
         self.propose(command, Some(caller), ctx);
     }
 
@@ -178,15 +186,19 @@ impl<M: StateMachine> Replica<M> {
             }),
             ctx,
         );
+
         let Role::Primary(primary) = &mut self.role else {
             return;
         };
+
         primary
             .uncommitted
             .push_back((last.index + 1, ctx.now(), caller));
+
         if self.config.pushes_entries() {
-            self.other_replicas()
-                .for_each(|node| self.send_new_entries(node, ctx));
+            for node in self.other_replicas() {
+                self.send_new_entries(node, ctx);
+            }
         }
     }
 
@@ -198,6 +210,7 @@ impl<M: StateMachine> Replica<M> {
             let Role::Primary(primary) = &mut self.role else {
                 return;
             };
+
             let progress = &mut primary.progress[node.index()];
             let has_responded = std::mem::take(&mut progress.has_responded);
             match progress.sending {
@@ -209,15 +222,17 @@ impl<M: StateMachine> Replica<M> {
                     self.send_append_message(node, ctx);
                 }
                 LogTransferMode::Stream | LogTransferMode::Probe => {
-                    self.send_append_message(node, ctx)
+                    self.send_append_message(node, ctx);
                 }
             }
         }
+
         let has_timed_out = self.has_ack_timed_out(AckTimeoutFallback::Asynchronous, ctx.now());
         if has_timed_out && let Role::Primary(primary) = &mut self.role {
             primary.has_fallen_back = true;
             self.advance_commit_index(ctx);
         }
+
         self.remove_slow_secondaries(ctx);
         self.continue_handover(ctx);
     }
@@ -239,29 +254,36 @@ impl<M: StateMachine> Replica<M> {
         if self.has_abandoned_secondary(node) {
             return;
         }
+
         let Role::Primary(primary) = &mut self.role else {
             return;
         };
+
         let progress = &mut primary.progress[node.index()];
         let index = progress.next - 1;
         let Some(epoch) = self.log.epoch_at_index(index) else {
             return self.send_snapshot(node, ctx);
         };
+
         let prev = Position { epoch, index };
         let entries = Entries::from(
             self.log
                 .entries_from_index(progress.next, self.config.max_entries),
         );
+
         if matches!(progress.sending, LogTransferMode::Stream) {
             progress.next += entries.len() as u64;
         }
+
         // Before the first commit of its epoch, the primary does not know the commit index.
         let incarnation = if self.commit >= primary.first_index {
             progress.incarnation
         } else {
             0
         };
-        let (epoch, commit, round) = (self.epoch, self.commit, primary.reads.round);
+        let epoch = self.epoch;
+        let commit = self.commit;
+        let round = primary.reads.round;
         ctx.send(
             node,
             Message::Append {
@@ -284,6 +306,7 @@ impl<M: StateMachine> Replica<M> {
         let (Some(latest), Role::Primary(primary)) = (&self.snapshot, &mut self.role) else {
             return;
         };
+
         let progress = &mut primary.progress[node.index()];
         let (snapshot, offset, length) = progress
             .sending
@@ -311,8 +334,10 @@ impl<M: StateMachine> Replica<M> {
         let Role::Primary(primary) = &mut self.role else {
             return;
         };
+
         let progress = &mut primary.progress[from.index()];
         progress.has_responded = true;
+
         let LogTransferMode::Snapshot {
             snapshot,
             received: known,
@@ -320,6 +345,7 @@ impl<M: StateMachine> Replica<M> {
         else {
             return;
         };
+
         // A duplicated response must not make the primary send the next piece of the snapshot
         // twice.
         if snapshot.covers.last.index == last && received != *known {
@@ -335,16 +361,20 @@ impl<M: StateMachine> Replica<M> {
         ctx: &mut Context<Self>,
     ) {
         let Role::Primary(primary) = &mut self.role else {
-            let (epoch, primary) = (self.epoch, self.primary.filter(|primary| *primary != from));
+            let epoch = self.epoch;
+            let primary = self.primary.filter(|primary| *primary != from);
             return ctx.send(from, Message::Deposed { epoch, primary });
         };
+
         let progress = &mut primary.progress[from.index()];
         progress.has_responded = true;
+
         if let LogTransferMode::Snapshot { snapshot, .. } = &progress.sending
             && snapshot.covers.last.index > after.index
         {
             return self.send_snapshot(from, ctx);
         }
+
         let possible_match = self.log.find_last_possible_common_entry(after);
         let needs_snapshot =
             possible_match.epoch > after.epoch || possible_match.index > after.index;
@@ -353,10 +383,8 @@ impl<M: StateMachine> Replica<M> {
         } else {
             possible_match.index + 1
         };
-        (progress.sending, progress.next) = (
-            LogTransferMode::Probe,
-            next.min(self.log.last_position().index + 1),
-        );
+        progress.sending = LogTransferMode::Probe;
+        progress.next = next.min(self.log.last_position().index + 1);
         self.send_append_message(from, ctx);
     }
 
@@ -376,16 +404,19 @@ impl<M: StateMachine> Replica<M> {
         else {
             return;
         };
+
         let last = self.log.last_position().index;
         let is_outdated =
             epoch != self.epoch && !self.config.bugs.has_bug(Bug::CountsOldAcknowledgements);
         let Role::Primary(primary) = &mut self.role else {
             return;
         };
+
         let progress = &mut primary.progress[from.index()];
         if is_outdated || incarnation < progress.incarnation {
             return;
         }
+
         if incarnation > progress.incarnation {
             let retry_rejoin_at = progress.retry_rejoin_at;
             let restarted = SecondaryProgress::new(&self.config, last);
@@ -395,18 +426,21 @@ impl<M: StateMachine> Replica<M> {
                 ..restarted
             };
         }
+
         progress.has_responded = true;
         progress.has_all_data |= has_all_data;
         progress.round = progress.round.max(round);
+
         match result {
             AppendResult::Matched(index) => {
-                progress.advance_matched_index(index.min(last), &self.config)
+                progress.advance_matched_index(index.min(last), &self.config);
             }
             AppendResult::Conflict { prev, at_most } if prev > progress.matched => {
                 let index = at_most.index.min(prev - 1);
                 let possible_match = self
                     .log
                     .find_last_possible_common_entry(Position { index, ..at_most });
+
                 // If the primary has discarded the first conflicting entry, the secondary needs a
                 // snapshot.
                 let needs_snapshot =
@@ -422,14 +456,17 @@ impl<M: StateMachine> Replica<M> {
             }
             AppendResult::Conflict { .. } => {}
         }
+
         if self.config.pushes_entries() {
             self.send_new_entries(from, ctx);
         }
+
         self.readmit_to_in_sync_set(from, ctx);
         let have_caught_up = self.acknowledged_index() >= self.commit;
         let Role::Primary(primary) = &mut self.role else {
             return;
         };
+
         primary.has_fallen_back &= !have_caught_up;
         self.advance_commit_index(ctx);
         self.continue_handover(ctx);
@@ -450,6 +487,7 @@ impl<M: StateMachine> Replica<M> {
             acks,
             ..
         } = self.config;
+
         match form {
             ReplicationMode::Asynchronous => u64::MAX,
             ReplicationMode::InSync => self
@@ -471,21 +509,25 @@ impl<M: StateMachine> Replica<M> {
         let Role::Primary(primary) = &self.role else {
             return;
         };
+
         let acknowledged = if primary.has_fallen_back {
             u64::MAX
         } else {
             self.acknowledged_index()
         };
         let mut index = acknowledged.min(self.durable);
+
         if self.has_too_few_in_sync_replicas() && !self.config.bugs.has_bug(Bug::IgnoresMinimum) {
             // Replicas that lost their disks can rejoin only after the primary's first commit.
             index = index.min(self.commit.max(primary.first_index));
         }
+
         // Entries of earlier epochs are committed only together with an entry of the primary's own
         // epoch.
         if index < primary.first_index {
             return;
         }
+
         if index > self.commit {
             let is_first = self.commit < primary.first_index;
             let moment = if is_first {
@@ -500,6 +542,7 @@ impl<M: StateMachine> Replica<M> {
             self.commit_entries_up_to(index, ctx);
             ctx.report_moment(moment, None);
         }
+
         self.confirm_reads(ctx);
     }
 
@@ -508,6 +551,7 @@ impl<M: StateMachine> Replica<M> {
         let Role::Primary(primary) = &self.role else {
             return false;
         };
+
         // The timeout of an entry from an earlier epoch starts when this node becomes the primary.
         let first = primary
             .uncommitted
@@ -516,6 +560,7 @@ impl<M: StateMachine> Replica<M> {
         let since = first.map_or(primary.since, |(_, since, _)| *since);
         let is_set = self.config.form == ReplicationMode::SemiSynchronous
             && self.config.fallback == fallback;
+
         is_set
             && self.commit < self.log.last_position().index
             && now.since(since) >= self.config.ack_timeout
@@ -532,6 +577,7 @@ impl<M: StateMachine> Replica<M> {
         let Role::Primary(primary) = &self.role else {
             return NodeSet::EMPTY;
         };
+
         let is_agreed =
             primary.assumes_agreement || self.config.bugs.has_bug(Bug::AcknowledgesBeforeDrop);
         let set = match self.register_client.change {
@@ -539,6 +585,7 @@ impl<M: StateMachine> Replica<M> {
             Some((to, _)) => self.assignment.in_sync.union(to.in_sync),
             None => self.assignment.in_sync,
         };
+
         let at_start = &self.assignment_at_start;
         let has_restarted = (at_start.epoch, at_start.primary) == (self.epoch, Some(self.id));
         let forgets = self.config.bugs.has_bug(Bug::ForgetsFollowers) && has_restarted;
@@ -548,6 +595,7 @@ impl<M: StateMachine> Replica<M> {
             .difference(primary.ignored)
             .without_node(self.id)
             .iter(self.config.replicas);
+
         secondaries.filter(|node| !is_forgotten(node)).collect()
     }
 
@@ -555,10 +603,12 @@ impl<M: StateMachine> Replica<M> {
         if self.config.form != ReplicationMode::InSync {
             return;
         }
+
         self.end_rejoin_attempt_after_timeout(ctx);
         let Role::Primary(primary) = &mut self.role else {
             return;
         };
+
         if self.register_client.change.is_some() {
             let has_expired =
                 ctx.now().since(primary.change_requested_at) >= self.config.follower_timeout;
@@ -568,6 +618,7 @@ impl<M: StateMachine> Replica<M> {
             }
             return;
         }
+
         let remaining = self
             .assignment
             .in_sync
@@ -581,11 +632,13 @@ impl<M: StateMachine> Replica<M> {
         let Role::Primary(primary) = &self.role else {
             return NodeSet::EMPTY;
         };
+
         let Config {
             follower_timeout: timeout,
             heartbeat_interval,
             ..
         } = self.config;
+
         let is_late = |node: &NodeId| {
             let progress = &primary.progress[node.index()];
             // The old primary has already missed heartbeats, so the new primary waits for it only
@@ -601,14 +654,17 @@ impl<M: StateMachine> Replica<M> {
                 .uncommitted
                 .iter()
                 .find(|(index, ..)| *index > progress.matched);
+
             let read = primary
                 .reads
                 .in_round
                 .first()
                 .filter(|_| progress.round < primary.reads.round);
+
             write.is_some_and(|(_, since, _)| has_expired(*since))
                 || read.is_some_and(|(_, since)| has_expired((*since).max(primary.since)))
         };
+
         self.awaited_secondaries()
             .iter(self.config.replicas)
             .filter(is_late)
@@ -627,9 +683,12 @@ impl<M: StateMachine> Replica<M> {
                 have_all_entries,
                 "a secondary joins the in-sync set only if it has every entry"
             );
-            (primary.change_requested_at, primary.assumes_agreement) = (ctx.now(), false);
+            primary.change_requested_at = ctx.now();
+            primary.assumes_agreement = false;
         }
-        let (old, new) = (self.assignment.in_sync, in_sync);
+
+        let old = self.assignment.in_sync;
+        let new = in_sync;
         let changed = old
             .difference(new)
             .union(new.difference(old))
@@ -657,16 +716,20 @@ impl<M: StateMachine> Replica<M> {
         if bugs.has_bug(Bug::ReaddsBehind) {
             return self.propose_new_in_sync_set(self.assignment.in_sync.with_node(from), ctx);
         }
+
         let Role::Primary(primary) = &mut self.role else {
             return;
         };
-        let (now, progress) = (ctx.now(), &primary.progress[from.index()]);
+
+        let now = ctx.now();
+        let progress = &primary.progress[from.index()];
         let lag = self
             .log
             .last_position()
             .index
             .saturating_sub(progress.matched);
         let can_start = progress.has_all_data && lag <= soft_lag && now >= progress.retry_rejoin_at;
+
         if primary.rejoining.is_none() && can_start && primary.handover.is_none() {
             primary.rejoining = Some(Rejoining {
                 node: from,
@@ -674,6 +737,7 @@ impl<M: StateMachine> Replica<M> {
                 hard_stop_since: None,
             });
         }
+
         let Some(rejoining) = primary
             .rejoining
             .as_mut()
@@ -681,29 +745,34 @@ impl<M: StateMachine> Replica<M> {
         else {
             return;
         };
+
         if lag <= hard_lag && rejoining.hard_stop_since.is_none() {
             rejoining.hard_stop_since = Some(now);
             ctx.report_moment(&moments::HARD_STOP, Some(from));
         }
+
         if lag == 0 {
             self.propose_new_in_sync_set(self.assignment.in_sync.with_node(from), ctx);
         }
     }
 
     fn end_rejoin_attempt_after_timeout(&mut self, ctx: &mut Context<Self>) {
-        let (now, config) = (ctx.now(), self.config);
+        let now = ctx.now();
+        let config = self.config;
         let Role::Primary(primary) = &mut self.role else {
             return;
         };
         let Some(rejoining) = primary.rejoining else {
             return;
         };
+
         let has_expired = match rejoining.hard_stop_since {
             Some(since) => {
                 now.since(since) >= config.hard_stop && !config.bugs.has_bug(Bug::StopsForGood)
             }
             None => now.since(rejoining.soft_stop_since) >= config.soft_stop,
         };
+
         if has_expired {
             primary.progress[rejoining.node.index()].retry_rejoin_at = now + config.hard_stop;
             self.end_rejoin_attempt(ctx);
@@ -714,12 +783,14 @@ impl<M: StateMachine> Replica<M> {
         let Role::Primary(primary) = &self.role else {
             return;
         };
+
         if primary
             .rejoining
             .is_some_and(|rejoining| self.assignment.in_sync.contains(rejoining.node))
         {
             self.end_rejoin_attempt(ctx);
         }
+
         self.advance_commit_index(ctx);
     }
 
@@ -729,9 +800,9 @@ impl<M: StateMachine> Replica<M> {
         };
         primary.rejoining = None;
         let delayed = std::mem::take(&mut primary.delayed_writes);
-        delayed
-            .into_iter()
-            .for_each(|(caller, request)| self.on_write_request(caller, request, ctx));
+        for (caller, request) in delayed {
+            self.on_write_request(caller, request, ctx);
+        }
     }
 }
 
@@ -783,8 +854,9 @@ impl<M> SecondaryProgress<M> {
     }
 
     fn reset_next_index(&mut self, next: u64, config: &Config) {
-        (self.next, self.sending, self.window) =
-            (next, LogTransferMode::Probe, initial_send_window(config));
+        self.next = next;
+        self.sending = LogTransferMode::Probe;
+        self.window = initial_send_window(config);
     }
 }
 

@@ -62,6 +62,7 @@ fn validate<G: SupervisorProtocol>(
     if problems.is_empty() {
         problems = config.find_keys_without_effect(settings);
     }
+
     let checks_votes = config.supervisors > 1 && problems.is_empty();
     if around.loses_all_messages() {
         problems.extend(config.find_message_loss_problem());
@@ -73,6 +74,7 @@ fn validate<G: SupervisorProtocol>(
         let responses = || config.check_heartbeat_responses((delay, trip.service), slowest_key);
         problems.extend(problem.or_else(responses));
     }
+
     problems.extend(around.check_recovery_time(config.usual_recovery_time()));
     problems.extend(config.check_run_length(settings, around.duration));
     problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
@@ -92,6 +94,7 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         Bug::IgnoresMinimum,
         Bug::StopsForGood,
     ];
+
     effects.require(
         has_in_sync_set,
         "there is no in-sync set: it needs `form = \"in-sync\"`",
@@ -127,6 +130,7 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
             Bug::NoFencing,
         ],
     );
+
     let never_stops = "there is no in-sync set, and no fault sends `failover` or `force-failover`";
     effects.require(
         has_in_sync_set || may_force_failover,
@@ -209,9 +213,11 @@ fn run_cluster<G: SupervisorProtocol + 'static>(
             group: G::create_supervisor_protocol_config(&replicas),
         }
     };
+
     let cluster = read_config(&scenario.protocol_settings);
     let config = cluster.replicas;
     assert_eq!(config.problems(), [], "a validated scenario");
+
     let service = KvService {
         any_node_reads: matches!(config.reads, ReadMode::InSync | ReadMode::Any),
     };
@@ -224,14 +230,14 @@ fn run_cluster<G: SupervisorProtocol + 'static>(
             AcknowledgementMode::Durable
         }
     };
+
     let recovery = scenario.find_longest_time(|settings| {
         let config = read_config(settings).replicas;
-        let (latency, vote) = (
-            scenario.network.tail_latency(),
-            scenario.estimate_vote_time(config.election_min),
-        );
+        let latency = scenario.network.tail_latency();
+        let vote = scenario.estimate_vote_time(config.election_min);
         let recovery = config.max_recovery_time(latency, vote);
         let has_faults = !scenario.faults.is_empty() || scenario.liveness.healing.is_some();
+
         // Without faults, supervisors never replace a primary.
         if has_faults {
             recovery
@@ -239,6 +245,7 @@ fn run_cluster<G: SupervisorProtocol + 'static>(
             recovery - config.max_failover_delay()
         }
     });
+
     Simulation::<PrimarySecondary<Replica, G>, _, _>::new(cluster)
         .with_node_settings(scenario, read_config)
         .with_clients(ServiceClient::all(

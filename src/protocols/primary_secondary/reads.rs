@@ -36,6 +36,7 @@ impl<M: StateMachine> Replica<M> {
             let Role::Primary(primary) = &mut self.role else {
                 return;
             };
+
             let knows_commit = self.commit >= primary.first_index;
             let reads = &mut primary.reads;
             if reads.round <= confirmed {
@@ -47,13 +48,17 @@ impl<M: StateMachine> Replica<M> {
                     read.send_value(&self.machine, ctx);
                 }
             }
+
             if reads.queued.is_empty() || !reads.in_round.is_empty() || !knows_commit {
                 return;
             }
+
             reads.round += 1;
             std::mem::swap(&mut reads.queued, &mut reads.in_round);
-            self.other_replicas()
-                .for_each(|node| self.send_append_message(node, ctx));
+
+            for node in self.other_replicas() {
+                self.send_append_message(node, ctx);
+            }
         }
     }
 
@@ -61,6 +66,7 @@ impl<M: StateMachine> Replica<M> {
         let Role::Primary(primary) = &self.role else {
             return 0;
         };
+
         let is_appointing = primary
             .handover
             .is_some_and(|handover| handover.is_requested);
@@ -68,6 +74,7 @@ impl<M: StateMachine> Replica<M> {
             // During a handover, the successor may already accept writes.
             return 0;
         }
+
         self.find_progress_of_write_quorum(|node: NodeId| primary.progress[node.index()].round)
     }
 }

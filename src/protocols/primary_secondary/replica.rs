@@ -87,6 +87,7 @@ impl<M: StateMachine> Process for Replica<M> {
         if matches!(self.role, Role::Stopped) {
             return;
         }
+
         match message {
             Message::Append {
                 epoch,
@@ -142,7 +143,7 @@ impl<M: StateMachine> Process for Replica<M> {
                 );
             }
             Message::SoFar { request_id, status } => {
-                self.on_replica_status(from, request_id, status)
+                self.on_replica_status(from, request_id, status);
             }
             Message::Follow { epoch, primary } => self.on_follow_message(epoch, primary, ctx),
             Message::Heartbeat { .. } | Message::Ask { .. } => {}
@@ -174,7 +175,7 @@ impl<M: StateMachine> Process for Replica<M> {
                 Read { client, id, key }.send_value(&self.machine, ctx);
             }
             (Role::Primary(_), LogRequest::Read { key }) => {
-                self.queue_read(Read { client, id, key }, ctx)
+                self.queue_read(Read { client, id, key }, ctx);
             }
             (Role::Primary(_), request) => self.on_write_request((client, id), request, ctx),
             (Role::Secondary, _) => {
@@ -202,6 +203,7 @@ impl<M: StateMachine> Process for Replica<M> {
             // After a failed write, the content of the disk is unknown until a restart.
             return self.stop_node(ctx);
         }
+
         self.compaction = self.compaction.filter(|latest| *latest != write);
         if let Some((_, last)) = self
             .unsynced
@@ -212,6 +214,7 @@ impl<M: StateMachine> Process for Replica<M> {
             self.unsynced.pop_front();
             self.durable = last;
         }
+
         self.advance_commit_index(ctx);
     }
 
@@ -232,11 +235,14 @@ impl<M: StateMachine> Process for Replica<M> {
                 self.knows_assignment,
             ],
         };
+
         let membership = (
             self.assignment.in_sync.contains(self.id),
             self.register_client.change.is_some(),
         );
-        let (role, last) = (std::mem::discriminant(&self.role), self.log.last_position());
+        let role = std::mem::discriminant(&self.role);
+        let last = self.log.last_position();
+
         AbstractState::new((self.config.form as u8, role))
             .with_flags((self.has_all_data, membership, activity))
             .with_terms([self.epoch.0, last.epoch.0])
@@ -257,6 +263,7 @@ impl<M: StateMachine> Process for Replica<M> {
                 .map(|replica| vec![replica])
                 .collect();
         }
+
         let all = NodeSet::from_node_count(self.config.replicas);
         let mut sets = match self.config.form {
             ReplicationMode::InSync if self.config.min_in_sync > 1 => {
@@ -265,6 +272,7 @@ impl<M: StateMachine> Process for Replica<M> {
             ReplicationMode::InSync => vec![self.assignment.in_sync],
             ReplicationMode::SemiSynchronous | ReplicationMode::Asynchronous => vec![all],
         };
+
         // A pending change of the in-sync set may already be in effect.
         sets.extend(self.register_client.change.map(|(to, _)| to.in_sync));
         sets.into_iter()
@@ -284,6 +292,7 @@ impl<M: StateMachine> Process for Replica<M> {
             Some((_, node)) => node.leads().is_some() && !node.waits_for_handover(),
             None => true,
         };
+
         let primary = match latest.primary.filter(can_lead) {
             Some(primary) => Quorum {
                 role: "primary",
@@ -296,6 +305,7 @@ impl<M: StateMachine> Process for Replica<M> {
                 needed: 1,
             },
         };
+
         let can_refuse = config.fallback == AckTimeoutFallback::Refuse;
         let needed = match config.form {
             ReplicationMode::InSync => config.min_in_sync as usize,
@@ -311,6 +321,7 @@ impl<M: StateMachine> Process for Replica<M> {
                 .iter()
                 .any(|(id, other)| id == node && is_blank(other))
         };
+
         let list_followers = |set: NodeSet| set.iter(config.replicas).filter(can_follow).collect();
 
         let mut quorums = vec![primary];
@@ -334,6 +345,7 @@ impl<M: StateMachine> Process for Replica<M> {
                 needed,
             });
         }
+
         let members = list_followers(NodeSet::from_node_count(config.replicas));
         quorums.push(Quorum {
             role: "replicas",
@@ -347,6 +359,7 @@ impl<M: StateMachine> Process for Replica<M> {
                 .iter()
                 .any(|(id, other)| id == node && !other.has_all_data)
         };
+
         let needed = config.min_replicas_for_failover() as usize;
         let members = config
             .replica_ids()
@@ -357,6 +370,7 @@ impl<M: StateMachine> Process for Replica<M> {
             members,
             needed,
         });
+
         Some(quorums)
     }
 
@@ -374,7 +388,8 @@ impl<M: StateMachine> Process for Replica<M> {
             (Role::Secondary, Some(primary)) => format!("follows {primary} in epoch {epoch}"),
             (Role::Secondary, None) => format!("has no primary in epoch {epoch}"),
             (Role::Primary(primary), _) => {
-                let (commit, last) = (self.commit, self.log.last_position().index);
+                let commit = self.commit;
+                let last = self.log.last_position().index;
                 let stop = if primary.delays_new_writes() {
                     ", in a hard stop"
                 } else {
@@ -386,6 +401,7 @@ impl<M: StateMachine> Process for Replica<M> {
                 } else {
                     ""
                 };
+
                 let needed = self.awaited_secondaries();
                 format!(
                     "is the primary of epoch {epoch}, with {commit} of {last} entries committed; \
@@ -407,14 +423,14 @@ impl<M: StateMachine> Replica<M> {
     ) -> Self {
         let mut node = Replica::new(config, machine, boot.incarnation, ctx);
         ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Recovered));
-        let (is_first, is_replaced) = (
-            boot.kind == BootKind::First,
-            boot.kind == BootKind::Replacement,
-        );
+        let is_first = boot.kind == BootKind::First;
+        let is_replaced = boot.kind == BootKind::Replacement;
         match node.recover(boot.take(JournalId::default())) {
             Some(commit) if !is_replaced => node.resume_with_recovered_log(commit, ctx),
             Some(_) => {
-                (node.epoch, node.primary, node.has_all_data) = (Epoch(0), None, false);
+                node.epoch = Epoch(0);
+                node.primary = None;
+                node.has_all_data = false;
                 ctx.observe(PrimarySecondaryEvent::Whole(false));
                 node.discard_log_and_snapshot(ctx);
             }
@@ -424,21 +440,27 @@ impl<M: StateMachine> Replica<M> {
                 return node;
             }
         }
+
         // Without supervisors, a replica cannot ask for the latest assignment.
         node.knows_assignment = is_first || config.supervisors == 0;
+
         // A replica without a durable epoch has sent no messages, so it starts like a new replica.
         if is_first || config.supervisors == 0 && node.has_all_data && node.epoch == Epoch(0) {
-            (node.epoch, node.primary) = (node.assignment.epoch, node.assignment.primary);
+            node.epoch = node.assignment.epoch;
+            node.primary = node.assignment.primary;
             node.persist_epoch(ctx);
         }
+
         node.emit_role_event(monitor::Role::Follower, ctx);
         if node.knows_assignment {
             node.become_primary_if_appointed(ctx);
         } else {
             node.register_client.request_assignment(ctx);
         }
+
         node.send_heartbeats(ctx);
         node.schedule_primary_poll(ctx);
+
         if !is_first {
             node.schedule_primary_notification(ctx);
         }
@@ -518,7 +540,8 @@ impl<M: StateMachine> Replica<M> {
     }
 
     fn send_heartbeats(&mut self, ctx: &mut Context<Self>) {
-        let (beat, status) = (self.next_message_number(), self.create_status_report());
+        let beat = self.next_message_number();
+        let status = self.create_status_report();
         for supervisor in self.config.supervisor_ids() {
             ctx.send(supervisor, Message::Heartbeat { beat, status });
             ctx.set_timer(Timer::Heartbeat, self.config.heartbeat_interval);
@@ -543,12 +566,16 @@ impl<M: StateMachine> Replica<M> {
         if !std::mem::replace(&mut self.knows_assignment, true) {
             self.assignment_at_start = assignment;
         }
+
         let was_primary = matches!(self.role, Role::Primary(_));
         self.learn_assignment(assignment, ctx);
+
         if was_primary && !matches!(self.role, Role::Primary(_)) {
-            self.other_replicas()
-                .for_each(|node| ctx.send(node, Message::Assigned(self.assignment)));
+            for node in self.other_replicas() {
+                ctx.send(node, Message::Assigned(self.assignment));
+            }
         }
+
         self.on_in_sync_set_changed(ctx);
         self.become_primary_if_appointed(ctx);
         self.invalidate_earlier_assignment_changes(ctx);
@@ -566,10 +593,11 @@ impl<M: StateMachine> Replica<M> {
             own.ignored = own.ignored.with_node(from);
             return self.advance_commit_index(ctx);
         }
+
         match primary {
             // The sender may name this replica as the primary of a later epoch.
             Some(primary) if self.config.supervisors == 0 => {
-                self.on_follow_message(epoch, primary, ctx)
+                self.on_follow_message(epoch, primary, ctx);
             }
             _ if epoch > self.epoch => {
                 self.enter_epoch(epoch, primary, ctx);
@@ -592,6 +620,7 @@ impl<M: StateMachine> Replica<M> {
         } = self.assignment;
         let has_restarted =
             primary == Some(self.id) && revision == self.assignment_at_start.revision;
+
         if self.config.supervisors > 0 && self.has_all_data && has_restarted {
             let next = self.assignment.with_next_revision(primary, in_sync);
             self.register_client
@@ -604,6 +633,7 @@ impl<M: StateMachine> Replica<M> {
             self.assignment = assignment;
             ctx.observe(assignment.create_assignment_event());
         }
+
         if assignment.epoch > self.epoch {
             self.enter_epoch(assignment.epoch, assignment.primary, ctx);
         } else if assignment.epoch == self.epoch
@@ -615,6 +645,7 @@ impl<M: StateMachine> Replica<M> {
             self.schedule_primary_poll(ctx);
             self.schedule_primary_notification(ctx);
         }
+
         self.become_primary_if_appointed(ctx);
     }
 
@@ -625,13 +656,16 @@ impl<M: StateMachine> Replica<M> {
         ctx: &mut Context<Self>,
     ) {
         self.previous_primary = self.primary;
-        (self.epoch, self.primary) = (epoch, primary);
+        self.epoch = epoch;
+        self.primary = primary;
         self.verified_epoch = None;
         self.step_down(ctx);
         self.persist_epoch(ctx);
+
         if self.config.bugs.has_bug(Bug::TruncatesToCommit) {
             self.truncate_log_after(self.commit, ctx);
         }
+
         self.emit_role_event(monitor::Role::Follower, ctx);
         self.poll_wait = self.config.poll_min;
         self.schedule_primary_poll(ctx);
@@ -663,7 +697,10 @@ impl<M: StateMachine> Replica<M> {
             Timer::RequestTimeout,
             Timer::ForcedFailover,
         ];
-        set.into_iter().for_each(|timer| ctx.cancel_timer(timer));
+
+        for timer in set {
+            ctx.cancel_timer(timer);
+        }
         self.emit_role_event(monitor::Role::Stopped, ctx);
     }
 

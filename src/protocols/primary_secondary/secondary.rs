@@ -25,6 +25,7 @@ impl<M: StateMachine> Replica<M> {
             epoch != self.epoch || !is_primary,
             "an epoch has at most one primary"
         );
+
         let is_unfenced =
             self.config.bugs.has_bug(Bug::NoFencing) && matches!(self.role, Role::Secondary);
         if epoch < self.epoch && !is_unfenced {
@@ -37,22 +38,26 @@ impl<M: StateMachine> Replica<M> {
             );
             return false;
         }
+
         // A replica that lost its disk first asks the supervisors for the current epoch.
         if !self.has_all_data && !self.knows_assignment {
             return false;
         }
+
         if epoch > self.epoch {
             self.enter_epoch(epoch, Some(from), ctx);
         } else if self.primary.is_none() {
             self.primary = Some(from);
             self.persist_epoch(ctx);
         }
+
         if self.verified_epoch != Some(epoch) && ctx.has_monitors() {
             ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Follows {
                 leader: from,
                 term: epoch.0,
             }));
         }
+
         matches!(self.role, Role::Secondary)
     }
 
@@ -71,6 +76,7 @@ impl<M: StateMachine> Replica<M> {
             }
             return self.discard_conflicting_data(prev, ctx);
         }
+
         // Planted bug: the secondary keeps its entry if the primary's entry at this index has a
         // lower epoch.
         let keeps_tail = self.config.bugs.has_bug(Bug::KeepsDivergentTail)
@@ -82,7 +88,9 @@ impl<M: StateMachine> Replica<M> {
                 at_most,
             };
         }
+
         let covered = self.last_index_in_snapshot();
+
         // Only a conflicting entry truncates the log, so a delayed message never removes newer
         // entries.
         let is_known = |(index, entry): (u64, &Entry<M::Command>)| {
@@ -92,12 +100,14 @@ impl<M: StateMachine> Replica<M> {
             .zip(entries.as_slice())
             .take_while(|pair| is_known(*pair))
             .count();
+
         if known < entries.len() {
             let first = prev.index + 1 + known as u64;
             if first <= covered {
                 // The primary lacks an entry that the snapshot of this replica covers.
                 return self.discard_conflicting_data(prev, ctx);
             }
+
             let moment = if first <= self.log.last_position().index {
                 &moments::TRUNCATED
             } else {
@@ -106,14 +116,17 @@ impl<M: StateMachine> Replica<M> {
             self.replace_entries_from(first, &entries.skip(known), ctx);
             ctx.report_moment(moment, self.primary);
         }
+
         let index = prev.index + entries.len() as u64;
         assert!(
             index <= self.log.last_position().index,
             "a secondary acknowledges only entries of its log"
         );
+
         if index >= covered || !self.config.can_lose_writes() {
             self.verified_epoch = Some(self.epoch);
         }
+
         let commit = commit.min(index);
         if commit > self.commit {
             self.commit_entries_up_to(commit, ctx);
@@ -155,7 +168,8 @@ impl<M: StateMachine> Replica<M> {
         round: u64,
         result: AppendResult,
     ) -> MessageOf<M> {
-        let (incarnation, has_all_data) = (self.incarnation, self.has_all_data);
+        let incarnation = self.incarnation;
+        let has_all_data = self.has_all_data;
         Message::Appended {
             epoch,
             round,
@@ -180,9 +194,11 @@ impl<M: StateMachine> Replica<M> {
         else {
             return;
         };
+
         if !self.try_to_follow(from, epoch, ctx) {
             return;
         }
+
         let last = snapshot.covers.last;
         let result = AppendResult::Matched(last.index);
         let is_before_base =
@@ -192,7 +208,9 @@ impl<M: StateMachine> Replica<M> {
             self.commit_entries_up_to(last.index, ctx);
             return ctx.send(from, self.create_append_response(epoch, 0, result));
         }
-        let (id, piece) = ((last.index, from), (offset, length));
+
+        let id = (last.index, from);
+        let piece = (offset, length);
         let received = SnapshotTransfer::receive_piece(&mut self.incoming_snapshot, id, piece);
         if received < snapshot.size {
             ctx.report_moment(&moments::SNAPSHOT_PART, Some(from));
@@ -205,8 +223,11 @@ impl<M: StateMachine> Replica<M> {
                 },
             );
         }
+
         self.incoming_snapshot = None;
-        (self.log.base, self.log.entries) = (last, Vec::new());
+        self.log.base = last;
+        self.log.entries = Vec::new();
+
         if self.config.bugs.has_bug(Bug::SkipsMissingRange) {
             // Planted bug: the replica marks the entries of the snapshot as applied, but keeps its
             // old state.
@@ -219,6 +240,7 @@ impl<M: StateMachine> Replica<M> {
         } else {
             self.restore_snapshot(snapshot.clone());
         }
+
         self.verified_epoch = Some(self.epoch);
         self.rewrite_journal(ctx);
         self.emit_restored_event(ctx);
@@ -236,6 +258,7 @@ impl<M: StateMachine> Replica<M> {
         if self.config.pushes_entries() {
             return;
         }
+
         // After a log conflict, the primary sends earlier entries at once, so the secondary need
         // not poll.
         let has_conflict = matches!(result, AppendResult::Conflict { .. });
@@ -248,16 +271,21 @@ impl<M: StateMachine> Replica<M> {
         if count >= self.config.max_entries && !has_conflict {
             return self.poll_primary(ctx);
         }
+
         ctx.set_timer(Timer::Poll, self.poll_wait);
     }
 
     pub(super) fn poll_primary(&self, ctx: &mut Context<Self>) {
         let Role::Secondary = self.role else { return };
-        let (epoch, after) = (self.epoch, self.log.last_position());
+        let epoch = self.epoch;
+        let after = self.log.last_position();
         let polled = self
             .other_replicas()
             .filter(|node| self.primary.is_none_or(|primary| primary == *node));
-        polled.for_each(|node| ctx.send(node, Message::Fetch { epoch, after }));
+
+        for node in polled {
+            ctx.send(node, Message::Fetch { epoch, after });
+        }
         ctx.set_timer(Timer::Poll, self.config.poll_max);
     }
 }

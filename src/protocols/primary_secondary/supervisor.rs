@@ -84,6 +84,7 @@ impl Assignment {
             primary,
             ..
         } = *self;
+
         PrimarySecondaryEvent::Assigned {
             epoch,
             revision,
@@ -101,6 +102,7 @@ impl Assignment {
             self.revision < 1 << REVISION_BITS,
             "the revision fits into the register"
         );
+
         let primary = self
             .primary
             .map_or(NO_PRIMARY, |primary| u64::from(primary.0));
@@ -117,6 +119,7 @@ impl Assignment {
             field
         });
         let primary = (primary != NO_PRIMARY).then_some(NodeId(primary as u32));
+
         Assignment {
             epoch: Epoch(epoch),
             revision,
@@ -156,6 +159,7 @@ impl Supervisor {
         let Assignment {
             epoch, revision, ..
         } = known.unwrap_or_default();
+
         AbstractState::new(failover)
             .with_terms([epoch.0])
             .with_positions([0, revision])
@@ -168,6 +172,7 @@ impl Supervisor {
             ..
         } = *config;
         ctx.set_timer(Timer::Supervise, supervision_interval);
+
         Supervisor {
             config: *config,
             register_client: SupervisorClient::new(
@@ -195,10 +200,15 @@ impl Supervisor {
         let was_leader = std::mem::replace(&mut self.is_leader, term.is_some());
         if term.is_some() && self.term < term {
             self.register_client.cancel_requests(ctx);
-            (self.term, self.leader_since) = (term, ctx.now());
+            self.term = term;
+            self.leader_since = ctx.now();
             self.heartbeats.fill(None);
-            (self.assignment, self.previous_assignment, self.is_check_due) = (None, None, false);
-            let (clock, first_grace) = (self.leader_since, self.config.first_grace);
+            self.assignment = None;
+            self.previous_assignment = None;
+            self.is_check_due = false;
+
+            let clock = self.leader_since;
+            let first_grace = self.config.first_grace;
             ctx.observe(PrimarySecondaryEvent::Supervises { clock, first_grace });
         } else if was_leader && !self.is_leader {
             self.register_client.cancel_requests(ctx);
@@ -214,6 +224,7 @@ impl Supervisor {
         let Message::Heartbeat { beat, status } = message else {
             return;
         };
+
         let Some(latest) = self
             .beats
             .get_mut(from.index())
@@ -221,15 +232,18 @@ impl Supervisor {
         else {
             return;
         };
+
         *latest = *beat;
         if self.is_leader {
-            let (clock, has_all_data) = (ctx.now(), status.has_all_data);
+            let clock = ctx.now();
+            let has_all_data = status.has_all_data;
             self.heartbeats[from.index()] = Some((clock, *status));
             ctx.observe(PrimarySecondaryEvent::Heard {
                 node: from,
                 clock,
                 has_all_data,
             });
+
             if let Some(assignment) = self.assignment {
                 ctx.send(from, Message::Assigned(assignment));
             }
@@ -269,12 +283,14 @@ impl Supervisor {
         let Some(assignment) = self.register_client.on_response(id, response, ctx) else {
             return;
         };
+
         if self.assignment.replace(assignment) != Some(assignment) {
             ctx.observe(assignment.create_assignment_event());
-            self.config
-                .replica_ids()
-                .for_each(|replica| ctx.send(replica, Message::Assigned(assignment)));
+            for replica in self.config.replica_ids() {
+                ctx.send(replica, Message::Assigned(assignment));
+            }
         }
+
         if self.is_leader
             && self.register_client.is_idle()
             && std::mem::take(&mut self.is_check_due)
@@ -298,9 +314,11 @@ impl Supervisor {
         if !can_act || !has_failed || !current.is_below_version_limit() {
             return;
         }
+
         let Some(next) = self.plan_failover(&current, clock) else {
             return;
         };
+
         ctx.report_moment(&moments::FAILING_OVER, next.primary.or(current.primary));
         if let Some(node) = current.primary {
             ctx.observe(PrimarySecondaryEvent::Deposes {
@@ -309,6 +327,7 @@ impl Supervisor {
                 grace: self.config.grace,
             });
         }
+
         if self.config.bugs.has_bug(Bug::FailsOverUnconditionally) {
             self.previous_assignment = None;
             self.register_client
@@ -402,6 +421,7 @@ impl Supervisor {
                 .rev()
                 .max_by_key(|(_, status)| rank(status.last))
         };
+
         selected.map(|(node, _)| *node)
     }
 
@@ -417,6 +437,7 @@ impl Supervisor {
             members: self.config.replica_ids().collect(),
             needed: 1,
         };
+
         match self.config.form {
             ReplicationMode::InSync => {
                 // The new primary can drop all other replicas from the in-sync set.
@@ -429,6 +450,7 @@ impl Supervisor {
                     members,
                     needed: 1,
                 };
+
                 vec![
                     successor,
                     Quorum {
@@ -527,12 +549,14 @@ impl SupervisorClient {
             to.epoch >= from.epoch,
             "the epoch of the assignment never decreases"
         );
+
         let is_initial = from == Assignment::initial_roles(self.replicas);
         let phase = if is_initial {
             ChangePhase::Create(from)
         } else {
             ChangePhase::Swap(from)
         };
+
         if from.is_below_version_limit() {
             self.start_assignment_change((to, phase), ctx);
         }
@@ -556,12 +580,10 @@ impl SupervisorClient {
 
     /// A change that the client has already sent may still take effect.
     fn cancel_requests(&mut self, ctx: &mut Context<impl DataNode>) {
-        (
-            self.pending,
-            self.local_request,
-            self.wants_read,
-            self.change,
-        ) = (None, None, false, None);
+        self.pending = None;
+        self.local_request = None;
+        self.wants_read = false;
+        self.change = None;
         ctx.cancel_timer(Timer::RequestTimeout);
     }
 
@@ -580,7 +602,8 @@ impl SupervisorClient {
                 return None;
             }
             (KvRequest::OpenSession, KvResponse::Opened(session), _) => {
-                (self.session, self.sequence) = (Some(session), 0);
+                self.session = Some(session);
+                self.sequence = 0;
             }
             (KvRequest::Read { .. }, KvResponse::Done(KvAnswer::Value(_)), _)
                 if self.wants_read => {}
@@ -594,7 +617,8 @@ impl SupervisorClient {
                 self.change = Some((to, ChangePhase::Swap(from)));
             }
             (KvRequest::Propose(_), KvResponse::Done(KvAnswer::Written), Some((to, _))) => {
-                (self.change, assignment) = (None, Some(to));
+                self.change = None;
+                assignment = Some(to);
             }
             (
                 KvRequest::Propose(_),
@@ -606,11 +630,14 @@ impl SupervisorClient {
                 self.session = self
                     .session
                     .filter(|_| response != KvResponse::SessionEnded);
-                (self.change, self.wants_read) = (Some((to, ChangePhase::Read)), true);
+                self.change = Some((to, ChangePhase::Read));
+                self.wants_read = true;
             }
             _ => return None,
         }
-        (self.pending, self.has_followed_hint) = (None, false);
+
+        self.pending = None;
+        self.has_followed_hint = false;
         ctx.cancel_timer(Timer::RequestTimeout);
         self.send_next_request(ctx);
         assignment
@@ -629,7 +656,9 @@ impl SupervisorClient {
         if self.pending.is_some() {
             return;
         }
-        let (key, encode) = (REGISTER, Assignment::encode_assignment);
+
+        let key = REGISTER;
+        let encode = Assignment::encode_assignment;
         let op = self.change.and_then(|(to, phase)| match phase {
             ChangePhase::Create(from) => Some(KvOp::Create {
                 key,
@@ -646,6 +675,7 @@ impl SupervisorClient {
             }),
             ChangePhase::Read => None,
         });
+
         self.pending = match (op, self.session) {
             (Some(op), Some(session)) => {
                 self.sequence += 1;
@@ -660,6 +690,7 @@ impl SupervisorClient {
                 std::mem::take(&mut self.wants_read).then_some(KvRequest::Read { key: REGISTER })
             }
         };
+
         if self.pending.is_some() {
             self.number += 1;
             self.send_pending_request(ctx);
@@ -670,6 +701,7 @@ impl SupervisorClient {
         let (Some(request), Some(&to)) = (self.pending, self.supervisors.get(self.target)) else {
             return;
         };
+
         ctx.set_timer(Timer::RequestTimeout, self.timeout);
         if to == ctx.id() {
             self.local_request = Some((self.number, request));
@@ -691,7 +723,8 @@ impl SupervisorClient {
             .filter(|index| *index < self.supervisors.len());
         match hint.filter(|index| *index != self.target) {
             Some(index) if !self.has_followed_hint => {
-                (self.target, self.has_followed_hint) = (index, true);
+                self.target = index;
+                self.has_followed_hint = true;
                 self.send_pending_request(ctx);
             }
             hint => self.hint = hint,

@@ -17,29 +17,38 @@ impl ProcessHost<Replica> for RecordingHost {
     fn now(&self) -> SimTime {
         SimTime::ZERO
     }
+
     fn id(&self) -> NodeId {
         NodeId(0)
     }
+
     fn send_message(&mut self, _: NodeId, message: Message, _: SendTiming) {
         self.sent.push(message);
     }
+
     fn reply(&mut self, _: ClientId, _: RequestId, _: KvResponse) {}
+
     fn write_record(&mut self, _: JournalId, record: DiskRecord, _: bool) -> Ticket {
         self.journal.push(record);
         Ticket(self.journal.len() as u64 - 1)
     }
+
     fn compact_journal(&mut self, _: JournalId, records: Vec<DiskRecord>) -> Ticket {
         self.journal = records;
         Ticket(self.journal.len() as u64 - 1)
     }
+
     fn set_timer(&mut self, _: Timer, _: SimDuration) {}
     fn cancel_timer(&mut self, _: Timer) {}
+
     fn draw_random_number(&mut self) -> u64 {
         0
     }
+
     fn has_monitors(&self) -> bool {
         false
     }
+
     fn observe(&mut self, _: PrimarySecondaryEvent) {}
 }
 
@@ -52,6 +61,7 @@ fn start_replica(
     let mut settings = Settings::default();
     settings.insert_setting("supervisors", SettingValue::Count(0));
     settings.insert_setting("form", SettingValue::Text("asynchronous".to_owned()));
+
     let mut host = RecordingHost {
         journal: journal.clone(),
         ..RecordingHost::default()
@@ -61,6 +71,7 @@ fn start_replica(
         0,
         vec![(JournalId(0), journal.into_iter().map(Ok).collect())],
     );
+
     (
         Replica::start(&Config::from_settings(&settings, 3, bugs), boot, &mut host),
         host,
@@ -72,12 +83,15 @@ fn start_replica(
 fn appoint_two_primaries(bugs: &[String]) -> Option<u64> {
     let (mut replica, mut host) = start_replica(BootKind::First, Vec::new(), bugs);
     replica.on_admin(Admin::ForceFailover, &mut host);
+
     let Some(Message::HowFar { request_id }) = host.sent.last().cloned() else {
         panic!("{:?}", host.sent)
     };
+
     let status = replica.create_status_report();
     replica.on_message(NodeId(1), Message::SoFar { request_id, status }, &mut host);
     replica.on_timer(Timer::ForcedFailover, &mut host);
+
     let Some(Message::Follow {
         epoch,
         primary: NodeId(1),
@@ -85,10 +99,13 @@ fn appoint_two_primaries(bugs: &[String]) -> Option<u64> {
     else {
         panic!()
     };
+
     let (mut replica, mut host) = start_replica(BootKind::Restart, host.journal, bugs);
     replica.on_admin(Admin::ForceFailover, &mut host);
     replica.on_timer(Timer::ForcedFailover, &mut host);
-    let (prev, entries) = (Position::default(), Entries::None);
+
+    let prev = Position::default();
+    let entries = Entries::None;
     let append = Message::Append {
         epoch,
         prev,
@@ -97,6 +114,7 @@ fn appoint_two_primaries(bugs: &[String]) -> Option<u64> {
         round: 0,
         incarnation: 0,
     };
+
     replica.on_message(NodeId(1), append, &mut host);
     replica.leads()
 }

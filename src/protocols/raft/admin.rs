@@ -77,6 +77,7 @@ impl RaftAdmin {
         let problem =
             |message: String, key| Some(KeyProblem::new("command", message).conflicting_with(key));
         let (name, named) = parse_admin_command(RaftAdmin::COMMANDS, command.command)?;
+
         match (name, named.as_slice()) {
             ("campaign", _) => {
                 let has_no_voter =
@@ -145,6 +146,7 @@ mod tests {
         ] {
             assert_eq!(RaftAdmin::parse(text), command, "{text}");
         }
+
         assert!(
             RaftAdmin::COMMANDS
                 .iter()
@@ -167,6 +169,7 @@ mod tests {
             nodes,
             has_fixed_members,
         })?;
+
         Some(problem.key)
     }
 

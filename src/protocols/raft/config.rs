@@ -160,6 +160,7 @@ impl RaftConfig {
             ),
             setting_problems::check_heartbeat_interval(self.heartbeat_interval, min, "followers"),
         ];
+
         problems.into_iter().flatten().collect()
     }
 }

@@ -14,10 +14,8 @@ use crate::replication::StateMachine;
 
 impl<M: StateMachine> Raft<M> {
     pub(super) fn arm_election_timer(&mut self, ctx: &mut Context<Self>) {
-        let (min, max) = (
-            self.config.election_timeout_min,
-            self.config.election_timeout_max,
-        );
+        let min = self.config.election_timeout_min;
+        let max = self.config.election_timeout_max;
         let random = ctx.random().between(min.as_ns(), max.as_ns());
         let timeout = if self.has_bug(Bug::FixedTimeout) {
             min.as_ns()
@@ -53,6 +51,7 @@ impl<M: StateMachine> Raft<M> {
         } else {
             self.leader = None;
         }
+
         self.role = Role::PreCandidate { votes: Vec::new() };
         self.arm_election_timer(ctx);
         let term = Term(self.term.0 + 1);
@@ -64,6 +63,7 @@ impl<M: StateMachine> Raft<M> {
         if matches!(self.role, Role::Leader(_) | Role::Stopped) {
             return;
         }
+
         self.leader = None;
         (self.term, self.voted_for) = (Term(self.term.0 + 1), Some(self.id));
         self.role = Role::Candidate {
@@ -74,11 +74,14 @@ impl<M: StateMachine> Raft<M> {
             role: monitor::Role::Candidate,
             term: self.term.0,
         });
+
         if !self.has_bug(Bug::StandsOnce) {
             self.arm_election_timer(ctx);
         }
+
         self.request_votes(self.term, ballot, ctx);
         ctx.report_moment(&moments::CAMPAIGNING, self.last_leader);
+
         // A candidate can count its unsynced vote, because the messages of a leader wait for the
         // disk.
         if !self.config.parallel_vote {
@@ -87,8 +90,10 @@ impl<M: StateMachine> Raft<M> {
     }
 
     fn request_votes(&mut self, term: Term, ballot: VoteKind, ctx: &mut Context<Self>) {
-        let (last_index, last_term) = (self.log.last_index(), self.log.last_term());
+        let last_index = self.log.last_index();
+        let last_term = self.log.last_term();
         let members = self.membership.active_members;
+
         // If the candidate's last entries are not durable yet, its vote requests wait for the disk.
         let early = self.config.parallel_vote
             && ballot != VoteKind::PreVote
@@ -104,10 +109,11 @@ impl<M: StateMachine> Raft<M> {
                 last_index,
                 last_term,
             };
+
             if early {
-                ctx.send_now(peer, request)
+                ctx.send_now(peer, request);
             } else {
-                ctx.send(peer, request)
+                ctx.send(peer, request);
             }
         }
     }
@@ -145,6 +151,7 @@ impl<M: StateMachine> Raft<M> {
         let refuses = self.has_bug(Bug::LearnerRefusesVote) && !is_voter;
         let granted =
             term == self.term && has_free_vote && self.is_up_to_date(candidate) && !refuses;
+
         if granted {
             let is_new = self.voted_for.replace(candidate.id).is_none();
             if is_new && !self.has_bug(Bug::VoteNotPersisted) {
@@ -153,6 +160,7 @@ impl<M: StateMachine> Raft<M> {
             self.arm_election_timer(ctx);
             ctx.report_moment(&moments::VOTED, Some(candidate.id));
         }
+
         ctx.send(
             candidate.id,
             Message::Vote {
@@ -186,6 +194,7 @@ impl<M: StateMachine> Raft<M> {
                 pre: true,
             },
         );
+
         if !self.has_recent_leader(ctx) {
             self.report_commit_index(candidate, ctx);
         }
@@ -209,23 +218,26 @@ impl<M: StateMachine> Raft<M> {
     /// A pre-vote is for the next term, which has not started yet.
     pub(super) fn on_vote(&mut self, from: NodeId, term: Term, pre: bool, ctx: &mut Context<Self>) {
         let is_current = term == self.term || self.has_bug(Bug::CountsOldVotes);
-        let (members, nodes) = (self.membership.active_members, self.config.nodes);
+        let members = self.membership.active_members;
+        let nodes = self.config.nodes;
         let counts_learners = self.has_bug(Bug::LearnerCampaigns) && !pre && !members.is_joint();
         let votes = match &mut self.role {
             Role::PreCandidate { votes } if pre && term.0 == self.term.0 + 1 => votes,
             Role::Candidate { votes, .. } if !pre && is_current => votes,
             _ => return,
         };
+
         if votes.contains(&from) {
             return;
         }
+
         votes.push(from);
         let has_any_majority = counts_learners && votes.len() > members.voters.len(nodes) / 2;
         if has_any_majority || members.has_quorum(nodes, |node| votes.contains(&node)) {
             if pre {
-                self.start_election(VoteKind::Vote, ctx)
+                self.start_election(VoteKind::Vote, ctx);
             } else {
-                self.become_leader(ctx)
+                self.become_leader(ctx);
             }
         }
     }
@@ -249,17 +261,21 @@ impl<M: StateMachine> Raft<M> {
             term: self.term.0,
         });
         ctx.set_timer(Timer::Heartbeat, self.config.heartbeat_interval);
+
         if self.config.check_quorum {
             ctx.set_timer(Timer::Quorum, self.config.election_timeout_min);
         }
+
         self.propose(Command::Noop, None, ctx);
-        self.peers()
-            .for_each(|peer| self.send_append_entries(peer, ctx));
+        for peer in self.peers() {
+            self.send_append_entries(peer, ctx);
+        }
         ctx.report_moment(&moments::ELECTED, self.last_leader.replace(self.id));
     }
 
     pub(super) fn enter_term(&mut self, term: Term, ctx: &mut Context<Self>) {
-        (self.term, self.voted_for) = (term, None);
+        self.term = term;
+        self.voted_for = None;
         if !self.has_bug(Bug::TermNotPersisted) {
             self.persist_vote(ctx);
         }
@@ -268,15 +284,19 @@ impl<M: StateMachine> Raft<M> {
 
     pub(super) fn become_follower(&mut self, leader: Option<NodeId>, ctx: &mut Context<Self>) {
         (self.leader, self.last_leader) = (leader, leader.or(self.last_leader));
+
         // If every term restarted the election timer, an outdated candidate could delay elections
         // (§3.6.1).
         if let Role::Leader(state) = std::mem::replace(&mut self.role, Role::Follower) {
             let timers = [Timer::Heartbeat, Timer::Quorum, Timer::Transfer];
-            timers.into_iter().for_each(|timer| ctx.cancel_timer(timer));
+            for timer in timers {
+                ctx.cancel_timer(timer);
+            }
             self.arm_election_timer(ctx);
             state.redirect_clients(leader, ctx);
             ctx.report_moment(&moments::DEPOSED, leader);
         }
+
         self.redirect_forwarded_reads(ctx);
         ctx.observe(LogEvent::Role {
             role: monitor::Role::Follower,
@@ -319,18 +339,21 @@ impl<M: StateMachine> Raft<M> {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         let voters = self
             .membership
             .active_members
             .voters
             .iter(self.config.nodes);
         let mut candidates = voters.filter(|node| *node != self.id);
+
         let successor = match to {
             Some(to) => candidates.find(|node| *node == to),
             None => {
                 candidates.min_by_key(|node| Reverse(leader.progress[node.index()].match_index))
             }
         };
+
         if successor.is_some() {
             leader.successor = successor;
             ctx.set_timer(Timer::Transfer, self.config.election_timeout_min);
@@ -342,6 +365,7 @@ impl<M: StateMachine> Raft<M> {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         let Some(to) = leader.successor else { return };
         if leader.progress[to.index()].match_index == self.log.last_index() {
             // The successor could win an election while the old leader still has a lease.

@@ -77,9 +77,11 @@ impl<C: Clone> Log<C> {
             .position_after(self.base.0)
             .filter(|at| *at <= self.entries.len())
         else {
-            let (base, last) = (self.base.0, self.last_index());
+            let base = self.base.0;
+            let last = self.last_index();
             panic!("entry {first:?} does not continue a log from {base:?} to {last:?}");
         };
+
         self.entries.truncate(position);
         match entries {
             [entry] => self.entries.push(entry.clone()),
@@ -143,6 +145,7 @@ impl<M: StateMachine> Raft<M> {
         let Some(last_term) = self.log.term_at_index(last_index) else {
             return;
         };
+
         let mut machine = self.machine.create_snapshot();
         if let Some(sessions) = machine
             .sessions_mut()
@@ -150,6 +153,7 @@ impl<M: StateMachine> Raft<M> {
         {
             *sessions = ClientSessions::new(self.config.max_sessions as usize, ctx.has_monitors());
         }
+
         let configuration = self.membership.configuration_at_index(last_index);
         let covers = SnapshotMetadata {
             last_index,
@@ -157,6 +161,7 @@ impl<M: StateMachine> Raft<M> {
             configuration,
         };
         self.snapshot = Some(Arc::new(Snapshot::new(covers, METADATA_BYTES, machine)));
+
         let base = LogIndex(last_index.0.saturating_sub(self.config.snapshot_keep));
         self.log.discard_entries_up_to(base);
         self.membership.discard_old_configurations(base);
@@ -168,6 +173,7 @@ impl<M: StateMachine> Raft<M> {
         let Some(snapshot) = self.snapshot.clone() else {
             return;
         };
+
         let base = self.log.base;
         let snapshot = DiskRecord::Snapshot { snapshot, base };
         let vote = DiskRecord::Vote {
@@ -187,16 +193,21 @@ impl<M: StateMachine> Raft<M> {
         } else {
             ctx.compact(vec![snapshot, vote, entries])
         };
-        (self.unsynced_write, self.journal_rewrite) = (Some(ticket), Some(ticket));
+
+        self.unsynced_write = Some(ticket);
+        self.journal_rewrite = Some(ticket);
     }
 
     #[cold]
     pub(super) fn send_snapshot(&mut self, peer: NodeId, ctx: &mut Context<Self>) {
         if self.has_bug(Bug::SendsFromZero) {
-            let (first, max) = (self.log.base.0.next(), self.config.max_entries);
+            let first = self.log.base.0.next();
+            let max = self.config.max_entries;
             let entries = Entries::from(self.log.entries_from(first, max));
-            let (term, commit, prev_index, prev_term) =
-                (self.term, self.commit_index, LogIndex(0), Term(0));
+            let term = self.term;
+            let commit = self.commit_index;
+            let prev_index = LogIndex(0);
+            let prev_term = Term(0);
             let append = Message::AppendEntries {
                 term,
                 prev_index,
@@ -205,12 +216,15 @@ impl<M: StateMachine> Raft<M> {
                 commit,
                 round: 0,
             };
+
             return ctx.send(peer, append);
         }
+
         let Some(latest) = &self.snapshot else { return };
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         let progress = &mut leader.progress[peer.index()];
         let (snapshot, offset, length) =
             progress.mode.next_piece(latest, self.config.snapshot_chunk);
@@ -239,14 +253,17 @@ impl<M: StateMachine> Raft<M> {
         else {
             return;
         };
+
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         let progress = &mut leader.progress[from.index()];
         progress.has_responded = true;
         let LogTransferMode::Snapshot { snapshot, received } = &mut progress.mode else {
             return;
         };
+
         // A duplicated acknowledgement must not make the leader send a piece of the snapshot twice.
         if snapshot.covers.last_index == last_index && acknowledged != *received {
             *received = acknowledged;
@@ -269,6 +286,7 @@ impl<M: StateMachine> Raft<M> {
         else {
             return;
         };
+
         self.follow_leader(from, ctx);
         let SnapshotMetadata {
             last_index,
@@ -277,11 +295,13 @@ impl<M: StateMachine> Raft<M> {
         } = snapshot.covers;
         let is_known =
             last_index <= self.log.base.0 || self.log.term_at_index(last_index) == Some(last_term);
+
         if is_known && !self.has_bug(Bug::SnapshotDiscardsSuffix) {
             // The follower may already have acknowledged entries after the snapshot (Raft §7).
             self.commit_entries_up_to(last_index, ctx);
         } else {
-            let (id, piece) = ((last_index.0, from), (offset, length));
+            let id = (last_index.0, from);
+            let piece = (offset, length);
             let received = SnapshotTransfer::receive_piece(&mut self.incoming, id, piece);
             if received < snapshot.size {
                 ctx.report_moment(&moments::SNAPSHOT_PART, Some(from));
@@ -294,6 +314,7 @@ impl<M: StateMachine> Raft<M> {
                     },
                 );
             }
+
             self.incoming = None;
             self.log = Log {
                 base: (last_index, last_term),
@@ -302,10 +323,12 @@ impl<M: StateMachine> Raft<M> {
             self.restore_snapshot(snapshot.clone());
             self.rewrite_journal(ctx);
             self.emit_restored_event(ctx);
+
             // Some reads may wait for an entry that the snapshot covers.
             self.answer_forwarded_reads(ctx);
             ctx.report_moment(&moments::SNAPSHOT_INSTALLED, Some(from));
         }
+
         let result = AppendResult::Matched(last_index);
         ctx.send(
             from,
@@ -324,8 +347,8 @@ impl<M: StateMachine> Raft<M> {
         }
         self.membership = Membership::new(at, members, self.config.activation);
         self.machine = snapshot.machine.clone();
-        (self.commit_index, self.last_applied) =
-            (snapshot.covers.last_index, snapshot.covers.last_index);
+        self.commit_index = snapshot.covers.last_index;
+        self.last_applied = snapshot.covers.last_index;
         self.snapshot = Some(snapshot);
     }
 
@@ -333,7 +356,9 @@ impl<M: StateMachine> Raft<M> {
         let Some(snapshot) = self.snapshot.as_ref().filter(|_| ctx.has_monitors()) else {
             return;
         };
-        let (index, term) = (snapshot.covers.last_index.0, snapshot.covers.last_term.0);
+
+        let index = snapshot.covers.last_index.0;
+        let term = snapshot.covers.last_term.0;
         let (_, members) = self
             .membership
             .configuration_at_index(snapshot.covers.last_index);

@@ -39,7 +39,8 @@ impl Membership {
         members: Configuration,
         activation: MembershipActivation,
     ) -> Self {
-        let (history, all_members) = (vec![(index, members)], members.members());
+        let history = vec![(index, members)];
+        let all_members = members.members();
         Membership {
             history,
             activation,
@@ -62,7 +63,8 @@ impl Membership {
     }
 
     pub(super) fn voter_sets(&self) -> Vec<NodeSet> {
-        let (active, (_, latest)) = (self.active_members, self.latest_configuration());
+        let active = self.active_members;
+        let (_, latest) = self.latest_configuration();
         let mut sets = Vec::new();
         for set in [
             active.voters,
@@ -74,6 +76,7 @@ impl Membership {
                 sets.push(set);
             }
         }
+
         sets
     }
 
@@ -154,16 +157,19 @@ impl<M: StateMachine> Raft<M> {
         let Some(goal) = self.choose_new_members(command, members) else {
             return;
         };
+
         // Without a responsive quorum, the new members could not commit entries.
         let can_commit = goal.has_quorum(self.config.nodes, |node| self.responds(node));
         let overlaps = self.has_bug(Bug::ChangesWhileChanging);
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         let is_changing = (leader.change.goal.is_some() || members.is_joint()) && !overlaps;
         if !can_commit || is_changing || leader.refuses_proposals() {
             return;
         }
+
         leader.change = MembershipChange {
             goal: Some(goal),
             ..MembershipChange::default()
@@ -175,6 +181,7 @@ impl<M: StateMachine> Raft<M> {
         if !self.config.supports_member_changes() {
             return None;
         }
+
         let nodes = self.config.nodes;
         let exists = |node: &NodeId| node.0 < nodes;
         let Configuration {
@@ -184,11 +191,13 @@ impl<M: StateMachine> Raft<M> {
         let pick = |set: NodeSet| {
             pick_node_by_hash(set, nodes, self.term.0 << 32 ^ self.log.last_index().0)
         };
+
         let outside = |set: NodeSet| NodeSet::from_node_count(nodes).difference(set);
         let new_voter =
             |node: Option<NodeId>| node.or_else(|| pick(outside(voters))).filter(exists);
         let is_silent = |node: &NodeId| !self.responds(*node);
         let any_voter = || voters.iter(nodes).find(is_silent).or_else(|| pick(voters));
+
         match command {
             RaftAdmin::Campaign | RaftAdmin::Transfer(_) => return None,
             RaftAdmin::Add(node) => new.voters = voters.with_node(new_voter(node)?),
@@ -204,22 +213,24 @@ impl<M: StateMachine> Raft<M> {
                 let node = node
                     .or_else(|| can_pick.then(any_voter).flatten())
                     .filter(exists)?;
-                (new.voters, new.learners) =
-                    (voters.without_node(node), learners.without_node(node));
+                new.voters = voters.without_node(node);
+                new.learners = learners.without_node(node);
             }
             RaftAdmin::Replace { out, by } => {
                 let out = out.or_else(any_voter).filter(|out| voters.contains(*out))?;
                 new.voters = voters.without_node(out).with_node(new_voter(by)?);
             }
             RaftAdmin::Members(set) => {
-                new.voters = set.unwrap_or_else(|| self.pick_responsive_voters())
+                new.voters = set.unwrap_or_else(|| self.pick_responsive_voters());
             }
         }
+
         new.learners = new.learners.difference(new.voters);
         let all_exist = new
             .voters
             .difference(NodeSet::from_node_count(nodes))
             .is_empty();
+
         (all_exist && !new.voters.is_empty() && new != now).then_some(new)
     }
 
@@ -235,6 +246,7 @@ impl<M: StateMachine> Raft<M> {
         let word = mix_bits(self.log.last_index().0);
         let spread = nodes.len().saturating_sub(MIN_MEMBERS).max(1) as u64;
         let size = nodes.len().min(MIN_MEMBERS + (word % spread) as usize);
+
         (0..size)
             .map(|i| nodes[(i + (word >> 40) as usize) % nodes.len()])
             .collect()
@@ -249,12 +261,14 @@ impl<M: StateMachine> Raft<M> {
         let Some(goal) = leader.change.goal else {
             return;
         };
+
         let is_committed = at <= self.commit_index || bugs.has_bug(Bug::ChangesWhileChanging);
         let knows_commit =
             self.commit_index >= leader.noop_index || bugs.has_bug(Bug::ChangesBeforeNoop);
         if !is_committed || !knows_commit || now.is_joint() || leader.change.catching_up.is_some() {
             return;
         }
+
         let missing = goal
             .voters
             .difference(now.voters.union(leader.change.caught_up));
@@ -264,6 +278,7 @@ impl<M: StateMachine> Raft<M> {
         if goal == now {
             return leader.change = MembershipChange::default();
         }
+
         let step = match self.config.change {
             MembershipChangeMethod::Joint if goal.voters == now.voters => goal,
             MembershipChangeMethod::Joint => Configuration {
@@ -272,6 +287,7 @@ impl<M: StateMachine> Raft<M> {
             },
             MembershipChangeMethod::Single => change_one_voter(now, goal, self.id),
         };
+
         self.propose_configuration(step, ctx);
     }
 
@@ -280,10 +296,12 @@ impl<M: StateMachine> Raft<M> {
             !members.voters.is_empty(),
             "a configuration has at least one voter"
         );
+
         let receivers = self.replication_targets();
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         for node in members
             .members()
             .difference(receivers)
@@ -292,6 +310,7 @@ impl<M: StateMachine> Raft<M> {
             leader.progress[node.index()] =
                 FollowerProgress::new(&self.config, self.log.last_index());
         }
+
         self.propose(Command::Configure(members), None, ctx);
         ctx.report_moment(&moments::RECONFIGURED, None);
     }
@@ -302,17 +321,21 @@ impl<M: StateMachine> Raft<M> {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         leader.change.catching_up = Some(CatchUpRound {
             node,
             round: 1,
             started_at: ctx.now(),
             until,
         });
+
         if !receives_log {
             leader.progress[node.index()] = FollowerProgress::new(&self.config, until);
         }
+
         self.send_append_entries(node, ctx);
         ctx.report_moment(&moments::CATCHING_UP, Some(node));
+
         // A learner may already have the whole log.
         self.on_catch_up_progress(ctx);
     }
@@ -323,6 +346,7 @@ impl<M: StateMachine> Raft<M> {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         let change = &mut leader.change;
         let Some(catch_up) = &mut change.catching_up else {
             return;
@@ -330,6 +354,7 @@ impl<M: StateMachine> Raft<M> {
         if leader.progress[catch_up.node.index()].match_index < catch_up.until {
             return;
         }
+
         if ctx.now().since(catch_up.started_at) < self.config.election_timeout_min {
             change.caught_up = change.caught_up.with_node(catch_up.node);
             change.catching_up = None;
@@ -337,7 +362,8 @@ impl<M: StateMachine> Raft<M> {
         } else if catch_up.round == MAX_ROUNDS {
             *change = MembershipChange::default();
         } else {
-            let (round, until) = (catch_up.round + 1, self.log.last_index());
+            let round = catch_up.round + 1;
+            let until = self.log.last_index();
             *catch_up = CatchUpRound {
                 round,
                 started_at: ctx.now(),
@@ -349,14 +375,17 @@ impl<M: StateMachine> Raft<M> {
 
     /// If a new voter does not catch up in time, the leader cancels the membership change.
     pub(super) fn check_catch_up_timeout(&mut self, ctx: &mut Context<Self>) {
-        let (now, timeout) = (ctx.now(), self.config.election_timeout_max * 10);
+        let now = ctx.now();
+        let timeout = self.config.election_timeout_max * 10;
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         let started_at = leader
             .change
             .catching_up
             .map(|catch_up| catch_up.started_at);
+
         // If a catch-up round starts in the future, the leader's clock was set back.
         if started_at.is_some_and(|start| now < start || now.since(start) > timeout) {
             leader.change = MembershipChange::default();
@@ -368,6 +397,7 @@ impl<M: StateMachine> Raft<M> {
         if at > self.commit_index && !self.has_bug(Bug::LeavesJointRepeatedly) {
             return;
         }
+
         let (_, committed) = self.membership.configuration_at_index(self.commit_index);
         if committed.is_joint() {
             let Role::Leader(leader) = &self.role else {
@@ -385,8 +415,9 @@ impl<M: StateMachine> Raft<M> {
             // removal.
             leader.reads.latest_round += 1;
             leader.resign_round = Some(leader.reads.latest_round);
-            self.peers()
-                .for_each(|peer| self.send_append_entries(peer, ctx));
+            for peer in self.peers() {
+                self.send_append_entries(peer, ctx);
+            }
         }
     }
 
@@ -405,17 +436,21 @@ impl<M: StateMachine> Raft<M> {
         else {
             return;
         };
-        let ((at, members), nodes) = (self.membership.latest_configuration(), self.config.nodes);
+
+        let (at, members) = self.membership.latest_configuration();
+        let nodes = self.config.nodes;
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
         let Some(resign_round) = leader.resign_round else {
             return;
         };
+
         // Only a node that stores the removal entry can know that the removal is committed.
         if round >= resign_round && index >= at {
             leader.informed_members = leader.informed_members.with_node(from);
         }
+
         if members.has_quorum(nodes, |node| leader.informed_members.contains(node)) {
             self.become_follower(None, ctx);
         }
@@ -431,6 +466,7 @@ impl<M: StateMachine> Raft<M> {
         if !cannot_campaign || self.is_up_to_date(candidate) {
             return;
         }
+
         let index = self.commit_index;
         let Some(term) = self
             .log
@@ -439,20 +475,23 @@ impl<M: StateMachine> Raft<M> {
         else {
             return;
         };
+
         let is_member = self
             .membership
             .latest_configuration()
             .1
             .members()
             .contains(candidate.id);
+
         if is_member || (candidate.last_index >= index && candidate.last_term >= term) {
             let to = self
                 .membership
                 .all_members
                 .without_node(self.id)
                 .with_node(candidate.id);
-            to.iter(self.config.nodes)
-                .for_each(|node| ctx.send(node, Message::Committed { index, term }));
+            for node in to.iter(self.config.nodes) {
+                ctx.send(node, Message::Committed { index, term });
+            }
         }
     }
 
@@ -465,15 +504,14 @@ impl<M: StateMachine> Raft<M> {
         its_commit: LogIndex,
         ctx: &mut Context<Self>,
     ) {
-        let (index, (changed_at, members)) = (
-            self.commit_index,
-            self.membership.configuration_at_index(self.commit_index),
-        );
+        let index = self.commit_index;
+        let (changed_at, members) = self.membership.configuration_at_index(self.commit_index);
         let is_candidate = matches!(
             self.role,
             Role::PreCandidate { .. } | Role::Candidate { .. }
         );
         let is_needed = is_candidate && members.is_voter(node) && its_commit < changed_at;
+
         if let Some(term) = self.log.term_at_index(index).filter(|_| is_needed) {
             ctx.send(node, Message::Committed { index, term });
         }
@@ -504,7 +542,9 @@ impl<M: StateMachine> Raft<M> {
     }
 
     pub(super) fn can_win_election(&self, available: &[(NodeId, &Self)]) -> bool {
-        let (index, term) = (self.log.last_index(), self.log.last_term());
+        let index = self.log.last_index();
+        let term = self.log.last_term();
+
         // With `activation = "apply"`, a removed node reports its commit index (etcd issue 12359).
         let reports = self.config.activation == MembershipActivation::Apply;
         let knows_commit = |node: &Self| {
@@ -517,6 +557,7 @@ impl<M: StateMachine> Raft<M> {
             .filter(|(_, node)| grants(node))
             .map(|(id, _)| *id)
             .collect();
+
         self.membership.can_campaign(self.id, self.commit_index)
             && self
                 .required_majorities()
@@ -535,6 +576,7 @@ fn change_one_voter(now: Configuration, goal: Configuration, leader: NodeId) -> 
     } else {
         return goal;
     };
+
     Configuration {
         voters,
         outgoing: NodeSet::EMPTY,
@@ -634,12 +676,15 @@ mod tests {
     fn voters_change_one_at_a_time() {
         let voters =
             |nodes: &[u32]| Configuration::with_voters(nodes.iter().copied().map(NodeId).collect());
-        let (mut now, goal) = (voters(&[0, 1, 2]), voters(&[2, 3, 4]));
+        let mut now = voters(&[0, 1, 2]);
+        let goal = voters(&[2, 3, 4]);
         let mut steps = Vec::new();
+
         while now != goal {
             now = change_one_voter(now, goal, NodeId(0));
             steps.push(now);
         }
+
         let expected: [&[u32]; 4] = [&[0, 1, 2, 3], &[0, 1, 2, 3, 4], &[0, 2, 3, 4], &[2, 3, 4]];
         assert_eq!(steps, expected.map(voters));
     }

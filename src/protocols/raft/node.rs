@@ -94,10 +94,12 @@ impl<M: StateMachine> Process for Raft<M> {
         if matches!(self.role, Role::Stopped) || self.ignores_vote_request(&message, ctx) {
             return;
         }
+
         let term = message.term();
         if term > self.term {
             self.enter_term(term, ctx);
         }
+
         let in_term = term == self.term;
         match message {
             Message::AppendEntries {
@@ -110,6 +112,7 @@ impl<M: StateMachine> Process for Raft<M> {
             } if in_term => {
                 self.follow_leader(from, ctx);
                 let result = self.on_append_entries(prev_index, prev_term, entries, commit, ctx);
+
                 // The engine sends this response when the new entries are durable.
                 ctx.send(
                     from,
@@ -121,7 +124,7 @@ impl<M: StateMachine> Process for Raft<M> {
                 );
             }
             Message::AppendEntries { prev_index, .. } => {
-                self.reject_old_leader(from, prev_index, ctx)
+                self.reject_old_leader(from, prev_index, ctx);
             }
             Message::Appended { .. } if in_term => self.on_append_response(from, &message, ctx),
             Message::RequestVote {
@@ -135,6 +138,7 @@ impl<M: StateMachine> Process for Raft<M> {
                     last_index,
                     last_term,
                 };
+
                 match ballot {
                     VoteKind::PreVote => self.on_pre_vote_request(candidate, term, ctx),
                     _ if term < self.term && self.has_bug(Bug::DropsLowerTerms) => {}
@@ -147,13 +151,13 @@ impl<M: StateMachine> Process for Raft<M> {
                 pre,
             } => self.on_vote(from, term, pre, ctx),
             Message::InstallSnapshot { .. } if in_term => {
-                self.on_install_snapshot(from, &message, ctx)
+                self.on_install_snapshot(from, &message, ctx);
             }
             Message::InstallSnapshot { ref snapshot, .. } => {
                 self.reject_old_leader(from, snapshot.covers.last_index, ctx);
             }
             Message::SnapshotReceived { .. } if in_term => {
-                self.on_snapshot_received(from, &message, ctx)
+                self.on_snapshot_received(from, &message, ctx);
             }
             Message::TimeoutNow { .. } if in_term && self.can_campaign() => {
                 self.start_election(VoteKind::Transfer, ctx);
@@ -205,6 +209,7 @@ impl<M: StateMachine> Process for Raft<M> {
             LogRequest::Read { key } if self.config.reads == ReadMode::Log => Command::Read { key },
             LogRequest::Read { key } => return self.on_read_request(Read { client, id, key }, ctx),
         };
+
         match &self.role {
             Role::Stopped => {}
             Role::Leader(leader) if leader.refuses_proposals() => {
@@ -242,6 +247,7 @@ impl<M: StateMachine> Process for Raft<M> {
             // After a failed write, the content of the disk is unknown until a restart.
             return self.stop_node(ctx);
         }
+
         self.unsynced_write = self.unsynced_write.filter(|latest| *latest != write);
         self.journal_rewrite = self.journal_rewrite.filter(|latest| *latest != write);
         let is_own_vote =
@@ -263,6 +269,7 @@ impl<M: StateMachine> Process for Raft<M> {
             members.is_joint(),
             changed_at > self.commit_index,
         );
+
         let activity = match &self.role {
             Role::Leader(leader) => [
                 self.commit_index >= leader.noop_index,
@@ -270,12 +277,14 @@ impl<M: StateMachine> Process for Raft<M> {
             ],
             _ => [self.leader.is_some(), self.incoming.is_some()],
         };
+
         let has_lease =
             matches!(&self.role, Role::Leader(leader) if self.has_valid_lease(&leader.reads, now));
         let committed_term = self
             .log
             .term_at_index(self.commit_index)
             .unwrap_or_default();
+
         AbstractState::new((std::mem::discriminant(&self.role), has_lease))
             .with_flags((membership, activity))
             .with_terms([self.term.0, self.log.last_term().0, committed_term.0])
@@ -303,6 +312,7 @@ impl<M: StateMachine> Process for Raft<M> {
         let latest = nodes
             .first()
             .filter(|node| node.config.supports_member_changes())?;
+
         // A node that can win an election has the latest committed configuration. A removed node
         // may lack it.
         let electable = nodes.iter().find(|node| node.can_win_election(available));
@@ -319,6 +329,7 @@ impl<M: StateMachine> Process for Raft<M> {
             members,
             needed: 0,
         });
+
         Some(
             node.required_majorities()
                 .into_iter()
@@ -348,7 +359,8 @@ impl<M: StateMachine> Process for Raft<M> {
                 format!("is a candidate {term} with votes of {votes:?} and needs {missing} more")
             }
             Role::Leader(leader) => {
-                let (commit, last) = (self.commit_index.0, self.log.last_index().0);
+                let commit = self.commit_index.0;
+                let last = self.log.last_index().0;
                 let is_behind = |node: &NodeId| leader.progress[node.index()].match_index.0 < last;
                 let behind: Vec<NodeId> = self.peers().filter(is_behind).collect();
                 if behind.is_empty() || commit == last {
@@ -395,8 +407,10 @@ impl<M: StateMachine> Raft<M> {
             forwarded_reads: ForwardedReads::default(),
             session_expired_at: SimTime::ZERO,
         };
+
         node.forwarded_reads.last_id = boot.incarnation << 32;
         ctx.observe(LogEvent::Recovered);
+
         // A node without its old records could vote twice in a term (dissertation §3.8).
         let lost_disk = boot.kind == BootKind::Replacement && !config.bugs.has_bug(Bug::Amnesia);
         let Some(commit_index) = node
@@ -406,16 +420,20 @@ impl<M: StateMachine> Raft<M> {
             node.stop_node(ctx);
             return node;
         };
+
         if config.check_quorum && boot.kind != BootKind::First {
             // A leader's lease may rely on a response that the node sent just before the crash.
             node.leader_contact = Some(ctx.now());
         }
+
         node.emit_restored_event(ctx);
         let commit_index = commit_index.min(node.log.last_index());
         node.emit_appended_events(node.last_index_in_snapshot().next(), commit_index, ctx);
+
         if config.bugs.has_bug(Bug::SkipsApplyingAtRestart) {
             node.last_applied = node.last_applied.max(commit_index);
         }
+
         node.commit_entries_up_to(commit_index, ctx);
         node.arm_election_timer(ctx);
         node
@@ -459,7 +477,8 @@ impl<M: StateMachine> Raft<M> {
         for record in records {
             match record {
                 Ok(DiskRecord::Vote { term, voted_for }) => {
-                    (self.term, self.voted_for) = (term, voted_for)
+                    self.term = term;
+                    self.voted_for = voted_for;
                 }
                 Ok(DiskRecord::Snapshot { snapshot, base }) => {
                     let end = (snapshot.covers.last_index, snapshot.covers.last_term);
@@ -486,6 +505,7 @@ impl<M: StateMachine> Raft<M> {
                     } else {
                         first
                     };
+
                     if first >= start && first <= self.log.last_index().next() {
                         self.log.replace_entries_from(first, entries.as_slice());
                         self.membership.roll_back_configurations(first);
@@ -502,18 +522,24 @@ impl<M: StateMachine> Raft<M> {
                 Err(Damaged::Corrupt) => return None,
             }
         }
+
         Some(commit_index)
     }
 
     fn stop_node(&mut self, ctx: &mut Context<Self>) {
-        (self.role, self.leader) = (Role::Stopped, None);
+        self.role = Role::Stopped;
+        self.leader = None;
         let timers = [
             Timer::Election,
             Timer::Heartbeat,
             Timer::Quorum,
             Timer::Transfer,
         ];
-        timers.into_iter().for_each(|timer| ctx.cancel_timer(timer));
+
+        for timer in timers {
+            ctx.cancel_timer(timer);
+        }
+
         ctx.observe(LogEvent::Role {
             role: monitor::Role::Stopped,
             term: self.term.0,

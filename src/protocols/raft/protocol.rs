@@ -51,6 +51,7 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
         let timeout = ("election_timeout_max", config.election_timeout_max);
         problems.extend(check_election_timeout("leader", vote, timeout, 1));
     }
+
     problems.extend(around.check_recovery_time(config.election_timeout_max * 4));
     let timeout = ("election_timeout_min", config.election_timeout_min);
     problems.extend(check_run_duration(
@@ -60,6 +61,7 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
         "no leader can be elected",
     ));
     problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
+
     problems
 }
 
@@ -101,6 +103,7 @@ fn declare_effects(config: &RaftConfig, effects: &mut Effects<'_>) {
         "it needs `reads = \"follower\"`",
         [Bug::ReusesQuestions],
     );
+
     let any_node_reads = matches!(config.reads, ReadMode::Follower | ReadMode::Stale);
     effects.require_choice_of_node(
         any_node_reads,
@@ -119,11 +122,13 @@ fn declare_effects(config: &RaftConfig, effects: &mut Effects<'_>) {
         Bug::LearnerCampaigns,
         Bug::LearnerRefusesVote,
     ];
+
     effects.require_member_change(RaftAdmin::COMMANDS, ["membership", "activation"]);
     effects.require_member_change(
         RaftAdmin::COMMANDS,
         change_bugs.into_iter().chain(joint_bugs),
     );
+
     let is_joint = config.change == MembershipChangeMethod::Joint;
     effects.require(is_joint, "it needs `membership = \"joint\"`", joint_bugs);
 
@@ -133,6 +138,7 @@ fn declare_effects(config: &RaftConfig, effects: &mut Effects<'_>) {
         "the election timeouts are already equal",
         [Bug::FixedTimeout],
     );
+
     let replication_keys = [
         "max_entries",
         "max_in_flight",
@@ -158,6 +164,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         |settings: &Settings| RaftConfig::from_settings(settings, scenario.nodes, &scenario.bugs);
     let config = read_config(&scenario.protocol_settings);
     assert_eq!(config.problems(), [], "a validated scenario");
+
     let service = KvService {
         any_node_reads: matches!(config.reads, ReadMode::Follower | ReadMode::Stale),
     };
@@ -165,12 +172,11 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         let config = read_config(settings);
         let timeouts = (config.election_timeout_min, config.election_timeout_max);
         let max_heartbeat_delay = config.election_timeout_min - config.heartbeat_interval;
-        let (latency, vote) = (
-            scenario.network.tail_latency(),
-            scenario.estimate_vote_time(max_heartbeat_delay),
-        );
+        let latency = scenario.network.tail_latency();
+        let vote = scenario.estimate_vote_time(max_heartbeat_delay);
         estimate_election_time(10, scenario.nodes, timeouts, latency, vote)
     });
+
     Simulation::<Raft, _, _>::new(config)
         .with_node_settings(scenario, read_config)
         .with_clients(ServiceClient::all(

@@ -60,7 +60,7 @@ impl<M: StateMachine> Raft<M> {
             (Role::Stopped, _) => {}
             (_, ReadMode::Stale) if is_member => read.send_value(&self.machine, ctx),
             (Role::Leader(_), mode) if mode != ReadMode::Stale => {
-                self.serve_read_as_leader(read, ctx)
+                self.serve_read_as_leader(read, ctx);
             }
             (_, ReadMode::Follower) => self.request_read_index(read, ctx),
             _ => ctx.reply(
@@ -77,12 +77,14 @@ impl<M: StateMachine> Raft<M> {
         let Role::Leader(leader) = &self.role else {
             return;
         };
+
         let skips_round =
             self.has_bug(Bug::ReadsUnconfirmed) || self.has_valid_lease(&leader.reads, ctx.now());
         if skips_round && self.commit_index >= leader.noop_index {
             read.send_value(&self.machine, ctx);
             return ctx.report_moment(&moments::LEASE_READ, None);
         }
+
         self.queue_read(ReadRequester::Client(read), ctx);
     }
 
@@ -91,12 +93,14 @@ impl<M: StateMachine> Raft<M> {
         if self.config.reads != ReadMode::Lease || is_revoked {
             return false;
         }
+
         let drift_bound = if self.has_bug(Bug::LeaseIgnoresDrift) {
             0
         } else {
             self.config.drift_bound_ppm
         };
         let duration = calculate_lease_duration(self.config.election_timeout_min, drift_bound);
+
         reads
             .confirmed_at
             .is_some_and(|at| now.since(at) < duration)
@@ -115,16 +119,21 @@ impl<M: StateMachine> Raft<M> {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         let reads = &mut leader.reads;
         let knows_commit = self.commit_index >= leader.noop_index || skips_noop;
         if reads.queued_reads.is_empty() || !reads.reads_in_round.is_empty() || !knows_commit {
             return;
         }
-        (reads.read_round, reads.read_index) = (reads.latest_round + 1, self.commit_index);
+
+        reads.read_round = reads.latest_round + 1;
+        reads.read_index = self.commit_index;
         std::mem::swap(&mut reads.queued_reads, &mut reads.reads_in_round);
         self.start_confirmation_round(ctx);
-        self.peers()
-            .for_each(|peer| self.send_append_entries(peer, ctx));
+
+        for peer in self.peers() {
+            self.send_append_entries(peer, ctx);
+        }
         self.answer_confirmed_reads(ctx);
     }
 
@@ -132,9 +141,11 @@ impl<M: StateMachine> Raft<M> {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         leader.reads.latest_round += 1;
         let round = leader.reads.latest_round;
         leader.progress[self.id.index()].round = round;
+
         if self.config.reads == ReadMode::Lease {
             leader
                 .reads
@@ -147,6 +158,7 @@ impl<M: StateMachine> Raft<M> {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         let LeaderState {
             progress,
             reads,
@@ -156,18 +168,22 @@ impl<M: StateMachine> Raft<M> {
         let members = self.membership.active_members;
         let round = |node: NodeId| progress[node.index()].round;
         let confirmed = members.find_quorum_value(self.config.nodes, scratch, round);
+
         while let Some(&(round, started_at)) = reads.unconfirmed_rounds.front()
             && round <= confirmed
         {
             reads.unconfirmed_rounds.pop_front();
             reads.confirmed_at = Some(started_at);
         }
+
         if reads.read_round <= confirmed {
-            let (term, index) = (self.term, reads.read_index);
+            let term = self.term;
+            let index = reads.read_index;
             assert!(
                 self.last_applied >= index,
                 "a leader applies the read index before it answers"
             );
+
             for reader in reads.reads_in_round.drain(..) {
                 match reader {
                     ReadRequester::Client(read) => read.send_value(&self.machine, ctx),
@@ -184,6 +200,7 @@ impl<M: StateMachine> Raft<M> {
                 }
             }
         }
+
         self.confirm_queued_reads(ctx);
     }
 
@@ -195,6 +212,7 @@ impl<M: StateMachine> Raft<M> {
                 LogResponse::NotLeader { leader: None },
             );
         };
+
         let question = if self.has_bug(Bug::ReusesQuestions) {
             u64::from(read.client.0)
         } else {

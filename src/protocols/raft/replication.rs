@@ -115,9 +115,10 @@ impl<M: StateMachine> LeaderState<M> {
             ReadRequester::Client(read) => Some((read.client, read.id)),
             ReadRequester::Follower { .. } => None,
         });
-        writes
-            .chain(reads)
-            .for_each(|(client, id)| ctx.reply(client, id, LogResponse::NotLeader { leader }));
+
+        for (client, id) in writes.chain(reads) {
+            ctx.reply(client, id, LogResponse::NotLeader { leader });
+        }
     }
 }
 
@@ -132,14 +133,17 @@ impl<M: StateMachine> Raft<M> {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         let entry = Entry {
             term: self.term,
             command,
         };
         self.log.entries.push(entry.clone());
+
         let index = self.log.last_index();
         self.membership
             .add_configurations(index, std::slice::from_ref(&entry));
+
         let entries = Entries::One(entry);
         let ticket = ctx.write(DiskRecord::Entries {
             first: index,
@@ -148,13 +152,17 @@ impl<M: StateMachine> Raft<M> {
         });
         leader.writes.push_back((ticket, index));
         self.unsynced_write = Some(ticket);
+
         if self.config.bugs.has_bug(Bug::CountsWritesEarly) {
             leader.progress[self.id.index()].match_index = index;
         }
+
         leader.proposals.extend(from.map(|client| (index, client)));
         self.emit_appended_events(index, self.commit_index, ctx);
-        self.peers()
-            .for_each(|peer| self.send_entries_within_window(peer, ctx));
+
+        for peer in self.peers() {
+            self.send_entries_within_window(peer, ctx);
+        }
     }
 
     #[inline(always)]
@@ -180,6 +188,7 @@ impl<M: StateMachine> Raft<M> {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         let round = leader.reads.latest_round;
         let progress = &mut leader.progress[peer.index()];
         let prev_index = LogIndex(progress.next_index.0 - 1);
@@ -191,15 +200,19 @@ impl<M: StateMachine> Raft<M> {
         else {
             return self.send_snapshot(peer, ctx);
         };
+
         let room = progress
             .window
             .saturating_sub(progress.count_unacknowledged_entries());
         let max = self.config.max_entries.min(room as usize);
         let entries = Entries::from(self.log.entries_from(progress.next_index, max));
+
         if matches!(progress.mode, LogTransferMode::Stream) {
             progress.next_index = progress.next_index.advance_by(entries.len());
         }
-        let (term, commit) = (self.term, self.commit_index);
+
+        let term = self.term;
+        let commit = self.commit_index;
         ctx.send(
             peer,
             Message::AppendEntries {
@@ -220,6 +233,7 @@ impl<M: StateMachine> Raft<M> {
             self.start_confirmation_round(ctx);
             self.answer_confirmed_reads(ctx);
         }
+
         for peer in self.peers() {
             let Role::Leader(leader) = &mut self.role else {
                 return;
@@ -230,6 +244,7 @@ impl<M: StateMachine> Raft<M> {
             progress.has_responded = false;
             self.send_append_entries(peer, ctx);
         }
+
         self.check_catch_up_timeout(ctx);
         ctx.set_timer(Timer::Heartbeat, self.config.heartbeat_interval);
     }
@@ -240,6 +255,7 @@ impl<M: StateMachine> Raft<M> {
             self.leader.is_none_or(|known| known == leader),
             "a term has at most one leader (Raft §5.2)"
         );
+
         if self.leader != Some(leader) || !matches!(self.role, Role::Follower) {
             self.become_follower(Some(leader), ctx);
             ctx.observe(LogEvent::Follows {
@@ -247,6 +263,7 @@ impl<M: StateMachine> Raft<M> {
                 term: self.term.0,
             });
         }
+
         if self.config.check_quorum || self.config.pre_vote {
             self.leader_contact = Some(ctx.now());
         }
@@ -270,15 +287,18 @@ impl<M: StateMachine> Raft<M> {
         if self.log.term_at_index(prev_index) != Some(prev_term) {
             return self.create_conflict_result(prev_index);
         }
+
         // Only a conflicting entry truncates the log. A delayed message must not remove newer
         // entries.
-        let (first, sent) = (prev_index.next(), entries.as_slice());
+        let first = prev_index.next();
+        let sent = entries.as_slice();
         let stored = if sent.is_empty() || self.has_bug(Bug::TruncatesAlways) {
             0
         } else {
             let pairs = self.log.entries_from(first, sent.len()).iter().zip(sent);
             pairs.take_while(|(old, new)| old.term == new.term).count()
         };
+
         // After the index `matched`, the log of the follower may differ from the log of the leader.
         let matched = prev_index.advance_by(sent.len());
         let commit = if self.has_bug(Bug::CommitsUnverified) {
@@ -286,19 +306,24 @@ impl<M: StateMachine> Raft<M> {
         } else {
             commit.min(matched)
         };
+
         if stored < sent.len() {
-            let (first, entries) = (first.advance_by(stored), entries.skip(stored));
+            let first = first.advance_by(stored);
+            let entries = entries.skip(stored);
             let moment = if first <= self.log.last_index() {
                 &moments::TRUNCATED
             } else {
                 &moments::STORED
             };
             self.log.replace_entries_from(first, entries.as_slice());
+
             if !self.has_bug(Bug::KeepsTruncatedMembers) {
                 self.membership.roll_back_configurations(first);
             }
+
             self.membership
                 .add_configurations(first, entries.as_slice());
+
             // With `activation = "apply"`, a restarted node finds its members with the stored
             // commit index.
             let known_commit = commit.max(self.commit_index);
@@ -310,14 +335,17 @@ impl<M: StateMachine> Raft<M> {
             self.unsynced_write = Some(ctx.persist(record));
             self.emit_appended_events(first, known_commit, ctx);
             ctx.report_moment(moment, self.leader);
+
             if self.membership.latest_configuration().0 >= first {
                 ctx.report_moment(&moments::RECONFIGURED, self.leader);
             }
         }
+
         assert!(
             matched <= self.log.last_index(),
             "a follower acknowledges only entries that it stores"
         );
+
         let commit = commit.min(self.log.last_index());
         if commit > self.commit_index {
             self.commit_entries_up_to(commit, ctx);
@@ -349,12 +377,15 @@ impl<M: StateMachine> Raft<M> {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         let progress = &mut leader.progress[from.index()];
         progress.has_responded = true;
+
         if round > progress.round {
             progress.round = round;
             self.answer_confirmed_reads(ctx);
         }
+
         match result {
             AppendResult::Matched(index) => {
                 self.on_log_match(from, index, ctx);
@@ -380,6 +411,7 @@ impl<M: StateMachine> Raft<M> {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         let progress = &mut leader.progress[from.index()];
         match &progress.mode {
             // An old response must not end the probe or the snapshot transfer.
@@ -387,6 +419,7 @@ impl<M: StateMachine> Raft<M> {
             LogTransferMode::Snapshot { snapshot, .. } if index < snapshot.covers.last_index => {}
             _ => progress.mode = LogTransferMode::Stream,
         }
+
         progress.next_index = progress.next_index.max(index.next());
         if index > progress.match_index {
             progress.match_index = index;
@@ -396,10 +429,12 @@ impl<M: StateMachine> Raft<M> {
                 self.advance_commit_index(ctx);
             }
         }
+
         self.send_entries_within_window(from, ctx);
         let Role::Leader(leader) = &self.role else {
             return;
         };
+
         if leader.successor == Some(from) {
             self.continue_leadership_transfer(ctx);
         } else if leader
@@ -421,11 +456,13 @@ impl<M: StateMachine> Raft<M> {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         let progress = &mut leader.progress[from.index()];
         let is_resolved = prev <= progress.match_index || prev >= progress.next_index;
         if is_resolved || matches!(progress.mode, LogTransferMode::Snapshot { .. }) {
             return;
         }
+
         progress.next_index = next.min(prev).max(progress.match_index.next());
         progress.mode = LogTransferMode::Probe;
         progress.window = self.config.window_growth();
@@ -446,28 +483,34 @@ impl<M: StateMachine> Raft<M> {
     /// A later leader can replace entries of earlier terms, even if a majority has them (Raft
     /// §5.4.2).
     fn advance_commit_index(&mut self, ctx: &mut Context<Self>) {
-        let (mut members, next) = (self.membership.active_members, self.commit_index.next());
+        let mut members = self.membership.active_members;
+        let next = self.commit_index.next();
         if self.has_bug(Bug::JointCountsUnion) && members.is_joint() {
             members = Configuration::with_voters(members.voters.union(members.outgoing));
         }
+
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         let is_first = self.commit_index < leader.noop_index;
         let LeaderState {
             progress, scratch, ..
         } = &mut **leader;
         let match_index = |node: NodeId| progress[node.index()].match_index.0;
+
         // Most responses commit no entry, so the leader first checks only the next entry.
         if !members.has_quorum(self.config.nodes, |node| match_index(node) >= next.0) {
             return;
         }
+
         let index = LogIndex(members.find_quorum_value(self.config.nodes, scratch, match_index));
         let is_own =
             self.log.term_at_index(index) == Some(self.term) || self.has_bug(Bug::CommitsOldTerms);
         if index <= self.commit_index || !is_own {
             return;
         }
+
         let moment = if is_first {
             &moments::FIRST_COMMIT
         } else {
@@ -486,15 +529,19 @@ impl<M: StateMachine> Raft<M> {
     pub(super) fn commit_entries_up_to(&mut self, index: LogIndex, ctx: &mut Context<Self>) {
         assert!(index <= self.log.last_index(), "commit_index <= last_index");
         self.commit_index = self.commit_index.max(index);
+
         while self.last_applied < self.commit_index {
             let next = self.last_applied.next();
             let Some(entry) = self.log.entries_from(next, 1).first().cloned() else {
                 break;
             };
+
             self.last_applied = next;
             let response = self.apply(&entry, ctx);
             if ctx.has_monitors() {
-                let (index, term, digest) = (next.0, entry.term.0, entry.command.digest());
+                let index = next.0;
+                let term = entry.term.0;
+                let digest = entry.command.digest();
                 let state = state_digest(
                     &self.machine,
                     &self.membership.configuration_at_index(next).1,
@@ -506,6 +553,7 @@ impl<M: StateMachine> Raft<M> {
                     state,
                 });
             }
+
             if let Role::Leader(leader) = &mut self.role
                 && let Some(&(_, (client, id))) =
                     leader.proposals.front().filter(|(index, _)| *index == next)
@@ -516,6 +564,7 @@ impl<M: StateMachine> Raft<M> {
                 }
             }
         }
+
         self.answer_forwarded_reads(ctx);
         let new_entries = self.last_applied.0 - self.last_index_in_snapshot().0;
         if new_entries >= self.config.snapshot_after && self.journal_rewrite.is_none() {
@@ -539,6 +588,7 @@ impl<M: StateMachine> Raft<M> {
             }
             _ => {}
         }
+
         entry.command.apply(
             &mut self.machine,
             self.config.bugs.has_bug(Bug::RepeatsCommands),
@@ -560,6 +610,7 @@ impl<M: StateMachine> Raft<M> {
                 term: entry.term.0,
                 digest: entry.command.digest(),
             });
+
             if entry.command.configured_members().is_some() {
                 ctx.observe(LogEvent::Configured {
                     index,

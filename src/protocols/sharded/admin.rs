@@ -73,6 +73,7 @@ impl Admin {
                     .iter()
                     .copied()
                     .filter(|group| *group != map.current.find_shard(key).group);
+
                 MapCommand::Move {
                     key,
                     to: to.or_else(|| choose(others, draws))?,
@@ -108,10 +109,9 @@ impl Admin {
         } = Config::from_settings(request.settings, request.nodes, &[]);
         let problem =
             |message: String, key| Some(KeyProblem::new("command", message).conflicting_with(key));
-        let (is_fixed, members) = (
-            request.has_fixed_members,
-            groups.saturating_sub(spare_groups),
-        );
+        let is_fixed = request.has_fixed_members;
+        let members = groups.saturating_sub(spare_groups);
+
         if request
             .target_nodes()
             .is_some_and(|nodes| nodes.iter().all(|node| node.0 < front_ends))
@@ -121,6 +121,7 @@ impl Admin {
                 "front ends ignore commands: set `target = \"leader\"`",
             ));
         }
+
         match Admin::parse(request.command)? {
             Admin::Move {
                 to: Some(GroupId(id)),

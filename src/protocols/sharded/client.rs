@@ -71,6 +71,7 @@ impl<P: Process<Request = Request, Response = Response>> Client<P> for ShardedCl
         let Some(router) = &mut self.router else {
             return self.client.on_response(from, id, response, ctx);
         };
+
         router.on_response(
             from,
             (ctx.id(), id),
@@ -78,6 +79,7 @@ impl<P: Process<Request = Request, Response = Response>> Client<P> for ShardedCl
             ctx.now(),
             &mut ctx.random(),
         );
+
         if let Some(reply) = send_requests(router, id, ctx) {
             self.run_client(ctx, |client, ctx| {
                 client.on_response(OWN_ROUTER, id, Response::Routed(reply), ctx);
@@ -121,33 +123,42 @@ impl<P: Process<Request = Request>> ClientHost<P> for RoutingContext<'_, '_, P> 
         let Request::Route(operation) = request else {
             unreachable!("clients send only operations")
         };
-        let (client, now) = (self.outer.id(), self.outer.now());
+        let client = self.outer.id();
+        let now = self.outer.now();
         self.router
             .on_operation((client, id), operation, now, &mut self.outer.random());
         let reply = send_requests(self.router, id, self.outer);
         assert!(reply.is_none(), "a router replies only after a response");
     }
+
     fn now(&self) -> SimTime {
         self.outer.now()
     }
+
     fn id(&self) -> ClientId {
         self.outer.id()
     }
+
     fn set_timer(&mut self, timer: ClientTimer, after: SimDuration) {
         self.outer.set_timer(timer, after);
     }
+
     fn cancel_timer(&mut self, timer: ClientTimer) {
         self.outer.cancel_timer(timer);
     }
+
     fn draw_random_number(&mut self) -> u64 {
         self.outer.draw_random_number()
     }
+
     fn draw_random_workload_number(&mut self) -> u64 {
         self.outer.draw_random_workload_number()
     }
+
     fn skips_operation(&mut self) -> bool {
         self.outer.skips_operation()
     }
+
     fn record(&mut self, event: Event) {
         self.outer.record(event);
     }

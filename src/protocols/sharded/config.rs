@@ -198,6 +198,7 @@ impl Config {
         let problem = |is_wrong: bool, key, other, message: String| {
             is_wrong.then(|| KeyProblem::new(key, message).conflicting_with(other))
         };
+
         let too_few_spare =
             format!("{spare_servers} spare servers cannot host {replicas} replicas of a group");
         let no_spare_group = "spare servers need a spare group: set `spare_groups`".to_owned();
@@ -209,6 +210,7 @@ impl Config {
         };
         let too_few_servers =
             format!("{servers} servers{regular} cannot host {replicas} replicas of a group");
+
         let all_spare =
             format!("all {groups} groups would be spare, but one group must store the shards");
         let needs_raft = self.reads == ReadMode::Follower && self.group != GroupKind::Raft;
@@ -243,6 +245,7 @@ impl Config {
             ),
             setting_problems::check_heartbeat_interval(self.heartbeat_interval, min, "followers"),
         ];
+
         problems.into_iter().flatten().collect()
     }
 
@@ -252,13 +255,16 @@ impl Config {
         &self,
         (round_trip, slowest_key): (SimDuration, &'static str),
     ) -> Option<KeyProblem> {
-        let (step, retry) = (round_trip * 2, self.election_timeout_min);
+        let step = round_trip * 2;
+        let retry = self.election_timeout_min;
+
         // The controller checks the timeout when it repeats a request.
         let timeout = retry * self.move_timeout.as_ns().div_ceil(retry.as_ns());
         let [needed, limit] = [step, timeout].map(format_exact_duration);
         let message = format!(
             "no shard can move: a step takes about {needed}, and the controller waits {limit}"
         );
+
         (self.groups > 1 && step >= timeout)
             .then(|| KeyProblem::new("move_timeout", message).conflicting_with(slowest_key))
     }
@@ -267,10 +273,8 @@ impl Config {
     pub(super) fn find_keys_without_effect(&self) -> Vec<KeyProblem> {
         let default = Config::from_settings(&Settings::default(), 1, &[]);
         let has_ring = self.placement == PlacementMethod::ConsistentHashing;
-        let (has_choice, has_decay) = (
-            self.reads != ReadMode::Leader,
-            self.balance == BalancingPolicy::PeakEwma,
-        );
+        let has_choice = self.reads != ReadMode::Leader;
+        let has_decay = self.balance == BalancingPolicy::PeakEwma;
         let needs = [
             (
                 "virtual_nodes",
@@ -292,12 +296,14 @@ impl Config {
             ),
         ];
         let unused = needs.into_iter().filter(|(_, is_valid, ..)| !is_valid);
+
         let describe = |(key, _, other, value)| {
             let message = format!("this key has no effect unless `{other}` is {value}");
             KeyProblem::new(key, message)
                 .conflicting_with(other)
                 .mark_unused_setting()
         };
+
         unused.map(describe).collect()
     }
 }

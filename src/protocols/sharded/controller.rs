@@ -87,7 +87,9 @@ const MAX_REDIRECTS: u32 = 3;
 
 impl Controller {
     pub(super) fn new(config: Arc<Config>, layout: Arc<Layout>, term: u64, map: &ShardMap) -> Self {
-        let (tasks, leaders, outbox) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
+        let tasks = BTreeMap::new();
+        let leaders = BTreeMap::new();
+        let outbox = Vec::new();
         let mut controller = Controller {
             config,
             layout,
@@ -97,6 +99,7 @@ impl Controller {
             leaders,
             outbox,
         };
+
         controller.on_map_changed(map);
         controller
     }
@@ -121,7 +124,8 @@ impl Controller {
     }
 
     fn start_phase(&mut self, range: KeyRange, moving: Move, earlier: Option<&MoveTask>) {
-        let (id, commands) = (moving.id, earlier.map_or(0, |task| task.commands));
+        let id = moving.id;
+        let commands = earlier.map_or(0, |task| task.commands);
         let step = MoveStep::AwaitsMap;
         let task = MoveTask {
             moving,
@@ -132,6 +136,7 @@ impl Controller {
             is_frozen: false,
             next_key: None,
         };
+
         self.tasks.insert(id, task);
         match moving.phase {
             MovePhase::Copying => {
@@ -170,6 +175,7 @@ impl Controller {
         else {
             return;
         };
+
         let id = task.moving.id;
         let MoveStep::AwaitsGroup {
             replica, redirects, ..
@@ -177,12 +183,14 @@ impl Controller {
         else {
             return;
         };
+
         match response {
             Response::Answer(answer) => self.continue_move(id, answer),
             Response::NotLeader {
                 leader: Some(member),
             } if from == self.layout.find_server(*replica) && *redirects < MAX_REDIRECTS => {
-                (replica.member, *redirects) = (member, *redirects + 1);
+                replica.member = member;
+                *redirects += 1;
                 self.send_current_command(id);
             }
             _ => {}
@@ -193,35 +201,39 @@ impl Controller {
         let Some(task) = self.tasks.get_mut(&id) else {
             return;
         };
+
         let MoveStep::AwaitsGroup {
             replica, command, ..
         } = std::mem::replace(&mut task.step, MoveStep::AwaitsMap)
         else {
             return;
         };
+
         self.leaders.insert(replica.group, replica.member);
-        let (Move { from, to, .. }, range, max) = (task.moving, task.range, self.config.copy_batch);
+        let Move { from, to, .. } = task.moving;
+        let range = task.range;
+        let max = self.config.copy_batch;
         let (group, command) = match answer {
             StoreAnswer::Exported {
                 rows,
                 next,
                 position,
             } => {
-                (task.copied_since, task.next_key) = (task.copied_since.or(Some(position)), next);
+                task.copied_since = task.copied_since.or(Some(position));
+                task.next_key = next;
                 (to, StoreCommand::Import { id, range, rows })
             }
             StoreAnswer::Frozen { rows, next } => {
-                (task.is_frozen, task.next_key) = (true, next);
+                task.is_frozen = true;
+                task.next_key = next;
                 (to, StoreCommand::Import { id, range, rows })
             }
             StoreAnswer::Imported => {
                 let since = task.copied_since.expect("an export precedes each import");
                 match (task.next_key, task.is_frozen) {
                     (Some(start), is_frozen) => {
-                        let (range, since) = (
-                            KeyRange { start, ..range },
-                            if is_frozen { since } else { 0 },
-                        );
+                        let range = KeyRange { start, ..range };
+                        let since = if is_frozen { since } else { 0 };
                         (from, StoreCommand::Export { range, since, max })
                     }
                     (None, false) => (
@@ -261,6 +273,7 @@ impl Controller {
                 unreachable!("the controller sends no operations")
             }
         };
+
         self.send_command(id, group, command);
     }
 
@@ -268,11 +281,13 @@ impl Controller {
         let Some(task) = self.tasks.get_mut(&id) else {
             return;
         };
-        let (Move { from, phase, .. }, range) = (task.moving, task.range);
+
+        let Move { from, phase, .. } = task.moving;
+        let range = task.range;
         match &mut task.step {
             MoveStep::AwaitsMap => {}
             MoveStep::DelaysCleanup => {
-                self.send_command(id, from, StoreCommand::Release { id, range })
+                self.send_command(id, from, StoreCommand::Release { id, range });
             }
             MoveStep::AwaitsGroup {
                 replica,
@@ -280,15 +295,18 @@ impl Controller {
                 redirects,
                 ..
             } => {
-                (*replica, *redirects) = (self.layout.find_next_replica(*replica), 0);
+                *replica = self.layout.find_next_replica(*replica);
+                *redirects = 0;
                 self.leaders.insert(replica.group, replica.member);
                 *waited = *waited + self.config.election_timeout_min;
+
                 if phase == MovePhase::Copying && *waited >= self.config.move_timeout {
                     task.step = MoveStep::AwaitsMap;
                     return self
                         .outbox
                         .push(ControllerOutput::Propose(MapCommand::Abort(id)));
                 }
+
                 self.send_current_command(id);
                 self.outbox.push(ControllerOutput::SetTimer(
                     id,
@@ -302,6 +320,7 @@ impl Controller {
         let Some(task) = self.tasks.get_mut(&id) else {
             return;
         };
+
         let replica = ReplicaId {
             group,
             member: self.leaders.get(&group).copied().unwrap_or(0),
@@ -328,10 +347,9 @@ impl Controller {
         else {
             return;
         };
-        let (server, id) = (
-            self.layout.find_server(*replica),
-            task.create_request_id(self.term),
-        );
+
+        let server = self.layout.find_server(*replica);
+        let id = task.create_request_id(self.term);
         let request = Request::Step {
             replica: *replica,
             command: command.clone(),
@@ -355,6 +373,7 @@ impl Controller {
             MoveStep::AwaitsMap => "the map".to_owned(),
             MoveStep::DelaysCleanup => "the end of `cleanup_delay`".to_owned(),
         };
+
         Some(format!(
             "move {id:?} of the keys {range:?} waits for {awaited}"
         ))

@@ -54,8 +54,10 @@ pub(in crate::protocols) trait GroupProtocols {
 
     /// The kinds of message of the service and of all groups.
     const MESSAGE_KINDS: &'static [&'static str];
+
     /// The checks of the service and of all groups.
     const CHECKS: &'static [CheckSpec];
+
     /// The size of a vote request and its response.
     const VOTE_BYTES: u64;
 }

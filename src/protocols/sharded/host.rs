@@ -150,7 +150,8 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process> Proce
     }
 
     fn send_message(&mut self, to: NodeId, message: Q::Message, when: SendTiming) {
-        let (server, from) = (self.find_server(to), self.slot.id.member);
+        let server = self.find_server(to);
+        let from = self.slot.id.member;
         let to = ReplicaId {
             member: to.0,
             ..self.slot.id
@@ -160,6 +161,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process> Proce
             to,
             message: (self.wrappers.message)(message),
         };
+
         match &mut self.host.batches {
             Some(batches) => batches.entry(server).or_default().push(message),
             None => self

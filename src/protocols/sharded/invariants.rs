@@ -64,20 +64,23 @@ const MAX_ROLLBACKS: usize = 5;
 impl ShardInvariants {
     pub(super) fn new(layout: &Layout, map: MapVersion) -> Self {
         let mut groups = vec![(0, Vec::new()); layout.list_data_groups().len()];
-        layout
-            .shards
-            .iter()
-            .for_each(|(range, group)| groups[group.0 as usize].1.push(*range));
+        for (range, group) in &layout.shards {
+            groups[group.0 as usize].1.push(*range);
+        }
+
         let owners = layout
             .shards
             .iter()
             .map(|(range, group)| (range.start, (range.end, *group)))
             .collect();
-        let (keys, rows, progress) = (layout.count_keys(), BTreeMap::new(), BTreeMap::new());
+        let keys = layout.count_keys();
+        let rows = BTreeMap::new();
+        let progress = BTreeMap::new();
         let servers = layout
             .list_data_groups()
             .map(|group| layout.servers_of(group).to_vec())
             .collect();
+
         ShardInvariants {
             keys,
             groups,
@@ -103,6 +106,7 @@ impl ShardInvariants {
         if position <= *latest {
             return;
         }
+
         *latest = position;
         match *event {
             StoreEvent::Wrote {
@@ -131,9 +135,11 @@ impl ShardInvariants {
             } => {
                 self.progress.entry(id).and_modify(|latest| *latest = at);
                 found.record(at, SINGLE_OWNER, self.replace_served_ranges(group, served));
+
                 if state == RangeState::Serving {
                     found.record(at, COMPLETE_HANDOVER, self.check_rows(group, range, rows));
                 }
+
                 let shards = &self.map.shards
                     [self.map.find_position(range.start)..=self.map.find_position(range.end - 1)];
                 let result = shards
@@ -148,6 +154,7 @@ impl ShardInvariants {
         if map.version <= self.map.version {
             return;
         }
+
         let previous = std::mem::replace(&mut self.map, map.clone());
         let is_changed = |shard: &&Shard| previous.find_shard(shard.range.start) != *shard;
         let check_shard = |shard| self.check_shard(shard, |groups| self.find_last_step(groups));
@@ -157,11 +164,13 @@ impl ShardInvariants {
                 .filter(is_changed)
                 .try_for_each(check_shard)
         };
+
         found.record(
             at,
             MAP_CONSISTENCY,
             self.check_coverage().and_then(|()| check_changed()),
         );
+
         let find_progress = |shard: &Shard| {
             let id = shard.moving?.id;
             Some((
@@ -173,9 +182,11 @@ impl ShardInvariants {
                     .unwrap_or(at),
             ))
         };
+
         self.progress = map.shards.iter().filter_map(find_progress).collect();
         self.rollbacks
             .retain(|start, _| map.find_shard(*start).destination.is_some());
+
         for shard in map
             .shards
             .iter()
@@ -202,10 +213,8 @@ impl ShardInvariants {
     /// between two steps.
     pub(super) fn check_progress(&self, since: SimTime, pause: SimDuration) -> Result<(), String> {
         for (start, times) in &self.rollbacks {
-            let (count, range) = (
-                times.iter().filter(|at| **at >= since).count(),
-                self.map.find_shard(*start).range,
-            );
+            let count = times.iter().filter(|at| **at >= since).count();
+            let range = self.map.find_shard(*start).range;
             if count >= MAX_ROLLBACKS {
                 let problem = format!(
                     "the move of the keys {range:?} was rolled back {count} times since {since}"
@@ -213,15 +222,18 @@ impl ShardInvariants {
                 return Err(format!("{problem}; `move_timeout` may be too short"));
             }
         }
+
         self.map
             .shards
             .iter()
             .filter_map(|shard| Some((shard.range, shard.moving?)))
             .try_for_each(|(range, moving)| {
-                let (id, latest) = (moving.id, self.progress[&moving.id]);
+                let id = moving.id;
+                let latest = self.progress[&moving.id];
                 let describe = || {
                     format!("move {id:?} of the keys {range:?} has made no progress since {latest}")
                 };
+
                 if latest + pause >= since {
                     Ok(())
                 } else {
@@ -247,6 +259,7 @@ impl ShardInvariants {
         for range in std::mem::replace(&mut self.groups[group.0 as usize].1, served.to_vec()) {
             self.owners.remove(&range.start);
         }
+
         for range in served {
             if let Some((start, (end, other))) = self.owners.range(..range.end).next_back()
                 && *end > range.start
@@ -260,8 +273,10 @@ impl ShardInvariants {
                     .with_nodes(self.list_servers(&[group, *other]))
                     .with_clash(self.find_last_step(&[*other])));
             }
+
             self.owners.insert(range.start, (range.end, group));
         }
+
         Ok(())
     }
 
@@ -300,6 +315,7 @@ impl ShardInvariants {
                     key: *key,
                     revision,
                 };
+
                 Err(Evidence::new(kind, format!("{start}, but {problem}"))
                     .with_nodes(self.list_servers(&[group, writer]))
                     .with_clash(self.earlier.find_first(|_, report| *report == write)))
@@ -352,6 +368,7 @@ impl ShardInvariants {
             let evidence = Evidence::new(kind, message).with_nodes(self.list_servers(&groups));
             return Err(evidence.with_clash(find_clash(&groups)));
         }
+
         Ok(())
     }
 

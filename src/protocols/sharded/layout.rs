@@ -71,15 +71,17 @@ pub(super) struct Layout {
 impl Layout {
     pub(super) fn new(config: &Config, mut servers: Vec<Server>, keys: u32) -> Self {
         if config.bugs.has_bug(Bug::IgnoresZones) {
-            servers
-                .iter_mut()
-                .for_each(|server| *server = Server::new(server.id).with_weight(server.weight));
+            for server in servers.iter_mut() {
+                *server = Server::new(server.id).with_weight(server.weight);
+            }
         }
+
         let create_placement = |keys: u32, servers| {
             let mut settings = PlacementSettings::new(config.placement, u64::from(keys));
             settings.virtual_nodes = config.virtual_nodes;
             Placement::new(settings, servers)
         };
+
         let regular = config.select_servers(GroupId::MAP, &servers);
         let of_map = choose_separate_servers(regular, config.count_map_replicas() as usize);
         let first_spare = config.groups
@@ -88,14 +90,14 @@ impl Layout {
             } else {
                 0
             };
+
         let place_groups = |groups: Range<u32>| {
-            let (count, hosts) = (
-                groups.len() as u32,
-                config.select_servers(GroupId(groups.start), &servers),
-            );
+            let count = groups.len() as u32;
+            let hosts = config.select_servers(GroupId(groups.start), &servers);
             let placement = create_placement(count, hosts.to_vec());
             (0..count).map(move |nth| placement.find_replicas(nth.into(), config.replicas as usize))
         };
+
         let parts = [0..first_spare, first_spare..config.groups];
         let of_groups = parts
             .into_iter()
@@ -110,7 +112,9 @@ impl Layout {
             .map(Server::new)
             .collect();
         let shard_placement = create_placement(config.shards, members);
-        let (keys, count) = (u64::from(keys.max(config.shards)), u64::from(config.shards));
+        let keys = u64::from(keys.max(config.shards));
+        let count = u64::from(config.shards);
+
         let create_shard = |shard: u64| {
             let [start, end] = [shard, shard + 1].map(|boundary| (boundary * keys / count) as u32);
             (
@@ -118,6 +122,7 @@ impl Layout {
                 GroupId(shard_placement.find_server(shard)),
             )
         };
+
         let shards = (0..count).map(create_shard).collect();
         Layout {
             servers,
@@ -163,7 +168,9 @@ impl Layout {
     /// Lists each set of servers that hosts a group once.
     pub(super) fn list_server_sets(&self) -> Vec<Vec<NodeId>> {
         let mut sets = self.servers.clone();
-        sets.iter_mut().for_each(|set| set.sort_unstable());
+        for set in sets.iter_mut() {
+            set.sort_unstable();
+        }
         sets.sort_unstable();
         sets.dedup();
         sets

@@ -161,6 +161,7 @@ impl<T: Payload> Payload for Message<T> {
                 .saturating_add(one.message.size())
                 .saturating_add(ADDRESS_BYTES)
         };
+
         match self {
             Message::Group(one) => add(0, one),
             Message::Heartbeats(all) | Message::HeartbeatResponses(all) => all.iter().fold(4, add),
@@ -255,6 +256,7 @@ impl<T: Debug> Debug for Message<T> {
                 response,
             } => (client, id, response),
         };
+
         match *client {
             Origin::CONTROLLER => write!(f, "{payload:?} for move {}", id.lane()),
             client => write!(f, "{payload:?} for {client}, {id:?}"),
@@ -269,6 +271,7 @@ impl<T: Debug> Debug for GroupMessage<T> {
             to: ReplicaId { group, member },
             message,
         } = self;
+
         write!(
             f,
             "{group:?}/r{from} to r{member}: {}",

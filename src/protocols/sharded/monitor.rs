@@ -76,6 +76,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedMonitor<M,
             replicas: config.count_map_replicas(),
             ..Config::clone(&config)
         });
+
         let groups: Vec<G::Monitor> = layout
             .list_data_groups()
             .map(|_| G::create_monitor(&config))
@@ -89,10 +90,9 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedMonitor<M,
             .chain(all_checks.iter().filter(is_used))
             .copied()
             .collect();
-        let (shards, hosts) = (
-            ShardInvariants::new(&layout, initial_map),
-            vec![Vec::new(); groups.len() + 1],
-        );
+
+        let shards = ShardInvariants::new(&layout, initial_map);
+        let hosts = vec![Vec::new(); groups.len() + 1];
         let name_servers = |group| GroupNames::Servers(layout.servers_of(group).into());
         ShardedMonitor {
             shard_starts: Rc::new(RefCell::new(
@@ -128,6 +128,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedMonitor<M,
         if hosts.len() < self.layout.servers_of(group).len() {
             return Ok(());
         }
+
         let levels: [(&str, FindPlace); 2] =
             [("region", |one| one.region), ("zone", |one| one.zone)];
         for ((level, place), (at, one)) in levels
@@ -153,12 +154,14 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedMonitor<M,
                         host == server && *report == Report::Hosted(group)
                     })
                 };
+
                 return Err(Evidence::new(level, message)
                     .with_nodes([other, one, unused])
                     .with_clash(find_report(other))
                     .with_clash(find_report(one)));
             }
         }
+
         Ok(())
     }
 
@@ -169,6 +172,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedMonitor<M,
 
         let message =
             format!("{node} has {requests} requests in its queue, and `max_queue` is {max}");
+
         // The server was idle before this request.
         let first = self
             .shards
@@ -255,16 +259,20 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>
                 .iter()
                 .position(|server| *server == node)
         };
+
         if let Some(member) = find_member(GroupId::MAP) {
             self.map.on_crash(at, NodeId(member as u32));
         }
+
         for (group, monitor) in self.layout.list_data_groups().zip(&mut self.groups) {
             let Some(first) = find_member(group) else {
                 continue;
             };
             let members = (0..G::MEMBERS_PER_SERVER)
                 .map(|nth| NodeId(first as u32 + nth * self.config.replicas));
-            members.for_each(|member| monitor.on_crash(at, member));
+            for member in members {
+                monitor.on_crash(at, member);
+            }
         }
     }
 
@@ -304,11 +312,11 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>
             .iter()
             .map(|monitor| monitor.protocol_events().list_counters())
         {
-            sum.values_mut()
-                .into_iter()
-                .zip(counters)
-                .for_each(|(total, (_, count))| *total += count);
+            for (total, (_, count)) in sum.values_mut().into_iter().zip(counters) {
+                *total += count;
+            }
         }
+
         sum
     }
 

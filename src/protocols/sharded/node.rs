@@ -67,6 +67,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Process for Shard
             Server::start(node, boot, ctx)
                 .map_or(Role::Stopped, |server| Role::Server(Box::new(server)))
         };
+
         ShardedNode {
             layout: layout.clone(),
             role,
@@ -152,6 +153,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Process for Shard
         let leads_group = self
             .as_server()
             .is_some_and(|server| server.count_groups()[0] > 0);
+
         AbstractState::new((std::mem::discriminant(&self.role), controller.is_some()))
             .with_flags((
                 leads_group,
@@ -180,6 +182,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Process for Shard
         let mut quorums: Vec<Quorum> = front_ends.into_iter().chain(majorities).collect();
         let mut groups: BTreeMap<GroupId, Vec<(NodeId, &G)>> = BTreeMap::new();
         let servers = available.iter().filter_map(|(_, node)| node.as_server());
+
         for (id, member) in servers
             .flat_map(Server::list_members)
             .filter(|_| G::HAS_OWN_QUORUMS)
@@ -189,6 +192,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Process for Shard
                 .or_default()
                 .push((NodeId(id.member), member));
         }
+
         for (group, members) in groups {
             for mut quorum in G::quorums(&members).unwrap_or_default() {
                 let find_server = |member: &NodeId| {
@@ -197,13 +201,16 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Process for Shard
                         member: member.0,
                     })
                 };
+
                 quorum.members = quorum.members.iter().map(find_server).collect();
                 quorum.members.sort_unstable();
+
                 if !quorums.contains(&quorum) {
                     quorums.push(quorum);
                 }
             }
         }
+
         Some(quorums)
     }
 
@@ -220,6 +227,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Process for Shard
                         format!(" and the map, and {text}")
                     })
             });
+
         Some(format!("leads {led} of its {hosted} groups{map}"))
     }
 }

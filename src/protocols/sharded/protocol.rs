@@ -51,6 +51,7 @@ pub(in crate::protocols) const fn define_protocol<P: GroupProtocols>(
             "Unfreeze", "Release", "Freeze", "Import", "Activate", "Write",
         ],
     };
+
     Protocol::from_spec(spec, run_service::<P>)
 }
 
@@ -68,9 +69,11 @@ fn validate<P: GroupProtocols>(
         &[],
     );
     let mut problems = config.problems();
+
     if problems.is_empty() {
         problems = config.find_keys_without_effect();
     }
+
     let checks_votes = config.servers > 1 && problems.is_empty();
     if around.loses_all_messages() && config.servers > 1 {
         problems.push(KeyProblem::new(
@@ -83,6 +86,7 @@ fn validate<P: GroupProtocols>(
         let problem = check_election_timeout("leader", vote, timeout, 1);
         problems.extend(problem.or_else(|| config.check_move_timeout(vote)));
     }
+
     problems
         .extend(around.check_recovery_time(config.election_timeout_max * 8 + config.move_timeout));
     let timeout = ("election_timeout_min", config.election_timeout_min);
@@ -93,6 +97,7 @@ fn validate<P: GroupProtocols>(
         "no leader can be elected",
     ));
     problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
+
     problems
 }
 
@@ -118,6 +123,7 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         "move_timeout",
         "cleanup_delay",
     ]);
+
     effects.require(
         config.groups > 1,
         "with one group, no shard moves",
@@ -139,12 +145,14 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         "without front ends, clients route their own requests",
         ["clients.ask"],
     );
+
     let is_replaced = "without front ends, `clients.balance` replaces it";
     effects.require(
         config.front_ends > 0 || !clients_balance,
         is_replaced,
         ["balance", "balance_decay"],
     );
+
     let balances = chooses_replica || clients_balance && config.front_ends > 0;
     effects.require(
         balances,
@@ -157,12 +165,14 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         "the scenario has no `[topology]`",
         [Bug::IgnoresZones],
     );
+
     let confirms_reads = config.group == GroupKind::Raft && config.reads != ReadMode::Stale;
     effects.require(
         confirms_reads,
         "it needs Raft groups that confirm reads",
         [Bug::ReadsBeforeNoop],
     );
+
     let has_ring = config.placement == PlacementMethod::ConsistentHashing;
     let may_differ = has_ring || !scenario.node_settings.is_empty();
     effects.require(
@@ -217,6 +227,7 @@ fn run_cluster<P: GroupProtocols, G: GroupProtocol<ShardStore>>(
 ) -> Outcome {
     let config = Arc::new(read_config(scenario, &scenario.protocol_settings));
     assert_eq!(config.problems(), [], "a validated scenario");
+
     let servers = list_servers(scenario, &config);
     let layout = Arc::new(Layout::new(&config, servers.clone(), scenario.clients.keys));
     let node = NodeConfig {
@@ -229,6 +240,7 @@ fn run_cluster<P: GroupProtocols, G: GroupProtocol<ShardStore>>(
         let vote =
             scenario.estimate_vote_time(config.election_timeout_min - config.heartbeat_interval);
         let hop = scenario.network.tail_latency();
+
         // A frozen shard waits for a new controller, and then for the steps of a move or of its
         // rollback.
         let move_steps = config.move_timeout + scenario.estimate_slow_round_trip() * 20;
@@ -236,6 +248,7 @@ fn run_cluster<P: GroupProtocols, G: GroupProtocol<ShardStore>>(
             + G::estimate_recovery_time(&config, hop, vote);
         elections + move_steps
     });
+
     let monitor = ShardedMonitor::<P::Map, G>::new(&node, servers, P::CHECKS);
     let starts = monitor.shard_starts.clone();
     let find_shard = move |key| {
@@ -246,6 +259,7 @@ fn run_cluster<P: GroupProtocols, G: GroupProtocol<ShardStore>>(
             .copied()
             .unwrap_or(0)
     };
+
     Simulation::<ShardedNode<P::Map, G>, _, _>::new(node.clone())
         .with_node_settings(scenario, |own| NodeConfig {
             config: Arc::new(read_config(scenario, own)),
@@ -273,6 +287,7 @@ fn list_servers(scenario: &Scenario, config: &Config) -> Vec<Server> {
         Server::from_topology(node, scenario.network.topology.as_deref())
             .with_weight(weight.unwrap_or(config.weight))
     };
+
     (config.front_ends..scenario.nodes)
         .map(NodeId)
         .map(create_server)
@@ -295,15 +310,18 @@ fn create_clients(
         *own = config.plant_balancing_bug(*own);
         balancing = *own;
     }
+
     let balancer = (config.reads != ReadMode::Leader).then(|| Balancer::new(balancing));
     let router = (config.front_ends == 0)
         .then(|| Router::new(layout.clone(), initial_map.clone(), balancer));
+
     // A client asks the nearest front end, not the nearest server.
     let workload = workload.set_nearest_nodes(
         scenario.network.topology.as_deref(),
         config.front_ends.max(1),
     );
     let clients = ServiceClient::all(RoutedService, &workload, config.front_ends.max(1));
+
     clients
         .into_iter()
         .map(|client| ShardedClient {

@@ -81,6 +81,7 @@ impl Router {
         if self.pending.get(&lane).is_some_and(|later| later.id > id) {
             return;
         }
+
         let mut failed = None;
         if let Some(mut earlier) = self.pending.remove(&lane) {
             self.end_balanced_request(&mut earlier, now);
@@ -91,6 +92,7 @@ impl Router {
             }
             failed = Some(earlier.replica).filter(|_| earlier.id == id);
         }
+
         let (replica, balanced) = self.choose_replica(operation, failed, now, draws);
         let state = RoutingState::Sent;
         let pending = PendingOperation {
@@ -101,6 +103,7 @@ impl Router {
             balanced,
             redirects: 0,
         };
+
         self.send_operation(&pending);
         self.pending.insert(lane, pending);
     }
@@ -118,6 +121,7 @@ impl Router {
         {
             self.map = map.clone();
         }
+
         let lane = (client, id.lane());
         let Some(mut pending) = self
             .pending
@@ -127,6 +131,7 @@ impl Router {
         else {
             return;
         };
+
         let is_awaited =
             pending.state == RoutingState::Sent && from == self.layout.find_server(pending.replica);
         match *response {
@@ -161,6 +166,7 @@ impl Router {
             }
             _ => {}
         }
+
         self.pending.insert(lane, pending);
     }
 
@@ -183,7 +189,9 @@ impl Router {
                 None,
             );
         };
+
         let servers = self.layout.servers_of(group);
+
         // Retries try each replica in turn, because a policy such as `hash` would choose the same
         // one again.
         let next = failed
@@ -197,6 +205,7 @@ impl Router {
             .iter()
             .take_while(|server| **server != request.server)
             .count() as u32;
+
         (ReplicaId { group, member }, Some(request))
     }
 
@@ -206,7 +215,8 @@ impl Router {
         {
             Some(member) => {
                 self.leaders.insert(pending.replica.group, member);
-                (pending.replica.member, pending.redirects) = (member, pending.redirects + 1);
+                pending.replica.member = member;
+                pending.redirects += 1;
                 self.send_operation(pending);
             }
             None => {

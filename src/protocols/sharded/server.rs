@@ -51,20 +51,23 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         mut boot: Boot<AnyRecord<M, G>>,
         ctx: &mut ServerContext<M, G>,
     ) -> Option<Self> {
-        let (node, has_monitors) = (ctx.id(), ctx.has_monitors());
+        let node = ctx.id();
+        let has_monitors = ctx.has_monitors();
         let find_member = |group| {
             layout
                 .servers_of(group)
                 .iter()
                 .position(|server| *server == node)
         };
+
         let groups = layout
             .list_data_groups()
             .chain([GroupId::MAP])
             .filter(|_| boot.kind == BootKind::First);
-        groups
-            .filter(|group| find_member(*group).is_some())
-            .for_each(|group| ctx.observe(Observation::Hosts(group)));
+        for group in groups.filter(|group| find_member(*group).is_some()) {
+            ctx.observe(Observation::Hosts(group));
+        }
+
         let mut host = MemberHost::new(layout.clone(), config.share_heartbeats);
         let map = find_member(GroupId::MAP).map(|member| {
             let id = ReplicaId {
@@ -83,6 +86,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
                     None
                 }
             });
+
             let own = M::create_config(&Config {
                 replicas: config.count_map_replicas(),
                 ..Config::clone(config)
@@ -90,6 +94,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
             let start = |ctx: &mut Context<M>| {
                 M::start_member(&own, ShardMap::new(layout, config), boot, ctx)
             };
+
             Member {
                 process: host.run_member(&mut slot, &MemberHost::MAP, ctx, start).0,
                 slot,
@@ -104,6 +109,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
             controller: None,
             queue: VecDeque::new(),
         };
+
         let own = G::create_config(config);
         for (group, first) in layout
             .list_data_groups()
@@ -124,6 +130,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
                         None
                     }
                 });
+
                 let served = layout
                     .shards
                     .iter()
@@ -134,20 +141,25 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
                 let (process, _) = server
                     .host
                     .run_member(&mut slot, &MemberHost::DATA, ctx, start);
+
                 server.members.push(Member { slot, process });
+
                 // The member has applied its committed entries again, and reports their events.
                 server.run_data_member(server.members.len() - 1, ctx, |_, _| {});
             }
         }
+
         server.update_controller(ctx);
         if config.share_heartbeats {
             ctx.set_timer(Timer::Heartbeats, config.heartbeat_interval);
         }
+
         let has_recovered = server
             .members
             .iter()
             .all(|member| member.process.takes_part())
             && server.map.iter().all(|member| member.process.takes_part());
+
         has_recovered.then_some(server)
     }
 
@@ -161,16 +173,17 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
             Message::Group(message) => self.on_group_message(message, ctx),
             Message::Heartbeats(heartbeats) => {
                 self.host.start_batches();
-                heartbeats
-                    .iter()
-                    .for_each(|heartbeat| self.on_group_message(heartbeat.clone(), ctx));
+                for heartbeat in heartbeats.iter() {
+                    self.on_group_message(heartbeat.clone(), ctx);
+                }
                 for (server, responses) in self.host.finish_batches() {
                     ctx.send(server, Message::HeartbeatResponses(responses.into()));
                 }
             }
             Message::HeartbeatResponses(all) => {
-                all.iter()
-                    .for_each(|one| self.on_group_message(one.clone(), ctx));
+                for one in all.iter() {
+                    self.on_group_message(one.clone(), ctx);
+                }
             }
             Message::Request {
                 client,
@@ -201,7 +214,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         let from = NodeId(from);
         match message {
             Either::First(message) => {
-                self.run_map_member(ctx, |map, ctx| map.on_message(from, message, ctx))
+                self.run_map_member(ctx, |map, ctx| map.on_message(from, message, ctx));
             }
             Either::Second(message) => {
                 self.run_data_member(self.find_member(to), ctx, |group, ctx| {
@@ -218,7 +231,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
             }
             Timer::Replica(id, Either::Second(timer)) => {
                 self.run_data_member(self.find_member(id), ctx, |group, ctx| {
-                    group.on_timer(timer, ctx)
+                    group.on_timer(timer, ctx);
                 });
             }
             Timer::Heartbeats => self.send_shared_heartbeats(ctx),
@@ -244,11 +257,13 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         {
             self.run_map_member(ctx, |map, ctx| map.on_timer(timer, ctx));
         }
+
         for at in 0..self.members.len() {
             for timer in std::mem::take(&mut self.members[at].slot.heartbeat_timers) {
                 self.run_data_member(at, ctx, |group, ctx| group.on_timer(timer, ctx));
             }
         }
+
         for (server, heartbeats) in self.host.finish_batches() {
             ctx.send(server, Message::Heartbeats(heartbeats.into()));
         }
@@ -281,9 +296,11 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
                     replica,
                     operation,
                 });
+
                 if self.config.max_queue.is_some() {
                     ctx.observe(Observation::Queued(self.queue.len()));
                 }
+
                 if self.queue.len() == 1 {
                     self.start_work_on_request(ctx);
                 }
@@ -320,10 +337,12 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         }: QueuedRequest,
         ctx: &mut ServerContext<M, G>,
     ) {
-        let (key, at) = (operation.operation.key(), self.find_member(replica));
+        let key = operation.operation.key();
+        let at = self.find_member(replica);
         if operation.is_read() {
             return self.submit(replica, (origin, id), LogRequest::Read { key }, ctx);
         }
+
         let process = &mut self.members[at].process;
         if process.leads().is_some()
             && process
@@ -332,6 +351,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         {
             return send_response(origin, id, Response::Answer(StoreAnswer::WrongGroup), ctx);
         }
+
         self.submit(
             replica,
             (origin, id),
@@ -349,7 +369,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
     ) {
         let at = self.find_member(replica);
         self.run_data_member(at, ctx, |group, ctx| {
-            group.on_request(origin.encode(), id, request, ctx)
+            group.on_request(origin.encode(), id, request, ctx);
         });
     }
 
@@ -365,8 +385,9 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         let Some(possible) = possible else {
             return ctx.observe(Observation::Ignored(command));
         };
+
         self.run_controller(ctx, |controller| {
-            controller.outbox.push(ControllerOutput::Propose(possible))
+            controller.outbox.push(ControllerOutput::Propose(possible));
         });
     }
 
@@ -376,6 +397,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
             .writes
             .remove(&write)
             .expect("each write belongs to a member");
+
         if replica.group == GroupId::MAP {
             self.run_map_member(ctx, |map, ctx| map.on_durable(write, Ok(()), ctx));
         } else {
@@ -423,11 +445,11 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         let Member { slot, process } = &mut self.members[at];
         if self.config.bugs.has_bug(Bug::FreezesOnlyLeader) {
             let is_follower = process.leads().is_none();
-            process
-                .state_machine()
-                .into_iter()
-                .for_each(|store| store.skips_freeze = is_follower);
+            if let Some(store) = process.state_machine() {
+                store.skips_freeze = is_follower;
+            }
         }
+
         let ((), responses) = self
             .host
             .run_member(slot, &MemberHost::DATA, ctx, |ctx| handler(process, ctx));
@@ -435,10 +457,11 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
             .state_machine()
             .and_then(|store| store.events.as_mut())
         {
-            events
-                .drain(..)
-                .for_each(|event| ctx.observe(Observation::Store(slot.id.group, event)));
+            for event in events.drain(..) {
+                ctx.observe(Observation::Store(slot.id.group, event));
+            }
         }
+
         for (client, id, response) in responses {
             let origin = Origin::decode(client);
             let response = match response {
@@ -450,15 +473,17 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
                     unreachable!("clients open no sessions")
                 }
             };
+
             match response {
                 Response::Answer(StoreAnswer::Frozen { .. }) => {
-                    ctx.report_moment(&FROZEN, origin.node)
+                    ctx.report_moment(&FROZEN, origin.node);
                 }
                 Response::Answer(StoreAnswer::Activated) => {
-                    ctx.report_moment(&ACTIVATED, origin.node)
+                    ctx.report_moment(&ACTIVATED, origin.node);
                 }
                 _ => {}
             }
+
             send_response(origin, id, response, ctx);
         }
     }
@@ -488,6 +513,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         let Some(Member { slot, process }) = &mut self.map else {
             return;
         };
+
         loop {
             let term = process.leads();
             let map = process
@@ -495,13 +521,15 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
                 .expect("each member of the map stores the map");
             self.controller
                 .take_if(|controller| Some(controller.term) != term);
+
             if std::mem::replace(&mut self.map_version, map.current.version) != map.current.version
             {
                 ctx.observe(Observation::Map(map.current.clone()));
-                self.controller
-                    .iter_mut()
-                    .for_each(|controller| controller.on_map_changed(map));
+                if let Some(controller) = &mut self.controller {
+                    controller.on_map_changed(map);
+                }
             }
+
             let Some(term) = term else { return };
             let start =
                 || Controller::new(self.config.clone(), self.host.layout.clone(), term, map);
@@ -509,6 +537,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
             if outputs.is_empty() {
                 return;
             }
+
             for output in outputs {
                 match output {
                     ControllerOutput::Send {
@@ -526,9 +555,10 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
                         );
                     }
                     ControllerOutput::Propose(command) => {
-                        let (client, request) = (Origin::CONTROLLER, LogRequest::Propose(command));
+                        let client = Origin::CONTROLLER;
+                        let request = LogRequest::Propose(command);
                         let propose = |ctx: &mut Context<M>| {
-                            process.on_request(client, RequestId(0), request, ctx)
+                            process.on_request(client, RequestId(0), request, ctx);
                         };
                         self.host.run_member(slot, &MemberHost::MAP, ctx, propose);
                     }

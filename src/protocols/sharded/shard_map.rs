@@ -72,6 +72,7 @@ impl MapVersion {
             moving: None,
             destination: None,
         };
+
         MapVersion {
             shards: Arc::new(layout.shards.iter().map(shard).collect()),
             ..MapVersion::default()
@@ -102,6 +103,7 @@ impl fmt::Debug for MapVersion {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const MAX_LISTED: usize = 16;
         write!(f, "version {}", self.version)?;
+
         for (
             at,
             Shard {
@@ -124,6 +126,7 @@ impl fmt::Debug for MapVersion {
                 write!(f, " (move {id:?} from {from:?} to {to:?}: {phase:?})")?;
             }
         }
+
         let more = self.shards.len().saturating_sub(MAX_LISTED);
         if more > 0 {
             write!(f, ", and {more} more shards")
@@ -242,6 +245,7 @@ impl ShardMap {
             .filter(|shard| shard.moving.is_none() && shard.group != to)?;
         self.members.binary_search(&to).ok()?;
         self.last_move.0 += 1;
+
         let moving = Move {
             id: self.last_move,
             from: shard.group,
@@ -250,6 +254,7 @@ impl ShardMap {
             merges,
         };
         self.shards_mut()[at].moving = Some(moving);
+
         Some(())
     }
 
@@ -269,6 +274,7 @@ impl ShardMap {
             .filter(|(_, moving)| moving.phase == MovePhase::Copying)?;
         let shard = &mut self.shards_mut()[at];
         shard.moving = Some(Move { phase, ..moving });
+
         if phase == MovePhase::Committed {
             shard.group = moving.to;
             self.current.totals.moved_keys += shard.range.keys().len() as u64;
@@ -276,6 +282,7 @@ impl ShardMap {
         } else {
             self.current.totals.rollbacks += 1;
         }
+
         Some(())
     }
 
@@ -288,10 +295,12 @@ impl ShardMap {
             None,
             shard.destination.filter(|group| *group != shard.group),
         );
+
         if moving.merges {
             // The merge fails if the first shard has moved in the meantime.
             at.checked_sub(1).and_then(|first| self.merge_shards(first));
         }
+
         Some(())
     }
 
@@ -320,13 +329,14 @@ impl ShardMap {
     }
 
     fn merge_shards(&mut self, at: usize) -> Option<()> {
-        let (first, second) = (self.current.shards[at], *self.current.shards.get(at + 1)?);
+        let first = self.current.shards[at];
+        let second = *self.current.shards.get(at + 1)?;
         let is_same_group =
             first.group == second.group || self.bugs.has_bug(Bug::MergesAcrossGroups);
         (is_same_group && first.moving.is_none() && second.moving.is_none()).then(|| {
             let shards = self.shards_mut();
-            (shards[at].range.end, shards[at].destination) =
-                (second.range.end, first.destination.or(second.destination));
+            shards[at].range.end = second.range.end;
+            shards[at].destination = first.destination.or(second.destination);
             shards.remove(at + 1);
             self.current.totals.merges += 1;
         })
@@ -341,6 +351,7 @@ impl ShardMap {
             .map(|group| Server::new(group.0))
             .collect();
         *placement = Arc::new(placement.with_servers(groups));
+
         for shard in Arc::make_mut(&mut self.current.shards) {
             let initial = layout
                 .shards
@@ -350,6 +361,7 @@ impl ShardMap {
             shard.destination =
                 Some(group).filter(|group| *group != shard.group || shard.moving.is_some());
         }
+
         Some(())
     }
 
@@ -360,6 +372,7 @@ impl ShardMap {
             .iter()
             .filter(|shard| shard.moving.is_some())
             .count();
+
         for at in 0..self.current.shards.len() {
             if let Some(to) = self.current.shards[at]
                 .destination

@@ -203,8 +203,9 @@ impl ShardStore {
             events: has_monitors.then(Vec::new),
             ..ShardStore::create_empty(0, true)
         };
-        served
-            .for_each(|range| store.set_range_state(range, Stamp::default(), RangeState::Serving));
+        for range in served {
+            store.set_range_state(range, Stamp::default(), RangeState::Serving);
+        }
         store
     }
 
@@ -249,6 +250,7 @@ impl ShardStore {
         if !self.accepts_key(key) && !self.bugs.has_bug(Bug::ChecksOwnerOnArrival) {
             return Some(StoreAnswer::WrongGroup);
         }
+
         let row = self.rows.entry(key).or_default();
         let found = row.sessions.binary_search_by_key(&session, |(id, ..)| *id);
         if let Some((_, latest, answer)) = found
@@ -258,10 +260,12 @@ impl ShardStore {
         {
             return (latest == sequence).then_some(StoreAnswer::Done(answer));
         }
+
         let before = row.digest(key);
         let answer = row.execute(operation);
         let entry = (session, sequence, answer);
         row.session_digest = row.session_digest.wrapping_add(hash_value(&entry));
+
         match found {
             Ok(at) => {
                 let replaced = std::mem::replace(&mut row.sessions[at], entry);
@@ -269,17 +273,23 @@ impl ShardStore {
             }
             Err(at) => row.sessions.insert(at, entry),
         }
-        (row.revision, row.changed_at) = (row.revision + 1, self.position);
-        let (position, revision, digest) = (self.position, row.revision, row.digest(key));
+
+        row.revision += 1;
+        row.changed_at = self.position;
+        let position = self.position;
+        let revision = row.revision;
+        let digest = row.digest(key);
         self.digests[1] = self.digests[1].wrapping_sub(before).wrapping_add(digest);
-        self.events.iter_mut().for_each(|all| {
+
+        if let Some(all) = &mut self.events {
             all.push(StoreEvent::Wrote {
                 position,
                 key,
                 revision,
                 digest,
-            })
-        });
+            });
+        }
+
         Some(StoreAnswer::Done(answer))
     }
 
@@ -299,6 +309,7 @@ impl ShardStore {
             ),
             false => (*key, row.clone()),
         };
+
         let rows = changed.by_ref().take(max as usize).map(copy).collect();
         (rows, changed.next().map(|(key, _)| *key))
     }
@@ -331,6 +342,7 @@ impl ShardStore {
         if stamps.any(|known| known > stamp) {
             return false;
         }
+
         self.set_range_state(range, stamp, state);
         if state == RangeState::Absent {
             let keys: Vec<u32> = self.rows.range(range.keys()).map(|(key, _)| *key).collect();
@@ -341,6 +353,7 @@ impl ShardStore {
                 self.digests[1] = self.digests[1].wrapping_sub(row.digest(key));
             }
         }
+
         self.report_step(stamp.id, range, state);
         true
     }
@@ -352,12 +365,14 @@ impl ShardStore {
             .range(range.start..=range.end)
             .map(|(start, _)| *start)
             .collect();
+
         for old in starts
             .into_iter()
             .filter_map(|start| self.ranges.remove_entry(&start))
         {
             self.digests[0] = self.digests[0].wrapping_sub(hash_value(&old));
         }
+
         for new in [(range.start, (stamp, state)), (range.end, after)] {
             self.digests[0] = self.digests[0].wrapping_add(hash_value(&new));
             self.ranges.insert(new.0, new.1);
@@ -377,6 +392,7 @@ impl ShardStore {
         let Some(mut events) = self.events.take() else {
             return;
         };
+
         let rows = self
             .rows
             .range(range.keys())
@@ -497,6 +513,7 @@ impl StateMachine for ShardStore {
     fn create_snapshot(&self) -> Self {
         let mut snapshot = self.clone();
         snapshot.events.iter_mut().for_each(Vec::clear);
+
         for range in self
             .list_ranges(RangeState::Frozen)
             .filter(|_| self.bugs.has_bug(Bug::SnapshotForgetsFreeze))
@@ -507,6 +524,7 @@ impl StateMachine for ShardStore {
                 RangeState::Serving,
             );
         }
+
         snapshot
     }
 }
@@ -551,6 +569,7 @@ impl fmt::Debug for Row {
             sessions,
             ..
         } = self;
+
         write!(
             f,
             "Row {{ value: {value:?}, revision: {revision}, sessions: {} }}",

@@ -28,5 +28,6 @@ pub(super) fn list_surviving_writes<M: GroupProtocol<ShardMap>, G: GroupProtocol
         let owner = stores.iter().max_by_key(|store| store.rank_claim(key))?;
         owner.find_lineage(key).cloned()
     };
+
     state.keys.iter().filter_map(find_survivor).collect()
 }

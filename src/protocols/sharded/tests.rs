@@ -9,6 +9,7 @@ use super::router::{Router, RouterOutput};
 use super::shard_map::{MapCommand, MapVersion, MoveId, MovePhase};
 use super::store::{Rows, SessionOperation, StoreAnswer, StoreCommand};
 use super::{Bugs, Config, GroupId, KeyRange, Layout, ShardMap, ShardStore};
+use crate::base::check_property;
 use crate::base::keys::Settings;
 use crate::base::{ClientId, NodeId, RandomStream, RandomStreamId, Seed, SimTime};
 use crate::monitor::{Monitor, Violations};
@@ -73,14 +74,13 @@ fn export_rows(store: &mut ShardStore) -> (Rows, u64) {
 
 #[test]
 fn move_keeps_late_writes_and_sessions() {
-    let (mut old, mut new, id, range) = (
-        create_store(Some(ALL_KEYS)),
-        create_store(None),
-        MoveId(1),
-        ALL_KEYS,
-    );
+    let mut old = create_store(Some(ALL_KEYS));
+    let mut new = create_store(None);
+    let id = MoveId(1);
+    let range = ALL_KEYS;
     apply(&mut old, &create_write(1, 0, 10));
     apply(&mut old, &create_write(2, 1, 11));
+
     let (first_rows, since) = export_rows(&mut old);
     let operation = Operation::Cas {
         key: 1,
@@ -92,6 +92,7 @@ fn move_keeps_late_writes_and_sessions() {
         sequence: 3,
         operation,
     });
+
     apply(&mut old, &cas);
     let StoreAnswer::Frozen { rows, .. } = apply(
         &mut old,
@@ -104,15 +105,18 @@ fn move_keeps_late_writes_and_sessions() {
     ) else {
         panic!("the freeze was refused")
     };
+
     assert_eq!(rows.len(), 1, "only the changed row is copied again");
     assert_eq!(
         apply(&mut old, &create_write(4, 0, 13)),
         StoreAnswer::WrongGroup
     );
+
     // The imports arrive in the wrong order.
     for rows in [rows, first_rows] {
         apply(&mut new, &StoreCommand::Import { id, range, rows });
     }
+
     assert_eq!(
         [old.read(1), new.read(1)],
         [StoreAnswer::WrongGroup, StoreAnswer::WrongGroup]
@@ -137,13 +141,12 @@ fn ranges_act_like_single_keys(steps: Vec<(u8, u8, u8, u8)>) -> bool {
     let mut keys = [((0, false), true); KEYS as usize];
     steps.into_iter().all(|(kind, id, one, other)| {
         let [one, other] = [one, other].map(|key| u32::from(key) % KEYS);
-        let (id, range) = (
-            MoveId(u32::from(id % 16) + 1),
-            KeyRange {
-                start: one.min(other),
-                end: one.max(other) + 1,
-            },
-        );
+        let id = MoveId(u32::from(id % 16) + 1);
+        let range = KeyRange {
+            start: one.min(other),
+            end: one.max(other) + 1,
+        };
+
         let (command, is_final, serves) = match kind % 6 {
             0 => (
                 StoreCommand::Import {
@@ -169,11 +172,13 @@ fn ranges_act_like_single_keys(steps: Vec<(u8, u8, u8, u8)>) -> bool {
             4 => (StoreCommand::Release { id, range }, true, false),
             _ => (StoreCommand::Discard { id, range }, true, false),
         };
+
         let affected = &mut keys[range.start as usize..range.end as usize];
         let is_outdated = affected.iter().any(|(stamp, _)| *stamp > (id.0, is_final));
         if !is_outdated {
             affected.fill(((id.0, is_final), serves));
         }
+
         (apply(&mut store, &command) == StoreAnswer::Outdated) == is_outdated
             && (0..)
                 .zip(keys)
@@ -183,7 +188,10 @@ fn ranges_act_like_single_keys(steps: Vec<(u8, u8, u8, u8)>) -> bool {
 
 #[test]
 fn store_rejects_exactly_the_outdated_steps() {
-    quickcheck::quickcheck(ranges_act_like_single_keys as fn(Vec<(u8, u8, u8, u8)>) -> bool);
+    check_property(
+        100,
+        ranges_act_like_single_keys as fn(Vec<(u8, u8, u8, u8)>) -> bool,
+    );
 }
 
 fn list_shards(map: &ShardMap) -> Vec<(u32, u32)> {
@@ -195,9 +203,9 @@ fn list_shards(map: &ShardMap) -> Vec<(u32, u32)> {
 }
 
 fn apply_all(map: &mut ShardMap, commands: &[MapCommand]) {
-    commands
-        .iter()
-        .for_each(|command| assert_eq!(map.apply(command), None));
+    for command in commands.iter() {
+        assert_eq!(map.apply(command), None);
+    }
 }
 
 #[test]
@@ -285,12 +293,14 @@ fn router_fetches_the_map_after_a_refusal() {
     let (layout, mut map) = create_map();
     let mut router = Router::new(layout.clone(), map.current.clone(), None);
     let mut draws = RandomStream::new(Seed(1), RandomStreamId::Node(NodeId(0)));
-    let (request, now) = ((ClientId(0), RequestId(1)), SimTime::ZERO);
+    let request = (ClientId(0), RequestId(1));
+    let now = SimTime::ZERO;
     let operation = SessionOperation {
         session: 0,
         sequence: 1,
         operation: Operation::Read { key: 0 },
     };
+
     router.on_operation(request, operation, now, &mut draws);
     let mut respond = |router: &mut Router, response| {
         let Some(RouterOutput::Send {
@@ -300,6 +310,7 @@ fn router_fetches_the_map_after_a_refusal() {
         else {
             panic!("no request")
         };
+
         router.on_response(server, request, &response, now, &mut draws);
         if let Request::Serve { replica, .. } = sent {
             replica.group
@@ -307,6 +318,7 @@ fn router_fetches_the_map_after_a_refusal() {
             GroupId::MAP
         }
     };
+
     apply_all(
         &mut map,
         &[
@@ -317,10 +329,9 @@ fn router_fetches_the_map_after_a_refusal() {
             MapCommand::Commit(MoveId(1)),
         ],
     );
-    let (refusal, old_map) = (
-        Response::Answer(StoreAnswer::WrongGroup),
-        MapVersion::from_layout(&layout),
-    );
+
+    let refusal = Response::Answer(StoreAnswer::WrongGroup);
+    let old_map = MapVersion::from_layout(&layout);
     let responses = [
         refusal.clone(),
         Response::Map(map.current),
@@ -346,26 +357,27 @@ fn gap_in_the_map_is_a_violation() {
     struct Found(Violations);
     impl Monitor<()> for Found {
         fn observe(&mut self, _: SimTime, _: NodeId, (): &()) {}
+
         fn violations(&self) -> &Violations {
             &self.0
         }
     }
+
     let (
         layout,
         ShardMap {
             current: mut map, ..
         },
     ) = create_map();
-    let (mut invariants, mut found) = (
-        ShardInvariants::new(&layout, map.clone()),
-        Found(Violations::default()),
-    );
+    let mut invariants = ShardInvariants::new(&layout, map.clone());
+    let mut found = Found(Violations::default());
     Arc::make_mut(&mut map.shards).remove(1);
     invariants.on_map(
         SimTime::ZERO,
         &MapVersion { version: 1, ..map },
         &mut found.0,
     );
+
     let detail = &found.violation(MAP_CONSISTENCY.name).unwrap().detail;
     assert_eq!(
         detail,

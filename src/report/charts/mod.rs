@@ -47,6 +47,7 @@ pub fn draw_latency_distribution(curves: &[Curve]) -> String {
                 .iter()
                 .find(|point| point.1 >= share && point.0.is_finite())
         };
+
         let [median, p99] =
             [0.5, 0.99].map(|share| latency(share).map(|point| format_short_number(point.0)));
         Some(format!(
@@ -54,6 +55,7 @@ pub fn draw_latency_distribution(curves: &[Curve]) -> String {
             median?, p99?
         ))
     };
+
     let x = (
         "Latency (ms)",
         Scale::create_logarithmic_scale(list_coordinates(curves, |(x, _)| *x)),
@@ -71,6 +73,7 @@ pub fn draw_latency_distribution(curves: &[Curve]) -> String {
         faults: &[],
         has_dots: false,
     };
+
     chart.draw_chart("Latency distribution", &describe_curves(curves, summary))
 }
 
@@ -90,6 +93,7 @@ pub fn draw_latency_over_time(curves: &[Curve], faults: &[FaultBand]) -> String 
         faults,
         has_dots: false,
     };
+
     let description =
         describe_curves(curves, format_latency_range) + &describe_active_faults(faults);
     chart.draw_chart("Latency over time", &description)
@@ -103,12 +107,14 @@ pub fn draw_latency_by_throughput(curves: &[Curve]) -> String {
             .map(|point| point.0)
             .filter(|x| x.is_finite())
             .reduce(f64::max)?;
+
         Some(format!(
             "{}, at most {} operations/s",
             format_latency_range(curve)?,
             format_short_number(max)
         ))
     };
+
     let x = (
         "Throughput (operations/s)",
         Scale::create_linear_scale(list_coordinates(curves, |(x, _)| *x)),
@@ -125,6 +131,7 @@ pub fn draw_latency_by_throughput(curves: &[Curve]) -> String {
         faults: &[],
         has_dots: true,
     };
+
     chart.draw_chart("Latency by throughput", &describe_curves(curves, summary))
 }
 
@@ -154,7 +161,9 @@ fn format_latency_range(curve: &Curve) -> Option<String> {
             .map(|point| point.1)
             .filter(|y| y.is_finite())
     };
-    let (min, max) = (finite().reduce(f64::min)?, finite().reduce(f64::max)?);
+
+    let min = finite().reduce(f64::min)?;
+    let max = finite().reduce(f64::max)?;
     Some(format!(
         "{} to {} ms",
         format_short_number(min),
@@ -170,6 +179,7 @@ fn describe_active_faults(faults: &[FaultBand]) -> String {
     } else {
         String::new()
     };
+
     if faults.is_empty() {
         String::new()
     } else {
@@ -178,10 +188,8 @@ fn describe_active_faults(faults: &[FaultBand]) -> String {
 }
 
 fn describe_active_fault(fault: &FaultBand) -> String {
-    let (kind, [from, until]) = (
-        &fault.kind,
-        [fault.from, fault.until].map(format_short_number),
-    );
+    let kind = &fault.kind;
+    let [from, until] = [fault.from, fault.until].map(format_short_number);
     let end = if fault.until.is_finite() {
         format!("to {until} s")
     } else {
@@ -210,15 +218,18 @@ impl CurveChart<'_> {
         self.draw_fault_names(&mut picture);
         self.draw_faults(&mut picture);
         self.draw_axes(&mut picture);
+
         let mut is_empty = true;
         // The curve of the first contestant is drawn last, so that it covers the other curves.
         for (index, curve) in self.curves.iter().enumerate().rev() {
             is_empty &= !self.draw_curve(&mut picture, index, curve);
         }
+
         if is_empty {
             let middle = ((LEFT + RIGHT) / 2.0, self.top + HEIGHT / 2.0);
             picture.add_text("name", middle, "middle", "no data");
         }
+
         picture.finish(self.top + HEIGHT + 54.0, title, description)
     }
 
@@ -234,15 +245,21 @@ impl CurveChart<'_> {
         const FONT_SIZE: f64 = 12.0;
         const LINE_HEIGHT: f64 = 20.0;
         const SAMPLE: f64 = 24.0;
-        let (left, right) = (20.0, WIDTH - 20.0);
-        let (mut x, mut y) = (left, 38.0 + LINE_HEIGHT / 2.0);
+
+        let left = 20.0;
+        let right = WIDTH - 20.0;
+        let mut x = left;
+        let mut y = 38.0 + LINE_HEIGHT / 2.0;
         for (index, Curve { name, .. }) in self.curves.iter().enumerate() {
             let label = shorten_text_to_width(name, FONT_SIZE, right - left - SAMPLE - 8.0);
             let width = SAMPLE + 8.0 + estimate_text_width(&label, FONT_SIZE);
             if x > left && x + width > right {
-                (x, y) = (left, y + LINE_HEIGHT);
+                x = left;
+                y += LINE_HEIGHT;
             }
-            let (class, name) = (choose_css_class(index), escape_xml(name));
+
+            let class = choose_css_class(index);
+            let name = escape_xml(name);
             picture.add(&format!(
                 r#"<g><title>{name}</title><path class="curve {class}" d="M{x:.1} {y:.1}h{SAMPLE}"/>"#
             ));
@@ -250,6 +267,7 @@ impl CurveChart<'_> {
             picture.add("</g>");
             x += width + 18.0;
         }
+
         y + LINE_HEIGHT / 2.0
     }
 
@@ -268,6 +286,7 @@ impl CurveChart<'_> {
                 names.push((lane, x, name));
             }
         }
+
         self.top += names.iter().map(|(lane, ..)| lane + 1).max().unwrap_or(0) as f64 * LANE_HEIGHT;
         for (lane, x, name) in &names {
             picture.add_text(
@@ -281,7 +300,8 @@ impl CurveChart<'_> {
 
     fn draw_faults(&self, picture: &mut SvgPicture) {
         for fault in self.faults {
-            let (left, top) = (self.convert_x_to_pixels(fault.from), self.top);
+            let left = self.convert_x_to_pixels(fault.from);
+            let top = self.top;
             // The minimum width keeps a fault without a duration visible in the chart.
             let width = (self.convert_x_to_pixels(fault.until) - left).max(1.5);
             let description = escape_xml(&describe_active_fault(fault));
@@ -293,17 +313,20 @@ impl CurveChart<'_> {
 
     fn draw_axes(&self, picture: &mut SvgPicture) {
         let bottom = self.top + HEIGHT;
-        let ((x_title, x_scale), (y_title, y_scale)) = (&self.x, &self.y);
+        let (x_title, x_scale) = &self.x;
+        let (y_title, y_scale) = &self.y;
         for (value, label) in &y_scale.ticks {
             let y = self.convert_y_to_pixels(*value);
             picture.add_line("grid", (LEFT, y), (RIGHT, y));
             picture.add_text("tick", (LEFT - 8.0, y + 4.0), "end", label);
         }
+
         for (value, label) in &x_scale.ticks {
             let x = self.convert_x_to_pixels(*value);
             picture.add_line("grid", (x, self.top), (x, bottom));
             picture.add_text("tick", (x, bottom + 18.0), "middle", label);
         }
+
         picture.add_line("axis", (LEFT, bottom), (RIGHT, bottom));
         picture.add_text(
             "axis-title",
@@ -311,6 +334,7 @@ impl CurveChart<'_> {
             "middle",
             x_title,
         );
+
         let middle = self.top + HEIGHT / 2.0;
         picture.add(&format!(
             r#"<g transform="translate(20 {middle:.1}) rotate(-90)">"#
@@ -320,9 +344,12 @@ impl CurveChart<'_> {
     }
 
     fn draw_curve(&self, picture: &mut SvgPicture, index: usize, curve: &Curve) -> bool {
-        let (class, name) = (choose_css_class(index), escape_xml(&curve.name));
+        let class = choose_css_class(index);
+        let name = escape_xml(&curve.name);
         let is_gap = |point: &(f64, f64)| !(point.0.is_finite() && point.1.is_finite());
-        let (mut path, mut dots) = (String::new(), String::new());
+        let mut path = String::new();
+        let mut dots = String::new();
+
         for section in curve
             .points
             .split(is_gap)
@@ -338,11 +365,13 @@ impl CurveChart<'_> {
                 }
             }
         }
+
         if !path.is_empty() {
             picture.add(&format!(
                 r#"<g class="{class}"><title>{name}</title><path class="curve {class}" d="{path}"/>{dots}</g>"#
             ));
         }
+
         !path.is_empty()
     }
 }
@@ -362,6 +391,7 @@ fn remove_hidden_points(points: &[(f64, f64)]) -> Vec<(f64, f64)> {
         indices.dedup();
         visible.extend(indices.into_iter().map(|index| column[index]));
     }
+
     visible
 }
 
@@ -369,41 +399,51 @@ pub fn draw_outage_bars(bars: &[OutageBar]) -> String {
     const TITLE: &str = "Longest outage";
     const ROW_HEIGHT: f64 = 30.0;
     const TOP: f64 = 46.0;
+
     let mut picture = SvgPicture::new(TITLE);
     let widest = |text: fn(&OutageBar) -> String| {
         bars.iter()
             .map(|bar| estimate_text_width(&text(bar), 12.0))
             .fold(0.0, f64::max)
     };
+
     let left = 28.0 + widest(|bar| bar.name.clone()).clamp(40.0, 240.0);
     let right = WIDTH - 20.0 - widest(OutageBar::describe_outage_length).max(20.0);
     let scale = Scale::create_linear_scale(bars.iter().flat_map(|bar| [bar.value, bar.high]));
     let x = |value: f64| left + scale.position(value) * (right - left);
     let bottom = TOP + bars.len().max(1) as f64 * ROW_HEIGHT;
+
     for (value, label) in &scale.ticks {
         picture.add_line("grid", (x(*value), TOP), (x(*value), bottom));
         picture.add_text("tick", (x(*value), bottom + 18.0), "middle", label);
     }
+
     for (index, bar) in bars.iter().enumerate() {
         let middle = TOP + (index as f64 + 0.5) * ROW_HEIGHT;
         let name = shorten_text_to_width(&bar.name, 12.0, left - 28.0);
         picture.add_text("name", (left - 8.0, middle + 4.0), "end", &name);
+
         let mut end = left;
         if bar.value.is_finite() {
-            let (width, y, class) = (x(bar.value) - left, middle - 9.0, choose_css_class(index));
+            let width = x(bar.value) - left;
+            let y = middle - 9.0;
+            let class = choose_css_class(index);
             picture.add(&format!(
                 r#"<rect class="bar {class}" x="{left:.1}" y="{y:.1}" width="{width:.1}" height="18"/>"#
             ));
             end = x(bar.value);
         }
+
         if bar.has_confidence_interval() {
-            let (low, high) = (x(bar.low), x(bar.high));
+            let low = x(bar.low);
+            let high = x(bar.high);
             picture.add_line("whisker", (low, middle), (high, middle));
             for end in [low, high] {
                 picture.add_line("whisker", (end, middle - 4.0), (end, middle + 4.0));
             }
             end = end.max(high);
         }
+
         picture.add_text(
             "value",
             (end + 8.0, middle + 4.0),
@@ -411,6 +451,7 @@ pub fn draw_outage_bars(bars: &[OutageBar]) -> String {
             &bar.describe_outage_length(),
         );
     }
+
     picture.add_line("axis", (left, TOP), (left, bottom));
     picture.add_text(
         "axis-title",
@@ -418,6 +459,7 @@ pub fn draw_outage_bars(bars: &[OutageBar]) -> String {
         "middle",
         "Longest outage (s)",
     );
+
     let texts = bars
         .iter()
         .map(|bar| format!("{}: {}.", bar.name, bar.describe_outage_length()));

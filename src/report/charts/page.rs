@@ -3,11 +3,9 @@
 use super::picture::escape_xml;
 
 pub fn format_html_page(title: &str, lead: &str, sections: &str) -> String {
-    let (title, lead, style) = (
-        escape_xml(title),
-        format_html_paragraphs(lead),
-        include_str!("page.css"),
-    );
+    let title = escape_xml(title);
+    let lead = format_html_paragraphs(lead);
+    let style = include_str!("page.css");
     format!(
         r#"<!DOCTYPE html>
 <html lang="en">
@@ -31,7 +29,8 @@ pub fn format_html_page(title: &str, lead: &str, sections: &str) -> String {
 
 /// The argument `content` is HTML, so callers must escape text from users.
 pub fn format_html_section(heading: &str, words: &str, content: &str) -> String {
-    let (heading, words) = (escape_xml(heading), format_html_paragraphs(words));
+    let heading = escape_xml(heading);
+    let words = format_html_paragraphs(words);
     format!("<section>\n<h2>{heading}</h2>\n{words}{content}</section>\n")
 }
 
@@ -50,6 +49,7 @@ pub fn format_html_table(rows: &[Vec<String>]) -> String {
     let Some((heading, rows)) = rows.split_first() else {
         return String::new();
     };
+
     let heading = heading
         .iter()
         .map(|cell| format!(r#"<th scope="col">{}</th>"#, escape_xml(cell)));
@@ -63,6 +63,7 @@ pub fn format_html_table(rows: &[Vec<String>]) -> String {
             cells.iter().enumerate().map(cell).collect::<String>()
         )
     };
+
     format!(
         "<div class=\"table\"><table>\n\
          <thead><tr>{}</tr></thead>\n\

@@ -30,8 +30,10 @@ impl SvgPicture {
     }
 
     pub(super) fn finish(self, height: f64, title: &str, description: &str) -> String {
-        let (title, description) = (escape_xml(title), escape_xml(description));
-        let (style, body) = (include_str!("chart.css"), self.0);
+        let title = escape_xml(title);
+        let description = escape_xml(description);
+        let style = include_str!("chart.css");
+        let body = self.0;
         format!(
             r#"<svg xmlns="http://www.w3.org/2000/svg" class="chart" role="img" viewBox="0 0 {WIDTH} {height}" width="{WIDTH}" height="{height}">
 <title>{title}</title>
@@ -66,6 +68,7 @@ pub(super) fn escape_xml(text: &str) -> String {
         '\0'..='\u{8}' | '\u{b}'..='\u{1f}' | '\u{fffe}' | '\u{ffff}' => "\u{fffd}".to_owned(),
         _ => character.to_string(),
     };
+
     text.chars().map(escape).collect()
 }
 

@@ -18,6 +18,7 @@ impl Scale {
         } else {
             low + 1.0
         };
+
         Scale {
             transform: |value| value,
             ends: (low, high),
@@ -30,9 +31,11 @@ impl Scale {
         let Some((min, max)) = range else {
             return Scale::create_linear_scale(std::iter::empty());
         };
+
         // The axis covers at least a factor of two, so that small differences do not look large.
         let margin = (2.0 * min / max).max(1.0).sqrt() * 1.05;
-        let (low, high) = (min / margin, max * margin);
+        let low = min / margin;
+        let high = max * margin;
         let ends = (libm::log10(low), libm::log10(high));
         Scale {
             transform: libm::log10,
@@ -76,6 +79,7 @@ impl Scale {
             .chain([(1.0, "all")])
             .map(|(share, label)| (share, label.to_owned()))
             .collect();
+
         Scale {
             transform: count_leading_nines,
             ends: (0.0, high),
@@ -118,21 +122,18 @@ fn create_linear_ticks(low: f64, high: f64) -> Vec<(f64, String)> {
         .find(|step| *step >= rough);
     let (step, exponent) = step.map_or((10.0 * power, exponent + 1.0), |step| (step, exponent));
     let decimals = (-exponent).max(0.0) as usize;
-    let (first, last) = (
-        libm::ceil(low / step) as i64,
-        libm::floor(high / step) as i64,
-    );
+    let first = libm::ceil(low / step) as i64;
+    let last = libm::floor(high / step) as i64;
     let values = (first..=last).map(|multiple| multiple as f64 * step);
+
     values
         .map(|value| (value, format_number_with_decimals(value, decimals)))
         .collect()
 }
 
 fn create_logarithmic_ticks(low: f64, high: f64) -> Vec<(f64, String)> {
-    let (first, last) = (
-        libm::floor(libm::log10(low)) as i32,
-        libm::floor(libm::log10(high)) as i32,
-    );
+    let first = libm::floor(libm::log10(low)) as i32;
+    let last = libm::floor(libm::log10(high)) as i32;
     let exponents = (first..=last).step_by(1 + (last - first) as usize / 10);
     for digits in [&[1.0][..], &[1.0, 2.0, 5.0]] {
         let all = exponents
@@ -148,10 +149,12 @@ fn create_logarithmic_ticks(low: f64, high: f64) -> Vec<(f64, String)> {
         let ticks: Vec<_> = ticks
             .filter(|(value, _)| (low..=high).contains(value))
             .collect();
+
         if ticks.len() >= 4 {
             return ticks;
         }
     }
+
     create_linear_ticks(low, high)
 }
 
@@ -159,6 +162,7 @@ fn format_number_with_decimals(value: f64, decimals: usize) -> String {
     if value.abs() >= 1e15 {
         return format!("{value:.0e}");
     }
+
     let text = format!("{:.decimals$}", value.abs());
     let (whole, rest) = text.split_at(text.find('.').unwrap_or(text.len()));
     let sign = if value < 0.0 { "−" } else { "" };
@@ -211,6 +215,7 @@ mod tests {
             list_tick_labels(&Scale::create_linear_scale([0.07].into_iter())),
             ["0.00", "0.02", "0.04", "0.06"]
         );
+
         let decades = Scale::create_logarithmic_scale([0.2, 30_000.0].into_iter());
         assert_eq!(
             list_tick_labels(&decades),
@@ -239,6 +244,7 @@ mod tests {
             1e9,
             f64::INFINITY,
         ];
+
         for scale in [Scale::create_linear_scale, Scale::create_logarithmic_scale]
             .map(|scale| scale([0.7, 100.0].into_iter()))
         {
@@ -248,8 +254,10 @@ mod tests {
                 "{positions:?}"
             );
         }
+
         let log = Scale::create_logarithmic_scale([1.0, 100.0].into_iter());
         assert!((log.position(10.0) - 0.5).abs() < 1e-9);
+
         let tail = Scale::create_percentile_scale([0.5, 0.9995, 1.0].into_iter());
         assert!(
             (tail.position(0.999) - 3.0 * tail.position(0.9)).abs() < 1e-9
@@ -289,6 +297,7 @@ mod tests {
             (0.0421, "0.042"),
             (-1_500.0, "−1,500"),
         ];
+
         for (value, expected) in cases {
             assert_eq!(format_short_number(value), expected);
         }

@@ -73,6 +73,7 @@ fn read_curves_from_svg(document: &Document) -> Vec<DrawnCurve> {
         let (x, y) = text.split_once(' ').unwrap();
         (x.parse().unwrap(), y.parse().unwrap())
     };
+
     let read = |path: Node| {
         let corners = path
             .attribute("d")
@@ -80,12 +81,14 @@ fn read_curves_from_svg(document: &Document) -> Vec<DrawnCurve> {
             .split(['M', 'L'])
             .filter(|text| !text.is_empty());
         let name = find_child_text(path.parent().unwrap(), "title").to_owned();
+
         DrawnCurve {
             class: path.attribute("class").unwrap().to_owned(),
             name,
             corners: corners.map(corner).collect(),
         }
     };
+
     paths.map(read).collect()
 }
 
@@ -101,9 +104,11 @@ fn chart_shows_name_and_points_of_each_curve() {
     ];
     let text = draw_latency_by_throughput(&curves);
     let document = Document::parse(&text).unwrap();
+
     let [second, first] = &read_curves_from_svg(&document)[..] else {
         panic!("two curves, the first on top")
     };
+
     assert_eq!(
         (first.class.as_str(), first.name.as_str()),
         ("curve c0", "raft")
@@ -112,12 +117,14 @@ fn chart_shows_name_and_points_of_each_curve() {
         (second.class.as_str(), second.name.as_str()),
         ("curve c1", "multi-paxos")
     );
+
     let place = |x: &str, y: &str| {
         (
             find_tick_position(&document, x, "x"),
             find_tick_position(&document, y, "y"),
         )
     };
+
     let expected = [
         place("1,000", "2"),
         place("2,000", "50"),
@@ -133,6 +140,7 @@ fn chart_shows_name_and_points_of_each_curve() {
         first.corners
     );
     assert_eq!(find_elements_by_class(&document, "dot").len(), 5);
+
     let names: Vec<&str> = find_elements_by_class(&document, "name")
         .iter()
         .filter_map(Node::text)
@@ -158,8 +166,10 @@ fn latency_distribution_shows_the_tail() {
         heights.is_sorted_by(|below, above| below - above > 15.0),
         "{heights:?}"
     );
+
     let corners = &read_curves_from_svg(&document)[0].corners;
-    let (first, last) = (corners[0], corners[corners.len() - 1]);
+    let first = corners[0];
+    let last = corners[corners.len() - 1];
     assert!(
         is_nearly_equal(first.1, heights[0]) && is_nearly_equal(last.1, heights[5]),
         "{first:?} {last:?}"
@@ -185,6 +195,7 @@ fn active_faults_are_drawn_as_bands() {
         .iter()
         .map(|band| find_child_text(*band, "title"))
         .collect();
+
     assert_eq!(
         titles,
         [
@@ -193,10 +204,9 @@ fn active_faults_are_drawn_as_bands() {
             "clock-step from 50 s to 50 s"
         ]
     );
-    let (from, width) = (
-        parse_attribute(drawn[0], "x"),
-        parse_attribute(drawn[0], "width"),
-    );
+
+    let from = parse_attribute(drawn[0], "x");
+    let width = parse_attribute(drawn[0], "width");
     assert!(
         is_nearly_equal(from, find_tick_position(&document, "20", "x"))
             && is_nearly_equal(from + width, find_tick_position(&document, "40", "x"))
@@ -206,6 +216,7 @@ fn active_faults_are_drawn_as_bands() {
             > find_tick_position(&document, "60", "x")
     );
     assert!(parse_attribute(drawn[2], "width") > 1.0);
+
     let names = find_elements_by_class(&document, "fault");
     assert_eq!(
         names.iter().filter_map(Node::text).collect::<Vec<_>>(),
@@ -233,11 +244,13 @@ fn curves_have_gaps_at_points_that_are_not_finite() {
     let path = find_elements_by_class(&document, "curve")[1]
         .attribute("d")
         .unwrap();
+
     assert_eq!(
         (path.matches('M').count(), path.matches('L').count()),
         (3, 2),
         "{path}"
     );
+
     // A line of length zero is invisible, so a single point needs a dot.
     assert_eq!(find_elements_by_class(&document, "dot").len(), 1);
 }
@@ -256,6 +269,7 @@ fn outage_bars_show_confidence_intervals() {
         parse_attribute(bars[0], "x") + parse_attribute(bars[0], "width"),
         find_tick_position(&document, "1.0", "x")
     ));
+
     let whisker = find_elements_by_class(&document, "whisker")[0];
     assert!(is_nearly_equal(
         parse_attribute(whisker, "x1"),
@@ -265,6 +279,7 @@ fn outage_bars_show_confidence_intervals() {
         parse_attribute(whisker, "x2"),
         find_tick_position(&document, "2.0", "x")
     ));
+
     let description = "raft: 1.00 s (0.500 to 2.00). paxos: 0 s. lost: no data.";
     assert_eq!(
         find_child_text(document.root_element(), "desc"),
@@ -278,6 +293,7 @@ fn overlapping_points_are_removed_but_peaks_stay() {
         .map(|i| (f64::from(i) / 20.0, f64::from(i % 7)))
         .collect();
     points[5_003].1 = 99.0;
+
     let visible = remove_hidden_points(&points);
     assert!(
         visible.len() <= 4 * 500 && visible.contains(&points[5_003]),
@@ -288,6 +304,7 @@ fn overlapping_points_are_removed_but_peaks_stay() {
         (visible[0], visible[visible.len() - 1]),
         (points[0], points[9_999])
     );
+
     let few = [(0.0, 1.0), (5.0, 2.0), (3.0, 1.0), (3.5, 9.0)];
     assert_eq!(remove_hidden_points(&few), few);
 }
@@ -309,6 +326,7 @@ fn extreme_values_and_special_characters_give_valid_svg() {
             .map(|i| (f64::from(i), f64::from(i % 97) / 97.0))
             .collect(),
     ];
+
     for points in &cases {
         for contestants in [1, 12] {
             let curves: Vec<Curve> = (0..contestants)
@@ -328,6 +346,7 @@ fn extreme_values_and_special_characters_give_valid_svg() {
                 draw_latency_by_throughput(&curves),
                 draw_outage_bars(&bars),
             ];
+
             for picture in pictures {
                 assert_valid_picture(&picture);
                 assert!(
@@ -339,6 +358,7 @@ fn extreme_values_and_special_characters_give_valid_svg() {
             }
         }
     }
+
     assert!(draw_latency_distribution(&[]).contains("no data"));
 }
 
@@ -351,10 +371,9 @@ fn assert_valid_picture(picture: &str) {
                 .descendants()
                 .all(|node| !node.has_tag_name("script"))
     );
-    let (width, height) = (
-        parse_attribute(root, "width"),
-        parse_attribute(root, "height"),
-    );
+
+    let width = parse_attribute(root, "width");
+    let height = parse_attribute(root, "height");
     for node in document.descendants() {
         for (attribute, end) in [
             ("x", width),
@@ -373,6 +392,7 @@ fn assert_valid_picture(picture: &str) {
             }
         }
     }
+
     assert!(
         read_curves_from_svg(&document)
             .into_iter()
@@ -394,6 +414,7 @@ fn html_page_needs_no_external_resources() {
         ..ParsingOptions::default()
     };
     let document = Document::parse_with_options(&text, options).unwrap();
+
     let of = |tag: &str| -> Vec<&str> {
         document
             .descendants()
@@ -401,6 +422,7 @@ fn html_page_needs_no_external_resources() {
             .filter_map(|node| node.text())
             .collect()
     };
+
     assert_eq!(
         (of("h1"), of("h2")),
         (vec!["<LAN>"], vec!["Latency", "Outages"])
@@ -411,6 +433,7 @@ fn html_page_needs_no_external_resources() {
         (vec!["protocol", "p99 < 10", "a & b"], vec!["4.2 ms"])
     );
     assert_eq!(find_elements_by_class(&document, "bar").len(), 1);
+
     let external = ["<script", "<link", "url(", "src=", "href=", "@import"];
     assert!(external.iter().all(|reference| !text.contains(reference)));
 }

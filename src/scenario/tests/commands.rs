@@ -11,6 +11,7 @@ fn validate_commands(commands: &[&str], more: &str) -> Vec<(String, String)> {
     let Err(problems) = read_scenario_from_text(&text) else {
         return Vec::new();
     };
+
     problems
         .as_slice()
         .iter()
@@ -23,6 +24,7 @@ fn admin_command_arguments_are_validated() {
     for command in ["transfer", "transfer 0", " transfer  3 ", "add 1"] {
         assert_eq!(validate_commands(&[command, "add 1"], ""), [], "{command}");
     }
+
     for (command, title, label) in [
         (
             "transfer 4",
@@ -105,6 +107,7 @@ fn random_admin_command_without_effect_is_valid() {
              every = {every}"
         )
     };
+
     assert!(
         read_scenario_from_text(&text("{ exponential = { min = \"0s\", mean = \"1s\" } }")).is_ok()
     );

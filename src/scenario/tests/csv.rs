@@ -15,6 +15,7 @@ fn read_scenario_with_csv(text: &str, table: impl AsRef<[u8]>) -> Result<Scenari
         }),
         other => Err(format!("there is no {other}")),
     };
+
     let reader = Reader::new(&PROTOCOLS).opener(&open);
     reader.read(Source {
         path: "a.toml",
@@ -37,6 +38,7 @@ fn list_scenario_errors(text: &str, table: &str) -> Vec<String> {
             problem.path, problem.line, problem.column, problem.message
         )
     };
+
     problems.iter().map(format).collect()
 }
 
@@ -73,21 +75,28 @@ fn fingerprint_contains_the_latencies_of_a_matrix() {
             .expect("valid")
             .list_fingerprints()
     };
+
     let known = of(table);
     let [now, early] = known.as_slice() else {
         panic!("the text of the file has another fingerprint")
     };
+
     let commented = of(&format!("# measured\n{table}Zurich,Rome,7\n"));
     assert_eq!(
         (commented.contains(now), commented.contains(early)),
         (true, false)
     );
+
     let slower = of(&table.replace("93", "94"));
     assert!(!slower.contains(now) && !slower.contains(early));
+
     // Early versions of atropos hashed each line of a latency matrix.
     let scenario = read_scenario_with_csv(MATRIX, table).expect("valid");
     let mut digest = Digest::new();
-    table.lines().for_each(|line| digest.write(line.as_bytes()));
+    for line in table.lines() {
+        digest.write(line.as_bytes());
+    }
+
     let topology = scenario
         .tables
         .iter()
@@ -98,7 +107,9 @@ fn fingerprint_contains_the_latencies_of_a_matrix() {
         .iter()
         .find(|(key, _)| *key == "matrix")
         .expect("a key");
+
     assert_eq!(matrix.file_digest(), Some(digest));
+
     // A scenario without a matrix has a single fingerprint.
     assert_eq!(
         read_scenario_with_csv(SCENARIO, "latency_ms\n1\n")
@@ -115,6 +126,7 @@ fn errors_in_csv_files_have_lines_and_columns() {
     let [count, number, negative] = errors.as_slice() else {
         panic!("{errors:?}")
     };
+
     assert!(count.starts_with("a.toml/rtt.csv:3:3: "), "{count}");
     assert!(
         number.starts_with("a.toml/rtt.csv:5:1: ") && number.contains("found `NaN`"),
@@ -129,6 +141,7 @@ fn errors_in_csv_files_have_lines_and_columns() {
         read_csv_errors("latency_ms,count\n1,1\n2\n")[0]
             .starts_with("a.toml/rtt.csv:3:1: wrong number of cells")
     );
+
     // In a table without a header, the first sample would count as the header.
     assert!(
         read_csv_errors("0.512 ms\n0.498 ms\n20.1 ms\n")[0]
@@ -157,6 +170,7 @@ fn error_for_missing_csv_file_points_to_its_name() {
         "{}",
         problems[0].message
     );
+
     let source = Source {
         path: "a.toml",
         name: "test".to_owned(),
@@ -191,6 +205,7 @@ fn export_table_in_all_formats(
         rows.map(|row: Vec<String>| row.join(separator) + end)
             .collect::<String>()
     };
+
     let owned: Vec<String> = header.iter().map(|name| (*name).to_owned()).collect();
     let plain = table(&owned, ",", "\n", str::to_owned);
     let quoted: Vec<String> = header.iter().map(|name| format!("{name:?}")).collect();
@@ -205,11 +220,13 @@ fn export_table_in_all_formats(
         cell.parse::<f64>()
             .map_or(cell.to_owned(), |value| format!("{value:E}"))
     };
+
     let more = |name: &str, cell: &str| {
         plain
             .replacen('\n', &format!("{name}\n"), 1)
             .replace("5\n", &format!("5{cell}\n"))
     };
+
     let texts = [
         ("plain", plain.clone()),
         (
@@ -244,6 +261,7 @@ fn export_table_in_all_formats(
         ("a byte order mark", format!("\u{feff}{plain}")),
     ];
     let bytes = texts.map(|(way, text)| (way, text.into_bytes()));
+
     bytes
         .into_iter()
         .chain([
@@ -268,6 +286,7 @@ fn csv_tables_are_read_in_all_export_formats() {
         "Ohio Zurich 93.5",
         "Ohio Ohio 1.5",
     ]);
+
     for (text, header, rows) in [
         (SCENARIO, &["count", "rtt_ms"][..], samples),
         (MATRIX, &["from", "to", "rtt_ms"], matrix),
@@ -300,6 +319,7 @@ fn spreadsheet_error_values_are_not_comments() {
         "#NENÍ_K_DISPOZICI",
         "#¡DIV/0!",
     ];
+
     for value in values {
         let errors = read_csv_errors(&format!(
             "latency_ms,count\n0.5,1\n# a comment\n{value},7\n"
@@ -312,11 +332,13 @@ fn spreadsheet_error_values_are_not_comments() {
             errors[0].contains(&format!("found `{value}`")),
             "{errors:?}"
         );
+
         let errors = read_csv_errors(&format!("latency_ms\n{value}\n0.5\n"));
         assert!(
             errors.len() == 1 && errors[0].starts_with("a.toml/rtt.csv:2:1: "),
             "{value}: {errors:?}"
         );
+
         let errors =
             list_scenario_errors(MATRIX, &format!("from\tto\trtt_ms\n{value}\tOhio\t92\n"));
         assert!(
@@ -324,6 +346,7 @@ fn spreadsheet_error_values_are_not_comments() {
             "{value}: {errors:?}"
         );
     }
+
     read_scenario_with_csv(SCENARIO, "99_ms,count\n0.5 ms,3\n").expect("a percentile");
     read_scenario_with_csv(
         SCENARIO,
@@ -361,6 +384,7 @@ fn titles_with_numbers_are_skipped() {
                 .fingerprint()
         );
     }
+
     for text in [
         "New York,50\nhost,latency_ms\nOhio,1\n",
         "50 ms\nlatency_ms\n1\n",
@@ -395,17 +419,20 @@ fn invisible_characters_are_removed_or_named() {
             .expect(table)
             .fingerprint()
     };
+
     assert_eq!(
         of(&matrix
             .replace("Ohio", "\u{200b}Ohio\u{a0}")
             .replace("to,", "\"to\u{feff}\",")),
         of(matrix)
     );
+
     let errors = list_scenario_errors(MATRIX, &matrix.replace("Ohio", "Oh\u{200b}io"));
     assert!(
         errors[0].ends_with("; found the invisible character U+200B zero-width space"),
         "{errors:?}"
     );
+
     for (text, place, name) in [
         ("protocol =\u{a0}\"raft\"", "1:11", "U+00A0 no-break space"),
         ("protocol\u{a0}= \"raft\"", "1:9", "U+00A0 no-break space"),
@@ -432,6 +459,7 @@ fn invisible_characters_are_removed_or_named() {
         );
         assert!(!errors[0].contains("text needs quotes"), "{errors:?}");
     }
+
     let errors = list_scenario_errors("\u{feff}protcol = \"raft\"", "");
     assert!(
         !errors.iter().any(|error| error.contains("invisible")),
@@ -448,6 +476,7 @@ fn number_format_is_inferred_from_the_whole_csv_file() {
             .links
             .latency
     };
+
     for (table, plain) in [
         (
             "latency_ms;count\n1,5;1.000\n2,5;250\n",
@@ -470,12 +499,14 @@ fn number_format_is_inferred_from_the_whole_csv_file() {
     ] {
         assert_eq!(latency(table), latency(plain), "{table}");
     }
+
     let rows = "Zurich;Zurich;1;0,5\nZurich;Ohio;92.250;7\nOhio;Zurich;93;7\nOhio;Ohio;1;0,5\n";
     let network = |table: &str| {
         read_scenario_with_csv(MATRIX, table)
             .unwrap_or_else(|error| panic!("{error}"))
             .network
     };
+
     let matrix = format!("from;to;rtt_us;distance\n{rows}");
     assert_eq!(
         network(&matrix),
@@ -594,6 +625,7 @@ fn error_explains_region_names_that_look_the_same() {
             "{errors:?}"
         );
     }
+
     let errors = list_scenario_errors(MATRIX, "from,to,rtt_ms\nZürich,Ohio,92\n");
     assert!(errors[0].contains("did you mean `Zürich`?"), "{errors:?}");
 }
@@ -606,10 +638,12 @@ fn latency_matrix_uses_its_only_numeric_column() {
          2,Zurich,Ohio,ping,92,\n\
          3,Ohio,Zurich,ping,93,old\n\
          4,Ohio,Ohio,ping,1,\n";
+
     let network = |table| {
         read_scenario_with_csv(MATRIX, table)
             .unwrap_or_else(|found| panic!("{}", found.render(false)))
             .network
     };
+
     assert_eq!(network(plain), network(more));
 }

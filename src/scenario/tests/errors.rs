@@ -14,12 +14,14 @@ fn assert_scenario_errors(text: &str, expected: &[(usize, usize, &[&str])]) {
     let problems = diagnostics.problems();
     let shown = diagnostics.render(false);
     assert_eq!(problems.len(), expected.len(), "{text}\n{shown}");
+
     for (problem, (line, column, words)) in problems.iter().zip(expected) {
         assert_eq!(
             (problem.line, problem.column),
             (*line, *column),
             "{text}\n{shown}"
         );
+
         for word in *words {
             assert!(
                 problem.message.contains(word),
@@ -27,6 +29,7 @@ fn assert_scenario_errors(text: &str, expected: &[(usize, usize, &[&str])]) {
                 problem.message
             );
         }
+
         assert!(
             shown.contains(&format!("test.toml:{line}:{column}")),
             "{shown}"
@@ -430,6 +433,7 @@ fn binary_and_large_files_are_rejected() {
         problems[0].message.contains("0xff at offset 23"),
         "{problems:?}"
     );
+
     let problems = read_scenario_from_text(&" ".repeat((1 << 20) + 1))
         .expect_err("too large")
         .problems();

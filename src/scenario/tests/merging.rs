@@ -55,6 +55,7 @@ fn read_first_error(files: &[(&str, &str)], set: &[&str]) -> (String, usize) {
         column,
         message,
     } = &problems[0];
+
     (format!("{path}:{line}:{column}: {message}"), problems.len())
 }
 
@@ -76,7 +77,9 @@ fn sections_are_merged_and_lists_are_replaced() {
          verdict = \"valid\"\n";
     let scenario =
         read_files_with_overrides(&[("child", child), ("base", BASE)], &[]).expect("valid");
+
     assert_eq!((scenario.nodes, scenario.faults.len()), (5, 0));
+
     let links = &scenario.network.links;
     assert_eq!(
         links.loss,
@@ -96,6 +99,7 @@ fn sections_are_merged_and_lists_are_replaced() {
             check: None
         })
     );
+
     let grandchild = "extends = \"child\"\n";
     let same = read_files_with_overrides(
         &[("grandchild", grandchild), ("child", child), ("base", BASE)],
@@ -113,9 +117,11 @@ fn errors_show_the_file_that_contains_them() {
         &[],
         "base:4:8: invalid value",
     );
+
     // The reader does not validate a value that another file overrides.
     let child = "extends = \"base\"\nnetwork.loss = 0.2\n";
     assert!(read_files_with_overrides(&[("child", child), ("base", &base)], &[]).is_ok());
+
     let child = "extends = \"base\"\n[network]\nlos = 1\n";
     assert_single_error(
         &[("child", child), ("base", BASE)],
@@ -127,6 +133,7 @@ fn errors_show_the_file_that_contains_them() {
         &[],
         "base:1:9: this is not TOML",
     );
+
     let shown =
         read_files_with_overrides(&[("child", "extends = \"base\"\n"), ("base", &base)], &[])
             .expect_err("an error");
@@ -164,6 +171,7 @@ fn invalid_base_file_references_are_rejected() {
         &[],
         "a:1:11: a scenario cannot extend itself",
     );
+
     let round = [
         ("a", "extends = \"b\"\n"),
         ("b", "extends = \"c\"\n"),
@@ -180,11 +188,13 @@ fn invalid_base_file_references_are_rejected() {
         &[],
         "a:1:11: invalid value for `extends`",
     );
+
     let deep: Vec<(String, String)> = (0..20)
         .map(|n| (n.to_string(), format!("extends = \"{}\"\n", n + 1)))
         .collect();
     let deep: Vec<(&str, &str)> = deep.iter().map(|(path, text)| (&**path, &**text)).collect();
     assert_single_error(&deep, &[], "15:1:11: too many files");
+
     let alone = read_scenario_from_text("protocol = \"raft\"\nextends = \"x\"")
         .expect_err("no function opens files");
     assert!(
@@ -213,6 +223,7 @@ fn command_line_overrides_scenario_files() {
         scenario.overrides,
         ["network.loss=0.05", "duration=10s", "seed=0x2a"]
     );
+
     let scenario = read_files_with_overrides(
         &files,
         &[
@@ -224,7 +235,8 @@ fn command_line_overrides_scenario_files() {
         ],
     );
     let scenario = scenario.expect("valid");
-    let (min, mean) = (SimDuration::from_ms(1), SimDuration::from_ms(2));
+    let min = SimDuration::from_ms(1);
+    let mean = SimDuration::from_ms(2);
     assert_eq!(
         scenario.network.links.latency,
         Latency::Exponential { min, mean }
@@ -251,6 +263,7 @@ fn clock_drift_limit_has_two_names() {
     let expected = read(&[("a", &old_base)], &[]);
     assert_eq!(expected.0, Some(70));
     assert_eq!(read(&[("a", &new_base)], &[]), expected);
+
     for (base, name) in [(&old_base, "max_drift"), (&new_base, "drift_most")] {
         let upper = format!("extends = \"a\"\nclock.{name} = 500\n");
         assert_eq!(read(&[("b", &upper), ("a", base)], &[]).0, Some(500));
@@ -259,6 +272,7 @@ fn clock_drift_limit_has_two_names() {
             Some(500)
         );
     }
+
     let both = old_base + "clock.max_drift = 500\n";
     assert_single_error(
         &[("a", &both)],
@@ -292,15 +306,19 @@ fn overrides_can_create_lists_and_contain_spaces() {
         scenario.network.links.loss,
         crate::base::Probability::new(0.3).expect("in range")
     );
-    let (min, max) = (SimDuration::from_ms(1), SimDuration::from_ms(2));
+
+    let min = SimDuration::from_ms(1);
+    let max = SimDuration::from_ms(2);
     assert_eq!(
         scenario.network.links.latency,
         Latency::Uniform { min, max }
     );
+
     let (said, _) = read_first_error(&files, &["faults.1.kind=heal"]);
     let expected = "--set:1:8: there is no entry `1`: the list has 0 entries, numbered from 0; \
          index 0 adds an entry";
     assert!(said.starts_with(expected), "{said}");
+
     let (said, _) = read_first_error(&files, &["network.loss=  1.7"]);
     assert!(said.starts_with("--set:1:16: invalid value"), "{said}");
 }
@@ -314,12 +332,14 @@ fn conflict_shows_the_position_of_both_values() {
             .expect_err("an error")
             .render(false)
     };
+
     let late = shown("extends = \"base\"\n", &["duration=5s"]);
     assert!(
         late.contains("--> base:5:6") && late.contains("::: --set:1:10"),
         "{late}"
     );
     assert!(late.contains("`duration` is set here"), "{late}");
+
     let few = shown("extends = \"base\"\nnodes = 3\n", &[]);
     assert!(
         few.contains("--> base:4:10") && few.contains("::: child:2:9"),
@@ -370,6 +390,7 @@ fn file_can_have_several_expectations() {
          check = \"election-safety\"\n";
     let scenario = read_scenario_from_text(&format!("protocol = \"raft\"\n{text}")).expect("valid");
     assert_eq!(scenario.expect.expect("a verdict").verdict, "invalid");
+
     let seen: Vec<_> = scenario
         .sometimes
         .iter()
@@ -446,6 +467,7 @@ fn fault_beyond_tolerance_requires_expected_verdict() {
         .iter()
         .map(|problem| (problem.line, problem.column))
         .collect();
+
     assert_eq!(places, [(3, 8), (5, 13), (7, 8)]);
     assert!(
         problems[0]
@@ -466,6 +488,7 @@ fn override_can_change_the_kind_of_a_fault() {
          isolate = \"leader\"\n\
          every = \"10s\"\n\
          for = \"4s\"\n";
+
     let read = |set: &[&str]| {
         let set: Vec<String> = set.iter().map(|&text| text.to_owned()).collect();
         let source = Source {
@@ -473,11 +496,13 @@ fn override_can_change_the_kind_of_a_fault() {
             name: "a".to_owned(),
             text: text.as_bytes(),
         };
+
         Reader::new(&PROTOCOLS)
             .set(&set)
             .read(source)
             .map(|scenario| scenario.faults[0].action.kind())
     };
+
     assert_eq!(read(&["faults.0.kind=heal"]).unwrap(), "heal");
     assert_eq!(
         read(&["faults.0.kind=crash", "faults.0.target=1"]).unwrap(),

@@ -156,6 +156,7 @@ fn validate_raft_settings(
     if surroundings.nodes == Some(2) {
         return vec![KeyProblem::new("nodes", "two nodes survive no failure")];
     }
+
     if raft.duration("election_timeout_max") < raft.duration("election_timeout_min") {
         let problem = KeyProblem::new(
             "election_timeout_max",
@@ -163,6 +164,7 @@ fn validate_raft_settings(
         );
         return vec![problem.conflicting_with("election_timeout_min")];
     }
+
     Vec::new()
 }
 

@@ -112,6 +112,7 @@ fn all_sections_are_decoded() {
     );
     assert_eq!(scenario.duration, SimDuration::from_secs(60));
     assert_eq!(scenario.bugs, ["raft/vote-not-persisted"]);
+
     let network = &scenario.network;
     assert_eq!(
         network.links.latency,
@@ -128,6 +129,7 @@ fn all_sections_are_decoded() {
         (network.links.duplicate, network.fifo),
         (Probability::ALWAYS, true)
     );
+
     let link = LinkOverride {
         from: vec![NodeId(0)],
         to: vec![NodeId(1), NodeId(2)],
@@ -169,6 +171,7 @@ fn all_sections_are_decoded() {
             ..LIMITS
         }
     );
+
     let expect = ExpectedVerdict {
         verdict: "invalid".to_owned(),
         check: Some("linearizability".to_owned()),
@@ -194,6 +197,7 @@ fn fault_schedule_is_decoded_in_order() {
             max_down: None
         }
     );
+
     let crash = Action::Crash(Target::Nodes(vec![NodeId(3), NodeId(1)]));
     assert_eq!(
         faults[1],
@@ -204,6 +208,7 @@ fn fault_schedule_is_decoded_in_order() {
             max_down: None
         }
     );
+
     let delay = Action::Messages(MessageFault {
         message: Some("RequestVote".to_owned()),
         from: None,
@@ -217,11 +222,13 @@ fn fault_schedule_is_decoded_in_order() {
         (faults[2].when.first, faults[2].when.until),
         (Some(SimTime::ZERO), time_from_secs(30))
     );
+
     let groups = vec![vec![NodeId(0), NodeId(1)], vec![NodeId(2), NodeId(3)]];
     assert_eq!(
         faults[3].action,
         Action::Partition(PartitionShape::Groups(groups))
     );
+
     let admin = Action::Admin {
         command: "transfer 2".to_owned(),
         target: Target::Nodes(vec![NodeId(0)]),
@@ -286,6 +293,7 @@ fn keys_of_a_section_are_unique() {
 fn buffer_needs_a_limited_bandwidth() {
     let buffer = "protocol = \"raft\"\n[network]\nbuffer = 1000\n";
     assert!(read_scenario_from_text(buffer).is_err());
+
     for bandwidth in [
         "bandwidth = 9000",
         "[[network.link]]\nfrom = [0]\nbandwidth = 9000",

@@ -54,6 +54,7 @@ pub(super) fn render_page(
         ));
         data += &format!("<script type=\"text/plain\" id=\"{id}\">{packed}</script>\n");
     };
+
     add_block("columns", &format_columns(recording, operations));
     let mut add_texts = |name: &str, count: usize, text: &dyn Fn(usize) -> String| {
         for (block, start) in (0..count).step_by(TEXTS_PER_BLOCK).enumerate() {
@@ -63,6 +64,7 @@ pub(super) fn render_page(
             add_block(&format!("{name}-{block}"), &texts.to_string());
         }
     };
+
     add_texts("message", recording.messages.len(), &|index| {
         recording.messages[index].text.clone()
     });
@@ -80,6 +82,7 @@ pub(super) fn render_page(
     add_texts("operation", operations.list.len(), &|index| {
         operations.list[index].origin.clone()
     });
+
     let page = include_str!("page.html").replace("/* styles */", include_str!("page.css"));
     let (start, end) = page
         .split_once("<!-- data and scripts -->")
@@ -110,6 +113,7 @@ fn create_summary(
         });
         json!({"depth": depth, "number": number, "text": text, "subject": subject})
     };
+
     let shares = notes
         .failure_share
         .iter()
@@ -190,7 +194,8 @@ fn format_columns(recording: &Recording, operations: &Operations) -> String {
         period,
         ..
     } = recording;
-    let (mut columns, list) = (ColumnWriter::default(), &operations.list[..]);
+    let mut columns = ColumnWriter::default();
+    let list = &operations.list[..];
     let number = |index: usize| Some(index as u64);
     columns.add_sorted("stepTime", steps, |step| step.time.as_ns());
     columns.add_sorted("stepEvent", steps, |step| step.event);
@@ -215,6 +220,7 @@ fn format_columns(recording: &Recording, operations: &Operations) -> String {
             .origin
             .map(|o| (o.released_in - o.created_in) as u64)
     });
+
     let mut release = 0;
     columns.add("messageSteps", messages, |_, message| {
         release = message.origin.map_or(release, |origin| origin.released_in);
@@ -251,25 +257,27 @@ fn format_columns(recording: &Recording, operations: &Operations) -> String {
     });
     columns.add_names("operationLabel", list, |operation| Some(&operation.label));
     columns.add_names("operationKey", list, |operation| operation.key.as_deref());
+
     let mut names = vec![""; columns.names.len()];
-    columns
-        .names
-        .iter()
-        .for_each(|(name, &index)| names[index] = name);
+    for (name, &index) in &columns.names {
+        names[index] = name;
+    }
+
     let end = |time: SimTime| (time <= period.end).then_some(time.as_ns());
     let roles = roles.iter().filter(|role| role.period.end >= period.start).map(|role| {
-        let (start, end) = (role.period.start.as_ns(), end(role.period.end));
+        let start = role.period.start.as_ns();
+let end = end(role.period.end);
         json!({"lane": role.lane, "start": start, "end": end, "role": role.name_role(), "term": role.term})
     });
     let faults = faults.iter().map(|fault| {
-        let (start, end) = (fault.period.start.as_ns(), end(fault.period.end));
+        let start = fault.period.start.as_ns();
+let end = end(fault.period.end);
         json!({"kind": fault.kind, "lanes": fault.lanes, "start": start, "end": end, "text": fault.text})
     });
-    let (names, roles, faults) = (
-        Value::from(names),
-        roles.collect::<Value>(),
-        faults.collect::<Value>(),
-    );
+
+    let names = Value::from(names);
+    let roles = roles.collect::<Value>();
+    let faults = faults.collect::<Value>();
     format!(
         r#"{{{}"names":{names},"roles":{roles},"faults":{faults}}}"#,
         columns.json
@@ -292,8 +300,10 @@ fn encode_base64(bytes: &[u8]) -> String {
                 ALPHABET[bits >> (18 - 6 * place) & 63]
             }
         };
+
         text.extend((0..4).map(letter).map(char::from));
     }
+
     text
 }
 

@@ -69,10 +69,10 @@ impl OpsBySession {
         let mut entries: Vec<Option<(u32, &OperationEntry)>> = vec![None; case.operations.len()];
         let mut operations = OpsBySession::default();
         for (object, partition) in (0..).zip(&case.partitions) {
-            partition
-                .entries
-                .iter()
-                .for_each(|entry| entries[entry.source as usize] = Some((object, entry)));
+            for entry in &partition.entries {
+                entries[entry.source as usize] = Some((object, entry));
+            }
+
             let mut known = partition
                 .entries
                 .iter()
@@ -92,6 +92,7 @@ impl OpsBySession {
                 partition.states.len()
             };
         }
+
         let mut current_sessions = HashTable::new();
         for ((index, operation), entry) in (0..).zip(&case.operations).zip(entries) {
             if let Some((object, entry)) = entry {
@@ -104,6 +105,7 @@ impl OpsBySession {
                 current_sessions.remove(&operation.process);
             }
         }
+
         operations
             .completed
             .sort_unstable_by_key(|&op| operations.all[op as usize].event);
@@ -135,12 +137,12 @@ impl OpsBySession {
                 entry.leaves == NONE,
             ),
         };
-        let (number, place) = (
-            self.all.len() as u32,
-            self.sessions[session as usize].len() as u32,
-        );
+
+        let number = self.all.len() as u32;
+        let place = self.sessions[session as usize].len() as u32;
         self.sessions[session as usize].push(number);
         self.completed.extend(is_completed.then_some(number));
+
         let event = operation
             .returned
             .filter(|_| is_completed)
@@ -158,6 +160,7 @@ impl OpsBySession {
             writer,
             event,
         };
+
         self.all.push(op);
     }
 
@@ -166,6 +169,7 @@ impl OpsBySession {
         for object in (0..self.automata.len()).filter(|&object| self.automata[object].is_none()) {
             writers[self.initial_states[object] as usize] = (self.all.len() + object) as u32;
         }
+
         for (number, op) in (0..).zip(&self.all).filter(|(_, op)| op.leaves != NONE) {
             let writer = &mut writers[op.leaves as usize];
             *writer = if *writer == MISSING_WRITER {
@@ -174,6 +178,7 @@ impl OpsBySession {
                 NONE
             };
         }
+
         for op in self.all.iter_mut().filter(|op| op.guard != NONE) {
             op.writer = writers[op.guard as usize];
         }
@@ -221,16 +226,19 @@ impl OperationsToOrder {
             included,
             without_writer: None,
         };
+
         if selection.mark_required_operations(operations, &operations.completed[..responses]) {
             selection.included.clone_from(&selection.required);
         } else {
             selection.exclude_ops_without_effect(operations);
         }
+
         let without_writer = (0..)
             .zip(&operations.all)
             .filter(|(_, op)| op.writer == MISSING_WRITER);
         let mut required = without_writer.filter(|(_, op)| selection.is_required_operation(op));
         selection.without_writer = required.next().map(|(number, _)| number);
+
         selection
     }
 
@@ -240,7 +248,8 @@ impl OperationsToOrder {
 
     /// Returns true if the search can ignore all optional operations.
     fn mark_required_operations(&mut self, operations: &OpsBySession, completed: &[u32]) -> bool {
-        let (mut waiting, mut is_enough) = (completed.to_vec(), true);
+        let mut waiting = completed.to_vec();
+        let mut is_enough = true;
         while let Some(op) = waiting.pop() {
             let SessionOp { session, place, .. } = operations.all[op as usize];
             let required = &mut self.required[session as usize];
@@ -255,11 +264,13 @@ impl OperationsToOrder {
                 } = operations.all[new as usize];
                 is_enough &=
                     operations.is_plain_register(object) && (guard == NONE || writer != NONE);
+
                 if (writer as usize) < operations.all.len() {
                     waiting.push(writer);
                 }
             }
         }
+
         is_enough
     }
 
@@ -267,11 +278,10 @@ impl OperationsToOrder {
     /// operation needs.
     fn exclude_ops_without_effect(&mut self, operations: &OpsBySession) {
         let mut demands = vec![0_u32; operations.states];
-        operations
-            .all
-            .iter()
-            .filter(|op| op.guard != NONE)
-            .for_each(|op| demands[op.guard as usize] += 1);
+        for op in operations.all.iter().filter(|op| op.guard != NONE) {
+            demands[op.guard as usize] += 1;
+        }
+
         let mut has_changed = true;
         while mem::take(&mut has_changed) {
             for (session, all) in operations.sessions.iter().enumerate() {
@@ -283,9 +293,11 @@ impl OperationsToOrder {
                     if !op.is_read_only && !produces_unread_state {
                         break;
                     }
+
                     if op.guard != NONE {
                         demands[op.guard as usize] -= 1;
                     }
+
                     *included -= 1;
                     has_changed = true;
                 }
@@ -332,12 +344,15 @@ impl PrecedenceConstraints {
         selection: &OperationsToOrder,
         budget: &mut Budget,
     ) -> Self {
-        let (width, count) = (ops.sessions.len(), ops.all.len());
+        let width = ops.sessions.len();
+        let count = ops.all.len();
         let has_room = budget.reserve_memory(4 * (count * width) as u64);
         let clocks = vec![0; if has_room { count * width } else { 0 }];
         let writes = vec![Vec::new(); ops.automata.len()];
         let readers = vec![Vec::new(); count + ops.automata.len()];
-        let (changed_operations, visited, edges) = (BTreeSet::new(), vec![0; width], None);
+        let changed_operations = BTreeSet::new();
+        let visited = vec![0; width];
+        let edges = None;
         let mut precedence = Self {
             width,
             clocks,
@@ -347,6 +362,7 @@ impl PrecedenceConstraints {
             visited,
             edges,
         };
+
         let sessions = ops.sessions.iter().zip(&selection.required);
         for &number in sessions.flat_map(|(session, &required)| &session[..required as usize]) {
             precedence.record_reads_and_writes(ops, number);
@@ -356,6 +372,7 @@ impl PrecedenceConstraints {
                 precedence.changed_operations.insert(number);
             }
         }
+
         precedence
     }
 
@@ -376,9 +393,11 @@ impl PrecedenceConstraints {
                 _ => writes.push((op.session, vec![number])),
             }
         }
+
         let Some(readers) = self.readers.get_mut(op.writer as usize) else {
             return;
         };
+
         match readers.last_mut() {
             // A write that follows the last read of a session also follows all earlier reads of
             // this session.
@@ -411,6 +430,7 @@ impl PrecedenceConstraints {
         let op = &ops.all[number as usize];
         let visited = &mut self.visited[op.session as usize];
         *visited = (*visited).max(op.place + 1);
+
         let mut has_changed = false;
         while self.merge_earlier_clocks(ops, number)
             | self.add_edges_from_writer_and_readers(ops, number)
@@ -418,6 +438,7 @@ impl PrecedenceConstraints {
             has_changed = true;
             self.reject_precedence_cycle(ops, number)?;
         }
+
         self.add_edges_between_writes(ops, number)?;
         if has_changed {
             self.propagate_vector_clock(ops, number)
@@ -456,6 +477,7 @@ impl PrecedenceConstraints {
         if op.leaves == NONE {
             return has_changed;
         }
+
         has_changed |= self.add_edges_from_readers(ops, count + op.object, number);
         for index in 0..self.writes[op.object as usize].len() {
             // Reads of older values already precede the new write. Only reads of the last value
@@ -466,6 +488,7 @@ impl PrecedenceConstraints {
                 has_changed |= self.add_edges_from_readers(ops, write, number);
             }
         }
+
         has_changed
     }
 
@@ -485,6 +508,7 @@ impl PrecedenceConstraints {
         if op.writer as usize >= ops.all.len() {
             return Ok(());
         }
+
         for index in 0..self.writes[op.object as usize].len() {
             if let Some(write) = self.find_last_write_before(ops, number, index)
                 && write != op.writer
@@ -496,6 +520,7 @@ impl PrecedenceConstraints {
                 self.propagate_vector_clock(ops, op.writer)?;
             }
         }
+
         Ok(())
     }
 
@@ -523,13 +548,16 @@ impl PrecedenceConstraints {
 
     fn merge_vector_clock(&mut self, ops: &OpsBySession, from: u32, to: u32) -> bool {
         let SessionOp { session, place, .. } = ops.all[from as usize];
-        let (from, to) = (from as usize * self.width, to as usize * self.width);
+        let from = from as usize * self.width;
+        let to = to as usize * self.width;
         let mut has_changed = false;
         for session in 0..self.width {
-            let (min, clock) = (self.clocks[from + session], &mut self.clocks[to + session]);
+            let min = self.clocks[from + session];
+            let clock = &mut self.clocks[to + session];
             has_changed |= *clock < min;
             *clock = min.max(*clock);
         }
+
         let own = &mut self.clocks[to + session as usize];
         has_changed |= *own <= place;
         *own = (*own).max(place + 1);
@@ -549,6 +577,7 @@ impl PrecedenceConstraints {
                     self.changed_operations.insert(first);
                 }
             }
+
             let visited =
                 &ops.sessions[session as usize][..self.visited[session as usize] as usize];
             let Some(&next) = visited.get(place as usize + 1) else {
@@ -557,6 +586,7 @@ impl PrecedenceConstraints {
             if !self.merge_vector_clock(ops, number, next) {
                 return Ok(());
             }
+
             self.reject_precedence_cycle(ops, next)?;
             self.changed_operations.insert(next);
             number = next;

@@ -84,6 +84,7 @@ impl OrderSearchAttempt {
         if let Some(op) = self.selection.without_writer {
             return (SearchResult::NotFound, ViolationCause::NoWriter(op));
         }
+
         if self.search.is_none() {
             match self.precedence.add_constraints(operations, budget) {
                 Ok(true) => {}
@@ -93,12 +94,14 @@ impl OrderSearchAttempt {
                 }
             }
         }
+
         let mut input = SearchInput {
             operations,
             selection: &self.selection,
             precedence: &self.precedence,
         };
         let search = self.search.get_or_insert_with(|| OrderSearch::new(&input));
+
         (search.run(&mut input, budget), ViolationCause::Search)
     }
 }
@@ -107,8 +110,13 @@ impl<'c> SequentialConsistencyCheck<'c> {
     pub fn new(case: &'c CheckInput) -> Self {
         let operations = OpsBySession::new(case);
         let locating_steps = 2 * operations.all.len() as u64 + (1 << 16);
-        let (attempt, impossible) = (None, None);
-        let (possible, longest_order, guess, stride) = (0, 0, 0, 1);
+        let attempt = None;
+        let impossible = None;
+        let possible = 0;
+        let longest_order = 0;
+        let guess = 0;
+        let stride = 1;
+
         Self {
             case,
             operations,
@@ -129,6 +137,7 @@ impl<'c> SequentialConsistencyCheck<'c> {
             let why = "the time limit expired before the operations were sorted by key";
             return Some(LevelResult::new_unknown(LEVEL, why));
         }
+
         while let Some(responses) = self.choose_history_prefix_to_check() {
             let is_locating = self.impossible.is_some();
             if is_locating && self.attempt.is_none() {
@@ -136,6 +145,7 @@ impl<'c> SequentialConsistencyCheck<'c> {
                     .locating_steps
                     .saturating_sub(self.operations.all.len() as u64);
             }
+
             let new_attempt = || OrderSearchAttempt::new(&self.operations, responses, budget);
             let attempt = self.attempt.get_or_insert_with(new_attempt);
             let mut unlimited = u64::MAX;
@@ -146,6 +156,7 @@ impl<'c> SequentialConsistencyCheck<'c> {
             };
             let (result, cause) = budget
                 .run_with_step_limit(steps, |budget| attempt.run(&mut self.operations, budget));
+
             self.longest_order = attempt
                 .search
                 .as_ref()
@@ -153,9 +164,11 @@ impl<'c> SequentialConsistencyCheck<'c> {
             if result == SearchResult::OutOfSteps && !(is_locating && self.locating_steps == 0) {
                 return None;
             }
+
             self.release_memory_of_attempt(budget);
             let stride = self.stride;
             self.stride = stride.saturating_mul(2);
+
             match result {
                 SearchResult::Found => {
                     self.possible = responses;
@@ -172,9 +185,11 @@ impl<'c> SequentialConsistencyCheck<'c> {
                 SearchResult::OutOfMemory => return Some(self.result_of_stopped_search("memory")),
             }
         }
+
         let Some((count, cause)) = self.impossible else {
             return Some(LevelResult::new_valid(LEVEL));
         };
+
         let cycle = self.find_precedence_cycle(budget);
         let violation = self.describe_violation(count, cause, &cycle);
         Some(LevelResult::new_invalid(LEVEL, 1, vec![violation]))
@@ -220,17 +235,20 @@ impl<'c> SequentialConsistencyCheck<'c> {
 
     fn result_of_stopped_search(&self, resource: &str) -> LevelResult {
         let Some((responses, cause)) = self.impossible else {
-            let (longest, all) = (self.longest_order, self.operations.all.len());
+            let longest = self.longest_order;
+            let all = self.operations.all.len();
             let progress = format!("the longest legal order has {longest} of {all} operations");
             let note = format!("the search ran out of {resource}: {progress}");
             return LevelResult::new_unknown(LEVEL, note);
         };
+
         let note = format!(
             "the search ran out of {resource} before it had located the first operation that no \
              order explains: its response is one of the responses {} to {responses}",
             self.possible + 1
         );
         let violation = self.describe_violation_without_position(cause);
+
         LevelResult {
             note: Some(note),
             ..LevelResult::new_invalid(LEVEL, 1, vec![violation])
@@ -242,19 +260,26 @@ impl<'c> SequentialConsistencyCheck<'c> {
         let Some((count, ViolationCause::PrecedenceCycle(_))) = self.impossible else {
             return Vec::new();
         };
+
         let operations = &self.operations;
         let mut attempt = OrderSearchAttempt::new(operations, count, budget);
         attempt.precedence.edges = Some(Vec::new());
+
         let derivation = attempt
             .precedence
             .add_constraints(operations, &mut Budget::UNLIMITED.clone());
         budget.release_memory(attempt.precedence.count_reserved_bytes());
+
         let Err(Cycle(op)) = derivation else {
             return Vec::new();
         };
+
         let mut edges_from: Vec<Vec<OrderEdge>> = vec![Vec::new(); operations.all.len()];
         let edges = attempt.precedence.edges.into_iter().flatten();
-        edges.for_each(|edge| edges_from[edge.from as usize].push(edge));
+        for edge in edges {
+            edges_from[edge.from as usize].push(edge);
+        }
+
         find_shortest_path(op, op, |from| {
             let SessionOp { session, place, .. } = operations.all[from as usize];
             let required = attempt.selection.required[session as usize] as usize;
@@ -264,6 +289,7 @@ impl<'c> SequentialConsistencyCheck<'c> {
                 to,
                 reason: "which follows in the same process",
             });
+
             edges_from[from as usize]
                 .iter()
                 .copied()
@@ -279,7 +305,8 @@ impl<'c> SequentialConsistencyCheck<'c> {
         cycle: &[OrderEdge],
     ) -> LevelViolation {
         let culprit = self.operations.completed[responses - 1];
-        let (mut operations, mut reasons) = (Vec::new(), Vec::new());
+        let mut operations = Vec::new();
+        let mut reasons = Vec::new();
         if let ViolationCause::NoWriter(reader) = cause {
             operations.push(self.find_operation_index(reader));
             let reader = if reader == culprit {
@@ -291,34 +318,35 @@ impl<'c> SequentialConsistencyCheck<'c> {
                 "no operation produces the state that {reader} demands"
             ));
         }
+
         operations.extend(
             cycle
                 .iter()
                 .map(|edge| self.find_operation_index(edge.from)),
         );
+
         for edge in cycle.iter().take(EDGES_MAX) {
-            let (from, to) = (
-                self.describe_operation(edge.from),
-                self.describe_operation(edge.to),
-            );
+            let from = self.describe_operation(edge.from);
+            let to = self.describe_operation(edge.to);
             reasons.push(format!("{from} must come before {to}, {}", edge.reason));
         }
+
         if cycle.len() > EDGES_MAX {
             let more = cycle.len() - EDGES_MAX;
             reasons.push(format!(
                 "and {more} more constraints, which lead back to the first operation"
             ));
         }
-        let (last, earlier, reasons) = (
-            self.describe_operation(culprit),
-            responses - 1,
-            reasons.join(", "),
-        );
+
+        let last = self.describe_operation(culprit);
+        let earlier = responses - 1;
+        let reasons = reasons.join(", ");
         let colon = if reasons.is_empty() { "" } else { ": " };
         let story = format!(
             "no legal order of all operations explains {last} and keeps the order of each process \
              (the {earlier} operations with earlier responses have such an order){colon}{reasons}"
         );
+
         LevelViolation::new(story, operations, self.find_operation_index(culprit))
     }
 
@@ -336,6 +364,7 @@ impl<'c> SequentialConsistencyCheck<'c> {
                 };
             }
         };
+
         let why = why.join(&self.describe_operation(op));
         LevelViolation {
             story: format!("{story}: {why}"),
@@ -358,12 +387,14 @@ impl<'c> SequentialConsistencyCheck<'c> {
             ..
         } = &self.case.operations[self.find_operation_index(op)];
         let mut text = format!("`{}", shorten_text(f));
+
         for value in key
             .iter()
             .chain(Some(input).filter(|input| !input.is_nil()))
         {
             text += &format!(" {}", value.to_short_text());
         }
+
         if *outcome == Completion::Ok && (f.is_read() || input != output) {
             text += &format!(" = {}", output.to_short_text());
         }

@@ -77,8 +77,10 @@ fn hash_component(number: usize, value: u32) -> u128 {
 
 impl SearchState {
     fn new(input: &SearchInput<'_>) -> Self {
-        let (operations, selection) = (&*input.operations, input.selection);
-        let (sessions, objects) = (operations.sessions.len(), operations.automata.len());
+        let operations = &*input.operations;
+        let selection = input.selection;
+        let sessions = operations.sessions.len();
+        let objects = operations.automata.len();
         let mut configuration = SearchState {
             done: vec![0; sessions],
             states: operations.initial_states.clone(),
@@ -90,6 +92,7 @@ impl SearchState {
             missing_predecessors: vec![(0, 0); sessions],
             ..SearchState::default()
         };
+
         for (session, &included) in operations.sessions.iter().zip(&selection.included) {
             for &number in &session[..included as usize] {
                 let op = &operations.all[number as usize];
@@ -98,6 +101,7 @@ impl SearchState {
                 configuration.optional_writes[op.object as usize] += u32::from(is_optional_write);
             }
         }
+
         configuration
     }
 
@@ -120,7 +124,8 @@ impl SearchState {
     }
 
     fn hash_session_and_object(&self, op: &SessionOp) -> u128 {
-        let (session, object) = (op.session as usize, op.object as usize);
+        let session = op.session as usize;
+        let object = op.object as usize;
         let is_read = self.reads[object] > 0;
         let state = if is_read {
             hash_component(self.done.len() + object, self.states[object])
@@ -136,15 +141,18 @@ impl SearchState {
         if is_required {
             change(&mut self.required_left);
         }
+
         if op.guard != NONE {
             change(&mut self.demands[op.guard as usize]);
             if is_required {
                 change(&mut self.required_demands[op.guard as usize]);
             }
         }
+
         if op.leaves != NONE {
             change(&mut self.writes[op.leaves as usize]);
         }
+
         if op.guard != NONE || !input.operations.is_plain_register(op.object) {
             change(&mut self.reads[op.object as usize]);
         }
@@ -172,6 +180,7 @@ impl SearchState {
         {
             return None;
         }
+
         let state = self.states[op.object as usize];
         let after =
             Some(input.operations.state_after_op(&op, state)).filter(|&after| after != NONE)?;
@@ -180,6 +189,7 @@ impl SearchState {
             && input.operations.is_plain_register(op.object)
             && self.required_demands[state as usize] > own
             && self.writes[state as usize] == 0;
+
         (!loses_required_state).then_some((op, after))
     }
 
@@ -187,12 +197,14 @@ impl SearchState {
         let session = op.session as usize;
         let number = input.operations.sessions[session][op.place as usize];
         let clock = input.precedence.get_vector_clock(number);
+
         // Operations often wait for the same predecessor again, so the search tests this
         // predecessor first.
         let (other, count) = self.missing_predecessors[session];
         if self.done[other as usize] < count && clock[other as usize] >= count {
             return true;
         }
+
         let missing = clock
             .iter()
             .zip(&self.done)
@@ -224,6 +236,7 @@ impl SearchState {
                 input.precedence.get_vector_clock(next)[op.session as usize] > op.place
             })
         };
+
         !input.precedence.clocks.is_empty()
             && self.optional_writes[op.object as usize] == 0
             && input.precedence.writes[op.object as usize]
@@ -248,11 +261,13 @@ impl OrderSearch {
             if std::mem::replace(&mut self.has_started, true) && !self.try_next_alternative(input) {
                 return SearchResult::NotFound;
             }
+
             self.append_operations_greedily(input, budget);
             self.longest_order = self.longest_order.max(self.path.steps.len());
             if self.configuration.required_left == 0 {
                 return SearchResult::Found;
             }
+
             let states = input
                 .operations
                 .automata
@@ -262,9 +277,11 @@ impl OrderSearch {
                 .sum::<u64>();
             let bytes =
                 self.path.memory_bytes() + self.visited.estimate_peak_bytes(1) as u64 + states;
+
             if !budget.adjust_memory_reservation(&mut self.reserved, bytes) {
                 return SearchResult::OutOfMemory;
             }
+
             if self.visited.insert(self.configuration.hash, ()).is_none() {
                 self.list_alternative_next_operations(input);
             }
@@ -272,7 +289,8 @@ impl OrderSearch {
     }
 
     fn try_next_alternative(&mut self, input: &mut SearchInput<'_>) -> bool {
-        let (configuration, operations) = (&mut self.configuration, &*input.operations);
+        let configuration = &mut self.configuration;
+        let operations = &*input.operations;
         let next = self.path.backtrack(|(session, state)| {
             let place = configuration.done[session as usize] - 1;
             let op = operations.all[operations.sessions[session as usize][place as usize] as usize];
@@ -281,12 +299,14 @@ impl OrderSearch {
         let Some(((), session)) = next else {
             return false;
         };
+
         let op = self.configuration.next_op(input, session as usize);
         let op = op.expect("a move has an operation");
         let after = input
             .operations
             .state_after_op(&op, self.configuration.states[op.object as usize]);
         self.append_operation(input, &op, after);
+
         true
     }
 
@@ -322,7 +342,9 @@ impl OrderSearch {
             let Some((op, after)) = self.configuration.next_legal_op(input, session) else {
                 continue;
             };
-            let (configuration, operations) = (&self.configuration, &*input.operations);
+
+            let configuration = &self.configuration;
+            let operations = &*input.operations;
             let is_optional = !input.selection.is_required_operation(&op);
             let is_last = op.place + 1 == input.selection.included[session];
             let is_useless = || {
@@ -330,17 +352,21 @@ impl OrderSearch {
                     || operations.is_plain_register(op.object)
                         && configuration.demands[after as usize] == 0
             };
+
             let effect = [op.object, op.class, op.guard, op.leaves];
             let has_equal = || {
                 moves
                     .iter()
                     .any(|&(is_optional, .., other)| is_optional && other == effect)
             };
+
             if is_optional && is_last && (is_useless() || has_equal()) {
                 continue;
             }
+
             moves.push((is_optional, op.event, session as u32, effect));
         }
+
         moves.sort_unstable_by(|a, b| b.cmp(a));
         self.path
             .moves

@@ -2,10 +2,11 @@
 
 use std::cell::Cell;
 
-use quickcheck::{Arbitrary, Gen, QuickCheck, TestResult};
+use quickcheck::{Arbitrary, Gen, TestResult};
 
 use super::SequentialConsistencyCheck;
 use crate::base::HashTable;
+use crate::base::check_property;
 use crate::check::levels::LevelResult;
 use crate::check::levels::tests::parse_history;
 use crate::check::tests::brute_force::{
@@ -40,7 +41,8 @@ fn create_register_specification() -> Specification {
 
 #[test]
 fn literature_examples_have_the_expected_verdict() {
-    let (valid, invalid) = (Verdict::Valid, Verdict::Invalid);
+    let valid = Verdict::Valid;
+    let invalid = Verdict::Invalid;
     let examples = [
         (
             "store buffering: Dekker",
@@ -114,6 +116,7 @@ fn literature_examples_have_the_expected_verdict() {
             valid,
         ),
     ];
+
     for (name, text, expected) in examples {
         assert_eq!(
             check_sequential_consistency_of_text(text),
@@ -131,6 +134,7 @@ fn violation_explains_a_cycle_of_operations() {
         let violation = finding.examples.into_iter().next().unwrap();
         (violation.story, violation.operations)
     };
+
     let (story, operations) = violation("0: wx1 rynil | 1: wy1 rxnil");
     assert_eq!(
         story,
@@ -144,6 +148,7 @@ fn violation_explains_a_cycle_of_operations() {
          1, which overwrites the value that it reads"
     );
     assert_eq!(operations, [2, 0, 1, 3]);
+
     let (story, operations) = violation("0: wx1! | 1: rx1");
     assert!(
         story.ends_with("have such an order): no operation produces the state that it demands"),
@@ -159,17 +164,17 @@ fn exhausted_search_budget_gives_an_unknown_verdict() {
     let case = specification
         .case(&history, history.operations().unwrap())
         .unwrap();
-    let (mut check, mut budget) = (
-        SequentialConsistencyCheck::new(&case),
-        Budget::new(7, 1 << 20),
-    );
+    let mut check = SequentialConsistencyCheck::new(&case);
+    let mut budget = Budget::new(7, 1 << 20);
     assert_eq!(check.run(&mut budget), None);
+
     let finding = check.stop_search_early(&mut budget);
     assert_eq!(finding.verdict, Verdict::Unknown);
     assert_eq!(
         finding.note.as_deref(),
         Some("the search ran out of steps: the longest legal order has 0 of 6 operations")
     );
+
     let finding = SequentialConsistencyCheck::new(&case)
         .run(&mut Budget::new(1_000, 100))
         .unwrap();
@@ -218,23 +223,24 @@ impl HistoryOfSeveralObjects {
         let parts: Vec<Vec<HistoryOperation>> = (0..objects)
             .map(|_| generator.generate_history(g).history.operations().unwrap())
             .collect();
+
         let mut below = |limit: usize| u64::arbitrary(g) as usize % limit;
         let clients = 1 + below(4);
         let mut sessions: Vec<Vec<HistoryOperation>> = vec![Vec::new(); clients];
-        interleave_lists_randomly(&parts, &mut below, |key, operation| {
+        for (operation, key) in interleave_lists_randomly(&parts, &mut below, |key, operation| {
             let key = Some((key as i64).into());
             (operation.clone(), key)
-        })
-        .into_iter()
-        .for_each(|(operation, key)| {
+        }) {
             let client = below(clients);
             sessions[client].push(HistoryOperation { key, ..operation });
-        });
+        }
+
         let mut names: Vec<u64> = (0..clients as u64).collect();
         let mut events = Vec::new();
         let order = interleave_lists_randomly(&sessions, &mut below, |client, operation| {
             (client, operation.clone())
         });
+
         for (client, operation) in order {
             let HistoryOperation {
                 f,
@@ -245,11 +251,13 @@ impl HistoryOfSeveralObjects {
                 returned,
                 ..
             } = operation;
+
             let kind = match outcome {
                 Completion::Ok => Kind::Ok,
                 Completion::Fail => Kind::Fail,
                 Completion::Info => Kind::Info,
             };
+
             let process = names[client];
             let event = |kind, value| Event {
                 process,
@@ -259,6 +267,7 @@ impl HistoryOfSeveralObjects {
                 value,
                 time: None,
             };
+
             events.push(event(Kind::Invoke, input.clone()));
             if outcome == Completion::Info {
                 // If an operation never returns, the client continues as a new process.
@@ -268,6 +277,7 @@ impl HistoryOfSeveralObjects {
                     0
                 };
             }
+
             if returned.is_some() {
                 events.push(event(
                     kind,
@@ -279,6 +289,7 @@ impl HistoryOfSeveralObjects {
                 ));
             }
         }
+
         HistoryOfSeveralObjects {
             specification,
             history: History::new(events),
@@ -288,13 +299,17 @@ impl HistoryOfSeveralObjects {
     /// Clients write most values several times, so the order of the writes is hard to find.
     fn generate_random_history(g: &mut Gen, most: usize) -> HistoryOfSeveralObjects {
         let mut below = |limit: usize| u64::arbitrary(g) as usize % limit;
-        let (clients, keys, values) = (2 + below(3), 1 + below(2), 2 + below(3));
+        let clients = 2 + below(3);
+        let keys = 1 + below(2);
+        let values = 2 + below(3);
         let crash = [6, 20, 1_000][below(3)];
         let mut names: Vec<u64> = (0..clients as u64).collect();
         let mut events = Vec::new();
+
         for _ in 0..3 + below(most - 2) {
             let client = below(clients);
-            let (process, key) = (names[client], Some(["x", "y"][below(keys)].into()));
+            let process = names[client];
+            let key = Some(["x", "y"][below(keys)].into());
             let mut value = || Value::Int(below(values) as i64);
             let (f, input, output) = match value() {
                 Value::Int(0) => (Function::Read, Value::Nil, value()),
@@ -305,11 +320,13 @@ impl HistoryOfSeveralObjects {
                 }
                 value => (Function::Write, value.clone(), value),
             };
+
             let kind = if below(crash) == 0 {
                 Kind::Info
             } else {
                 Kind::Ok
             };
+
             let event = |kind, value| Event {
                 process,
                 kind,
@@ -318,6 +335,7 @@ impl HistoryOfSeveralObjects {
                 value,
                 time: None,
             };
+
             names[client] += if kind == Kind::Info {
                 clients as u64
             } else {
@@ -326,6 +344,7 @@ impl HistoryOfSeveralObjects {
             events.push(event(Kind::Invoke, input.clone()));
             events.push(event(kind, if kind == Kind::Info { input } else { output }));
         }
+
         let specification = Specification::new(ModelName::CasRegister, Value::Int(1));
         HistoryOfSeveralObjects {
             specification,
@@ -347,11 +366,13 @@ impl HistoryOfSeveralObjects {
         if possible(usize::MAX - 1) {
             return None;
         }
+
         let mut answers: Vec<(usize, usize)> = (0..operations.len())
             .filter(|&place| operations[place].outcome == Completion::Ok)
             .map(|place| (operations[place].returned.unwrap(), place))
             .collect();
         answers.sort_unstable();
+
         answers
             .into_iter()
             .find(|&(at, _)| !possible(at))
@@ -364,6 +385,7 @@ impl HistoryOfSeveralObjects {
             .examples
             .first()
             .and_then(|violation| violation.operations.last().copied());
+
         finding.verdict
             == if first.is_some() {
                 Verdict::Invalid
@@ -401,6 +423,7 @@ impl Arbitrary for HistoryOfSeveralObjects {
 fn compare_with_brute_force(cases: u64) {
     thread_local!(static SEEN: Cell<[[u64; 2]; ModelName::ALL.len()]> =
         const { Cell::new([[0; 2]; ModelName::ALL.len()]) });
+
     #[expect(
         clippy::needless_pass_by_value,
         reason = "quickcheck passes cases by value"
@@ -410,23 +433,23 @@ fn compare_with_brute_force(cases: u64) {
         let is_invalid = mixed.check_sequential_consistency().verdict == Verdict::Invalid;
         seen[mixed.specification.model as usize][usize::from(is_invalid)] += 1;
         SEEN.set(seen);
+
         if mixed.verdict_agrees_with_brute_force(PlantedCheckerBug::Nothing) {
             TestResult::passed()
         } else {
-            let (finding, first) = (
-                mixed.check_sequential_consistency(),
-                mixed.find_first_impossible_response(PlantedCheckerBug::Nothing),
-            );
+            let finding = mixed.check_sequential_consistency();
+            let first = mixed.find_first_impossible_response(PlantedCheckerBug::Nothing);
             TestResult::error(format!(
                 "{mixed:#?}\n{finding:#?}\nbrute force finds {first:?}"
             ))
         }
     }
-    QuickCheck::new()
-        .rng(Gen::from_size_and_seed(100, 1))
-        .tests(cases)
-        .max_tests(cases)
-        .quickcheck(verdict_matches_brute_force as fn(HistoryOfSeveralObjects) -> TestResult);
+
+    check_property(
+        cases,
+        verdict_matches_brute_force as fn(HistoryOfSeveralObjects) -> TestResult,
+    );
+
     for (model, [valid, invalid]) in ModelName::ALL.into_iter().zip(SEEN.get()) {
         assert!(
             valid > 0 && invalid > 0,
@@ -463,6 +486,7 @@ fn comparison_with_brute_force_detects_planted_bugs() {
             PlantedCheckerBug::InfoContinuesSession,
             PlantedCheckerBug::IgnoresResults,
         ];
+
         for wrong in mistakes {
             assert!(
                 all.iter()
@@ -475,7 +499,9 @@ fn comparison_with_brute_force_detects_planted_bugs() {
 
 #[test]
 fn linearizable_histories_are_sequentially_consistent() {
-    let (mut g, mut linearizable, mut weaker) = (Gen::from_size_and_seed(100, 1), 0, 0);
+    let mut g = Gen::from_size_and_seed(100, 1);
+    let mut linearizable = 0;
+    let mut weaker = 0;
     for round in 0..4_000 {
         let model = ModelName::ALL[round % ModelName::ALL.len()];
         let (specification, history) = if round % 2 == 0 {
@@ -499,6 +525,7 @@ fn linearizable_histories_are_sequentially_consistent() {
                 specification,
                 history,
             } = generator.generate_history(&mut g);
+
             (specification, history)
         };
         let case = specification
@@ -518,6 +545,7 @@ fn linearizable_histories_are_sequentially_consistent() {
         linearizable += u32::from(strong == Verdict::Valid);
         weaker += u32::from(strong == Verdict::Invalid && weak == Some(Verdict::Valid));
     }
+
     assert!(
         linearizable > 700 && weaker > 200,
         "{linearizable} are, {weaker} are only sequential"
@@ -537,16 +565,15 @@ fn resumed_check_agrees_with_uninterrupted_check() {
             .specification
             .case(&mixed.history, mixed.history_operations())
             .unwrap();
-        let (mut check, mut budget) = (
-            SequentialConsistencyCheck::new(&case),
-            Budget::new(0, 1 << 30),
-        );
+        let mut check = SequentialConsistencyCheck::new(&case);
+        let mut budget = Budget::new(0, 1 << 30);
         let finding = loop {
             match check.run(&mut budget) {
                 Some(finding) => break finding,
                 None => budget.add_steps(1),
             }
         };
+
         assert_eq!(finding, mixed.check_sequential_consistency());
         assert!(budget.reserve_memory(1 << 30), "all memory is released");
     }
@@ -581,11 +608,13 @@ fn list_sessions(
             _ => sessions.push(vec![operation]),
         }
     }
+
     if wrong == PlantedCheckerBug::InfoNeverHappens {
-        sessions
-            .iter_mut()
-            .for_each(|session| session.retain(|operation| operation.outcome == Completion::Ok));
+        for session in sessions.iter_mut() {
+            session.retain(|operation| operation.outcome == Completion::Ok);
+        }
     }
+
     if wrong == PlantedCheckerBug::InfoContinuesSession {
         let mut whole: Vec<Vec<&HistoryOperation>> = Vec::new();
         for session in sessions {
@@ -597,8 +626,10 @@ fn list_sessions(
                 None => whole.push(session),
             }
         }
+
         return whole;
     }
+
     sessions
 }
 
@@ -624,6 +655,7 @@ fn has_legal_order(
         .collect();
     keys.sort();
     keys.dedup();
+
     let search = |operations: &[HistoryOperation]| {
         let sessions = list_sessions(operations, wrong);
         let done = vec![0; sessions.len()];
@@ -636,9 +668,11 @@ fn has_legal_order(
         }
         .can_complete_order(&done)
     };
+
     if wrong != PlantedCheckerBug::EachObjectAlone {
         return search(operations);
     }
+
     keys.into_iter().all(|key| {
         let of_key = operations
             .iter()
@@ -656,14 +690,17 @@ impl InterleavingSearch<'_> {
         if !left.iter().any(|operation| is_needed(operation)) {
             return true;
         }
+
         (0..done.len()).any(|session| {
             let Some(&next) = self.sessions[session].get(done[session]) else {
                 return false;
             };
+
             let in_time = |o: &&HistoryOperation| o.returned.is_none_or(|at| at > next.invoked);
             if self.wrong == PlantedCheckerBug::RespectsRealTime && !left.iter().all(in_time) {
                 return false;
             }
+
             let at = 2 * self.order.len();
             let returned = next
                 .returned
@@ -674,6 +711,7 @@ impl InterleavingSearch<'_> {
                 returned,
                 ..next.clone()
             });
+
             let of_key = |o: &&HistoryOperation| o.key == next.key;
             let one: Vec<HistoryOperation> = self.order.iter().filter(of_key).cloned().collect();
             let mistake = if self.wrong == PlantedCheckerBug::IgnoresResults {
@@ -685,6 +723,7 @@ impl InterleavingSearch<'_> {
             let known: Vec<HistoryOperation> = all.filter(of_key).cloned().collect();
             let is_legal =
                 find_first_impossible_return(self.specification, &one, &known, mistake).is_none();
+
             let mut done = done.to_vec();
             done[session] += 1;
             let found = is_legal && self.can_complete_order(&done);
@@ -725,24 +764,26 @@ impl LaggingStore {
         let mut seen: Vec<(usize, HashTable<u64, i64>)> =
             (0..self.clients).map(|_| (0, HashTable::new())).collect();
         let mut events = Vec::new();
+
         for number in 0..self.operations {
-            let (client, key) = (
-                random.draw_number_below(self.clients),
-                random.draw_number_below(self.keys),
-            );
+            let client = random.draw_number_below(self.clients);
+            let key = random.draw_number_below(self.keys);
             let (until, values) = &mut seen[client as usize];
             let writes = random.draw_number_below(self.writes) == 0;
             if writes {
                 log.push((key, number as i64));
             }
+
             let lag = if writes {
                 0
             } else {
                 random.draw_number_below(log.len() as u64 - *until as u64 + 1)
             };
+
             for &(key, value) in &log[*until..log.len() - lag as usize] {
                 values.insert(key, value);
             }
+
             *until = log.len() - lag as usize;
             let read = values.get(&key).map_or(Value::Nil, |&value| value.into());
             let (f, asked) = if writes {
@@ -750,6 +791,7 @@ impl LaggingStore {
             } else {
                 (Function::Read, Value::Nil)
             };
+
             let event = |kind, value| {
                 let key = Some((key as i64).into());
                 Event {
@@ -761,9 +803,11 @@ impl LaggingStore {
                     time: None,
                 }
             };
+
             events.push(event(Kind::Invoke, asked));
             events.push(event(Kind::Ok, read));
         }
+
         History::new(events)
     }
 }
@@ -780,6 +824,7 @@ fn replace_result_with_older_value(mut history: History) -> Option<History> {
             .filter(is_result)
             .filter(same)
             .rev();
+
         if earlier.next().is_some_and(|last| last.value == event.value)
             && let Some(other) = earlier.find(|other| other.value != event.value)
         {
@@ -787,6 +832,7 @@ fn replace_result_with_older_value(mut history: History) -> Option<History> {
             return Some(history);
         }
     }
+
     None
 }
 
@@ -806,11 +852,13 @@ fn order_search_needs_few_steps_for_unique_values() {
             &history,
             &mut budget,
         );
+
         let text = format!(
             "{clients} clients, {keys} keys, 1 of {writes} writes: {} left",
             budget.count_remaining_steps()
         );
         assert_eq!(finding.expect(&text).verdict, Verdict::Valid, "{text}");
+
         if let Some(stale) = replace_result_with_older_value(history) {
             let finding = check_sequential_consistency_with_budget(
                 &create_register_specification(),

@@ -4,7 +4,8 @@ use std::cell::Cell;
 
 use quickcheck::{Arbitrary, Gen};
 
-use super::{create_register_specification, parse_history, run_quickcheck_property};
+use super::{create_register_specification, parse_history};
+use crate::base::check_property;
 use crate::check::tests::brute_force::{HistoryGenerator, SmallHistory};
 use crate::check::{
     Budget, Durability, ModelName, NilReads, Specification, Verdict, find_history_verdict,
@@ -26,6 +27,7 @@ fn format_durability(found: &Durability) -> String {
     ];
     let lists = lists.iter().filter(|(_, list)| !list.is_empty());
     let lists = lists.map(|(name, list)| format!(" {name} {list:?}"));
+
     format!("{}{}", found.verdict, lists.collect::<String>())
 }
 
@@ -67,6 +69,7 @@ fn acknowledged_writes_missing_from_the_last_read_are_lost() {
         "invalid lost [1] dirty [2]",
         "read, then lost"
     );
+
     let overlapping = "0: wx1@1-2 wx2@3-4 | 1: rx2@5-9 | 2: rx1@6-7";
     assert_eq!(
         check_and_summarize_durability(overlapping),
@@ -122,11 +125,13 @@ fn reads_of_rolled_back_or_failed_writes_are_dirty() {
         check_and_summarize_durability(text),
         "invalid lost [1] unread [3] dirty [2]"
     );
+
     let unanswered = "0: wx1@1-2 wx2?@3-4 | 1: rx2@5-6 | 2: wx3@7-8 | 3: rx1@10-11";
     assert_eq!(
         check_and_summarize_durability(unanswered),
         "invalid lost [3] recovered [1] dirty [2]"
     );
+
     let early = "0: wx1@1-2 wx2@3-20 | 1: rx2@5-6 | 3: rx1@10-11";
     assert_eq!(
         check_and_summarize_durability(early),
@@ -162,12 +167,14 @@ fn unacknowledged_writes_may_take_effect_late() {
         check_and_summarize_durability("0: wx1? | 1: rxnil rx1"),
         "valid recovered [0] late [0]"
     );
+
     let pending = "0: wx1?@2-9 | 1: rxnil@1-5 rx1@10-11";
     assert_eq!(
         check_and_summarize_durability(pending),
         "valid recovered [1]",
         "the client had not given up"
     );
+
     let overlapping = "0: wx1?@1-2 | 1: rxnil@3-9 | 2: rx1@8-11";
     assert_eq!(
         check_and_summarize_durability(overlapping),
@@ -178,18 +185,21 @@ fn unacknowledged_writes_may_take_effect_late() {
         check_and_summarize_durability("0: wx1? | 1: rx1 rxnil rx1"),
         "valid recovered [0] resurrected [0]"
     );
+
     let pending = "0: wx1?@1-9 | 1: rx1@2-3 rxnil@4-5 rx1@6-7 rx1@10-11";
     assert_eq!(
         check_and_summarize_durability(pending),
         "valid recovered [0]",
         "the client had not given up"
     );
+
     let overlapping = "0: wx1?@1-2 | 1: rx1@3-6 | 2: rxnil@5-7 rx1@8-9";
     assert_eq!(
         check_and_summarize_durability(overlapping),
         "valid recovered [0]",
         "the reads overlap"
     );
+
     let concurrent = "0: wx1?@1-10 | 1: wx2@2-11 | 2: rx2@12-13 rx1@14-15";
     assert_eq!(
         check_and_summarize_durability(concurrent),
@@ -209,6 +219,7 @@ fn violation_examples_describe_the_operations() {
     let last = "read 1 on key \"x\" by process 3, invoked in line 8";
     let write = "write 2 on key \"x\" by process 0, invoked in line 3, was acknowledged in line \
          4 and is lost";
+
     let read = "read 2 on key \"x\" by process 1, invoked in line 5, returned a value that was \
          rolled back";
     assert_eq!(
@@ -224,8 +235,10 @@ fn violation_examples_describe_the_operations() {
         found.note.unwrap(),
         "a stale last read looks like a lost write"
     );
+
     let many = check_durability("0: wx1 wx2 wx3 wx4 wx5 rxnil");
     assert_eq!((many.lost.len(), many.examples.len()), (5, 3));
+
     let failed = &check_durability("0: wx1! | 1: rx1").examples[0].story;
     let read = "read 1 on key \"x\" by process 1, invoked in line 3";
     assert!(
@@ -245,6 +258,7 @@ fn check_set_element_durability(text: &str) -> Durability {
         };
         format!(r#"{{"process":{process},"type":"{kind}","f":"{f}","value":{value}}}"#)
     };
+
     let lines: Vec<String> = text.split(';').map(line).collect();
     let history = read_jsonl(lines.join("\n").as_bytes()).unwrap();
     let specification = Specification::new(ModelName::Set, Value::from(vec![9.into()]));
@@ -277,17 +291,22 @@ fn lost_and_recovered_set_elements_are_found() {
         check_and_summarize("5 invoke read null; 5 ok read null"),
         "unknown unread [0]"
     );
+
     let read_twice = |first: &str| {
         check_and_summarize(&format!(
             "5 invoke read null; 5 ok read {first}; 5 invoke read null; 5 ok read [1]"
         ))
     };
+
     assert_eq!(read_twice("[1,2]"), "invalid recovered [1] dirty [3]");
     assert_eq!(read_twice("[1]"), "valid");
+
     let overlapping = "5 invoke read null; 4 invoke add 5; 4 ok add 5; 5 ok read [1]";
     assert_eq!(check_and_summarize(overlapping), "valid unread [4]");
+
     let future = "5 invoke read null; 5 ok read [1,5]; 4 invoke add 5; 4 ok add 5";
     assert_eq!(check_and_summarize(future), "invalid unexpected [3]");
+
     let retried = "2 invoke add 3; 2 ok add 3; 1 invoke add 2; 1 ok add 2; 5 invoke read null; 5 \
          ok read [1,2,3]";
     assert_eq!(
@@ -295,15 +314,18 @@ fn lost_and_recovered_set_elements_are_found() {
         "valid",
         "the failed and the unacknowledged add were retried"
     );
+
     let overlapping_reads =
         "5 invoke read null; 6 invoke read null; 5 ok read [1,2]; 6 ok read [1]";
     assert_eq!(
         check_and_summarize(overlapping_reads),
         "valid recovered [1]"
     );
+
     let seen = "5 invoke read null; 6 invoke read null; 4 invoke add 5; 4 ok add 5; 5 ok read \
          [1,5]; 6 ok read [1]";
     assert_eq!(check_and_summarize(seen), "valid", "read, so not unread");
+
     let story = &check_set_element_durability(&format!("{add}5 invoke read null; 5 ok read [2,9]"))
         .examples[0]
         .story;
@@ -370,8 +392,10 @@ impl FaultyRegister {
     }
 
     fn simulate_clients(clients: u64, size: u64, below: &mut impl FnMut(u64) -> u64) -> Self {
-        let (mut register, mut invoked) = (FaultyRegister::default(), 0);
+        let mut register = FaultyRegister::default();
+        let mut invoked = 0;
         let mut process: Vec<u64> = (0..clients).collect();
+
         // The result is `None` until the register executes the operation.
         let mut open: Vec<Option<(Function, i64, Option<Value>)>> = vec![None; clients as usize];
         let mut pending = Vec::new();
@@ -380,11 +404,13 @@ impl FaultyRegister {
             if below(6) == 0 {
                 register.inject_register_fault(below);
             }
+
             if !pending.is_empty() && below(4) == 0 {
                 let value = pending.remove(0);
                 register.late.push(value);
                 register.apply_write(value);
             }
+
             match open[client].take() {
                 None if invoked < size => {
                     invoked += 1;
@@ -412,10 +438,11 @@ impl FaultyRegister {
                     open[client] = Some((f, value, Some(value.into())));
                 }
                 Some((f, _, Some(result))) => {
-                    register.record_event(process[client], Kind::Ok, &f, result)
+                    register.record_event(process[client], Kind::Ok, &f, result);
                 }
             }
         }
+
         register.record_event(u64::MAX, Kind::Invoke, &Function::Read, Value::Nil);
         register.record_event(
             u64::MAX,
@@ -423,6 +450,7 @@ impl FaultyRegister {
             &Function::Read,
             register.read_last_value(),
         );
+
         register
     }
 
@@ -455,6 +483,7 @@ fn extract_register_value(operation: &HistoryOperation) -> i64 {
     } else {
         &operation.input
     };
+
     if let Value::Int(value) = value {
         *value
     } else {
@@ -470,6 +499,7 @@ fn all_lost_writes_of_a_single_client_are_found() {
         if !register.late.is_empty() {
             return true;
         }
+
         let (operations, found) = register.measure_durability();
         // Each write has a greater value than all earlier writes. The last read shows which writes
         // were permanently lost.
@@ -482,22 +512,27 @@ fn all_lost_writes_of_a_single_client_are_found() {
                     && value > last
                     && register.lost.contains(&value)
             };
+
             (0..operations.len())
                 .filter(|&at| is_lost(&operations[at]))
                 .collect()
         };
+
         let (lost, dirty) = (lost(Function::Write), lost(Function::Read));
         let seen = SEEN.get();
         SEEN.set([
             seen[0] + u64::from(!lost.is_empty()),
             seen[1] + u64::from(!dirty.is_empty()),
         ]);
+
         (found.lost, found.dirty, found.unread) == (lost, dirty, vec![])
     }
-    run_quickcheck_property(
+
+    check_property(
         4_000,
         reported_losses_are_complete as fn(FaultyRegisterRun<1>) -> bool,
     );
+
     let [lost, dirty] = SEEN.get();
     assert!(
         lost > 200 && dirty > 50,
@@ -518,22 +553,27 @@ fn only_real_losses_are_reported_for_several_clients() {
             &register.restored,
         ];
         let mut seen = SEEN.get();
+
         for (seen, list) in seen.iter_mut().zip(lists) {
             *seen += u64::from(!list.is_empty());
         }
+
         SEEN.set(seen);
         let is_real = |(list, expected): (&Vec<usize>, &Vec<i64>)| {
             list.iter()
                 .all(|&at| expected.contains(&extract_register_value(&operations[at])))
         };
+
         lists.into_iter().zip(expected).all(is_real)
             && found.failed_seen.is_empty()
             && found.unexpected.is_empty()
     }
-    run_quickcheck_property(
+
+    check_property(
         6_000,
         reported_losses_are_real as fn(FaultyRegisterRun<3>) -> bool,
     );
+
     let seen = SEEN.get();
     assert!(
         seen[0] > 300 && seen[1] > 100 && seen[2] > 50 && seen[3] > 0,
@@ -565,6 +605,7 @@ impl Arbitrary for HistoryWithWrongReads {
         let events = &mut small.history.events;
         let is_result = |event: &&Event| event.f == Function::Read && event.kind == Kind::Ok;
         let last = events.iter().rev().find(is_result).cloned();
+
         if let (Some(last), true) = (last, bool::arbitrary(g)) {
             let invoke = Event {
                 process: 1_000,
@@ -580,6 +621,7 @@ impl Arbitrary for HistoryWithWrongReads {
                 },
             ]);
         }
+
         HistoryWithWrongReads(small)
     }
 }
@@ -606,12 +648,15 @@ fn linearizable_histories_are_durable() {
             1 + usize::from(has_violation)
         }] += 1;
         SEEN.set(seen);
+
         !(is_linearizable && has_violation)
     }
-    run_quickcheck_property(
+
+    check_property(
         8_000,
         check_small_history as fn(HistoryWithWrongReads) -> bool,
     );
+
     let [linearizable, durable, violated] = SEEN.get();
     let seen =
         format!("{linearizable} linearizable; of the others {durable} durable and {violated} not");
@@ -631,11 +676,13 @@ fn classify_operations_by_brute_force(
             .returned
             .map_or(i64::MAX, |index| index as i64)
     };
+
     let invoked = |at: usize| operations[at].invoked as i64;
     let is = |at: usize, f: &Function, outcome| {
         operations[at].f == *f && operations[at].outcome == outcome
     };
     let result = |at: usize| &operations[at].output;
+
     let find_write = |value: &Value| {
         (0..count).find(|&at| {
             let operation = &operations[at];
@@ -644,6 +691,7 @@ fn classify_operations_by_brute_force(
                 && operation.input == *value
         })
     };
+
     let written = |value: &Value| match find_write(value) {
         _ if *value == specification.initial => -1,
         write => write.map_or(i64::MAX, invoked),
@@ -652,17 +700,20 @@ fn classify_operations_by_brute_force(
         .filter(|&at| is(at, &Function::Read, Completion::Ok))
         .filter(|&at| !(result(at).is_nil() && specification.nil_reads == NilReads::Unknown))
         .collect();
+
     let is_of_failed_write = |&&read: &&usize| {
         let failed = |at: usize| {
             is(at, &Function::Write, Completion::Fail) && operations[at].input == *result(read)
         };
         written(result(read)) == i64::MAX && (0..count).any(failed)
     };
+
     let mut dirty: Vec<usize> = reads.iter().filter(is_of_failed_write).copied().collect();
     let reads: Vec<usize> = reads
         .into_iter()
         .filter(|&at| written(result(at)) <= returned(at))
         .collect();
+
     let confirmed = |value: &Value| {
         let write = find_write(value)
             .filter(|&at| operations[at].outcome == Completion::Ok)
@@ -671,18 +722,21 @@ fn classify_operations_by_brute_force(
             .iter()
             .filter(|&&at| result(at) == value)
             .map(|&at| returned(at));
+
         if *value == specification.initial {
             -1
         } else {
             read.chain(write).min().unwrap_or(i64::MAX)
         }
     };
+
     let acknowledged: Vec<usize> = (0..count)
         .filter(|&at| is(at, &Function::Write, Completion::Ok))
         .collect();
     let Some(&last) = reads.last() else {
         return [vec![], acknowledged, dirty, vec![], vec![], vec![]];
     };
+
     let last_reads = reads.iter().filter(|&&at| returned(at) > invoked(last));
     let survivor = last_reads.map(|&at| confirmed(result(at))).max().unwrap();
     let is_rolled_back =
@@ -696,18 +750,21 @@ fn classify_operations_by_brute_force(
             .copied()
             .filter(move |&read| *result(read) == operations[write].input)
     };
+
     let is_lost =
         |&&at: &&usize| written(&operations[at].input) > survivor && returned(at) < invoked(last);
     let is_unread = |&&at: &&usize| returned(at) > invoked(last) && reads_of(at).next().is_none();
     let is_recovered =
         |&at: &usize| is(at, &Function::Write, Completion::Info) && reads_of(at).next().is_some();
     let recovered: Vec<usize> = (0..count).filter(is_recovered).collect();
+
     let absences = |write: usize| {
         let is_absent = move |read: &usize| {
             invoked(*read) > returned(write) && confirmed(result(*read)) < invoked(write)
         };
         reads.iter().copied().filter(is_absent)
     };
+
     let is_late = |&&write: &&usize| {
         absences(write).any(|absent| reads_of(write).all(|read| invoked(read) > returned(absent)))
     };
@@ -717,6 +774,7 @@ fn classify_operations_by_brute_force(
                 && reads_of(write).any(|read| invoked(read) > returned(absent))
         })
     };
+
     [
         acknowledged.iter().filter(is_lost).copied().collect(),
         acknowledged.iter().filter(is_unread).copied().collect(),
@@ -740,15 +798,14 @@ impl Arbitrary for HistoryWithStaleReads {
             noise,
         }
         .generate_history(g);
-        let (stale, mut written) = (
-            1 + u64::arbitrary(g) % 3,
-            vec![small.specification.initial.clone()],
-        );
+        let stale = 1 + u64::arbitrary(g) % 3;
+        let mut written = vec![small.specification.initial.clone()];
+
         for event in &mut small.history.events {
             match (event.kind, &event.f) {
                 (Kind::Invoke, Function::Write) => written.push(event.value.clone()),
                 (Kind::Ok, Function::Write) if u64::arbitrary(g).is_multiple_of(3) => {
-                    event.kind = Kind::Info
+                    event.kind = Kind::Info;
                 }
                 (Kind::Ok, Function::Read) if u64::arbitrary(g).is_multiple_of(stale) => {
                     let back = (usize::arbitrary(g) % 4).min(written.len() - 1);
@@ -757,6 +814,7 @@ impl Arbitrary for HistoryWithStaleReads {
                 _ => {}
             }
         }
+
         HistoryWithStaleReads(small)
     }
 }
@@ -777,6 +835,7 @@ fn durability_check_agrees_with_brute_force() {
         for (seen, list) in seen.iter_mut().zip(&expected) {
             *seen += u64::from(!list.is_empty());
         }
+
         SEEN.set(seen);
         [
             found.lost,
@@ -787,10 +846,12 @@ fn durability_check_agrees_with_brute_force() {
             found.resurrected,
         ] == expected
     }
-    run_quickcheck_property(
+
+    check_property(
         3_000,
         durability_matches_brute_force as fn(HistoryWithStaleReads) -> bool,
     );
+
     let seen = SEEN.get();
     assert!(seen.iter().all(|&seen| seen > 10), "{seen:?}");
 }

@@ -11,8 +11,6 @@ mod durability;
 mod sessions;
 mod staleness;
 
-use quickcheck::{Gen, QuickCheck, Testable};
-
 use super::accesses::{HistoryOperations, KeyAccesses};
 use super::{ConsistencyReport, Level, LevelResult, SequentialConsistencyCheck, WeakLevelChecker};
 use crate::base::SimTime;
@@ -44,6 +42,7 @@ fn parse_history_with_times(text: &str, default_times: fn(u64, u64) -> (u64, u64
             all += 1;
         }
     }
+
     // If a response and an invocation have the same time, the response comes first.
     events.sort_by_key(|event| (event.time, event.kind == Kind::Invoke));
     History::new(events)
@@ -63,16 +62,20 @@ fn parse_operation(process: u64, word: &str, default_times: (u64, u64)) -> [Even
         }
         None => (word, default_times),
     };
+
     let (word, kind) = match word.strip_suffix(['!', '?']) {
         Some(rest) if word.ends_with('!') => (rest, Kind::Fail),
         Some(rest) => (rest, Kind::Info),
         None => (word, Kind::Ok),
     };
+
     let value = |text: &str| match text {
         "nil" => Value::Nil,
         number => Value::Int(number.parse().expect("an integer or nil")),
     };
-    let (key, rest) = (Some(Value::from(&word[1..2])), &word[2..]);
+    let key = Some(Value::from(&word[1..2]));
+    let rest = &word[2..];
+
     let (f, input, output) = match &word[..1] {
         "w" => (Function::Write, value(rest), value(rest)),
         "r" => (Function::Read, Value::Nil, value(rest)),
@@ -83,6 +86,7 @@ fn parse_operation(process: u64, word: &str, default_times: (u64, u64)) -> [Even
         }
         other => panic!("expected w, r or c, not {other}"),
     };
+
     let time = |ns| Some(SimTime::from_ns(ns));
     let invocation = Event {
         process,
@@ -98,15 +102,8 @@ fn parse_operation(process: u64, word: &str, default_times: (u64, u64)) -> [Even
         time: time(returned),
         ..invocation.clone()
     };
-    [invocation, response]
-}
 
-pub(super) fn run_quickcheck_property(cases: u64, property: impl Testable) {
-    QuickCheck::new()
-        .rng(Gen::from_size_and_seed(100, 1))
-        .tests(cases)
-        .max_tests(cases)
-        .quickcheck(property);
+    [invocation, response]
 }
 
 fn create_register_specification() -> Specification {
@@ -117,10 +114,8 @@ pub(super) fn parse_and_check_accesses<R>(
     text: &str,
     check: impl FnOnce(&KeyAccesses<'_>) -> R,
 ) -> R {
-    let (operations, specification) = (
-        parse_history(text).operations().unwrap(),
-        create_register_specification(),
-    );
+    let operations = parse_history(text).operations().unwrap();
+    let specification = create_register_specification();
     let operations = HistoryOperations {
         all: &operations,
         names: SourceMap::EMPTY,
@@ -411,11 +406,13 @@ fn check_all_levels(history: &History) -> ConsistencyReport {
         &case,
         &mut budget(),
     )));
+
     let weaker = WeakLevelChecker::new(&case, &specification);
     let results = Level::ALL
         .into_iter()
         .filter(|level| *level > Level::Sequential)
         .map(|level| weaker.check_level(level));
+
     for result in results.chain(SequentialConsistencyCheck::new(&case).run(&mut budget())) {
         let known = report.level_result(result.level).verdict;
         assert!(
@@ -425,6 +422,7 @@ fn check_all_levels(history: &History) -> ConsistencyReport {
         );
         report.add_level_result(result);
     }
+
     report
 }
 
@@ -451,6 +449,7 @@ fn literature_examples_violate_the_expected_levels() {
         .iter()
         .map(|example| (example, parse_concurrent_operations(example.2)));
     let mut wrong = Vec::new();
+
     for ((name, source, text, expected), history) in one_by_one.chain(side_by_side) {
         let report = check_all_levels(&history);
         let violated = report
@@ -461,21 +460,22 @@ fn literature_examples_violate_the_expected_levels() {
             .map(|result| abbreviate_level(result.level))
             .filter(|name| *name != "session");
         let violated = violated.collect::<Vec<_>>().join(" ");
+
         if violated != *expected {
             wrong.push(format!(
                 "{name} ({source}), {text}: expected {expected:?}, found {violated:?}"
             ));
         }
     }
+
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
 fn combine_level_results(results: &[LevelResult]) -> ConsistencyReport {
     let mut report = ConsistencyReport::new_with_unknown_verdicts("not judged");
-    results
-        .iter()
-        .cloned()
-        .for_each(|result| report.add_level_result(result));
+    for result in results.iter().cloned() {
+        report.add_level_result(result);
+    }
     report
 }
 
@@ -488,11 +488,13 @@ fn verdict_on_one_level_decides_other_levels() {
     let report = combine_level_results(&[LevelResult::new_valid(Level::Linearizable)]);
     assert_eq!(report.strongest(), [Level::Linearizable]);
     assert_eq!(report.find_weakest_unsatisfied_level(), None);
+
     let report = combine_level_results(&[
         create_invalid_result(Level::MonotonicReads),
         LevelResult::new_valid(Level::ReadYourWrites),
     ]);
     assert_eq!(report.strongest(), [Level::ReadYourWrites]);
+
     for level in [
         Level::Linearizable,
         Level::Sequential,
@@ -505,11 +507,13 @@ fn verdict_on_one_level_decides_other_levels() {
             "{level}"
         );
     }
+
     assert_eq!(
         report.find_weakest_unsatisfied_level().unwrap().level,
         Level::MonotonicReads,
         "the weakest invalid level"
     );
+
     let report = combine_level_results(&[LevelResult::new_valid(Level::ReadYourWrites)]);
     assert_eq!(
         report.find_weakest_unsatisfied_level().unwrap().level,

@@ -1,8 +1,9 @@
 //! Tests the checks of session guarantees and causality against brute force.
 
-use quickcheck::Arbitrary;
+use quickcheck::{Arbitrary, Gen};
 
 use super::*;
+use crate::base::check_property;
 use crate::check::levels::causal;
 use crate::check::levels::checker::WitnessSearchResult;
 use crate::check::levels::graph::CausalOrder;
@@ -23,6 +24,7 @@ fn list_violated_levels(text: &str) -> String {
             checker.check_level(Level::CausalConvergent),
             causal::check_causal_memory(accesses, &order, &explained, &|| true),
         ];
+
         results.extend(Level::GUARANTEES.map(|level| checker.check_level(level)));
         let violated = results
             .iter()
@@ -72,7 +74,8 @@ const MAX_WRITES_PER_KEY: usize = 4;
 impl Arbitrary for SmallRegisterHistory {
     fn arbitrary(g: &mut Gen) -> SmallRegisterHistory {
         let below = |g: &mut Gen, limit: usize| usize::arbitrary(g) % limit;
-        let (sessions, count) = (2 + below(g, MAX_SESSIONS - 1), 3 + below(g, 6));
+        let sessions = 2 + below(g, MAX_SESSIONS - 1);
+        let count = 3 + below(g, 6);
         let mut accesses: Vec<GeneratedAccess> = (0..count)
             .map(|_| GeneratedAccess {
                 session: below(g, sessions),
@@ -81,6 +84,7 @@ impl Arbitrary for SmallRegisterHistory {
                 version: usize::arbitrary(g),
             })
             .collect();
+
         for key in 0..KEYS {
             let mut writes = 0;
             for access in accesses
@@ -91,12 +95,16 @@ impl Arbitrary for SmallRegisterHistory {
                 access.is_read = writes > MAX_WRITES_PER_KEY;
                 access.version = writes.min(MAX_WRITES_PER_KEY);
             }
+
             let last = writes.min(MAX_WRITES_PER_KEY);
             let reads = accesses
                 .iter_mut()
                 .filter(|access| access.is_read && access.key == key);
-            reads.for_each(|read| read.version %= last + 1);
+            for read in reads {
+                read.version %= last + 1;
+            }
         }
+
         SmallRegisterHistory(accesses)
     }
 
@@ -127,7 +135,8 @@ impl SmallRegisterHistory {
                 None
             }
             [kind, key, version] => {
-                let (key, version) = (usize::from(key - b'x'), usize::from(version - b'0'));
+                let key = usize::from(key - b'x');
+                let version = usize::from(version - b'0');
                 Some(GeneratedAccess {
                     session,
                     is_read: kind == b'r',
@@ -138,15 +147,14 @@ impl SmallRegisterHistory {
             [b'|'] => None,
             _ => panic!("unknown word `{word}`"),
         };
+
         SmallRegisterHistory(text.split(' ').filter_map(parse_word).collect())
     }
 
     fn format_history(&self) -> String {
         let word = |access: &GeneratedAccess| {
-            let (kind, key) = (
-                if access.is_read { 'r' } else { 'w' },
-                ["x", "y"][access.key],
-            );
+            let kind = if access.is_read { 'r' } else { 'w' };
+            let key = ["x", "y"][access.key];
             let value = if access.version == 0 {
                 "nil".to_owned()
             } else {
@@ -154,6 +162,7 @@ impl SmallRegisterHistory {
             };
             format!("{}: {kind}{key}{value}", access.session)
         };
+
         self.0.iter().map(word).collect::<Vec<_>>().join(" | ")
     }
 
@@ -181,19 +190,23 @@ impl SmallRegisterHistory {
         loop {
             let earlier = visible.clone();
             for at in 0..count {
-                if self.0[at].is_read {
-                    self.find_write(at)
-                        .into_iter()
-                        .for_each(|write| visible[at][write] = true);
+                if self.0[at].is_read
+                    && let Some(write) = self.find_write(at)
+                {
+                    visible[at][write] = true;
                 }
+
                 for before in self.list_earlier_accesses(at) {
                     let is_read = self.0[before].is_read;
                     if is_convergent || (is_read && level != Level::ReadYourWrites) {
-                        (0..count).for_each(|write| visible[at][write] |= earlier[before][write]);
+                        for write in 0..count {
+                            visible[at][write] |= earlier[before][write];
+                        }
                     }
                     visible[at][before] |=
                         !is_read && (is_convergent || level == Level::ReadYourWrites);
                 }
+
                 for write in (0..count).filter(|&write| earlier[at][write]) {
                     for before in self.list_earlier_accesses(write) {
                         let is_read = self.0[before].is_read;
@@ -201,12 +214,14 @@ impl SmallRegisterHistory {
                             visible[at][before] = true;
                         }
                         if is_read && (is_convergent || level == Level::WritesFollowReads) {
-                            (0..count)
-                                .for_each(|other| visible[at][other] |= earlier[before][other]);
+                            for other in 0..count {
+                                visible[at][other] |= earlier[before][other];
+                            }
                         }
                     }
                 }
             }
+
             if visible == earlier {
                 return visible;
             }
@@ -229,6 +244,7 @@ impl SmallRegisterHistory {
                 (0..self.0.len()).filter(|&write| visible[read][write] && key(write) == key(read));
             seen.max_by_key(|&write| place(write)) == self.find_write(read)
         };
+
         let write_is_in_order = |write: usize| {
             self.list_earlier_accesses(write).all(|before| {
                 let is_read = self.0[before].is_read;
@@ -239,6 +255,7 @@ impl SmallRegisterHistory {
                 };
                 let all_visible =
                     matches!(level, Level::CausalConvergent | Level::WritesFollowReads);
+
                 let mut earlier: Vec<usize> = match (is_read, all_visible) {
                     (true, true) => (0..self.0.len())
                         .filter(|&other| visible[before][other])
@@ -246,6 +263,7 @@ impl SmallRegisterHistory {
                     (true, false) => self.find_write(before).into_iter().collect(),
                     (false, _) => vec![before],
                 };
+
                 earlier
                     .retain(|&other| level == Level::CausalConvergent || key(other) == key(write));
                 ignored == Some(rule)
@@ -254,6 +272,7 @@ impl SmallRegisterHistory {
                         .all(|other| other != write && place(other) < place(write))
             })
         };
+
         (0..self.0.len()).all(|at| match self.0[at].is_read {
             true => {
                 session.is_some_and(|session| self.0[at].session != session)
@@ -276,13 +295,16 @@ impl SmallRegisterHistory {
                 left.into_iter()
                     .map(move |write| [&order[..], &[write]].concat())
             };
+
             orders = orders.into_iter().flat_map(longer).collect();
         }
+
         let has_legal_order = |session| {
             orders
                 .iter()
                 .any(|order| self.order_explains_reads(level, session, &visible, order, ignored))
         };
+
         match level {
             Level::CausalConvergent => has_legal_order(None),
             _ => (0..MAX_SESSIONS).all(|session| has_legal_order(Some(session))),
@@ -293,29 +315,36 @@ impl SmallRegisterHistory {
         let count = self.0.len();
         let mut causes = vec![vec![false; count]; count];
         for (at, of_this) in causes.iter_mut().enumerate() {
-            self.list_earlier_accesses(at)
-                .for_each(|before| of_this[before] = true);
+            for before in self.list_earlier_accesses(at) {
+                of_this[before] = true;
+            }
+
             let write = if self.0[at].is_read {
                 self.find_write(at)
             } else {
                 None
             };
-            write.into_iter().for_each(|write| of_this[write] = true);
+
+            if let Some(write) = write {
+                of_this[write] = true;
+            }
         }
+
         for middle in 0..count {
             let of_middle = causes[middle].clone();
             for of_this in causes.iter_mut().filter(|of_this| of_this[middle]) {
-                of_this
-                    .iter_mut()
-                    .zip(&of_middle)
-                    .for_each(|(has, more)| *has |= more);
+                for (has, more) in of_this.iter_mut().zip(&of_middle) {
+                    *has |= more;
+                }
             }
         }
+
         let relevant = |session: usize| {
             let accesses =
                 (0..count).filter(|&at| !self.0[at].is_read || self.0[at].session == session);
             accesses.collect::<Vec<_>>()
         };
+
         (0..count).all(|at| !causes[at][at])
             && (0..MAX_SESSIONS)
                 .all(|session| self.has_legal_order(&causes, &relevant(session), [0; KEYS]))
@@ -336,12 +365,14 @@ impl SmallRegisterHistory {
             } = self.0[at];
             left.iter().all(|&other| !causes[at][other]) && (!is_read || versions[key] == version)
         };
+
         let rest_has_order = |&at: &usize| {
             let mut versions = versions;
             versions[self.0[at].key] = self.0[at].version;
             let rest: Vec<usize> = left.iter().copied().filter(|&other| other != at).collect();
             self.has_legal_order(causes, &rest, versions)
         };
+
         left.is_empty() || left.iter().filter(can_be_next).any(rest_has_order)
     }
 }
@@ -357,13 +388,16 @@ fn session_verdicts_match_definitions(small: SmallRegisterHistory) -> bool {
             .split(' ')
             .all(|name| name != abbreviate_level(level))
     };
+
     let convergent = small.satisfies_level(Level::CausalConvergent, None);
     let causal = small.satisfies_causal_memory();
     let agrees_with_definitions =
         |level: Level| is_valid(level) == small.satisfies_level(level, None);
+
     // A causal cycle counts as a violation of `writes-follow-reads`, but of no other session
     // guarantee.
     let is_cyclic = !small.satisfies_level(Level::WritesFollowReads, None);
+
     // The brute-force definitions of `monotonic-writes` and `writes-follow-reads` include monotonic
     // reads. The comparison omits histories that violate monotonic reads.
     let is_monotonic_without =
@@ -393,7 +427,8 @@ fn verdicts_ignore_the_timing_of_sessions() {
         list_violated_levels(&small.format_history())
             == list_violated_levels(&SmallRegisterHistory(reordered).format_history())
     }
-    run_quickcheck_property(
+
+    check_property(
         5_000,
         verdict_ignores_timing as fn(SmallRegisterHistory, usize) -> bool,
     );
@@ -401,7 +436,7 @@ fn verdicts_ignore_the_timing_of_sessions() {
 
 #[test]
 fn session_checks_match_the_definitions() {
-    run_quickcheck_property(
+    check_property(
         2_000,
         session_verdicts_match_definitions as fn(SmallRegisterHistory) -> bool,
     );
@@ -410,7 +445,7 @@ fn session_checks_match_the_definitions() {
 #[test]
 #[ignore = "takes minutes"]
 fn session_checks_match_definitions_on_many_histories() {
-    run_quickcheck_property(
+    check_property(
         200_000,
         session_verdicts_match_definitions as fn(SmallRegisterHistory) -> bool,
     );
@@ -470,6 +505,7 @@ fn variants_of_chains_match_the_definitions() {
                 is_read: true,
                 ..*write
             };
+
             let at = below(accesses.len());
             match accesses[at].is_read && below(2) == 0 {
                 true => {
@@ -481,6 +517,7 @@ fn variants_of_chains_match_the_definitions() {
                 false => accesses.insert(at, read),
             }
         }
+
         let history = SmallRegisterHistory(accesses);
         assert!(
             session_verdicts_match_definitions(history.clone()),

@@ -4,7 +4,8 @@ use std::cell::Cell;
 
 use quickcheck::{Arbitrary, Gen};
 
-use super::{create_register_specification, parse_history, run_quickcheck_property};
+use super::{create_register_specification, parse_history};
+use crate::base::check_property;
 use crate::base::{SimDuration, SimTime};
 use crate::check::tests::brute_force::{HistoryGenerator, SmallHistory};
 use crate::check::{
@@ -37,6 +38,7 @@ fn list_timed_accesses(history: &History, specification: &Specification) -> Vec<
             index,
         )
     };
+
     let mut accesses = Vec::new();
     for (number, operation) in history.operations().unwrap().iter().enumerate() {
         let is_certain = operation.outcome == Completion::Ok;
@@ -45,6 +47,7 @@ fn list_timed_accesses(history: &History, specification: &Specification) -> Vec<
             .returned
             .filter(|_| is_certain)
             .map_or(END, moment);
+
         let mut add = |is_read, value: &Value| {
             let value = value.clone();
             accesses.push(TimedAccess {
@@ -56,6 +59,7 @@ fn list_timed_accesses(history: &History, specification: &Specification) -> Vec<
                 operation: number,
             });
         };
+
         let has_result = |value: &Value| {
             is_certain && !(value.is_nil() && specification.nil_reads == NilReads::Unknown)
         };
@@ -72,6 +76,7 @@ fn list_timed_accesses(history: &History, specification: &Specification) -> Vec<
             _ => {}
         }
     }
+
     accesses
 }
 
@@ -88,6 +93,7 @@ fn find_min_k_atomicity_exhaustively(
     if left.iter().all(|access| !access.is_certain) {
         return Some(k);
     }
+
     let first_return = left.iter().map(|access| access.returned).min()?;
     let mut best = limit;
     for (place, access) in left
@@ -112,8 +118,10 @@ fn find_min_k_atomicity_exhaustively(
                 best,
             )
         };
+
         best = found.unwrap_or(best);
     }
+
     (best < limit).then_some(best)
 }
 
@@ -156,6 +164,7 @@ fn find_staleness_time_bound(accesses: &[TimedAccess], initial: &Value) -> Optio
         .collect();
     values.sort_unstable();
     values.dedup();
+
     // Returns the earliest end and the latest start of all accesses to the value.
     let cluster = |value: &Value, delta: u64| {
         let of_value = || accesses.iter().filter(|access| access.value == *value);
@@ -166,11 +175,13 @@ fn find_staleness_time_bound(accesses: &[TimedAccess], initial: &Value) -> Optio
         let last_invocation = of_value()
             .map(|access| shift_invocation(access, delta))
             .max();
+
         (
             returned.chain(initial).min().unwrap_or(END),
             last_invocation.unwrap_or_default(),
         )
     };
+
     find_min_time_shift(accesses, |delta| {
         let clusters: Vec<_> = values.iter().map(|value| cluster(value, delta)).collect();
         (0..clusters.len()).all(|i| {
@@ -193,6 +204,7 @@ fn measure_staleness_by_definition(
             .map(|write| write.invoked)
             .or((value == initial).then_some(BEGINNING))
     };
+
     let is_possible = |access: &&TimedAccess| {
         !access.is_read || written(&access.value).is_some_and(|written| written <= access.returned)
     };
@@ -208,6 +220,7 @@ fn measure_staleness_by_definition(
             returned.unwrap_or(END)
         }
     };
+
     let reads = possible.iter().filter(|access| access.is_read).map(|read| {
         let since = confirmed(&read.value);
         let missed = possible.iter().filter(|write| {
@@ -218,8 +231,10 @@ fn measure_staleness_by_definition(
             .iter()
             .min()
             .map_or(0, |first| read.invoked.0 - first);
+
         (missed.len() as u64, time, read.operation)
     });
+
     (reads.collect(), (accesses.len() - possible.len()) as u64)
 }
 
@@ -243,12 +258,15 @@ impl<const OPERATIONS: u64> Arbitrary for TimedHistory<OPERATIONS> {
             noise,
         }
         .generate_history(g);
+
         // With probability `1 / stale`, a read returns one of the four newest values.
         let stale = [1, 3, u64::MAX][usize::arbitrary(g) % 3];
-        let (mut now, mut written) = (0, vec![small.specification.initial.clone()]);
+        let mut now = 0;
+        let mut written = vec![small.specification.initial.clone()];
         for event in &mut small.history.events {
             now += u64::arbitrary(g) % 4;
             event.time = Some(SimTime::from_ns(now));
+
             match (event.kind, &event.f, event.value.as_pair()) {
                 (Kind::Invoke, Function::Write, _) => written.push(event.value.clone()),
                 (Kind::Invoke, Function::Cas, Some((_, new))) => written.push(new.clone()),
@@ -259,6 +277,7 @@ impl<const OPERATIONS: u64> Arbitrary for TimedHistory<OPERATIONS> {
                 _ => {}
             }
         }
+
         TimedHistory(small)
     }
 }
@@ -280,6 +299,7 @@ fn matches_expected_staleness(
         .filter(|&(_, reads)| reads > 0);
     let mut times: Vec<u64> = reads.iter().map(|read| read.1).collect();
     times.sort_unstable();
+
     let quantile =
         |percent: usize| SimDuration::from_ns(times[(times.len() * percent).div_ceil(100) - 1]);
     let stale = reads.iter().filter(|read| read.0 > 0);
@@ -288,6 +308,7 @@ fn matches_expected_staleness(
         (operation, versions, Some(SimDuration::from_ns(time)))
     });
     let quantiles = found.time_behind.unwrap();
+
     found.reads == reads.len() as u64
         && found.stale == found.reads - with(0)
         && found.versions_behind == counts.collect::<Vec<_>>()
@@ -319,6 +340,7 @@ fn compare_staleness_with_brute_force(cases: u64) {
             usize::MAX,
         )
         .map(|k| k as u64);
+
         let mut seen = SEEN.get();
         seen[match (k, found.k) {
             (Some(1), _) => 0,
@@ -327,12 +349,14 @@ fn compare_staleness_with_brute_force(cases: u64) {
             (None, _) => 3,
         }] += 1;
         SEEN.set(seen);
+
         let has_cas = history.events.iter().any(|event| event.f == Function::Cas);
         let case = specification
             .case(history, history.operations().unwrap())
             .unwrap();
         let verdict = find_history_verdict(&case, &mut Budget::UNLIMITED.clone()).verdict;
         let (reads, impossible) = measure_staleness_by_definition(&accesses, initial);
+
         matches_expected_staleness(&found, &reads, impossible)
             && found.delta.map(SimDuration::as_ns)
                 == find_min_delta_atomicity_exhaustively(&accesses, initial)
@@ -345,10 +369,12 @@ fn compare_staleness_with_brute_force(cases: u64) {
             }
             && (has_cas || (verdict == Verdict::Valid) == (k == Some(1)))
     }
-    run_quickcheck_property(
+
+    check_property(
         cases,
         staleness_matches_brute_force as fn(TimedHistory<7>) -> bool,
     );
+
     let [atomic, exact, bounds, none] = SEEN.get();
     let seen = format!("{atomic} atomic, {exact} exact, {bounds} with bounds, {none} impossible");
     assert!(
@@ -385,15 +411,18 @@ fn staleness_agrees_with_the_definitions() {
         let max_behind = reads.iter().map(|read| read.1).max().unwrap_or(0);
         seen[delta.map_or(0, |delta| 1 + usize::from(delta > max_behind))] += 1;
         SEEN.set(seen);
+
         matches_expected_staleness(&found, &reads, impossible)
             && found.k.is_none_or(|k| k.least <= k.most)
             && (delta.is_none()
                 || delta == find_staleness_time_bound(&accesses, &specification.initial))
     }
-    run_quickcheck_property(
+
+    check_property(
         2_000,
         min_staleness_matches_brute_force as fn(TimedHistory<40>) -> bool,
     );
+
     let [_, up_to, larger] = SEEN.get();
     assert!(
         up_to > 300 && larger > 15,
@@ -417,6 +446,7 @@ fn stalest_read_is_explained() {
         (found.reads, found.stale, found.versions_behind),
         (4, 3, vec![(0, 1), (1, 1), (2, 2)])
     );
+
     let times = found.time_behind.unwrap();
     assert_eq!(
         [times.p50, times.p90, times.max].map(SimDuration::as_ns),
@@ -426,6 +456,7 @@ fn stalest_read_is_explained() {
         (found.k.unwrap().to_string(), found.delta.unwrap().as_ns()),
         ("3".to_owned(), 16)
     );
+
     let worst = found.worst.unwrap();
     assert_eq!((worst.operation, worst.overwritten_by), (6, 1));
     assert_eq!(
@@ -469,11 +500,10 @@ fn staleness_in_versions_needs_no_event_times() {
         specification: create_register_specification(),
         history: parse_history("0: wx1 wx2 rx1"),
     };
-    small
-        .history
-        .events
-        .iter_mut()
-        .for_each(|event| event.time = None);
+    for event in &mut small.history.events {
+        event.time = None;
+    }
+
     let found = measure_staleness(&small);
     assert_eq!(
         (found.stale, found.time_behind, found.delta),
@@ -482,9 +512,11 @@ fn staleness_in_versions_needs_no_event_times() {
     assert_eq!(found.k.unwrap(), StalenessBounds { least: 2, most: 2 });
     assert_eq!(found.note.unwrap(), "the event in line 1 has no time");
     assert!(found.worst.unwrap().story.contains("is 1 version behind"));
+
     for (event, time) in small.history.events.iter_mut().zip([1, 2, 3, 4, 2, 5]) {
         event.time = Some(SimTime::from_ns(time));
     }
+
     let note = measure_staleness(&small).note.unwrap();
     assert_eq!(
         note,
@@ -512,6 +544,7 @@ fn histories_without_reads_are_not_stale() {
         (empty.reads, empty.stale, empty.versions_behind, empty.worst),
         (0, 0, vec![], None)
     );
+
     let written = parse_and_measure_staleness("0: wx1 wx2");
     let k = Some(StalenessBounds { least: 1, most: 1 });
     assert_eq!(

@@ -42,7 +42,9 @@ struct RevivedRecord {
 
 impl Commits {
     pub(super) fn new(rollbacks: Rollbacks) -> Self {
-        let (masters, revivals, revived) = (HashTable::new(), HashTable::new(), HashTable::new());
+        let masters = HashTable::new();
+        let revivals = HashTable::new();
+        let revived = HashTable::new();
         Commits {
             masters,
             revivals,
@@ -61,11 +63,13 @@ impl Commits {
             .committed
             .range(range)
             .filter(|(_, commit)| commit.at <= dead_since);
+
         for (key, value) in lost
             .map(|(&(_, key), commit)| (key, commit.value))
             .collect::<Vec<_>>()
         {
             self.committed.remove(&(partition, key));
+
             // After an earlier revival, a re-replication can commit an old value that no client has
             // read yet.
             let unread = self
@@ -111,6 +115,7 @@ impl Commits {
             master == first
                 && matches!(*event, Event::Master { partition: p, regime: r } if (p, r) == (partition, regime))
         });
+
         Err(Evidence::new("two-masters", message)
             .with_nodes([first, node])
             .with_clash(other))
@@ -134,6 +139,7 @@ impl Commits {
         } else {
             (commit, known)
         };
+
         *latest = newer;
         if newer.generation > older.generation
             || (newer.generation, newer.value) == (older.generation, older.value)
@@ -146,6 +152,7 @@ impl Commits {
             commit.describe(),
             known.describe()
         );
+
         Err(Evidence::new("conflicting-commit", message)
             .with_nodes([node])
             .with_clash(known.find_report(key, earlier)))
@@ -166,6 +173,7 @@ impl Commits {
                 .map(|at| records[at].1);
             let has_commit =
                 stored.is_some_and(|one| (one.regime, one.generation) >= commit.order());
+
             if !has_commit && commit.regime < regime + REGIME_STEP {
                 let message = format!(
                     "{node} is a full replica without the committed {} of key {key}",
@@ -175,6 +183,7 @@ impl Commits {
                 return Err(evidence.with_clash(commit.find_report(key, earlier)));
             }
         }
+
         Ok(())
     }
 
@@ -190,6 +199,7 @@ impl Commits {
             .get(&(PartitionId::of_key(key), key))
             .map(|commit| commit.order());
         let read = record.map(|record| (record.regime, record.generation));
+
         if let Some(revived) = self.revived.get_mut(&key).filter(|_| read >= commit) {
             let value = record.map(|record| record.value);
             let is_new = value.is_some_and(|value| revived.written.contains(&value));
@@ -201,6 +211,7 @@ impl Commits {
             }
             self.revived.remove(&key);
         }
+
         let Some(Record {
             regime,
             generation,
@@ -210,6 +221,7 @@ impl Commits {
         else {
             return Ok(());
         };
+
         let version = Commit {
             regime,
             generation,
@@ -220,6 +232,7 @@ impl Commits {
             "{node} reads the uncommitted {} of key {key}",
             version.describe()
         );
+
         Err(Evidence::new("uncommitted-read", message)
             .with_nodes([node])
             .with_clash(find_stored_record(earlier, node, key)))
@@ -279,12 +292,14 @@ mod tests {
             );
             commits.rollbacks.count()
         };
+
         for key in [0, 1] {
             assert_eq!(
                 check_commit(&mut commits, key, create_commit(2, 5, 50, 1)),
                 Ok(())
             );
         }
+
         commits.revive(PartitionId::of_key(0), SimTime::from_ns(2));
         assert_eq!([1, 0, 0].map(|key| read(&mut commits, key)), [0, 1, 1]);
         assert!(check_commit(&mut commits, 1, create_commit(4, 1, 60, 3)).is_err());
@@ -305,6 +320,7 @@ mod tests {
             assert_eq!(check_commit(&mut commits, 0, commit), Ok(()));
             commits.revive(PartitionId::of_key(0), commit.at);
         }
+
         let record = Record {
             value: 10,
             regime: 4,

@@ -78,6 +78,7 @@ impl Counters {
             .clone()
             .map(|view| self.latest_event.since(view.cluster_start));
         let max_migration_time = durations.fold(self.max_migration_time, SimDuration::max);
+
         [
             ("paxos_rounds_timed_out", self.rounds_timed_out),
             ("min_cluster_size", self.min_cluster_size),

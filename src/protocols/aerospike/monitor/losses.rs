@@ -49,7 +49,7 @@ impl Losses {
             |partition: &PartitionId| _ = self.released.insert((node, *partition), self.step);
         match *event {
             Event::ClusterChanged { cluster, .. } => {
-                _ = self.joined.insert((node, cluster), self.step)
+                _ = self.joined.insert((node, cluster), self.step);
             }
             Event::Dropped { partition, .. } => release(&partition),
             Event::Untrusted => layout.partitions.iter().for_each(release),
@@ -121,6 +121,7 @@ impl Losses {
                     .push((receiver, self.find_step(receiver, view)));
             }
         }
+
         self.writes = writes;
     }
 
@@ -159,6 +160,7 @@ impl Losses {
             ConflictResolution::Generation => (u64::from(generation), updated.as_ns()),
             ConflictResolution::LastUpdateTime => (updated.as_ns(), u64::from(generation)),
         };
+
         let partition = PartitionId::of_key(key);
         let writes = self.writes.get(&(partition, key)).into_iter().flatten();
         for write in writes.filter(|write| read.map(rank) < Some(rank(write.record))) {
@@ -177,12 +179,14 @@ impl Losses {
                     } => own == key && record == write.record,
                     _ => false,
                 });
+
                 let evidence = Evidence::new("lost-write", message)
                     .with_nodes([node])
                     .with_nodes(holders.iter());
                 return Err(evidence.with_clash(acknowledged));
             }
         }
+
         Ok(())
     }
 }

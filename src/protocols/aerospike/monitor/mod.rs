@@ -99,11 +99,14 @@ impl Monitor<Event> for AerospikeMonitor {
     fn observe(&mut self, at: SimTime, node: NodeId, event: &Event) {
         self.earlier.record(node, event);
 
-        let (view, is_consistent) = (&mut self.nodes[node.index()], self.config.is_consistent());
+        let view = &mut self.nodes[node.index()];
+        let is_consistent = self.config.is_consistent();
         self.counters.count(at, view, &self.layout, event);
+
         if !is_consistent {
             self.losses.track(&self.layout, node, view, event);
         }
+
         let (check, result) = match *event {
             Event::Rebalanced {
                 cluster,
@@ -121,11 +124,14 @@ impl Monitor<Event> for AerospikeMonitor {
                     .clusters
                     .get_or_insert_with(cluster, || (at, Rc::clone(unavailable)))
                     .0;
-                (view.cluster, view.previous, view.members) = (cluster, previous, members);
+                view.cluster = cluster;
+                view.previous = previous;
+                view.members = members;
                 view.emigrations = emigrations;
                 if is_checked {
                     return;
                 }
+
                 (
                     AVAILABILITY,
                     self.check_availability(node, members, regime, unavailable),
@@ -172,6 +178,7 @@ impl Monitor<Event> for AerospikeMonitor {
                     value,
                     at,
                 };
+
                 (
                     WRITES_SURVIVE,
                     self.commits.check_commit(node, key, commit, &self.earlier),
@@ -188,6 +195,7 @@ impl Monitor<Event> for AerospikeMonitor {
             ),
             _ => return self.track(node, event),
         };
+
         self.violations.record(at, check, result);
     }
 
@@ -236,6 +244,7 @@ impl AerospikeMonitor {
             ],
             false => &[AVAILABILITY, MONOTONICITY, NO_UNEXPECTED_LOSS],
         };
+
         AerospikeMonitor {
             config,
             counters: Counters::new(&layout),
@@ -256,13 +265,15 @@ impl AerospikeMonitor {
         match *event {
             Event::Subset { partition } => _ = view.full.remove(&partition),
             Event::Dropped { ref keys, .. } => {
-                keys.iter().for_each(|key| _ = view.records.remove(key))
+                for key in keys.iter() {
+                    _ = view.records.remove(key);
+                }
             }
             Event::Untrusted => self.untrusted = self.untrusted.with(node),
             Event::Revived { ref partitions } => {
-                partitions
-                    .iter()
-                    .for_each(|partition| self.commits.revive(*partition, view.cluster_start));
+                for partition in partitions.iter() {
+                    self.commits.revive(*partition, view.cluster_start);
+                }
             }
             Event::Written { key, record, .. } => self.commits.track_write(key, record.value),
             Event::Migrated { .. } => view.emigrations -= 1,
@@ -277,21 +288,18 @@ impl AerospikeMonitor {
         regime: u32,
         unavailable: &[PartitionId],
     ) -> Check {
-        let (roster, factor, trusted) = (
-            self.config.nodes,
-            self.config.replication_factor,
-            members - self.untrusted,
-        );
+        let roster = self.config.nodes;
+        let factor = self.config.replication_factor;
+        let trusted = members - self.untrusted;
         for (index, partition) in self.layout.partitions.iter().enumerate() {
-            let (master, replicas) = (
-                self.layout.roster_master(index),
-                self.layout.roster_replicas(index),
-            );
+            let master = self.layout.roster_master(index);
+            let replicas = self.layout.roster_replicas(index);
             let meets_rules = |nodes: NodeSet| {
                 nodes.contains_all(replicas)
                     || nodes.len() * 2 > roster && !(nodes & replicas).is_empty()
                     || nodes.len() * 2 == roster && nodes.contains(master)
             };
+
             let is_full = |node: NodeId| {
                 self.nodes[node.index()].full.get(partition) == Some(&(regime - REGIME_STEP))
             };
@@ -300,12 +308,14 @@ impl AerospikeMonitor {
                     || roster - trusted.len() < factor && trusted.len() * 2 > roster
                     || trusted.iter().any(is_full)
             };
+
             let is_available = unavailable.binary_search(partition).is_err();
             let is_wrong = match (self.config.is_consistent(), is_available) {
                 (true, true) => members.len() < factor || !meets_rules(members),
                 (true, false) => members.len() >= factor && meets_rules(trusted) && has_data(),
                 (false, _) => !is_available,
             };
+
             if is_wrong {
                 let state = if is_available {
                     "available"
@@ -322,6 +332,7 @@ impl AerospikeMonitor {
                 .with_clash(find_cluster_change(&self.earlier, node)));
             }
         }
+
         Ok(())
     }
 
@@ -329,6 +340,7 @@ impl AerospikeMonitor {
         let Some(old) = self.nodes[node.index()].records.insert(key, record) else {
             return Ok(());
         };
+
         let is_older = match self.config.conflict_resolution {
             _ if self.config.is_consistent() => {
                 (record.regime, record.generation) < (old.regime, old.generation)
@@ -336,6 +348,7 @@ impl AerospikeMonitor {
             ConflictResolution::Generation => record.generation < old.generation,
             ConflictResolution::LastUpdateTime => record.updated < old.updated,
         };
+
         if !is_older {
             return Ok(());
         }
@@ -395,10 +408,8 @@ mod tests {
     #[test]
     fn cluster_needs_a_node_for_each_replica() {
         let layout = Rc::new(Layout::new(2, 2, Racks::modulo(2, 1), Some(1)));
-        let (members, partitions) = (
-            NodeSet::of(layout.roster_master(0)),
-            layout.partitions.clone(),
-        );
+        let members = NodeSet::of(layout.roster_master(0));
+        let partitions = layout.partitions.clone();
         let config = Config::from_settings(&Settings::default(), 2, &[]);
         let monitor = AerospikeMonitor::new(config, layout, Rollbacks::default());
         assert_eq!(

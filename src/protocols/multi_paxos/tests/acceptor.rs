@@ -18,6 +18,7 @@ fn promise_is_durable_before_it_is_sent() {
         "the promise is repeated"
     );
     assert_eq!(node.host.effects, [NodeAction::Sends]);
+
     let mut node = node.restart_node();
     assert_eq!(
         node.receive_message(2, new_prepare_message(new_ballot(1, 2), 0)),
@@ -45,7 +46,9 @@ fn acceptance_is_durable_before_it_is_sent() {
             0,
         ),
     );
+
     assert_eq!(response, [new_accepted_message(new_ballot(2, 1), 3, 2, 0)]);
+
     let sends = node
         .host
         .effects
@@ -76,6 +79,7 @@ fn acceptance_is_durable_before_it_is_sent() {
         [NodeAction::Sends],
         "the disk already has the commands"
     );
+
     let mut node = node.restart_node();
     let known = [
         new_proposal(3, new_ballot(2, 1), new_read_command(1)),
@@ -98,6 +102,7 @@ fn acceptance_is_also_a_promise() {
         2,
         new_accept_message(new_ballot(4, 2), 1, &[new_read_command(4)], 0),
     );
+
     for mut node in [
         TestNode::start_node_from_disk(
             five_node_config(),
@@ -136,12 +141,14 @@ fn promise_omits_applied_slots() {
         1,
         new_accept_message(new_ballot(1, 1), 1, &[1, 2, 3].map(new_read_command), 1),
     );
+
     let accepted_after = |slots: &[u64]| -> Vec<Proposal> {
         slots
             .iter()
             .map(|slot| new_proposal(*slot, new_ballot(1, 1), new_read_command(*slot as u32)))
             .collect()
     };
+
     assert_eq!(
         node.receive_message(2, new_prepare_message(new_ballot(2, 2), 0)),
         [new_promise_message(
@@ -180,6 +187,7 @@ fn does_node_respond(node: &mut TestNode) -> bool {
     sent.extend(node.receive_message(1, new_fetch_message(0)));
     sent.extend(node.expire_timer(Timer::Election));
     sent.extend(node.run_admin_command(MultiPaxosAdmin::Campaign));
+
     let replies = node.send_request(0, KvRequest::OpenSession).len();
     assert_eq!(
         sent.is_empty(),
@@ -187,6 +195,7 @@ fn does_node_respond(node: &mut TestNode) -> bool {
         "the node reacts to all events or to none"
     );
     assert_eq!(node.paxos.takes_part(), !sent.is_empty());
+
     !sent.is_empty()
 }
 

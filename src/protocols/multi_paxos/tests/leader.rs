@@ -6,10 +6,8 @@ use crate::replication::{KvAnswer, QuorumSystem};
 /// See *Paxos Made Simple*, §2.2, P2c.
 #[test]
 fn leader_adopts_the_command_with_the_highest_ballot() {
-    let (low, high) = (
-        new_proposal(1, new_ballot(1, 1), new_read_command(1)),
-        new_proposal(1, new_ballot(2, 2), new_read_command(2)),
-    );
+    let low = new_proposal(1, new_ballot(1, 1), new_read_command(1));
+    let high = new_proposal(1, new_ballot(2, 2), new_read_command(2));
     for [first, second] in [[low, high], [high, low]] {
         let promised = DiskRecord::Promise {
             ballot: new_ballot(2, 2),
@@ -74,6 +72,7 @@ fn ballots_grow_across_restarts_and_rejections() {
         new_ballot(2, 0),
         "the first campaign failed"
     );
+
     let mut node = node.restart_node();
     assert_eq!(next_ballot(&mut node), new_ballot(3, 0));
     node.receive_message(1, new_nack_message(new_ballot(7, 3)));
@@ -106,6 +105,7 @@ fn failed_campaigns_double_the_election_timeout() {
         node.expire_timer(Timer::Election);
         node.host.election_timeout.as_ns() / 1_000_000
     };
+
     // Each failed campaign doubles the maximum timeout of 300 ms, up to a factor of 8.
     let timeouts: Vec<u64> = (0..5).map(|_| timeout_ms(&mut node, u64::MAX)).collect();
     assert_eq!(timeouts, [600, 1_200, 2_400, 2_400, 2_400]);
@@ -157,6 +157,7 @@ fn node_follows_the_leader_of_a_higher_ballot() {
             [KvResponse::NotLeader { leader: None }]
         );
         node.receive_message(3, new_accept_message(new_ballot(2, 3), 0, &[], 0));
+
         let leader = Some(NodeId(3));
         assert_eq!(
             node.send_request(0, KvRequest::OpenSession),
@@ -196,6 +197,7 @@ fn is_elected_with_promises(config: MultiPaxosConfig, by: &[u32]) -> bool {
 fn is_command_chosen(config: MultiPaxosConfig, by: &[u32]) -> bool {
     let mut node = start_candidate_with_promises(config, 1..config.nodes);
     node.send_request(0, KvRequest::OpenSession);
+
     for from in by {
         if *from == 0 {
             node.complete_disk_writes();
@@ -203,6 +205,7 @@ fn is_command_chosen(config: MultiPaxosConfig, by: &[u32]) -> bool {
             node.receive_acceptances(&[*from], 1, 1);
         }
     }
+
     node.last_applied_slot() == 1
 }
 
@@ -223,6 +226,7 @@ fn majorities_elect_leaders_and_choose_commands() {
                 is_majority,
                 "{count} of {nodes} accept"
             );
+
             let others = &all[1..(count + 1).min(nodes as usize)];
             assert_eq!(
                 is_command_chosen(config, others),
@@ -270,6 +274,7 @@ fn phase_1_needs_a_grid_row_and_phase_2_needs_a_column() {
             "0 and {others:?}"
         );
     }
+
     for (by, column) in [
         (&[0, 3][..], true),
         (&[1, 4], true),
@@ -291,6 +296,7 @@ fn leader_needs_responses_of_a_phase_2_quorum() {
         }
         node.paxos.leads().is_some()
     };
+
     assert!(keeps_leading(QuorumSystem::Sizes {
         phase1: 4,
         phase2: 2
@@ -309,6 +315,7 @@ fn leader_fills_gaps_with_no_ops() {
     ];
     node.receive_message(1, new_promise_message(new_ballot(1, 0), 0, &known));
     node.receive_message(2, new_promise_message(new_ballot(1, 0), 0, &[]));
+
     let commands = vec![
         new_read_command(1),
         Command::Noop,
@@ -333,9 +340,11 @@ fn acceptances_of_an_earlier_ballot_do_not_count() {
     node.expire_timer(Timer::Heartbeat);
     node.receive_message(1, new_nack_message(new_ballot(1, 3)));
     node.elect_as_leader(&[1, 2], 2);
+
     for from in [1, 2, 3] {
         node.receive_message(from, new_accepted_message(new_ballot(1, 0), 1, 1, 0));
     }
+
     assert_eq!((node.last_applied_slot(), node.host.replies.len()), (0, 0));
     node.receive_acceptances(&[1, 2, 3], 1, 1);
     assert_eq!(node.last_applied_slot(), 1);
@@ -351,12 +360,15 @@ fn acceptances_of_mixed_ballots_choose_a_second_command() {
     node.send_request(0, KvRequest::OpenSession);
     node.receive_message(1, new_nack_message(new_ballot(1, 3)));
     node.expire_timer(Timer::Election);
+
     let known = new_proposal(1, new_ballot(1, 3), new_read_command(9));
     node.receive_message(4, new_promise_message(new_ballot(2, 0), 0, &[known]));
     node.receive_message(1, new_promise_message(new_ballot(2, 0), 0, &[]));
+
     for from in [1, 2, 3] {
         node.receive_message(from, new_accepted_message(new_ballot(1, 0), 1, 1, 0));
     }
+
     node.receive_message(3, new_accept_message(new_ballot(3, 3), 0, &[], 0));
     node.receive_message(3, new_chosen_message(1, &[Command::OpenSession], 1));
 }
@@ -382,6 +394,7 @@ fn reused_ballot_proposes_two_commands_for_a_slot() {
         ballot: new_ballot(1, 0),
     };
     let mut acceptor = TestNode::new(config);
+
     for request in [
         KvRequest::OpenSession,
         KvRequest::Propose(new_write_command(1, 1, 7)),
@@ -408,6 +421,7 @@ fn leader_ignores_duplicate_and_unsynced_acceptances() {
     assert_eq!(node.last_applied_slot(), 0, "two of five");
     node.complete_disk_writes();
     assert_eq!(node.last_applied_slot(), 1);
+
     let mut node = TestNode::start_as_elected_leader(five_node_config(), &[1, 2]);
     node.send_request(0, KvRequest::OpenSession);
     let early = node.host.written;
@@ -415,7 +429,9 @@ fn leader_ignores_duplicate_and_unsynced_acceptances() {
     node.elect_as_leader(&[1, 2], 2);
     node.receive_acceptances(&[1, 2], 1, 1);
     node.collect_messages(|node, ctx| {
-        (0..early).for_each(|write| node.on_durable(Ticket(write), Ok(()), ctx));
+        for write in 0..early {
+            node.on_durable(Ticket(write), Ok(()), ctx);
+        }
     });
     assert_eq!(node.last_applied_slot(), 0);
 }
@@ -431,11 +447,13 @@ fn leader_applies_slots_in_log_order() {
             "a proposal does not wait for the previous slot"
         );
     }
+
     node.receive_acceptances(&[1, 2, 3], 3, 1);
     node.receive_acceptances(&[1, 2, 3], 2, 1);
     assert_eq!(node.last_applied_slot(), 0);
     node.receive_acceptances(&[1, 2, 3], 1, 1);
     assert_eq!(node.last_applied_slot(), 3);
+
     let opened = |session| KvResponse::Opened(SessionId(session));
     assert_eq!(node.host.replies, [opened(1), opened(2), opened(3)]);
 }
@@ -450,6 +468,7 @@ fn leader_proposes_at_most_alpha_slots_ahead() {
         },
         &[1, 2],
     );
+
     for (id, is_proposed) in [(0, true), (1, true), (2, false), (3, false)] {
         node.send_request(id, KvRequest::OpenSession);
         assert_eq!(
@@ -458,6 +477,7 @@ fn leader_proposes_at_most_alpha_slots_ahead() {
             "request {id}"
         );
     }
+
     node.receive_message(1, new_accepted_message(new_ballot(1, 0), 1, 1, 0));
     node.receive_message(2, new_accepted_message(new_ballot(1, 0), 1, 1, 0));
     node.receive_message(3, new_accepted_message(new_ballot(1, 0), 1, 1, 0));
@@ -474,6 +494,7 @@ fn alpha_limits_the_proposals_of_a_new_leader() {
         ..five_node_config()
     });
     node.expire_timer(Timer::Election);
+
     let known = [new_proposal(5, new_ballot(0, 1), new_read_command(5))];
     node.receive_message(1, new_promise_message(new_ballot(1, 0), 0, &known));
     node.receive_message(2, new_promise_message(new_ballot(1, 0), 0, &[]));
@@ -492,12 +513,15 @@ fn repeated_request_is_queued_once() {
         },
         &[1, 2],
     );
+
     for id in [0, 1, 1, 1, 2, 1] {
         node.send_request(id, KvRequest::OpenSession);
     }
+
     for slot in 1..=2 {
         node.receive_acceptances(&[1, 2, 3], slot, 1);
     }
+
     assert_eq!(node.last_applied_slot(), 2, "two requests");
     assert!(
         node.list_proposals_sent_to(1).is_empty(),
@@ -514,12 +538,14 @@ fn concurrent_requests_of_a_client_are_all_queued() {
         },
         &[1, 2],
     );
+
     for lane in 0..3 {
         node.send_request(
             RequestId::from_lane_and_number(lane, 1).0,
             KvRequest::OpenSession,
         );
     }
+
     for slot in 1..=3 {
         node.receive_acceptances(&[1, 2, 3], slot, 1);
     }
@@ -548,10 +574,12 @@ fn queued_commands_share_a_message() {
             "request {lane}"
         );
     }
+
     // The proposal for slot 2 counts as in flight until the leader applies slot 1.
     node.receive_acceptances(&[1, 2, 3], 2, 1);
     assert!(node.list_proposals_sent_to(1).is_empty());
     node.receive_acceptances(&[1, 2, 3], 1, 1);
+
     let opened = |count| vec![Command::OpenSession; count];
     assert_eq!(
         node.list_proposals_sent_to(1),
@@ -568,9 +596,11 @@ fn list_chosen_commands(config: MultiPaxosConfig) -> Vec<Command> {
             node.receive_acceptances(&[1, 2, 3], node.last_applied_slot() + 1, 2);
         }
     }
+
     for _ in 0..20 {
         node.receive_acceptances(&[1, 2, 3], node.last_applied_slot() + 1, 20);
     }
+
     assert_eq!(node.last_applied_slot(), 20);
     (1..=20)
         .filter_map(|slot| node.paxos.log.command_in_slot(Slot(slot)))
@@ -589,9 +619,11 @@ fn batching_keeps_the_order_of_commands() {
 fn repeated_command_gets_the_same_response() {
     let mut node = TestNode::start_as_elected_leader(five_node_config(), &[1, 2]);
     node.send_request(0, KvRequest::OpenSession);
+
     for id in [1, 2] {
         node.send_request(id, KvRequest::Propose(new_write_command(1, 1, 7)));
     }
+
     node.receive_acceptances(&[1, 2], 1, 3);
     node.receive_message(3, new_accepted_message(new_ballot(1, 0), 1, 3, 0));
     assert_eq!(
@@ -626,14 +658,15 @@ fn leader_without_responses_of_a_quorum_steps_down() {
         let mut node = TestNode::start_as_elected_leader(five_node_config(), &[1, 2]);
         (0..60)
             .take_while(|_| {
-                responding.iter().for_each(|from| {
+                for from in responding.iter() {
                     node.receive_message(*from, new_accepted_message(new_ballot(1, 0), 0, 0, 0));
-                });
+                }
                 node.expire_timer(Timer::Heartbeat);
                 node.paxos.leads().is_some()
             })
             .count()
     };
+
     // Without a quorum, the leader steps down after 2.4 s, eight times the maximum election
     // timeout. The heartbeat interval is 50 ms.
     assert_eq!((heartbeats(&[1]), heartbeats(&[1, 3])), (47, 60));

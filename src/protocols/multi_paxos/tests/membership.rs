@@ -32,6 +32,7 @@ fn start_leader_with_membership_change(change: MultiPaxosAdmin, members: &[u32])
         ]
     );
     node.complete_disk_writes();
+
     node
 }
 
@@ -42,6 +43,7 @@ fn list_proposals(node: &TestNode) -> Vec<(u64, Command)> {
             .enumerate()
             .map(move |(i, command)| (first + i as u64, command))
     };
+
     node.list_proposals_sent_to(1)
         .into_iter()
         .flat_map(flat)
@@ -72,6 +74,7 @@ fn membership_change_takes_effect_alpha_slots_later() {
     );
     node.receive_acceptances(&[2], 2, 4);
     assert_eq!(node.last_applied_slot(), 5, "node 3 is a member of slot 5");
+
     let mut node = start_leader_with_membership_change(create_replace_command(2, 3), &[0, 1, 3]);
     node.receive_acceptances(&[2], 1, 4);
     node.complete_disk_writes();
@@ -96,6 +99,7 @@ fn leader_requests_promises_of_new_members() {
         (4, vec![])
     );
     node.expire_timer(Timer::Heartbeat);
+
     let receivers: Vec<u32> = node
         .host
         .sent
@@ -118,6 +122,7 @@ fn leader_adopts_commands_that_a_new_member_accepted() {
         &[0, 3, 4],
     );
     node.receive_acceptances(&[1], 1, 4);
+
     let known = [new_proposal(6, new_ballot(0, 4), new_read_command(6))];
     node.receive_message(4, new_promise_message(new_ballot(1, 0), 4, &known));
     let commands = vec![Command::Noop, new_read_command(6), Command::Noop];
@@ -166,6 +171,7 @@ fn removed_leader_announces_chosen_slots_and_steps_down() {
         [new_chosen_message(5, &[], 4), new_chosen_message(5, &[], 4)]
     );
     assert_eq!(node.run_admin_command(MultiPaxosAdmin::Campaign), []);
+
     let mut other = TestNode::new(five_node_config());
     other.receive_message(2, new_chosen_message(5, &[], 4));
     assert_eq!(other.expire_timer(Timer::Fetch), [new_fetch_message(0)]);
@@ -187,6 +193,7 @@ fn removed_candidate_receives_no_promise() {
         [new_chosen_message(1, &change, 4)]
     );
     assert_eq!(node.paxos.promised, new_ballot(1, 1));
+
     // A later membership change may have added the candidate again.
     assert_eq!(
         node.receive_message(2, new_prepare_message(new_ballot(2, 2), 4)),
@@ -217,6 +224,7 @@ fn leader_refuses_invalid_and_concurrent_member_changes() {
             });
         assert_eq!(members, None, "{command:?}");
     }
+
     let mut node = start_leader_with_membership_change(create_replace_command(2, 3), &[0, 1, 3]);
     assert_eq!(
         node.run_admin_command(create_replace_command(1, 4)),
@@ -247,12 +255,14 @@ fn leader_removes_an_unresponsive_member_first() {
         },
         &[1, 2],
     );
+
     for _ in 0..5 {
         for from in [1, 2, 4] {
             node.receive_message(from, new_accepted_message(new_ballot(1, 0), 0, 0, 0));
         }
         node.expire_timer(Timer::Heartbeat);
     }
+
     assert_eq!(
         node.run_admin_command(MultiPaxosAdmin::Members(Some(create_node_set(&[0, 3])))),
         [],
@@ -271,6 +281,7 @@ fn fixed_quorums_prevent_membership_changes() {
         TestNode::new(three_member_config()).run_admin_command(create_replace_command(2, 3)),
         []
     );
+
     let quorums = crate::replication::QuorumSystem::Sizes {
         phase1: 2,
         phase2: 2,
@@ -282,6 +293,7 @@ fn fixed_quorums_prevent_membership_changes() {
         },
         &[1],
     );
+
     assert_eq!(node.run_admin_command(create_replace_command(2, 3)), []);
     assert!(node.paxos.electorates().is_empty());
 }
@@ -296,12 +308,14 @@ fn membership_survives_a_restart() {
         Command::Noop,
     ];
     node.receive_message(1, new_accept_message(new_ballot(1, 1), 1, &change, 0));
+
     for slot in [5, 6] {
         node.receive_message(
             1,
             new_accept_message(new_ballot(1, 1), slot, &[new_read_command(5)], 2),
         );
     }
+
     let of = |node: &TestNode| node.paxos.electorates();
     let ids = |nodes: &[u32]| -> Vec<NodeId> { nodes.iter().copied().map(NodeId).collect() };
     assert_eq!(of(&node), [ids(&[0, 1, 2]), ids(&[0, 1, 3])]);
@@ -317,6 +331,7 @@ fn start_leader_with_new_members() -> TestNode {
         ..five_node_config()
     });
     node.expire_timer(Timer::Election);
+
     let change = new_proposal(
         1,
         new_ballot(0, 1),
@@ -329,6 +344,7 @@ fn start_leader_with_new_members() -> TestNode {
         (node.paxos.leads().is_some(), node.last_applied_slot()),
         (true, 1)
     );
+
     node
 }
 
@@ -337,9 +353,11 @@ fn start_leader_with_new_members() -> TestNode {
 fn reads_wait_for_promises_of_the_new_members() {
     let mut node = start_leader_with_new_members();
     assert_eq!(node.send_request(0, KvRequest::Read { key: 7 }), []);
+
     for from in [3, 4] {
         node.receive_message(from, new_accepted_message(new_ballot(1, 0), 0, 0, 99));
     }
+
     assert_eq!(
         node.host.replies,
         [],

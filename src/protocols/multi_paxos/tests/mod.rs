@@ -58,9 +58,11 @@ impl ProcessHost<MultiPaxos> for RecordingHost {
     fn now(&self) -> SimTime {
         self.now
     }
+
     fn id(&self) -> NodeId {
         NodeId(0)
     }
+
     fn send_message(&mut self, to: NodeId, message: Message, when: SendTiming) {
         assert_eq!(
             when,
@@ -70,9 +72,11 @@ impl ProcessHost<MultiPaxos> for RecordingHost {
         self.effects.push(NodeAction::Sends);
         self.sent.push((to, message));
     }
+
     fn reply(&mut self, _: ClientId, _: RequestId, response: KvResponse) {
         self.replies.push(response);
     }
+
     fn write_record(&mut self, _: JournalId, record: DiskRecord, barrier: bool) -> Ticket {
         self.journal.push(record);
         self.record_disk_write(if barrier {
@@ -81,25 +85,31 @@ impl ProcessHost<MultiPaxos> for RecordingHost {
             NodeAction::Writes
         })
     }
+
     fn compact_journal(&mut self, _: JournalId, records: Vec<DiskRecord>) -> Ticket {
         self.journal = records;
         self.record_disk_write(NodeAction::Persists)
     }
+
     fn set_timer(&mut self, timer: Timer, after: SimDuration) {
         self.timers.push(timer);
         if timer == Timer::Election {
             self.election_timeout = after;
         }
     }
+
     fn cancel_timer(&mut self, timer: Timer) {
         self.timers.retain(|set| *set != timer);
     }
+
     fn draw_random_number(&mut self) -> u64 {
         self.word
     }
+
     fn has_monitors(&self) -> bool {
         false
     }
+
     fn observe(&mut self, _: SlotEvent) {}
 }
 
@@ -181,7 +191,7 @@ impl TestNode {
     /// Returns all responses that clients have received so far.
     fn send_request(&mut self, id: u64, request: KvRequest) -> Vec<KvResponse> {
         self.collect_messages(|node, ctx| {
-            node.on_request(ClientId(0), RequestId(id), request, ctx)
+            node.on_request(ClientId(0), RequestId(id), request, ctx);
         });
         self.host.replies.clone()
     }
@@ -189,7 +199,9 @@ impl TestNode {
     fn complete_disk_writes(&mut self) -> Vec<Message> {
         let written = self.host.written;
         self.collect_messages(|node, ctx| {
-            (0..written).for_each(|write| node.on_durable(Ticket(write), Ok(()), ctx));
+            for write in 0..written {
+                node.on_durable(Ticket(write), Ok(()), ctx);
+            }
         })
     }
 

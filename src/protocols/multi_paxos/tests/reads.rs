@@ -32,6 +32,7 @@ fn read_waits_until_a_quorum_acknowledges_its_round() {
         (vec![2; 4], vec![1, 2, 3, 4]),
         "the leader starts a round at once"
     );
+
     for from in 1..5 {
         assert_eq!(
             acknowledge_read_round(&mut node, from, 1),
@@ -39,6 +40,7 @@ fn read_waits_until_a_quorum_acknowledges_its_round() {
             "round 1 started before the read"
         );
     }
+
     assert_eq!(acknowledge_read_round(&mut node, 1, 2), []);
     assert_eq!(
         acknowledge_read_round(&mut node, 1, 2),
@@ -61,6 +63,7 @@ fn reads_that_arrive_during_a_round_share_the_next_round() {
         assert_eq!(node.send_request(id, READ), []);
         assert_eq!(list_confirmation_rounds(&node).is_empty(), id > 0);
     }
+
     acknowledge_read_round(&mut node, 1, 2);
     assert_eq!(acknowledge_read_round(&mut node, 2, 2), [NO_VALUE]);
     assert_eq!(list_confirmation_rounds(&node), [3; 4]);
@@ -76,6 +79,7 @@ fn read_waits_for_commands_of_earlier_leaders() {
             ..five_node_config()
         });
         node.expire_timer(Timer::Election);
+
         let known = [
             Command::OpenSession,
             Command::Kv(new_write_command(1, 1, 7)),
@@ -89,7 +93,11 @@ fn read_waits_for_commands_of_earlier_leaders() {
         assert_eq!(node.send_request(0, READ), []);
         assert_eq!(list_confirmation_rounds(&node), [0; 0]);
         node.receive_acceptances(&[1, 2, 3], 1, 1);
-        (1..5).for_each(|from| assert_eq!(acknowledge_read_round(&mut node, from, 1), []));
+
+        for from in 1..5 {
+            assert_eq!(acknowledge_read_round(&mut node, from, 1), []);
+        }
+
         node.receive_acceptances(&[1, 2, 3], 2, 1);
         assert_eq!(list_confirmation_rounds(&node), [2; 4]);
         acknowledge_read_round(&mut node, 1, 2);
@@ -115,6 +123,7 @@ fn phase_2_quorum_confirms_reads() {
         },
         &[1, 2, 3],
     );
+
     assert_eq!(node.send_request(0, READ), []);
     assert_eq!(acknowledge_read_round(&mut node, 4, 2), [NO_VALUE]);
 }
@@ -145,7 +154,11 @@ fn reads_can_become_log_entries() {
         node.list_proposals_sent_to(1),
         [(1, vec![Command::Read { key: 0 }])]
     );
-    (1..5).for_each(|from| assert_eq!(acknowledge_read_round(&mut node, from, 9), []));
+
+    for from in 1..5 {
+        assert_eq!(acknowledge_read_round(&mut node, from, 9), []);
+    }
+
     node.receive_acceptances(&[1, 2, 3], 1, 1);
     assert_eq!(node.host.replies, [NO_VALUE]);
 }
@@ -203,6 +216,7 @@ fn acceptor_promises_no_other_ballot_during_a_lease() {
     assert_eq!(node.paxos.promised, new_ballot(1, 1));
     node.set_time_ms(1_150);
     assert_eq!(request_promise(&mut node), promised);
+
     let mut node = TestNode::new(five_node_config());
     node.receive_message(1, new_accept_message(new_ballot(1, 1), 0, &[], 0));
     assert_eq!(request_promise(&mut node), promised);
@@ -223,6 +237,7 @@ fn restarted_acceptor_respects_an_earlier_lease() {
     );
     node.set_time_ms(150);
     assert_eq!(request_promise(&mut node), 1);
+
     // A node that starts for the first time has granted no lease.
     assert_eq!(request_promise(&mut TestNode::new(lease_config())), 1);
 }
@@ -240,6 +255,7 @@ fn stale_read_sends_no_messages() {
         assert_eq!(node.send_request(0, READ), [NO_VALUE]);
         assert_eq!(node.host.sent, []);
     }
+
     let mut spare = TestNode::new(MultiPaxosConfig {
         members: 0,
         ..stale()

@@ -44,6 +44,7 @@ fn replica_fetches_commands_accepted_in_another_ballot() {
         (node.last_applied_slot(), node.expire_timer(Timer::Fetch)),
         (2, vec![])
     );
+
     let mut node = node.restart_node();
     assert_eq!(node.last_applied_slot(), 2, "after a restart");
     assert_eq!(
@@ -83,14 +84,17 @@ fn replica_applies_nothing_after_a_gap() {
             new_accept_message(new_ballot(1, 1), 3, &[new_read_command(3)], 3),
         );
         assert_eq!(node.last_applied_slot(), 1);
+
         node
     };
+
     let mut node = gap();
     node.receive_message(
         1,
         new_accept_message(new_ballot(1, 1), 2, &[new_read_command(2)], 3),
     );
     assert_eq!(node.last_applied_slot(), 3, "the missing command arrived");
+
     let mut node = gap();
     assert_eq!(
         node.receive_message(
@@ -100,6 +104,7 @@ fn replica_applies_nothing_after_a_gap() {
         []
     );
     assert_eq!(node.last_applied_slot(), 3);
+
     let mut node = gap();
     assert_eq!(
         node.receive_message(1, new_chosen_message(3, &[new_read_command(3)], 3)),
@@ -119,6 +124,7 @@ fn replica_ignores_commands_that_it_has_applied() {
         1,
         new_chosen_message(1, &[new_read_command(1), new_read_command(2)], 2),
     );
+
     let written = node.host.written;
     node.receive_message(
         2,
@@ -160,6 +166,7 @@ fn fetch_returns_a_limited_number_of_chosen_commands() {
         [new_chosen_message(257, &commands[256..270], 270)]
     );
     assert_eq!(node.receive_message(2, new_fetch_message(270)), []);
+
     let mut other = TestNode::new(five_node_config());
     assert_eq!(
         other.receive_message(
@@ -212,10 +219,8 @@ fn candidate_fetches_chosen_commands_before_it_leads() {
 #[test]
 fn command_that_is_chosen_twice_takes_effect_once() {
     let mut node = TestNode::new(five_node_config());
-    let (first, second) = (
-        Command::Kv(new_write_command(1, 1, 7)),
-        Command::Kv(new_write_command(1, 2, 8)),
-    );
+    let first = Command::Kv(new_write_command(1, 1, 7));
+    let second = Command::Kv(new_write_command(1, 2, 8));
     node.receive_message(
         1,
         new_accept_message(
@@ -293,6 +298,7 @@ fn snapshot_and_remaining_log_replace_the_journal() {
         2,
         new_accept_message(new_ballot(3, 2), 1, &[1, 2, 3].map(new_read_command), 3),
     );
+
     let [
         DiskRecord::Promise { ballot: promised },
         DiskRecord::Snapshot { snapshot, base },
@@ -301,10 +307,12 @@ fn snapshot_and_remaining_log_replace_the_journal() {
     else {
         panic!("{:?}", node.host.journal)
     };
+
     assert_eq!(
         (*promised, snapshot.covers.last, *base),
         (new_ballot(3, 2), Slot(3), Slot(2))
     );
+
     let mut node = node.restart_node();
     assert_eq!(
         (
@@ -314,6 +322,7 @@ fn snapshot_and_remaining_log_replace_the_journal() {
         ),
         (3, new_ballot(3, 2), Slot(2))
     );
+
     let later =
         [4, 5].map(|slot| new_proposal(slot, new_ballot(2, 1), new_read_command(slot as u32)));
     assert_eq!(
@@ -358,6 +367,7 @@ fn installed_snapshot_keeps_later_accepted_commands() {
         node.receive_message(1, create_complete_snapshot_message(3)),
         []
     );
+
     let later = [new_proposal(5, new_ballot(2, 1), new_read_command(5))];
     for (i, mut node) in [
         TestNode::start_node_from_disk(
@@ -394,16 +404,17 @@ fn snapshot_contains_members_and_client_sessions() {
         node.paxos.electorates(),
         [[0, 1, 2, 3].map(NodeId).to_vec()]
     );
-    let (again, next) = (
-        Command::Kv(new_write_command(1, 1, 7)),
-        Command::Kv(new_write_command(1, 2, 8)),
-    );
+
+    let again = Command::Kv(new_write_command(1, 1, 7));
+    let next = Command::Kv(new_write_command(1, 2, 8));
     node.receive_message(1, new_chosen_message(4, &[next, again], 5));
     node.elect_as_leader(&[1, 2], 1);
     node.send_request(0, KvRequest::Read { key: 0 });
+
     for from in [1, 2] {
         node.receive_message(from, new_accepted_message(new_ballot(1, 0), 0, 0, 2));
     }
+
     assert_eq!(
         node.host.replies,
         [KvResponse::Done(KvAnswer::Value(Some(8)))]
@@ -417,6 +428,7 @@ fn replica_ignores_a_snapshot_of_applied_slots() {
         1,
         new_chosen_message(1, &[1, 2, 3, 4].map(new_read_command), 4),
     );
+
     let written = node.host.written;
     assert_eq!(
         node.receive_message(1, create_complete_snapshot_message(3)),
@@ -435,7 +447,8 @@ fn replica_ignores_a_snapshot_of_applied_slots() {
 #[test]
 fn snapshot_transfer_resumes_after_loss_and_reordering() {
     let mut node = TestNode::new(five_node_config());
-    let (first, other) = (build_snapshot(9), build_snapshot(8));
+    let first = build_snapshot(9);
+    let other = build_snapshot(8);
     assert_eq!(
         node.receive_message(1, create_snapshot_piece_message(&first, 0, 30)),
         new_snapshot_request(0, 9, 30)
@@ -459,6 +472,7 @@ fn snapshot_transfer_resumes_after_loss_and_reordering() {
         node.receive_message(1, create_snapshot_piece_message(&first, 30, 20)),
         new_snapshot_request(0, 9, 50)
     );
+
     // If the sender of the snapshot changes, the transfer restarts at the first byte.
     assert_eq!(
         node.receive_message(2, create_snapshot_piece_message(&other, 30, 10)),
@@ -491,6 +505,7 @@ fn sender_keeps_its_snapshot_until_the_last_piece() {
         new_accept_message(new_ballot(1, 1), 1, &[1, 2, 3, 4].map(new_read_command), 2),
     );
     node.complete_disk_writes();
+
     let sent = |sent: Vec<Message>| match &sent[..] {
         [
             Message::Piece {
@@ -501,6 +516,7 @@ fn sender_keeps_its_snapshot_until_the_last_piece() {
         ] => (snapshot.covers.last.0, *offset, *length),
         other => panic!("{other:?}"),
     };
+
     let ask = |bytes| Message::Fetch {
         chosen: Slot(0),
         arrived: Some((Slot(2), bytes)),
@@ -548,6 +564,7 @@ fn leaders_ignore_snapshots_but_candidates_install_them() {
         (node.last_applied_slot(), node.paxos.leads().is_some()),
         (0, true)
     );
+
     let mut node = TestNode::new(five_node_config());
     node.expire_timer(Timer::Election);
     node.receive_message(1, new_promise_message(new_ballot(1, 0), 3, &[]));

@@ -51,6 +51,7 @@ impl Cluster {
         if self.in_flight.is_empty() {
             return;
         }
+
         let index = self.draw_random_number_below(self.in_flight.len());
         let (from, to, message) = if duplicate {
             self.in_flight[index]
@@ -91,13 +92,16 @@ impl Cluster {
                 6 => self.deliver_random_message(true),
                 _ => self.deliver_random_message(false),
             }
+
             decided.extend(self.list_decided_values());
             decided.sort_unstable();
             decided.dedup();
+
             if decided.len() > 1 {
                 break;
             }
         }
+
         assert!(
             decided.iter().all(|value| self.proposed.contains(value)),
             "a decided value was proposed"
@@ -156,27 +160,38 @@ fn competing_proposers_reach_a_decision() {
             node.host.random =
                 RandomStream::new(Seed(seed * 5 + id as u64), RandomStreamId::Weather);
         }
-        (0..5).for_each(|id| cluster.propose_value(id, id as i64));
+
+        for id in 0..5 {
+            cluster.propose_value(id, id as i64);
+        }
+
         let mut rounds = 0;
         while cluster.list_decided_values().len() < 5 {
             rounds += 1;
             assert!(rounds < 1_000, "seed {seed}: nothing is decided");
+
             // One phase of a ballot takes about 20 messages.
-            (0..20).for_each(|_| cluster.deliver_random_message(false));
+            for _ in 0..20 {
+                cluster.deliver_random_message(false);
+            }
+
             for (id, node) in cluster.nodes.iter_mut().enumerate() {
                 if let Some(Timer::Proposal(_)) = node.host.timers.pop() {
                     due[id] = rounds + node.host.after.as_ns() / 2_000_000;
                 }
             }
+
             for (id, due) in due.into_iter().enumerate() {
                 if due == rounds && cluster.nodes[id].decided_value().is_none() {
                     cluster.fire_timer(id);
                 }
             }
         }
+
         let decided = cluster.list_decided_values();
         assert!(decided.iter().all(|value| *value == decided[0]));
         longest = longest.max(rounds);
     }
+
     assert!(longest > 1, "no ballot was pre-empted");
 }

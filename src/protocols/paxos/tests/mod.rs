@@ -3,6 +3,7 @@
 mod cluster;
 
 use super::*;
+use crate::base::check_property;
 use crate::base::keys::Settings;
 use crate::base::{
     ClientId, Damaged, DiskError, Draw, JournalId, NodeId, RandomStream, RandomStreamId, Seed,
@@ -40,35 +41,45 @@ impl ProcessHost<Paxos> for RecordingHost {
     fn now(&self) -> SimTime {
         SimTime::ZERO
     }
+
     fn id(&self) -> NodeId {
         self.id
     }
+
     fn send_message(&mut self, to: NodeId, message: Message, _: SendTiming) {
         self.sent.push((to, message));
     }
+
     fn reply(&mut self, _: ClientId, _: RequestId, response: PaxosResponse) {
         self.replies.push(response);
     }
+
     fn write_record(&mut self, _: JournalId, record: DiskRecord, _: bool) -> Ticket {
         self.journal.push(record);
         Ticket(self.journal.len() as u64 - 1)
     }
+
     fn compact_journal(&mut self, _: JournalId, _: Vec<DiskRecord>) -> Ticket {
         unreachable!("Paxos never compacts its journal")
     }
+
     fn set_timer(&mut self, timer: Timer, after: SimDuration) {
         self.timers.push(timer);
         self.after = after;
     }
+
     fn cancel_timer(&mut self, timer: Timer) {
         self.timers.retain(|set| *set != timer);
     }
+
     fn draw_random_number(&mut self) -> u64 {
         self.random.next_u64()
     }
+
     fn has_monitors(&self) -> bool {
         false
     }
+
     fn observe(&mut self, _: SlotEvent) {}
 }
 
@@ -93,6 +104,7 @@ impl TestNode {
         let records = records.into_iter().map(Ok).collect();
         let boot = Boot::new(kind, 1, vec![(JournalId(0), records)]);
         let paxos = Paxos::start(&config, boot, &mut host);
+
         TestNode {
             paxos,
             host,
@@ -253,6 +265,7 @@ fn acceptor_promises_only_higher_ballots() {
 fn acceptor_promises_each_ballot_that_it_accepts() {
     let mut node = TestNode::new(five_node_config(), 0);
     node.receive_message(1, new_accept_message(new_ballot(4, 1), 5));
+
     for mut node in [
         TestNode::start_node(
             five_node_config(),
@@ -302,6 +315,7 @@ fn paxos_instances_are_independent() {
         ballot: new_ballot(1, 2),
         accepted: None,
     };
+
     assert_eq!(node.receive_message(2, other), [promised]);
 }
 
@@ -368,6 +382,7 @@ fn proposer_proposes_the_value_of_its_client() {
         [],
         "a repeated promise counts once"
     );
+
     let sent = node.receive_message(2, new_promise_message(mine, None));
     assert_eq!(sent[..4], [new_accept_message(mine, 4); 4]);
     assert_eq!(
@@ -397,11 +412,13 @@ fn proposer_adopts_the_value_of_the_highest_ballot() {
         let mut node = TestNode::new(config, 0);
         node.receive_message(4, new_prepare_message(new_ballot(6, 4)));
         node.send_request(0, 4);
+
         let mine = new_ballot(7, 0);
         assert_eq!(
             node.receive_message(1, new_promise_message(mine, Some((new_ballot(1, 3), 6)))),
             []
         );
+
         let sent = node.receive_message(2, new_promise_message(mine, Some((new_ballot(2, 1), 8))));
         assert_eq!(sent[0], new_accept_message(mine, adopted));
     }
@@ -430,12 +447,14 @@ fn new_ballots_exceed_all_known_ballots() {
         node.fire_timer(),
         vec![new_prepare_message(new_ballot(7, 0)); 4]
     );
+
     for from in [1, 2, 3] {
         assert_eq!(
             node.receive_message(from, new_promise_message(mine, None)),
             []
         );
     }
+
     node.receive_message(2, new_nack_message(mine, new_ballot(9, 3)));
     assert!(
         node.fire_timer()
@@ -458,8 +477,10 @@ fn restarted_proposer_reuses_no_ballot() {
         node.send_request(0, 4);
         node.receive_message(1, new_nack_message(new_ballot(1, 0), new_ballot(1, 1)));
         node.fire_timer();
+
         let mut node = node.restart_node();
         assert_eq!(node.paxos.promised_ballot(INSTANCE), new_ballot(2, 0));
+
         let sent = node.send_request(1, 5);
         assert_eq!(
             sent.first().copied(),
@@ -477,6 +498,7 @@ fn planted_bug_reuses_the_promised_ballot() {
         node.restart_node().send_request(1, 5),
         vec![new_prepare_message(new_ballot(1, 0)); 4]
     );
+
     let mut node = TestNode::new(five_node_config(), 0);
     node.send_request(0, 4);
     assert_eq!(
@@ -505,6 +527,7 @@ fn ballots_of_a_proposer_always_increase() {
                 _ if node.host.timers.is_empty() => node.send_request(0, 4),
                 _ => node.fire_timer(),
             };
+
             let mut prepared = sent.iter().filter_map(|message| match message {
                 Message::Prepare { ballot, .. } => Some(*ballot),
                 _ => None,
@@ -515,11 +538,11 @@ fn ballots_of_a_proposer_always_increase() {
                     .filter(|ballot| used.last() != Some(ballot) || kind % 4 == 2),
             );
         }
+
         used.windows(2).all(|two| two[0] < two[1])
     }
-    quickcheck::QuickCheck::new()
-        .tests(1_000)
-        .quickcheck(ballots_increase as fn(Vec<(u8, u8, u8)>) -> bool);
+
+    check_property(1_000, ballots_increase as fn(Vec<(u8, u8, u8)>) -> bool);
 }
 
 #[test]
@@ -550,6 +573,7 @@ fn retry_interval_doubles_up_to_its_maximum() {
         });
         waits.collect::<Vec<_>>()
     };
+
     let doubling = [100, 200, 400, 500, 500, 500].map(SimDuration::from_ms);
     assert_eq!(waits(&mut node), doubling);
     node.receive_message(1, new_promise_message(mine, None));
@@ -571,6 +595,7 @@ fn progress_of_another_ballot_restarts_the_back_off() {
         node.receive_message(4, message);
         !node.host.timers.is_empty()
     };
+
     assert!(
         !sets_its_timer(&mut node, new_prepare_message(new_ballot(0, 4))),
         "the proposer is not backing off"
@@ -599,20 +624,27 @@ fn successful_ballots_shorten_the_back_off() {
     node.receive_message(1, new_nack_message(mine, new_ballot(mine.round() + 1, 4)));
     assert_eq!(node.paxos.max_backoff, ms(10));
     node.fire_timer();
+
     let mine = node.paxos.promised_ballot(INSTANCE);
     node.receive_message(1, new_nack_message(mine, new_ballot(mine.round() + 1, 4)));
     assert_eq!(node.paxos.max_backoff, ms(20));
     node.fire_timer();
+
     let mine = node.paxos.promised_ballot(INSTANCE);
     for other in [1, 2] {
         node.receive_message(other, new_promise_message(mine, None));
     }
+
     for other in [1, 2] {
         node.receive_message(other, new_accepted_message(mine, 4));
     }
+
     assert_eq!(node.paxos.decided_value(INSTANCE), Some(4));
     assert_eq!(node.paxos.max_backoff, ms(15));
-    (0..9).for_each(|_| node.paxos.shorten_backoff());
+
+    for _ in 0..9 {
+        node.paxos.shorten_backoff();
+    }
     assert_eq!(node.paxos.max_backoff, ms(5));
 }
 
@@ -634,11 +666,13 @@ fn each_pre_empted_ballot_doubles_the_maximum_wait() {
         backoff_max: SimDuration::from_ms(35),
         ..five_node_config()
     };
+
     let max_wait = |pre_emptions: u64| {
         let waits = (0..200).map(|id| {
             let mut node = TestNode::new(config, id % 5);
             node.host.random = RandomStream::new(Seed(u64::from(id)), RandomStreamId::Weather);
             node.send_request(0, 4);
+
             for _ in 0..pre_emptions {
                 let mine = node.paxos.promised_ballot(INSTANCE);
                 node.receive_message(1, new_nack_message(mine, new_ballot(mine.round() + 1, 4)));
@@ -646,10 +680,13 @@ fn each_pre_empted_ballot_doubles_the_maximum_wait() {
                 node.fire_timer();
                 node.host.after = after;
             }
+
             node.host.after.as_ns()
         });
+
         waits.max().unwrap()
     };
+
     for (pre_emptions, bound) in [(1, 10), (2, 20), (3, 35), (4, 35)] {
         let bound = SimDuration::from_ms(bound).as_ns();
         assert!(
@@ -793,6 +830,7 @@ fn proposer_informs_other_learners_if_configured() {
     };
     let mut node = TestNode::new(config, 0);
     node.send_request(0, 4);
+
     let mine = new_ballot(1, 0);
     node.receive_message(1, new_promise_message(mine, None));
     node.receive_message(2, new_promise_message(mine, None));
@@ -811,6 +849,7 @@ fn decisions_need_quorums_of_both_phases() {
     };
     let mut node = TestNode::new(sizes(4, 2), 0);
     node.send_request(0, 4);
+
     let mine = new_ballot(1, 0);
     assert_eq!(node.receive_message(1, new_promise_message(mine, None)), []);
     assert_eq!(node.receive_message(2, new_promise_message(mine, None)), []);
@@ -820,15 +859,21 @@ fn decisions_need_quorums_of_both_phases() {
     );
     node.receive_message(1, new_accepted_message(mine, 4));
     assert_eq!(node.decided_value(), Some(4));
+
     let mut node = TestNode::new(sizes(1, 5), 0);
     assert_eq!(
         node.send_request(0, 4)[4..8],
         [new_accept_message(mine, 4); 4]
     );
-    (1..4).for_each(|from| drop(node.receive_message(from, new_accepted_message(mine, 4))));
+
+    for from in 1..4 {
+        drop(node.receive_message(from, new_accepted_message(mine, 4)));
+    }
+
     assert_eq!(node.decided_value(), None);
     node.receive_message(4, new_accepted_message(mine, 4));
     assert_eq!(node.decided_value(), Some(4));
+
     // The first row of the grid contains nodes 0 to 2, and the second row contains nodes 3 to 5.
     let grid = PaxosConfig {
         nodes: 6,
@@ -837,12 +882,14 @@ fn decisions_need_quorums_of_both_phases() {
     };
     let mut node = TestNode::new(grid, 0);
     node.send_request(0, 4);
+
     for from in [1, 3, 4] {
         assert_eq!(
             node.receive_message(from, new_promise_message(mine, None)),
             []
         );
     }
+
     assert_eq!(
         node.receive_message(2, new_promise_message(mine, None))[0],
         new_accept_message(mine, 4)
@@ -921,6 +968,7 @@ fn node_with_a_corrupt_record_stops() {
         five_node_config(),
         vec![Ok(PROMISE), Err(Damaged::Corrupt)],
     ));
+
     let mut node = start_node_with_records(
         config_with_planted_bug(Bug::IgnoresDamage),
         vec![Err(Damaged::Corrupt)],
@@ -939,6 +987,7 @@ fn node_with_a_replaced_disk_stops() {
         BootKind::Replacement,
         Vec::new(),
     ));
+
     let mut node = TestNode::start_node(
         config_with_planted_bug(Bug::Amnesia),
         0,
@@ -964,10 +1013,12 @@ fn failed_sync_stops_the_node() {
         node.durable = 1;
         assert_node_ignores_messages(&mut node);
     }
+
     let mut node = TestNode::new(config_with_planted_bug(Bug::IgnoresFailedSync), 0);
     for from in [1, 2] {
         node.receive_message(from, new_accepted_message(new_ballot(1, 1), 5));
     }
+
     node.paxos.on_message(
         NodeId(1),
         new_accept_message(new_ballot(1, 1), 5),
@@ -987,6 +1038,7 @@ fn acceptor_recovers_its_state() {
     let mut node = TestNode::new(five_node_config(), 0);
     node.receive_message(1, new_accept_message(new_ballot(3, 1), 8));
     node.receive_message(2, new_prepare_message(new_ballot(4, 2)));
+
     let mut node = node.restart_node();
     assert_eq!(node.decided_value(), None, "decisions are not persisted");
     assert_eq!(
@@ -1006,6 +1058,7 @@ fn proposers_are_a_separate_electorate() {
             .electorates()
             .is_empty()
     );
+
     let node = TestNode::new(
         PaxosConfig {
             proposers: 1,
@@ -1013,6 +1066,7 @@ fn proposers_are_a_separate_electorate() {
         },
         0,
     );
+
     let [all, proposers] = &node.paxos.electorates()[..] else {
         panic!("two sets")
     };

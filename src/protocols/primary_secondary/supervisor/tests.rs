@@ -3,6 +3,7 @@
 use quickcheck::{Arbitrary, Gen};
 
 use super::*;
+use crate::base::check_property;
 use crate::base::{DiskError, JournalId, Ticket};
 use crate::process::{Boot, Process, ProcessHost, SendTiming};
 use crate::protocols::primary_secondary::Admin;
@@ -24,9 +25,14 @@ fn decoded_roles_equal_encoded_roles() {
             primary,
             in_sync: members.collect(),
         };
+
         one.encode_assignment() >= 0 && Assignment::decode_roles(one.encode_assignment()) == one
     }
-    quickcheck::quickcheck(decoding_restores_roles as fn(u16, u32, Option<u8>, u32) -> bool);
+
+    check_property(
+        100,
+        decoding_restores_roles as fn(u16, u32, Option<u8>, u32) -> bool,
+    );
 }
 
 #[test]
@@ -70,6 +76,7 @@ impl Process for IdleProcess {
     fn start(_: &Config, _: Boot<DiskRecord>, _: &mut Context<Self>) -> Self {
         IdleProcess
     }
+
     fn on_message(&mut self, _: NodeId, _: Message, _: &mut Context<Self>) {}
     fn on_timer(&mut self, _: Timer, _: &mut Context<Self>) {}
     fn on_request(&mut self, _: ClientId, _: RequestId, _: KvRequest, _: &mut Context<Self>) {}
@@ -91,9 +98,11 @@ impl ProcessHost<IdleProcess> for RecordingHost {
     fn now(&self) -> SimTime {
         SimTime::ZERO
     }
+
     fn id(&self) -> NodeId {
         NodeId(0)
     }
+
     fn send_message(&mut self, to: NodeId, message: Message, _: SendTiming) {
         let Message::Ask {
             request_id,
@@ -104,25 +113,33 @@ impl ProcessHost<IdleProcess> for RecordingHost {
         };
         self.requests.push((to.0, request_id, request));
     }
+
     fn reply(&mut self, _: ClientId, _: RequestId, _: KvResponse) {}
+
     fn write_record(&mut self, _: JournalId, _: DiskRecord, _: bool) -> Ticket {
         Ticket(0)
     }
+
     fn compact_journal(&mut self, _: JournalId, _: Vec<DiskRecord>) -> Ticket {
         Ticket(0)
     }
+
     fn set_timer(&mut self, _: Timer, _: SimDuration) {
         self.has_timer = true;
     }
+
     fn cancel_timer(&mut self, _: Timer) {
         self.has_timer = false;
     }
+
     fn draw_random_number(&mut self) -> u64 {
         0
     }
+
     fn has_monitors(&self) -> bool {
         false
     }
+
     fn observe(&mut self, _: PrimarySecondaryEvent) {}
 }
 
@@ -208,6 +225,7 @@ fn response_to_an_earlier_role_query_is_ignored() {
         node.receive_response(create_read_response(initial_roles())),
         None
     );
+
     let later = initial_roles().with_next_revision(None, initial_roles().in_sync);
     assert_eq!(
         (
@@ -221,10 +239,8 @@ fn response_to_an_earlier_role_query_is_ignored() {
 #[test]
 fn initial_roles_are_stored_before_a_change() {
     let mut node = ClientNode::new();
-    let (second, other) = (
-        initial_roles().with_next_epoch(Some(NodeId(1)), initial_roles().in_sync),
-        initial_roles().with_next_epoch(None, NodeSet::EMPTY),
-    );
+    let second = initial_roles().with_next_epoch(Some(NodeId(1)), initial_roles().in_sync);
+    let other = initial_roles().with_next_epoch(None, NodeSet::EMPTY);
     node.call_supervisor_client(|client, ctx| {
         client.compare_and_swap_assignment(initial_roles(), second, ctx);
     });
@@ -241,6 +257,7 @@ fn initial_roles_are_stored_before_a_change() {
         }
     );
     node.receive_response(KvResponse::Done(KvAnswer::CasFailed));
+
     let swap = KvOp::Cas {
         key: REGISTER,
         old: initial_roles().encode_assignment(),
@@ -321,7 +338,7 @@ fn client_reads_after_a_change_with_unknown_result() {
         let from = initial_roles().with_next_revision(None, initial_roles().in_sync);
         let to = from.with_next_epoch(Some(NodeId(1)), from.in_sync);
         node.call_supervisor_client(|client, ctx| {
-            client.compare_and_swap_assignment(from, to, ctx)
+            client.compare_and_swap_assignment(from, to, ctx);
         });
         node.receive_response(KvResponse::Opened(SessionId(7)));
         assert_eq!(node.receive_response(response), None);
@@ -447,7 +464,7 @@ impl Simulation {
                 let from = self.known[node];
                 let to = from.with_next_epoch(Some(NodeId(node as u32)), from.in_sync);
                 self.nodes[node].call_supervisor_client(|client, ctx| {
-                    client.compare_and_swap_assignment(from, to, ctx)
+                    client.compare_and_swap_assignment(from, to, ctx);
                 });
             }
             RandomEvent::EndSessions => {
@@ -464,12 +481,14 @@ impl Simulation {
             KvRequest::Read { key } => KvResponse::Done(self.group.read(key)),
             KvRequest::Propose(command) => self.group.apply(&command)?,
         };
+
         if let KvAnswer::Value(Some(value)) = self.group.read(REGISTER) {
             let current = Assignment::decode_roles(value);
             if self.assignments.last() != Some(&current) {
                 self.assignments.push(current);
             }
         }
+
         Some(response)
     }
 
@@ -481,6 +500,7 @@ impl Simulation {
             .call_supervisor_client(|client, ctx| client.on_response(request_id, response, ctx));
         let Some(assignment) = result else { return };
         self.completed += 1;
+
         let place = self.assignments.iter().position(|one| *one == assignment);
         let place = place.expect("clients learn only assignments that were in the register");
         if is_read {
@@ -492,6 +512,7 @@ impl Simulation {
         } else {
             assert_eq!(change, Some(assignment));
         }
+
         self.known[node] = assignment;
     }
 }
@@ -499,12 +520,14 @@ impl Simulation {
 #[test]
 fn clients_tolerate_delayed_and_duplicated_messages() {
     let mut generator = Gen::from_size_and_seed(400, 1);
-    let (mut completed, mut changes) = (0, 0);
+    let mut completed = 0;
+    let mut changes = 0;
     for _ in 0..1_000 {
         let mut simulation = Simulation::new();
         for event in Vec::<RandomEvent>::arbitrary(&mut generator) {
             simulation.execute_event(event);
         }
+
         let revisions = simulation.assignments.windows(2);
         let are_consecutive = revisions
             .into_iter()
@@ -517,6 +540,7 @@ fn clients_tolerate_delayed_and_duplicated_messages() {
         completed += simulation.completed;
         changes += simulation.assignments.len() - 1;
     }
+
     assert!(
         completed > 1_000 && changes > 500,
         "{completed} completed, {changes} changes"

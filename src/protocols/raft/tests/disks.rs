@@ -38,6 +38,7 @@ fn restart_recovers_term_and_log() {
         entries: entries.into(),
         commit: LogIndex(0),
     };
+
     let records = vec![
         Ok(entries(1, &[entry(1), entry(1), entry(1)])),
         Ok(VOTE),
@@ -129,9 +130,11 @@ fn candidate_counts_its_own_vote_after_the_disk_write() {
     assert_eq!(node.leads(), None, "two votes of five");
     node.on_durable(Ticket(0), Ok(()), &mut host);
     assert_eq!(node.leads(), Some(4));
+
     let (mut node, mut host) = create_candidate(true);
     grant_votes(&mut node, 1..4, &mut host);
     assert_eq!(node.leads(), Some(4));
+
     let (mut node, mut host) = create_candidate(true);
     node.on_timer(Timer::Election, &mut host);
     grant_votes(&mut node, [1, 2], &mut host);
@@ -157,6 +160,7 @@ fn vote_requests_wait_for_unsynced_entries() {
         commit: LogIndex(0),
         round: 0,
     };
+
     node.on_message(NodeId(2), append, &mut host);
     node.on_timer(Timer::Election, &mut host);
     assert_eq!((host.sent.len(), host.immediate), (9, 4));

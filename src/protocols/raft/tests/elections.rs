@@ -37,6 +37,7 @@ fn follower_of_a_working_leader_ignores_vote_requests() {
         "no response"
     );
     assert_eq!(node.raft.term, Term(3));
+
     // The leader has asked node 2 to start an election.
     let handed_over = node.receive_message(2, create_vote_request(VoteKind::Transfer, 4, (0, 0)));
     assert_eq!(handed_over, [create_vote_response(4, true, false)]);
@@ -46,6 +47,7 @@ fn follower_of_a_working_leader_ignores_vote_requests() {
         node.receive_message(2, create_vote_request(VoteKind::Vote, 9, (8, 9))),
         [create_vote_response(9, true, false)]
     );
+
     let mut node = TestNode::start_with_log(five_node_config(), 3, &[]);
     node.receive_message(1, create_append_entries_message(3, (0, 0), &[], 0));
     assert_eq!(
@@ -79,6 +81,7 @@ fn restarted_node_ignores_vote_requests_for_one_timeout() {
         node.receive_message(2, create_vote_request(VoteKind::Vote, 9, (8, 9))),
         [create_vote_response(9, true, false)]
     );
+
     let mut node = TestNode::start_node(config_with_check_quorum(), BootKind::First, Vec::new());
     assert_eq!(
         node.receive_message(2, create_vote_request(VoteKind::Vote, 9, (8, 9))),
@@ -257,6 +260,7 @@ fn learners_and_removed_nodes_vote_but_do_not_campaign() {
             BootKind::Restart,
             vec![create_entries_record(1, &[entry], 1)],
         );
+
         assert_eq!(node.expire_timer(Timer::Election), []);
         assert_eq!(node.run_admin_command(RaftAdmin::Campaign), []);
         assert_eq!(node.raft.term, Term(0));
@@ -290,10 +294,12 @@ fn leader_of_an_old_term_receives_the_new_term() {
                 }]
             )
         };
+
         assert!(refused(&node.receive_message(
             1,
             create_append_entries_message(3, (1, 1), &[create_noop_entry(3)], 1)
         )));
+
         let snapshot = super::snapshots::create_install_snapshot_message(5, 3);
         assert!(refused(&node.receive_message(1, snapshot)));
         assert_eq!(
@@ -317,11 +323,13 @@ fn timeout_now_message_starts_an_election() {
         [],
         "from an old leader"
     );
+
     let asked = node.receive_message(1, Message::TimeoutNow { term: Term(3) });
     assert_eq!(
         asked,
         vec![create_vote_request(VoteKind::Transfer, 4, (3, 1)); 4]
     );
+
     // A follower must not campaign while the leader may have a lease.
     let mut node = TestNode::start_with_log(config, 3, &[3]);
     node.receive_message(1, create_append_entries_message(3, (3, 1), &[], 0));
@@ -333,11 +341,13 @@ fn leader_without_a_responsive_majority_steps_down() {
     let mut node = TestNode::start_as_elected_leader(config_with_check_quorum(), 3, &[]);
     node.acknowledge_entries(1, 0, 0);
     node.acknowledge_entries(2, 0, 0);
+
     // The first heartbeat does not count as missed, because the followers have just responded. The
     // next two count.
     for _ in 0..3 {
         node.expire_timer(Timer::Heartbeat);
     }
+
     node.expire_timer(Timer::Quorum);
     assert_eq!(
         node.raft.leads(),
@@ -364,12 +374,14 @@ fn vote_and_term_survive_a_restart() {
         [create_vote_response(4, true, false)]
     );
     again.receive_message(2, create_append_entries_message(9, (7, 7), &[], 0));
+
     let mut again = TestNode::start_node(five_node_config(), BootKind::Restart, again.host.journal);
     assert_eq!(
         again.receive_message(1, create_vote_request(VoteKind::Vote, 8, (0, 0))),
         [create_vote_response(9, false, false)],
         "an earlier term"
     );
+
     let mut replaced = TestNode::start_node(five_node_config(), BootKind::Replacement, Vec::new());
     assert_eq!(
         replaced.receive_message(1, create_vote_request(VoteKind::Vote, 10, (0, 0))),
@@ -443,6 +455,7 @@ fn pre_candidate_forgets_its_leader() {
         node.receive_message(2, create_vote_request(VoteKind::PreVote, 4, (0, 0))),
         [create_vote_response(4, true, true)]
     );
+
     let answers = node.send_request(KvRequest::OpenSession);
     assert_eq!(answers, [KvResponse::NotLeader { leader: None }]);
 }

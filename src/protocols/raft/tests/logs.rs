@@ -1,8 +1,9 @@
 //! This property test compares the log with a list that never discards entries.
 
-use quickcheck::{Arbitrary, Gen, TestResult, quickcheck};
+use quickcheck::{Arbitrary, Gen, TestResult};
 
 use super::*;
+use crate::base::check_property;
 
 /// The test derives a valid log index from the random number in `ReplaceFrom` and `CompactTo`.
 #[derive(Clone, Debug)]
@@ -54,12 +55,14 @@ impl UncompactedLog {
                 && log.entries_from(index(i), 1).is_empty() != self.remaining_indices().contains(&i)
                 && log.first_index_with_same_term(index(i)) == index(first)
         });
+
         let last_of_terms = (0..self.terms.last().unwrap_or(&0) + 2).all(|term| {
             let last = (self.base..=end)
                 .rev()
                 .find(|at| self.term_at(*at) == Some(term));
             log.last_index_of_term(Term(term)) == last.map(index)
         });
+
         terms
             && last_of_terms
             && log.last_index() == index(end)
@@ -102,15 +105,22 @@ fn apply_operation_to_log_and_model(
     }
 }
 
-quickcheck! {
-    fn compacted_log_matches_uncompacted_log(steps: Vec<LogOperation>) -> TestResult {
+#[test]
+fn compacted_log_matches_uncompacted_log() {
+    #[expect(clippy::needless_pass_by_value, reason = "quickcheck passes values")]
+    fn property(steps: Vec<LogOperation>) -> TestResult {
         let (mut log, mut full, mut term) = (Log::default(), UncompactedLog::default(), 1);
         for step in &steps {
             apply_operation_to_log_and_model(step, &mut log, &mut full, &mut term);
             if !full.matches_log(&log) {
-                return TestResult::error(format!("{log:?} where {:?} from {}", full.terms, full.base));
+                return TestResult::error(format!(
+                    "{log:?} where {:?} from {}",
+                    full.terms, full.base
+                ));
             }
         }
         TestResult::passed()
     }
+
+    check_property(100, property as fn(_) -> _);
 }

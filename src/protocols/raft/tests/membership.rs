@@ -38,10 +38,12 @@ fn create_leader_of_three_voters(config: RaftConfig, is_settled: bool) -> TestNo
         },
     );
     node.complete_disk_write(node.host.writes - 1);
+
     if is_settled {
         node.acknowledge_entries(1, 1, 0);
         assert_eq!(node.raft.commit_index, LogIndex(1));
     }
+
     node
 }
 
@@ -74,6 +76,7 @@ fn truncation_restores_the_previous_configuration() {
         create_append_entries_message(4, (1, 1), &[create_noop_entry(4)], 0),
     );
     assert_eq!(node.raft.electorates()[0].len(), 5);
+
     let again = TestNode::start_node(five_node_config(), BootKind::Restart, node.host.journal);
     assert_eq!(again.raft.electorates()[0].len(), 5);
 }
@@ -107,6 +110,7 @@ fn new_members_vote_after_the_change_is_applied() {
         create_append_entries_message(4, (3, 2), &[create_noop_entry(4)], 2),
     );
     assert_eq!(node.expire_timer(Timer::Election).len(), 2);
+
     let mut again = TestNode::start_node(config, BootKind::Restart, node.host.journal);
     assert_eq!(again.expire_timer(Timer::Election).len(), 2);
 }
@@ -169,12 +173,15 @@ fn new_voter_catches_up_before_it_votes() {
         configurations_in_log(&node),
         [create_voter_configuration(&[0, 1, 2, 3])]
     );
+
     let mut node = create_leader_of_three_voters(config_with_single_voter_changes(), true);
     node.run_admin_command(RaftAdmin::Add(Some(NodeId(3))));
+
     for round in 1..=10 {
         node.set_time_ms(round * 200);
         node.acknowledge_entries(3, 1, 0);
     }
+
     node.set_time_ms(2_001);
     node.acknowledge_entries(3, 1, 0);
     assert_eq!(configurations_in_log(&node), []);
@@ -189,9 +196,11 @@ fn joint_commit_needs_an_old_and_a_new_majority() {
         ..create_voter_configuration(&[0, 3, 4])
     };
     node.run_admin_command(RaftAdmin::Members(Some(create_node_set(&[0, 3, 4]))));
+
     for new_voter in [3, 4] {
         node.acknowledge_entries(new_voter, 1, 0);
     }
+
     assert_eq!(configurations_in_log(&node), [joint]);
     node.complete_disk_write(node.host.writes - 1);
     node.acknowledge_entries(3, 2, 0);
@@ -243,7 +252,9 @@ fn joint_election_needs_an_old_and_a_new_majority() {
             0,
         )],
     );
+
     assert_eq!(node.expire_timer(Timer::Election).len(), 4);
+
     let vote = Message::Vote {
         term: Term(1),
         granted: true,
@@ -302,7 +313,9 @@ fn node_with_uncommitted_removal_can_be_elected() {
         BootKind::Restart,
         vec![create_entries_record(1, &entries, 0)],
     );
+
     assert_eq!(node.expire_timer(Timer::Election).len(), 2);
+
     let vote = Message::Vote {
         term: Term(1),
         granted: true,
@@ -346,11 +359,13 @@ fn removed_node_refuses_vote_and_reports_its_commit_index() {
         granted: false,
         pre,
     };
+
     let mut node = create_removed_node(config_with_members_active_after_apply());
     let sent = node.receive_message(4, create_vote_request(VoteKind::PreVote, 2, (1, 1)));
     assert_eq!(sent[0], refused(true, 0));
     assert_eq!(sent[1..], vec![told.clone(); 4]);
     assert_eq!(node.host.to, [4, 1, 2, 3, 4].map(NodeId));
+
     let sent = node.receive_message(1, create_vote_request(VoteKind::Vote, 2, (1, 1)));
     assert_eq!(
         (sent[0].clone(), &sent[1..]),
@@ -371,6 +386,7 @@ fn removed_node_refuses_vote_and_reports_its_commit_index() {
             .len(),
         1
     );
+
     // With `activation = "append"`, members can elect a leader without the vote of a removed node.
     assert_eq!(
         create_removed_node(five_node_config())
@@ -378,6 +394,7 @@ fn removed_node_refuses_vote_and_reports_its_commit_index() {
             .len(),
         1
     );
+
     // A member sends only its refusal. A removed node also sends its commit index.
     let mut voter = TestNode::start_with_log(config_with_members_active_after_apply(), 1, &[1, 1]);
     assert_eq!(
@@ -400,7 +417,9 @@ fn members_learn_commit_index_from_removed_node() {
         BootKind::Restart,
         vec![create_entries_record(1, &entries, 0)],
     );
+
     assert_eq!(node.expire_timer(Timer::Election).len(), 4);
+
     let told = |index, term| Message::Committed {
         index: LogIndex(index),
         term: Term(term),
@@ -413,6 +432,7 @@ fn members_learn_commit_index_from_removed_node() {
             "the log has another entry there, or is shorter"
         );
     }
+
     node.receive_message(3, told(1, 1));
     assert_eq!(
         (node.raft.commit_index, node.raft.term),
@@ -436,6 +456,7 @@ fn candidate_reports_commit_index_to_new_voter() {
         BootKind::Restart,
         records,
     );
+
     let committed = |index| Message::Committed {
         index: LogIndex(index),
         term: Term(1),

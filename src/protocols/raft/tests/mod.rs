@@ -48,38 +48,48 @@ impl ProcessHost<Raft> for RecordingHost {
     fn now(&self) -> SimTime {
         self.now
     }
+
     fn id(&self) -> NodeId {
         NodeId(0)
     }
+
     fn send_message(&mut self, to: NodeId, message: Message, when: SendTiming) {
         self.immediate += usize::from(when == SendTiming::Now);
         self.sent.push(message);
         self.to.push(to);
     }
+
     fn reply(&mut self, _: ClientId, _: RequestId, response: KvResponse) {
         self.replies.push(response);
     }
+
     fn write_record(&mut self, _: JournalId, record: DiskRecord, _: bool) -> Ticket {
         self.journal.push(record);
         self.writes += 1;
         Ticket(self.writes - 1)
     }
+
     fn compact_journal(&mut self, _: JournalId, records: Vec<DiskRecord>) -> Ticket {
         self.journal = records;
         self.writes += 1;
         Ticket(self.writes - 1)
     }
+
     fn set_timer(&mut self, timer: Timer, after: SimDuration) {
         self.timers.push(timer);
         self.after = after;
     }
+
     fn cancel_timer(&mut self, _: Timer) {}
+
     fn draw_random_number(&mut self) -> u64 {
         self.word
     }
+
     fn has_monitors(&self) -> bool {
         false
     }
+
     fn observe(&mut self, _: LogEvent) {}
 }
 
@@ -114,6 +124,7 @@ impl TestNode {
                 create_entries_record(1, &create_noop_entries(terms), 0),
             ],
         );
+
         node.host.timers.clear();
         node
     }
@@ -122,6 +133,7 @@ impl TestNode {
     fn start_as_elected_leader(config: RaftConfig, term: u64, terms: &[u64]) -> TestNode {
         let mut node = TestNode::start_with_log(config, term, terms);
         node.expire_timer(Timer::Election);
+
         for from in [1, 2] {
             node.receive_message(
                 from,
@@ -132,6 +144,7 @@ impl TestNode {
                 },
             );
         }
+
         assert_eq!(node.raft.leads(), Some(term + 1));
         node
     }
@@ -221,7 +234,8 @@ fn create_vote_request(
     term: u64,
     (last_term, last_index): (u64, u64),
 ) -> Message {
-    let (last_index, last_term) = (LogIndex(last_index), Term(last_term));
+    let last_index = LogIndex(last_index);
+    let last_term = Term(last_term);
     Message::RequestVote {
         term: Term(term),
         ballot,

@@ -21,15 +21,19 @@ fn create_leader_with_committed_noop(config: RaftConfig) -> TestNode {
 fn leader_confirms_its_leadership_before_it_answers_a_read() {
     let mut node = TestNode::start_as_elected_leader(five_node_config(), 3, &[]);
     assert_eq!(node.send_request(READ), []);
+
     for from in [1, 2, 3] {
         node.acknowledge_entries(from, 0, 9);
         assert_eq!(node.host.replies, []);
     }
+
     let mut node = TestNode::start_as_elected_leader(five_node_config(), 3, &[]);
     node.send_request(READ);
+
     for from in [1, 2, 3] {
         node.acknowledge_entries(from, 1, 0);
     }
+
     assert_eq!(node.host.replies, [], "the round has just started");
     node.acknowledge_entries(1, 1, 1);
     let stale = Message::Appended {
@@ -95,6 +99,7 @@ fn leadership_transfer_ends_the_lease() {
         [Message::TimeoutNow { term: Term(4) }]
     );
     assert_eq!(node.send_request(READ), []);
+
     // The successor may still receive `TimeoutNow`, so the leader does not regain its lease.
     node.expire_timer(Timer::Transfer);
     assert_eq!(node.send_request(READ), []);
@@ -167,6 +172,7 @@ fn each_read_index_request_has_its_own_id() {
     );
     assert_eq!(node.send_request(READ), [ELSEWHERE], "it knows no leader");
     node.receive_message(1, create_append_entries_message(3, (0, 0), &[], 0));
+
     let mut asked = Vec::new();
     for _ in 0..2 {
         assert_eq!(node.send_request(READ), []);
@@ -175,12 +181,15 @@ fn each_read_index_request_has_its_own_id() {
         };
         asked.push(*question);
     }
+
     assert_ne!(asked[0], asked[1]);
+
     let answer = |question| Message::ReadIndexIs {
         term: Term(3),
         question,
         index: LogIndex(0),
     };
+
     node.receive_message(1, answer(asked[0]));
     assert_eq!(
         node.host.replies.len(),
@@ -213,11 +222,13 @@ fn stale_read_sends_no_message() {
     let mut alone = TestNode::start_with_log(stale(), 3, &[]);
     let mut standing = TestNode::start_with_log(stale(), 3, &[]);
     standing.expire_timer(Timer::Election);
+
     for node in [&mut leader, &mut alone, &mut standing] {
         let sent = node.host.sent.len();
         assert_eq!(node.send_request(READ), [NOTHING]);
         assert_eq!(node.host.sent.len(), sent);
     }
+
     let mut spare = TestNode::start_with_log(
         RaftConfig {
             voters: 0,

@@ -22,6 +22,7 @@ fn leader_commits_only_entries_of_its_own_term() {
     for follower in [1, 2, 3] {
         node.acknowledge_entries(follower, 2, 0);
     }
+
     assert_eq!(
         node.raft.commit_index,
         LogIndex(0),
@@ -59,6 +60,7 @@ fn disk_write_of_an_earlier_term_does_not_count() {
         create_append_entries_message(6, (0, 0), &[create_noop_entry(6)], 0),
     );
     node.expire_timer(Timer::Election);
+
     for from in [1, 2] {
         node.receive_message(
             from,
@@ -69,6 +71,7 @@ fn disk_write_of_an_earlier_term_does_not_count() {
             },
         );
     }
+
     let own = node.host.writes - 1;
     node.acknowledge_entries(1, 2, 0);
     node.acknowledge_entries(2, 2, 0);
@@ -92,12 +95,14 @@ fn only_a_conflict_truncates_the_log() {
         (vec![1, 1, 3], before),
         "nothing is written"
     );
+
     let partly_new = create_append_entries_message(4, (1, 1), &create_noop_entries(&[1, 3, 4]), 0);
     assert_eq!(
         node.receive_message(1, partly_new),
         create_append_entries_response(4, create_successful_append_result(4))
     );
     assert_eq!(node.terms_in_log(), [1, 1, 3, 4]);
+
     let conflicting = create_append_entries_message(5, (1, 1), &create_noop_entries(&[5]), 0);
     assert_eq!(
         node.receive_message(1, conflicting),
@@ -141,6 +146,7 @@ fn follower_reports_the_start_of_a_conflicting_term() {
         term: term.map(Term),
         first: LogIndex(first),
     };
+
     assert_eq!(
         node.receive_message(1, create_append_entries_message(4, (4, 9), &[], 0)),
         create_append_entries_response(4, conflict(9, None, 5)),
@@ -164,10 +170,12 @@ fn leader_skips_conflicting_terms_and_ignores_late_conflicts() {
             first: LogIndex(first),
         },
     };
+
     let prev = |sent: &[Message]| match sent {
         [Message::AppendEntries { prev_index, .. }] => Some(prev_index.0),
         _ => None,
     };
+
     // The leader has no entry of term 2, so all entries of term 2 conflict.
     assert_eq!(prev(&node.receive_message(1, conflict(4, 2, 3))), Some(2));
     assert_eq!(
@@ -175,6 +183,7 @@ fn leader_skips_conflicting_terms_and_ignores_late_conflicts() {
         None,
         "duplicated"
     );
+
     // The logs may match up to the leader's last entry of term 1.
     assert_eq!(prev(&node.receive_message(2, conflict(4, 1, 1))), Some(2));
     node.acknowledge_entries(1, 5, 0);
@@ -197,11 +206,13 @@ fn commit_index_survives_a_restart() {
         1,
         create_append_entries_message(3, (1, 2), &create_noop_entries(&[3]), 2),
     );
+
     let node = TestNode::start_node(five_node_config(), BootKind::Restart, node.host.journal);
     assert_eq!(
         (node.raft.commit_index, node.terms_in_log()),
         (LogIndex(2), vec![1, 1, 3])
     );
+
     let cut = TestNode::start_node(
         five_node_config(),
         BootKind::Restart,

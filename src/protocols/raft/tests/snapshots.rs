@@ -10,7 +10,9 @@ fn build_snapshot(last_index: u64, last_term: u64) -> Arc<Snapshot> {
     let mut machine = KvMachine::new(2, true);
     machine.sessions.open_session();
     machine.apply(&create_write_command(1, 1, 7));
-    let (last_index, last_term) = (LogIndex(last_index), Term(last_term));
+
+    let last_index = LogIndex(last_index);
+    let last_term = Term(last_term);
     let configuration = (
         LogIndex(1),
         Configuration {
@@ -18,6 +20,7 @@ fn build_snapshot(last_index: u64, last_term: u64) -> Arc<Snapshot> {
             ..create_voter_configuration(&[0, 1, 2, 3])
         },
     );
+
     Arc::new(Snapshot::new(
         SnapshotMetadata {
             last_index,
@@ -92,6 +95,7 @@ fn snapshot_replaces_a_conflicting_or_shorter_log() {
         assert_eq!(node.terms_in_log(), [0; 0]);
         assert_eq!(node.raft.log.base, (LogIndex(last_index), Term(last_term)));
         assert_eq!(node.raft.commit_index, LogIndex(last_index));
+
         let again = TestNode::start_node(five_node_config(), BootKind::Restart, node.host.journal);
         assert_eq!(again.raft.log.base, (LogIndex(last_index), Term(last_term)));
         assert_eq!((again.terms_in_log(), again.raft.term), (vec![], Term(3)));
@@ -108,12 +112,15 @@ fn snapshot_restores_members_and_sessions() {
         [vec![0, 1, 2, 3], vec![0, 1, 2, 3, 4]]
             .map(|set| set.into_iter().map(NodeId).collect::<Vec<_>>())
     );
-    let (again, next) = (create_write_command(1, 1, 7), create_write_command(1, 2, 8));
+
+    let again = create_write_command(1, 1, 7);
+    let next = create_write_command(1, 2, 8);
     let entries = [next, again].map(|command| Entry {
         term: Term(3),
         command: Command::Kv(command),
     });
     node.receive_message(1, create_append_entries_message(3, (3, 2), &entries, 4));
+
     let mut node = elect_as_leader(node, 4);
     node.acknowledge_entries(1, 5, 0);
     node.acknowledge_entries(2, 5, 0);
@@ -139,6 +146,7 @@ fn snapshot_and_remaining_entries_survive_a_restart() {
         term: Term(1),
         command: Command::OpenSession,
     };
+
     let joint = Configuration {
         outgoing: create_node_set(&[0, 1, 2]),
         ..create_voter_configuration(&[0, 3, 4])
@@ -161,14 +169,17 @@ fn snapshot_and_remaining_entries_survive_a_restart() {
             3,
         ),
     );
+
     let DiskRecord::Snapshot { snapshot, base } = &node.host.journal[0] else {
         panic!()
     };
+
     assert_eq!(
         (snapshot.covers.last_index, snapshot.machine.sessions.len()),
         (LogIndex(3), 1)
     );
     assert_eq!(*base, (LogIndex(1), Term(1)));
+
     let again = TestNode::start_node(config, BootKind::Restart, node.host.journal);
     assert_eq!(
         (again.terms_in_log(), again.raft.log.base),
@@ -178,6 +189,7 @@ fn snapshot_and_remaining_entries_survive_a_restart() {
         (again.raft.term, again.raft.commit_index),
         (Term(3), LogIndex(3))
     );
+
     let electorates = again.raft.electorates();
     assert!(
         electorates.contains(&[0, 1, 2].map(NodeId).to_vec()),
@@ -197,6 +209,7 @@ fn elect_as_leader(mut node: TestNode, term: u64) -> TestNode {
             },
         );
     }
+
     node.complete_disk_write(node.host.writes - 1);
     assert_eq!(node.raft.leads(), Some(term));
     node
@@ -212,6 +225,7 @@ fn command_of_an_expired_session_is_refused() {
     };
     let mut node = TestNode::start_as_elected_leader(config, 3, &[]);
     let mut last = 1;
+
     let mut ask = |request| {
         // Sessions do not expire with time, because the clocks of replicas differ.
         node.set_time_ms(last * 10_000);
@@ -223,12 +237,14 @@ fn command_of_an_expired_session_is_refused() {
         }
         std::mem::take(&mut node.host.replies)
     };
+
     for session in 1..=2 {
         assert_eq!(
             ask(KvRequest::OpenSession),
             [KvResponse::Opened(SessionId(session))]
         );
     }
+
     assert_eq!(
         ask(KvRequest::Propose(create_write_command(1, 1, 7))),
         [KvResponse::Done(KvAnswer::Written)]
@@ -257,7 +273,8 @@ fn command_of_an_expired_session_is_refused() {
 #[test]
 fn snapshot_pieces_out_of_order_are_ignored() {
     let mut node = TestNode::start_with_log(five_node_config(), 3, &[]);
-    let (ours, other) = (build_snapshot(9, 3), build_snapshot(8, 3));
+    let ours = build_snapshot(9, 3);
+    let other = build_snapshot(8, 3);
     let received = |term, last_index, received| {
         vec![Message::SnapshotReceived {
             term: Term(term),
@@ -265,6 +282,7 @@ fn snapshot_pieces_out_of_order_are_ignored() {
             received,
         }]
     };
+
     assert_eq!(
         node.receive_message(1, create_snapshot_piece_message(3, &ours, 0, 30)),
         received(3, 9, 30)
@@ -303,15 +321,19 @@ fn leader_sends_a_snapshot_piece_by_piece() {
         ..five_node_config()
     };
     let mut node = TestNode::start_as_elected_leader(config, 4, &[1, 1, 1]);
+
     for from in [1, 2, 3] {
         node.acknowledge_entries(from, 4, 0);
     }
+
     assert_eq!(node.raft.log.base, (LogIndex(4), Term(5)));
+
     let offsets = |sent: &[Message]| match sent {
         [] => None,
         [Message::InstallSnapshot { offset, length, .. }] => Some((*offset, *length)),
         other => panic!("{other:?}"),
     };
+
     let result = AppendResult::Conflict {
         prev_index: LogIndex(3),
         term: None,
@@ -322,6 +344,7 @@ fn leader_sends_a_snapshot_piece_by_piece() {
         round: 0,
         result,
     };
+
     assert_eq!(
         offsets(&node.receive_message(4, conflict.clone())),
         Some((0, 20))
@@ -331,11 +354,13 @@ fn leader_sends_a_snapshot_piece_by_piece() {
         None,
         "sent before the snapshot"
     );
+
     let received = |received| Message::SnapshotReceived {
         term: Term(5),
         last_index: LogIndex(4),
         received,
     };
+
     assert_eq!(
         offsets(&node.receive_message(4, received(20))),
         Some((20, 20))
@@ -380,10 +405,13 @@ fn installed_snapshot_answers_waiting_reads() {
     );
     node.receive_message(1, create_append_entries_message(3, (0, 0), &[], 0));
     assert_eq!(node.send_request(KvRequest::Read { key: 0 }), []);
+
     let Some(Message::ReadIndex { question, .. }) = node.host.sent.last() else {
         panic!()
     };
-    let (question, index) = (*question, LogIndex(5));
+
+    let question = *question;
+    let index = LogIndex(5);
     node.receive_message(
         1,
         Message::ReadIndexIs {
