@@ -137,38 +137,32 @@
 //!
 //! `ARCHITECTURE.md` describes the modules.
 
+#![warn(missing_docs)]
+
 pub mod balancing;
 pub mod base;
 pub mod check;
 pub mod cli;
-// The lint `missing_docs` applies to the modules that authors of protocols use.
-#[warn(missing_docs)]
 pub mod clocks;
 pub mod compare;
 mod deprecated;
-#[warn(missing_docs)]
 pub mod engine;
 pub mod faults;
 pub mod history;
 pub mod monitor;
-#[warn(missing_docs)]
 pub mod network;
 pub mod placement;
 pub mod prelude;
-#[warn(missing_docs)]
 pub mod process;
 pub mod protocols;
 pub mod reference;
-#[warn(missing_docs)]
 pub mod registry;
 pub mod replication;
 pub mod report;
 pub mod run;
 pub mod scenario;
 mod shrink;
-#[warn(missing_docs)]
 pub mod storage;
 pub mod sweep;
 pub mod timeline;
-#[warn(missing_docs)]
 pub mod workload;
