@@ -11,6 +11,7 @@ mod numbering;
 mod prefetch;
 #[cfg(test)]
 mod properties;
+mod quantile;
 mod sample;
 mod stream;
 mod table;
@@ -29,6 +30,7 @@ pub(crate) use numbering::{GroupNames, name_nodes_of_group, name_nodes_of_role};
 pub(crate) use prefetch::prefetch_memory;
 #[cfg(test)]
 pub(crate) use properties::check_property;
+pub(crate) use quantile::{find_quantile, nearest_rank};
 pub(crate) use sample::RandomSource;
 pub use sample::{Draw, Probability, SkipAhead};
 pub use stream::{RandomStream, RandomStreamId, Seed};

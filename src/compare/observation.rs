@@ -7,7 +7,7 @@
 
 use super::stalls::StalledLatency;
 use super::statistics::BetterDirection::{self, Less, More};
-use crate::base::{ClientId, Seed, SimDuration, SimTime};
+use crate::base::{ClientId, Seed, SimDuration, SimTime, find_quantile};
 use crate::check::Verdict;
 use crate::history::{Completion, History, HistoryOperation};
 use crate::monitor::ProtocolEvents;
@@ -241,18 +241,15 @@ impl Observation {
             (!sorted.is_empty()).then(|| total as f64 / sorted.len() as f64 / 1e6),
         );
 
-        for (measure, thousandths) in [
+        for (measure, per_mille) in [
             (P50, 500),
             (P90, 900),
             (P99, 990),
             (P999, 999),
             (Max, 1_000),
         ] {
-            let rank = (sorted.len() * thousandths).div_ceil(1_000).max(1);
-            self.store_value(
-                measure,
-                sorted.get(rank - 1).map(|latency| latency.as_ms_f64()),
-            );
+            let latency = find_quantile(&sorted, per_mille);
+            self.store_value(measure, latency.map(SimDuration::as_ms_f64));
         }
     }
 

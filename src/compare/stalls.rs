@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::{MeasureId, OperationTiming};
-use crate::base::SimDuration;
+use crate::base::{SimDuration, find_quantile};
 
 /// An operation stalls if it takes `STALL_FACTOR` times as long as the lower quartile of similar
 /// operations, and at least `MIN_STALL`. Unlike the median, the quartile is still a normal latency
@@ -50,8 +50,7 @@ impl StalledLatency {
             ));
         }
 
-        let rank = (operations.len() * 99).div_ceil(100).max(1);
-        if let Some(&(latency, is_stalled)) = operations.get(rank - 1) {
+        if let Some((latency, is_stalled)) = find_quantile(&operations, 990) {
             run.p99 = StalledPart::new(latency.as_ms_f64(), is_stalled);
         }
         run

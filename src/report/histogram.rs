@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::base::nearest_rank;
+
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ValueHistogram {
     counts: BTreeMap<u64, u64>,
@@ -48,9 +50,7 @@ impl ValueHistogram {
         per_mille: u64,
         total: u64,
     ) -> Option<u64> {
-        let rank = (u128::from(total) * u128::from(per_mille))
-            .div_ceil(1_000)
-            .max(1);
+        let rank = nearest_rank(total, per_mille);
         let mut before = 0;
         self.counts.iter().find_map(|(&value, &count)| {
             before += u128::from(count);

@@ -4,6 +4,7 @@ use std::io::{self, Write};
 
 use serde::Serialize;
 
+use crate::base::find_quantile;
 use crate::history::{Completion, History, HistoryOperation, Value};
 
 /// Sorted latencies in nanoseconds.
@@ -33,8 +34,7 @@ impl Latencies {
 
     /// A percentile is the value at the nearest rank, without interpolation.
     pub fn percentile(&self, percent: usize) -> Option<u64> {
-        let rank = (self.0.len() * percent).div_ceil(100).max(1);
-        self.0.get(rank - 1).copied()
+        find_quantile(&self.0, percent as u64 * 10)
     }
 
     pub fn calculate_mean_ns(&self) -> Option<u64> {

@@ -28,7 +28,7 @@ use super::accesses::{
 };
 use super::fenwick::FenwickTree;
 use super::require_ascending_event_times;
-use crate::base::SimDuration;
+use crate::base::{SimDuration, find_quantile};
 use crate::check::Specification;
 use crate::history::{Event, History, HistoryOperation};
 
@@ -192,15 +192,12 @@ fn list_sorted_read_lags(
 }
 
 fn compute_staleness_quantiles(times: &[u64]) -> Quantiles {
-    let quantile = |percent: usize| {
-        let rank = (times.len() * percent).div_ceil(100);
-        SimDuration::from_ns(rank.checked_sub(1).map_or(0, |place| times[place]))
-    };
+    let quantile = |per_mille| SimDuration::from_ns(find_quantile(times, per_mille).unwrap_or(0));
     Quantiles {
-        p50: quantile(50),
-        p90: quantile(90),
-        p99: quantile(99),
-        max: quantile(100),
+        p50: quantile(500),
+        p90: quantile(900),
+        p99: quantile(990),
+        max: quantile(1_000),
     }
 }
 
