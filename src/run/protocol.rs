@@ -3,7 +3,7 @@
 use super::{CHECKS, Outcome, Watcher};
 use crate::base::Seed;
 use crate::base::keys::{
-    AdminCommand, BugSwitch, CheckSpec, Key, KeyProblem, Section, Settings, Variation,
+    AdminCommand, AdminRequest, BugSwitch, CheckSpec, Key, KeyProblem, Section, Settings, Variation,
 };
 use crate::check::ConsistencyPromise;
 use crate::faults::ToleratedFaults;
@@ -75,60 +75,59 @@ impl Protocol {
 
     /// Adds keys to the protocol's table in scenarios. To combine several lists of keys, join them
     /// with [`concat_slices!`](crate::concat_slices).
+    ///
+    /// # Panics
+    ///
+    /// Panics if the protocol already has keys.
     #[must_use]
-    pub const fn with_keys(self, keys: &'static [Key]) -> Self {
+    pub const fn with_keys(mut self, keys: &'static [Key]) -> Self {
         let has_no_keys = self.spec.section.keys.is_empty();
         assert!(
             has_no_keys,
             "call `with_keys` once, and join lists with `concat_slices!`"
         );
 
-        let section = Section {
-            keys,
-            ..self.spec.section
-        };
-        Protocol {
-            spec: ProtocolSpec {
-                section,
-                ..self.spec
-            },
-            ..self
-        }
+        self.spec.section.keys = keys;
+        self
+    }
+
+    /// Sets the protocol's table in scenarios: its keys, and its description in the reference. Use
+    /// this method instead of [`Self::with_keys`] to describe the table. The table must have the
+    /// name of the protocol.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the protocol already has keys, which `section` would replace.
+    #[must_use]
+    pub const fn with_section(mut self, section: Section) -> Self {
+        let has_no_keys = self.spec.section.keys.is_empty();
+        assert!(has_no_keys, "call either `with_section` or `with_keys`");
+
+        self.spec.section = section;
+        self
     }
 
     /// Adds settings that swarm testing varies.
     #[must_use]
-    pub const fn with_variations(self, variations: &'static [Variation]) -> Self {
-        Protocol {
-            spec: ProtocolSpec {
-                varies: variations,
-                ..self.spec
-            },
-            ..self
-        }
+    pub const fn with_variations(mut self, variations: &'static [Variation]) -> Self {
+        self.spec.varies = variations;
+        self
     }
 
     /// Adds bugs that a scenario can switch on. The name of a bug begins with the protocol name and
     /// a slash.
     #[must_use]
-    pub const fn with_bugs(self, bugs: &'static [BugSwitch]) -> Self {
-        Protocol {
-            spec: ProtocolSpec { bugs, ..self.spec },
-            ..self
-        }
+    pub const fn with_bugs(mut self, bugs: &'static [BugSwitch]) -> Self {
+        self.spec.bugs = bugs;
+        self
     }
 
     /// Lists the faults that the protocol tolerates. A scenario with a fault that the protocol does
     /// not tolerate needs the table `[expect]`.
     #[must_use]
-    pub const fn with_tolerated_faults(self, faults: &'static [&'static str]) -> Self {
-        Protocol {
-            spec: ProtocolSpec {
-                survives: faults,
-                ..self.spec
-            },
-            ..self
-        }
+    pub const fn with_tolerated_faults(mut self, faults: &'static [&'static str]) -> Self {
+        self.spec.survives = faults;
+        self
     }
 
     /// Sets the function that finds conflicts between settings. With
@@ -136,56 +135,47 @@ impl Protocol {
     /// bugs have no effect.
     #[must_use]
     pub const fn with_validation(
-        self,
+        mut self,
         validate: fn(&Settings, &ValidationContext<'_>) -> Vec<KeyProblem>,
     ) -> Self {
-        Protocol {
-            spec: ProtocolSpec {
-                validate,
-                ..self.spec
-            },
-            ..self
-        }
+        self.spec.validate = validate;
+        self
     }
 
     /// Adds admin commands for faults of the kind `admin`.
     #[must_use]
-    pub const fn with_admin_commands(self, commands: &'static [AdminCommand]) -> Self {
-        Protocol {
-            spec: ProtocolSpec {
-                admin_commands: commands,
-                ..self.spec
-            },
-            ..self
-        }
+    pub const fn with_admin_commands(mut self, commands: &'static [AdminCommand]) -> Self {
+        self.spec.admin_commands = commands;
+        self
+    }
+
+    /// Sets the function that validates each admin command of a scenario. The function returns a
+    /// problem if the command can never have an effect with the settings of the scenario.
+    #[must_use]
+    pub const fn with_admin_validation(
+        mut self,
+        validate: fn(&AdminRequest<'_>) -> Option<KeyProblem>,
+    ) -> Self {
+        self.spec.idle = validate;
+        self
     }
 
     /// Sets the function that returns the guaranteed consistency levels for the given settings.
     #[must_use]
     pub const fn with_consistency(
-        self,
+        mut self,
         levels: fn(&Settings) -> &'static [ConsistencyPromise],
     ) -> Self {
-        Protocol {
-            spec: ProtocolSpec {
-                promises: levels,
-                ..self.spec
-            },
-            ..self
-        }
+        self.spec.promises = levels;
+        self
     }
 
     /// Sets all checks. [`concat_slices!`](crate::concat_slices) adds your invariants to
     /// [`CHECKS`].
     #[must_use]
-    pub const fn with_checks(self, checks: &'static [CheckSpec]) -> Self {
-        Protocol {
-            spec: ProtocolSpec {
-                checks,
-                ..self.spec
-            },
-            ..self
-        }
+    pub const fn with_checks(mut self, checks: &'static [CheckSpec]) -> Self {
+        self.spec.checks = checks;
+        self
     }
 
     /// Lists the kinds of message that [`Payload::kind`](crate::process::Payload::kind) can return.
@@ -193,17 +183,12 @@ impl Protocol {
     /// kind is in `delayed`.
     #[must_use]
     pub const fn with_message_kinds(
-        self,
+        mut self,
         kinds: &'static [&'static str],
         delayed: &'static [&'static str],
     ) -> Self {
-        Protocol {
-            spec: ProtocolSpec {
-                message_kinds: kinds,
-                stragglers: delayed,
-                ..self.spec
-            },
-            ..self
-        }
+        self.spec.message_kinds = kinds;
+        self.spec.stragglers = delayed;
+        self
     }
 }
