@@ -5,40 +5,34 @@ use super::survivors::list_surviving_writes;
 use super::{Abd, AbdConfig, AbdRequest, AbdResponse, Message, config};
 use crate::base::keys::{KeyProblem, Settings};
 use crate::base::{Seed, SimDuration, SimTime};
-use crate::check::ModelName;
+use crate::check::{ConsistencyPromise, ModelName};
 use crate::concat_slices;
 use crate::monitor::{Incarnation, RegisterMonitors, WriteLog};
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
-use crate::scenario::{
-    Effects, LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext,
-};
+use crate::scenario::{Effects, LINEARIZABLE, LINEARIZABLE_WRITES, Scenario, ValidationContext};
 use crate::workload::{Answer, Operation, Reply, Service, ServiceClient};
 
-pub(in crate::protocols) const PROTOCOL: Protocol = Protocol {
-    spec: ProtocolSpec {
-        name: "abd",
-        doc: "ABD: atomic registers without a leader, so that clients can read and write through any node.",
-        section: config::SECTION,
-        varies: config::VARIATIONS,
-        bugs: config::BUGS,
-        survives: config::TOLERATED_FAULTS,
-        validate,
-        admin_commands: &[],
-        idle: |_| None,
-        // Without write-backs, a read may return an older value than an earlier read.
-        promises: |settings| {
-            if settings.bool("write_back") == Some(false) {
-                LINEARIZABLE_WRITES
-            } else {
-                LINEARIZABLE
-            }
-        },
-        checks: concat_slices![RegisterMonitors::CHECKS, run::CHECKS],
-        message_kinds: Message::KINDS,
-        stragglers: &[],
-    },
-    run: run_cluster,
-};
+pub(in crate::protocols) const PROTOCOL: Protocol = Protocol::new("abd", DESCRIPTION, run_cluster)
+    .with_section(config::SECTION)
+    .with_variations(config::VARIATIONS)
+    .with_bugs(config::BUGS)
+    .with_tolerated_faults(config::TOLERATED_FAULTS)
+    .with_validation(validate)
+    .with_consistency(list_consistency_levels)
+    .with_checks(concat_slices![RegisterMonitors::CHECKS, run::CHECKS])
+    .with_message_kinds(Message::KINDS, &[]);
+
+const DESCRIPTION: &str = "ABD: atomic registers without a leader, so that clients can read and \
+    write through any node.";
+
+fn list_consistency_levels(settings: &Settings) -> &'static [ConsistencyPromise] {
+    // Without write-backs, a read may return an older value than an earlier read.
+    if settings.bool("write_back") == Some(false) {
+        LINEARIZABLE_WRITES
+    } else {
+        LINEARIZABLE
+    }
+}
 
 fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
     let Some(nodes) = around.nodes else {

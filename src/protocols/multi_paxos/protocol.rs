@@ -6,6 +6,7 @@ use super::{
 };
 use crate::base::Seed;
 use crate::base::keys::{KeyProblem, Settings};
+use crate::check::ConsistencyPromise;
 use crate::concat_slices;
 use crate::monitor::SlotMonitors;
 use crate::protocols::kv_service::KvService;
@@ -15,32 +16,31 @@ use crate::protocols::setting_problems::{
 use crate::protocols::surviving_state::list_surviving_writes;
 use crate::replication::{PaxosPhase, estimate_election_time};
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
-use crate::scenario::{
-    Effects, LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext,
-};
+use crate::scenario::{Effects, LINEARIZABLE, LINEARIZABLE_WRITES, Scenario, ValidationContext};
 use crate::workload::ServiceClient;
 
-pub(in crate::protocols) const PROTOCOL: Protocol = Protocol {
-    spec: ProtocolSpec {
-        name: "multi-paxos",
-        doc: "Multi-Paxos: a log in which a stable leader runs one Paxos instance per slot, with configurable quorums.",
-        section: config::SECTION,
-        varies: config::VARIATIONS,
-        bugs: config::BUGS,
-        survives: config::TOLERATED_FAULTS,
-        validate,
-        admin_commands: MultiPaxosAdmin::COMMANDS,
-        idle: MultiPaxosAdmin::find_command_problem,
-        promises: |settings| match MultiPaxosConfig::from_settings(settings, 1, &[]).reads {
-            ReadMode::Stale => LINEARIZABLE_WRITES,
-            _ => LINEARIZABLE,
-        },
-        checks: concat_slices![SlotMonitors::CHECKS, run::CHECKS],
-        message_kinds: Message::KINDS,
-        stragglers: &[],
-    },
-    run: run_cluster,
-};
+pub(in crate::protocols) const PROTOCOL: Protocol =
+    Protocol::new("multi-paxos", DESCRIPTION, run_cluster)
+        .with_section(config::SECTION)
+        .with_variations(config::VARIATIONS)
+        .with_bugs(config::BUGS)
+        .with_tolerated_faults(config::TOLERATED_FAULTS)
+        .with_validation(validate)
+        .with_admin_commands(MultiPaxosAdmin::COMMANDS)
+        .with_admin_validation(MultiPaxosAdmin::find_command_problem)
+        .with_consistency(list_consistency_levels)
+        .with_checks(concat_slices![SlotMonitors::CHECKS, run::CHECKS])
+        .with_message_kinds(Message::KINDS, &[]);
+
+const DESCRIPTION: &str = "Multi-Paxos: a log in which a stable leader runs one Paxos instance per \
+    slot, with configurable quorums.";
+
+fn list_consistency_levels(settings: &Settings) -> &'static [ConsistencyPromise] {
+    match MultiPaxosConfig::from_settings(settings, 1, &[]).reads {
+        ReadMode::Stale => LINEARIZABLE_WRITES,
+        _ => LINEARIZABLE,
+    }
+}
 
 fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
     let config = MultiPaxosConfig::from_settings(settings, around.nodes.unwrap_or(1), &[]);

@@ -11,27 +11,21 @@ use crate::monitor::SlotMonitors;
 use crate::protocols::setting_problems::check_quorum_grid;
 use crate::replication::QuorumSystem;
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
-use crate::scenario::{Effects, LINEARIZABLE, ProtocolSpec, Scenario, ValidationContext};
+use crate::scenario::{Effects, Scenario, ValidationContext};
 use crate::workload::{Answer, Operation, Reply, Service, ServiceClient};
 
-pub(in crate::protocols) const PROTOCOL: Protocol = Protocol {
-    spec: ProtocolSpec {
-        name: "paxos",
-        doc: "Single-decree Paxos: clients propose values, and the nodes choose one value for each instance.",
-        section: config::SECTION,
-        varies: config::VARIATIONS,
-        bugs: config::BUGS,
-        survives: config::TOLERATED_FAULTS,
-        validate,
-        admin_commands: &[],
-        idle: |_| None,
-        promises: |_| LINEARIZABLE,
-        checks: concat_slices![SlotMonitors::DECISION_CHECKS, run::CHECKS],
-        message_kinds: Message::KINDS,
-        stragglers: &[],
-    },
-    run: run_cluster,
-};
+pub(in crate::protocols) const PROTOCOL: Protocol =
+    Protocol::new("paxos", DESCRIPTION, run_cluster)
+        .with_section(config::SECTION)
+        .with_variations(config::VARIATIONS)
+        .with_bugs(config::BUGS)
+        .with_tolerated_faults(config::TOLERATED_FAULTS)
+        .with_validation(validate)
+        .with_checks(concat_slices![SlotMonitors::DECISION_CHECKS, run::CHECKS])
+        .with_message_kinds(Message::KINDS, &[]);
+
+const DESCRIPTION: &str = "Single-decree Paxos: clients propose values, and the nodes choose one \
+    value for each instance.";
 
 fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
     let config = PaxosConfig::from_settings(settings, around.nodes.unwrap_or(1), &[]);

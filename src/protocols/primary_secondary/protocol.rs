@@ -4,50 +4,50 @@ use super::config::{self, Bug, Config, ReadMode, ReplicationMode};
 use super::{Admin, ClusterConfig, PrimarySecondary, Replica, SupervisorProtocol};
 use crate::base::keys::{KeyProblem, Settings};
 use crate::base::{Seed, SimDuration};
+use crate::check::ConsistencyPromise;
 use crate::concat_slices;
 use crate::monitor::{AcknowledgementMode, CONVERGENCE, PrimarySecondaryMonitors};
 use crate::protocols::kv_service::KvService;
 use crate::protocols::setting_problems::check_election_timeout;
 use crate::protocols::surviving_state::list_surviving_writes;
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
-use crate::scenario::{
-    Effects, LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext,
-};
+use crate::scenario::{Effects, LINEARIZABLE, LINEARIZABLE_WRITES, Scenario, ValidationContext};
 use crate::workload::ServiceClient;
 
 pub(in crate::protocols) const fn define_protocol<G: SupervisorProtocol + 'static>() -> Protocol {
-    Protocol {
-        spec: ProtocolSpec {
-            name: "primary-secondary",
-            doc: "Primary/secondary replication: asynchronous, semi-synchronous or with an in-sync set. Supervisors replace a failed primary.",
-            section: config::SECTION,
-            varies: config::VARIATIONS,
-            bugs: config::BUGS,
-            survives: config::TOLERATED_FAULTS,
-            validate: validate::<G>,
-            admin_commands: Admin::COMMANDS,
-            idle: Admin::find_command_problem,
-            // If writes can be lost, the checker also checks reads, because only reads reveal lost
-            // writes.
-            promises: |settings| {
-                let config = Config::from_settings(settings, 0, &[]);
-                let is_stale = !config.can_lose_writes() && config.reads != ReadMode::Fenced;
-                if is_stale {
-                    LINEARIZABLE_WRITES
-                } else {
-                    LINEARIZABLE
-                }
-            },
-            checks: concat_slices![
-                PrimarySecondaryMonitors::CHECKS,
-                &[CONVERGENCE],
-                run::CHECKS
-            ],
-            message_kinds: G::MESSAGE_KINDS,
-            // A message such as `Heartbeat` can contain outdated information if it arrives late.
-            stragglers: &["Appended", "Ask", "Append", "Heartbeat", "Told", "Assigned"],
-        },
-        run: run_cluster::<G>,
+    Protocol::new("primary-secondary", DESCRIPTION, run_cluster::<G>)
+        .with_section(config::SECTION)
+        .with_variations(config::VARIATIONS)
+        .with_bugs(config::BUGS)
+        .with_tolerated_faults(config::TOLERATED_FAULTS)
+        .with_validation(validate::<G>)
+        .with_admin_commands(Admin::COMMANDS)
+        .with_admin_validation(Admin::find_command_problem)
+        .with_consistency(list_consistency_levels)
+        .with_checks(concat_slices![
+            PrimarySecondaryMonitors::CHECKS,
+            &[CONVERGENCE],
+            run::CHECKS
+        ])
+        .with_message_kinds(G::MESSAGE_KINDS, DELAYED_MESSAGE_KINDS)
+}
+
+const DESCRIPTION: &str = "Primary/secondary replication: asynchronous, semi-synchronous or with \
+    an in-sync set. Supervisors replace a failed primary.";
+
+/// A message such as `Heartbeat` can contain outdated information if it arrives late.
+const DELAYED_MESSAGE_KINDS: &[&str] =
+    &["Appended", "Ask", "Append", "Heartbeat", "Told", "Assigned"];
+
+fn list_consistency_levels(settings: &Settings) -> &'static [ConsistencyPromise] {
+    let config = Config::from_settings(settings, 0, &[]);
+
+    // If writes can be lost, the checker also checks reads, because only reads reveal lost writes.
+    let is_stale = !config.can_lose_writes() && config.reads != ReadMode::Fenced;
+    if is_stale {
+        LINEARIZABLE_WRITES
+    } else {
+        LINEARIZABLE
     }
 }
 

@@ -4,6 +4,7 @@ use super::config::{Bug, MembershipChangeMethod};
 use super::{Message, Raft, RaftAdmin, RaftConfig, ReadMode, VOTE_BYTES, config};
 use crate::base::Seed;
 use crate::base::keys::{KeyProblem, Settings};
+use crate::check::ConsistencyPromise;
 use crate::concat_slices;
 use crate::monitor::LogMonitors;
 use crate::protocols::kv_service::KvService;
@@ -11,32 +12,30 @@ use crate::protocols::setting_problems::{check_election_timeout, check_run_durat
 use crate::protocols::surviving_state::list_surviving_writes;
 use crate::replication::estimate_election_time;
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
-use crate::scenario::{
-    Effects, LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext,
-};
+use crate::scenario::{Effects, LINEARIZABLE, LINEARIZABLE_WRITES, Scenario, ValidationContext};
 use crate::workload::ServiceClient;
 
-pub(in crate::protocols) const PROTOCOL: Protocol = Protocol {
-    spec: ProtocolSpec {
-        name: "raft",
-        doc: "Raft: a log replicated by an elected leader, with linearizable reads (ReadIndex).",
-        section: config::SECTION,
-        varies: config::VARIATIONS,
-        bugs: config::BUGS,
-        survives: config::TOLERATED_FAULTS,
-        validate,
-        admin_commands: RaftAdmin::COMMANDS,
-        idle: RaftAdmin::find_command_problem,
-        promises: |settings| match RaftConfig::from_settings(settings, 1, &[]).reads {
-            ReadMode::Stale => LINEARIZABLE_WRITES,
-            _ => LINEARIZABLE,
-        },
-        checks: concat_slices![LogMonitors::CHECKS, run::CHECKS],
-        message_kinds: Message::KINDS,
-        stragglers: &[],
-    },
-    run: run_cluster,
-};
+pub(in crate::protocols) const PROTOCOL: Protocol = Protocol::new("raft", DESCRIPTION, run_cluster)
+    .with_section(config::SECTION)
+    .with_variations(config::VARIATIONS)
+    .with_bugs(config::BUGS)
+    .with_tolerated_faults(config::TOLERATED_FAULTS)
+    .with_validation(validate)
+    .with_admin_commands(RaftAdmin::COMMANDS)
+    .with_admin_validation(RaftAdmin::find_command_problem)
+    .with_consistency(list_consistency_levels)
+    .with_checks(concat_slices![LogMonitors::CHECKS, run::CHECKS])
+    .with_message_kinds(Message::KINDS, &[]);
+
+const DESCRIPTION: &str = "Raft: a log replicated by an elected leader, with linearizable reads \
+    (ReadIndex).";
+
+fn list_consistency_levels(settings: &Settings) -> &'static [ConsistencyPromise] {
+    match RaftConfig::from_settings(settings, 1, &[]).reads {
+        ReadMode::Stale => LINEARIZABLE_WRITES,
+        _ => LINEARIZABLE,
+    }
+}
 
 fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
     let config = RaftConfig::from_settings(settings, around.nodes.unwrap_or(1), &[]);
