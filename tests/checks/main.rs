@@ -1,13 +1,21 @@
 //! The checks of histories and of liveness.
 
+#[path = "../support/mod.rs"]
+mod support;
+
 mod canaries;
 mod consistency_levels;
 mod during_run;
 mod extra_time;
 mod false_verdicts;
 mod follower_target;
+mod history_formats;
+mod knossos;
+mod known_histories;
 mod liveness;
 mod liveness_check;
 mod proven_losses;
 mod stopped_clusters;
 mod timeouts;
+
+use support::folder;

@@ -1,10 +1,9 @@
 //! The commands of `atropos`, as users call them.
 
-#[path = "../folder/mod.rs"]
-mod folder;
-#[path = "../shipped/mod.rs"]
-mod shipped;
+#[path = "../support/mod.rs"]
+mod support;
 
+mod broken;
 mod compare;
 mod embedded_scenarios;
 mod figures;
@@ -22,4 +21,7 @@ mod shrink;
 mod sweep;
 mod sweep_files;
 mod terminal;
+mod timeline;
 mod warnings;
+
+use support::{folder, golden, shipped};

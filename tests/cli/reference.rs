@@ -8,6 +8,7 @@ use std::path::Path;
 use std::process::Stdio;
 
 use crate::folder::{Ended, Folder};
+use crate::golden;
 use atropos::engine::COUNTERS;
 use atropos::reference::{Reference, Topic};
 use atropos::registry;
@@ -225,7 +226,7 @@ fn schema_command_prints_the_committed_schema() {
     let committed = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/scenario.schema.json");
     assert!(
         printed == fs::read_to_string(committed).unwrap(),
-        "ATROPOS_BLESS=1 cargo test --test reference"
+        "ATROPOS_BLESS=1 cargo test --test docs"
     );
 }
 
@@ -306,10 +307,6 @@ fn new_scenario_runs_and_never_overwrites_a_file() {
 /// `.ci/extended` builds and runs `examples/my-protocol`. With `ATROPOS_BLESS=1`, the test writes
 /// this package.
 #[test]
-#[expect(
-    clippy::disallowed_methods,
-    reason = "`ATROPOS_BLESS` updates the package"
-)]
 fn new_protocol_is_the_package_in_examples() {
     let folder = Folder::new("package");
     folder.write("Cargo.toml", "[package]\nname = \"atropos\"\n");
@@ -324,22 +321,9 @@ fn new_protocol_is_the_package_in_examples() {
     let files = folder.files("scenarios/my-protocol");
     assert_eq!(files.len(), 5, "{files:?}");
 
-    let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples");
     for file in files {
-        let text = folder.read(&file);
-        let committed = examples.join(file.strip_prefix("scenarios/").unwrap());
-        if std::env::var_os("ATROPOS_BLESS").is_some() {
-            fs::write(&committed, &text).unwrap();
-        }
-
-        let expected = fs::read_to_string(&committed)
-            .unwrap()
-            .replace("\r\n", "\n");
-        assert!(
-            text == expected,
-            "{} is out of date; `ATROPOS_BLESS=1` writes it",
-            committed.display()
-        );
+        let committed = file.replacen("scenarios/", "examples/", 1);
+        golden::check_file(&committed, &folder.read(&file));
     }
 
     let again = run_rejected(

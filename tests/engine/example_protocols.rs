@@ -5,9 +5,8 @@ use atropos::reference::Reference;
 use atropos::registry::{Protocol, Registry};
 use atropos::scenario::{Reader, Source};
 
-#[allow(dead_code, reason = "the program has a function `main`")]
-#[path = "../../examples/jobs.rs"]
-mod jobs;
+use crate::jobs;
+
 #[allow(dead_code, reason = "the program has a function `main`")]
 #[path = "../../examples/register.rs"]
 mod register;

@@ -1,7 +1,11 @@
-//! The engine, its faults and its clients.
+//! The engine, its links, its faults and its clients.
 
-#[path = "../shipped/mod.rs"]
-mod shipped;
+#[path = "../support/mod.rs"]
+mod support;
+
+#[allow(dead_code, reason = "the program has a function `main`")]
+#[path = "../../examples/jobs.rs"]
+mod jobs;
 
 mod clients;
 mod clocks;
@@ -9,6 +13,7 @@ mod determinism;
 mod example_protocols;
 mod fault_independence;
 mod guarantees;
+mod links;
 mod message_fast_path;
 mod moments;
 mod node_settings;
@@ -19,4 +24,7 @@ mod random_fault_timing;
 mod roles_and_inner_processes;
 mod send_to_each;
 mod slow_node_queue;
+mod swarm;
 mod topology;
+
+use support::shipped;

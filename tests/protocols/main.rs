@@ -1,10 +1,13 @@
-//! The behaviour of the shipped protocols in short scenarios.
+//! The behaviour of the shipped protocols and database models.
 
-#[path = "../shipped/mod.rs"]
-mod shipped;
+#[path = "../support/mod.rs"]
+mod support;
 
 mod abd_transcripts;
 mod accounts;
+mod aerospike;
+mod arangodb;
+mod compare;
 mod loss_oracle;
 mod multi_paxos_transcripts;
 mod outage_oracle;
@@ -12,8 +15,13 @@ mod partial_partitions;
 mod paxos;
 mod paxos_transcripts;
 mod primary_secondary;
+mod raft;
 mod raft_features;
 mod raft_transcripts;
 mod regressions;
+mod sharded;
 mod supervision;
 mod transcript;
+mod wide_area;
+
+use support::{folder, golden, shipped, wan};

@@ -2,20 +2,15 @@
 //!
 //! `ATROPOS_BLESS=1` rewrites them. Review the diff.
 
-#![expect(
-    clippy::disallowed_methods,
-    reason = "`ATROPOS_BLESS` updates the golden files"
-)]
-
 use std::fmt::Write as _;
-use std::fs;
-use std::path::Path;
 
 use atropos::base::{Seed, SimTime};
 use atropos::check::Verdict;
 use atropos::registry;
 use atropos::run::{TraceLine, Watcher};
 use atropos::scenario::{Scenario, Source, read};
+
+use crate::golden;
 
 /// Selects the trace lines of a run that the transcript contains.
 #[derive(Clone, Copy)]
@@ -86,17 +81,5 @@ pub(crate) fn transcript(name: &str, selection: Told, text: &str) {
     let outcome = registry::run(&scenario(text), Seed(selection.seed), &mut watcher);
     assert_ne!(outcome.verdict, Verdict::Invalid);
 
-    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("tests/golden")
-        .join(name);
-    if std::env::var("ATROPOS_BLESS").is_ok() {
-        fs::write(&path, &watcher.text).unwrap();
-    }
-
-    let golden = fs::read_to_string(&path).unwrap_or_default();
-    assert!(
-        golden == watcher.text,
-        "{name} has changed; it is now:\n{}",
-        watcher.text
-    );
+    golden::check_file(&format!("tests/golden/{name}"), &watcher.text);
 }

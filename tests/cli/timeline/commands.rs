@@ -1,0 +1,147 @@
+//! When `run`, `replay`, `sweep` and `check` write a page and print an explanation.
+
+use super::{list_sentences, read_summary};
+use crate::folder::Folder;
+
+const PAGE: &str = "results/a/0x1/timeline.html";
+const VALID: &str = "protocol = 'abd'\nduration = '2s'\nseed = 1\n";
+
+#[test]
+fn valid_run_has_a_page_only_on_request() {
+    let folder = Folder::new("valid-page");
+    folder.write("a.toml", VALID);
+    let has_page = || folder.0.join(PAGE).exists();
+    let out = folder.atropos("run a.toml --timeline").with(0).out;
+    assert!(
+        out.contains(&format!("open {PAGE}")) && !out.contains("explanation"),
+        "{out}"
+    );
+
+    let page = folder.read(PAGE);
+
+    // The page of the earlier run could be out of date.
+    assert!(
+        folder
+            .atropos("run a.toml")
+            .with(0)
+            .out
+            .contains("add --timeline")
+            && !has_page()
+    );
+    folder.atropos("replay a.toml --quiet").with(0);
+    assert!(folder.read(PAGE) == page, "a seed has one page");
+    assert!(
+        !page.contains("http:") && !page.contains("https:") && page.contains("default-src 'none'")
+    );
+}
+
+#[test]
+fn invalid_run_has_a_page_except_in_a_sweep() {
+    let folder = Folder::new("invalid-page");
+    folder.write(
+        "a.toml",
+        format!("{VALID}bugs = ['abd/tags-without-writer']"),
+    );
+    folder.atropos("sweep a.toml --seeds 1..2").with(1);
+    assert!(folder.0.join("results/a/0x1/results.json").exists() && !folder.0.join(PAGE).exists());
+    assert!(
+        !folder
+            .atropos("run a.toml --quiet")
+            .with(1)
+            .out
+            .contains("reported")
+    );
+
+    let sentences = list_sentences(&folder.read(PAGE));
+    let text = folder.atropos("replay a.toml").with(1);
+    let json = folder.atropos("run a.toml --json").with(1);
+    assert!(sentences.len() > 4 && json.out.lines().count() == 1);
+
+    for sentence in sentences {
+        assert!(
+            text.out.contains(&sentence) && json.err.contains(&sentence),
+            "{sentence}"
+        );
+    }
+
+    // A sweep removes the folder of a failure that is fixed.
+    folder.write("a.toml", VALID);
+    folder.atropos("sweep a.toml --seeds 1..2").with(0);
+    assert!(!folder.0.join("results/a/0x1").exists());
+}
+
+#[test]
+fn check_draws_a_history_without_times() {
+    let folder = Folder::new("history-page");
+    let operations = [
+        (0, "write", 1),
+        (1, "write", 2),
+        (1, "read", 2),
+        (0, "write", 3),
+        (0, "read", 1),
+    ];
+    let events = operations.iter().flat_map(|(process, f, value)| {
+        ["invoke", "ok"]
+            .map(|kind| format!("{{:process {process}, :type :{kind}, :f :{f}, :value {value}}}\n"))
+    });
+
+    folder.write("h.edn", events.collect::<String>());
+    assert!(
+        folder
+            .atropos("check h.edn --html")
+            .with(1)
+            .out
+            .contains("open timeline.html")
+    );
+
+    let expected = [
+        "`linearizability` is violated: 3 operations contradict each other, whatever the other \
+         operations did.",
+        "`write 1`, from event 1 to event 2 (process 0, line 2).",
+        "`write 2`, from event 3 to event 4 (process 1, line 4).",
+        "`read → 1`, from event 9 to event 10 (process 0, line 10). This result is impossible.",
+    ];
+    assert_eq!(list_sentences(&folder.read("timeline.html")), expected);
+    folder
+        .atropos("check h.edn --level read-your-writes --html=pages/weak.html --json")
+        .with(1);
+
+    let summary = read_summary(&folder.read("pages/weak.html"));
+    assert!(
+        summary["sentences"][0]["text"]
+            .as_str()
+            .unwrap()
+            .starts_with("`read-your-writes` is violated")
+    );
+    assert_eq!(
+        summary["contradicting"].as_array().unwrap().last().unwrap(),
+        4
+    );
+}
+
+#[test]
+fn check_rejects_a_page_that_cannot_be_written() {
+    let folder = Folder::new("history-errors");
+    folder.write("h.jsonl", r#"{"process":0,"type":"invoke","f":"read"}"#);
+    folder.write("empty.jsonl", "");
+
+    for options in [
+        "=./h.jsonl",
+        "=scenarios",
+        "=h.jsonl/page.html",
+        " --verdict-only",
+    ] {
+        assert_eq!(
+            folder
+                .atropos(&format!("check h.jsonl --html{options}"))
+                .with(2)
+                .out,
+            ""
+        );
+    }
+
+    assert_eq!(folder.files(""), ["empty.jsonl", "h.jsonl"]);
+    assert!(folder.read("h.jsonl").starts_with('{'));
+    folder.atropos("check h.jsonl --html").with(3);
+    folder.atropos("check empty.jsonl --html").with(3);
+}

@@ -1,0 +1,215 @@
+//! Explanations of the planted bugs, and linearization points.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+use atropos::history::Value;
+use atropos::registry::Registry;
+use atropos::timeline::PageNotes;
+
+use super::{read_columns, record};
+use crate::folder::Folder;
+
+fn explain(folder: &Folder, scenario: &str) -> String {
+    let out = folder.atropos(&format!("run {scenario}")).out;
+    let (_, rest) = out
+        .split_once("\nexplanation\n")
+        .unwrap_or_else(|| panic!("{scenario}: {out}"));
+    rest.split_once("\n\n").unwrap().0.to_owned()
+}
+
+#[track_caller]
+fn assert_contains_in_order(text: &str, parts: &[&str]) {
+    parts.iter().fold(text, |rest, part| {
+        rest.split_once(part)
+            .unwrap_or_else(|| panic!("{part}:\n{text}"))
+            .1
+    });
+}
+
+#[test]
+fn each_planted_bug_has_an_exact_explanation() {
+    let folder = Folder::new("planted");
+    let mut count = 0;
+    let protocols =
+        fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/bugs")).unwrap();
+    for file in protocols.flat_map(|protocol| fs::read_dir(protocol.unwrap().path()).unwrap()) {
+        let path = file.unwrap().path().with_extension("");
+        let [bug, protocol] =
+            [&path, path.parent().unwrap()].map(|path| path.file_name().unwrap().display());
+        let text = explain(&folder, &format!("bugs/{protocol}/{bug}"));
+        let required: &[&str] = match text.split('`').nth(1).unwrap() {
+            "linearizability" if text.contains("only written by a failed operation") => &[
+                " 1. ",
+                " answered ",
+                "The impossible value comes from this operation",
+            ],
+            "linearizability" => &[
+                "contradict each other",
+                " 1. ",
+                " answered ",
+                " 2. ",
+                "is impossible.",
+            ],
+            "liveness" => &[" 1. ", "At the end, n0 is "],
+            "convergence-after-heal" => &["At the end, n0 is "],
+            // The nodes report their groups when they start, so there is no earlier cause.
+            "zone-spread" => &[" 1. n", " 2. n", "violates the invariant."],
+            _ => &[
+                " 1. n",
+                "\n      At ",
+                " 2. n",
+                "violates the invariant.\n      At ",
+            ],
+        };
+
+        assert_contains_in_order(&text, required);
+        assert!(
+            !text.contains("reached its limit") && !text.contains("not deterministic"),
+            "{bug}: {text}"
+        );
+        count += 1;
+    }
+
+    assert!(count > 60, "{count}");
+}
+
+#[test]
+fn two_leaders_are_explained_by_their_votes() {
+    let text = explain(&Folder::new("votes"), "bugs/raft/vote-not-persisted");
+    let vote = "received `Vote { term: 3, granted: true, pre: false }` from n2";
+    let elected = "reported `Role { role: Leader, term: 3 }`";
+    let [first, second] = ["1. n1", "2. n3"].map(|node| format!("{node} {elected}"));
+
+    // The vote waits for a sync, so the chain reaches `RequestVote` only through the held output.
+    assert_contains_in_order(
+        &text,
+        &[
+            &first,
+            "`RequestVote",
+            vote,
+            &second,
+            "`RequestVote",
+            vote,
+            "crash of n2",
+        ],
+    );
+}
+
+#[test]
+fn truncated_entry_is_explained_by_its_commit() {
+    let text = explain(&Folder::new("truncated"), "bugs/raft/truncates-always");
+    assert_contains_in_order(
+        &text,
+        &[
+            "at index 7",
+            "1. n2 reported `Committed { index: 9,",
+            "2. n1 reported `Appended { index: 7,",
+        ],
+    );
+}
+
+#[test]
+fn repeated_write_is_shown_with_its_lost_response() {
+    let text = explain(&Folder::new("repeated"), "bugs/raft/repeats-commands");
+    assert_contains_in_order(
+        &text,
+        &[
+            "3. `read → 13`",
+            "4. `write 13`",
+            "`Done(Written)`, which was lost",
+            "n2 answered",
+        ],
+    );
+}
+
+#[test]
+fn stale_read_names_the_deposed_leader() {
+    let text = explain(&Folder::new("stale"), "bugs/raft/reads-unconfirmed");
+    let parts = [
+        "3 operations on key 0",
+        "1. `write 133`",
+        "2. `write 150`",
+        "as leader in term 3",
+        "3. `read → 133`",
+        "n0 answered `Done(Value(Some(133)))`",
+        "as leader in term 2",
+        "Applied { index: 134,",
+        "n1 had become leader in term 3",
+        "without waiting for a message",
+        "Since 2s: partition: n0 cut off from n1, n2.",
+    ];
+
+    assert_contains_in_order(&text, &parts);
+}
+
+#[test]
+fn linearization_points_form_a_legal_order() {
+    let text =
+        "protocol = 'raft'\nduration = '4s'\nnetwork.loss = 0.05\nclients = { keys = 2, timeout = '100ms' }
+        faults = [{ kind = 'crash', target = 'leader', every = '1s', for = '300ms' }]";
+    let (outcome, timeline) = record(&Registry::builtin(), text);
+    assert_eq!(timeline.explain_failure(&outcome), [""; 0]);
+    assert!(
+        outcome.operations.info > 10 && outcome.operations.ok > 200,
+        "{:?}",
+        outcome.operations
+    );
+
+    let columns = read_columns(&timeline.render_page(&outcome, &PageNotes::default()));
+    let operations = outcome.history.operations().unwrap();
+    let mut points = Vec::new();
+    for (index, operation) in operations.iter().enumerate() {
+        let time = |event: usize| outcome.history.events[event].time.unwrap().as_ns();
+        let point = columns["operationPointAfter"][index]
+            .as_u64()
+            .map(|after| time(operation.invoked) + after);
+        match columns["names"][columns["operationOutcome"][index].as_u64().unwrap() as usize]
+            .as_str()
+            .unwrap()
+        {
+            "ok" => assert!(
+                point.is_some_and(|point| point <= time(operation.returned.unwrap())),
+                "{operation:?}"
+            ),
+            "fail" => assert_eq!(point, None),
+            _ => {}
+        }
+
+        points.extend(point.map(|point| (point, index)));
+    }
+
+    points.sort_unstable();
+    let mut registers = BTreeMap::new();
+    for operation in points.into_iter().map(|(_, index)| &operations[index]) {
+        let register: &mut Value = registers.entry(&operation.key).or_default();
+        match (operation.f.name(), operation.input.as_pair()) {
+            ("read", _) => assert_eq!(*register, operation.output),
+            ("cas", Some((old, new))) => assert_eq!(std::mem::replace(register, new.clone()), *old),
+            _ => *register = operation.input.clone(),
+        }
+    }
+}
+
+#[test]
+fn message_fault_is_listed_when_it_takes_effect() {
+    let folder = Folder::new("message-fault");
+    let fault = "faults = [{ kind = 'drop', from = 0, to = 1, nth = 3 }]";
+    folder.write(
+        "a.toml",
+        format!("protocol = 'abd'\nduration = '2s'\nbugs = ['abd/tags-without-writer']\n{fault}"),
+    );
+
+    let trace = folder.atropos("replay a.toml --kind lost").out;
+    let lost: Vec<&str> = trace.lines().next().unwrap().split_whitespace().collect();
+    let [_, time, "lost", "n0", "->", "n1", kind, ..] = lost[..] else {
+        panic!("{trace}")
+    };
+
+    let text = explain(&folder, "a.toml");
+    let time = time[..8].trim_end_matches('0');
+    let kind = kind.trim_end_matches(':');
+    let listed = format!("At {time}s: loss of {kind} from n0 to n1.");
+    assert!(text.contains(&listed), "{listed}\n{text}");
+}

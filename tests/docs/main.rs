@@ -1,0 +1,12 @@
+//! Generated pages, the JSON Schema, and the conventions of the source code.
+
+#[path = "../support/mod.rs"]
+mod support;
+
+mod faults;
+mod reference;
+mod schema;
+mod schema_exceptions;
+mod tidy;
+
+use support::golden;

@@ -1,0 +1,460 @@
+//! Source code conventions: imports between layers, module docs, banned names.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// The layer of each folder or file directly under `src/`. A file imports only from lower layers
+/// and from its own folder.
+const LAYERS: &[(&str, u32)] = &[
+    ("base", 0),
+    ("history", 1),
+    ("process", 2),
+    ("check", 2),
+    ("network", 2),
+    ("storage", 2),
+    ("clocks", 2),
+    ("balancing", 2),
+    ("placement", 3),
+    ("replication", 3),
+    ("monitor", 3),
+    ("workload", 3),
+    ("faults", 3),
+    ("engine", 4),
+    ("scenario", 5),
+    ("run", 6),
+    ("protocols", 7),
+    ("registry", 8),
+    ("sweep", 9),
+    ("compare", 9),
+    ("shrink", 9),
+    ("report", 9),
+    ("reference", 9),
+    ("timeline", 9),
+    ("cli", 10),
+    ("prelude", 10),
+    ("main", 11),
+    ("lib", 11),
+    ("deprecated", 11),
+];
+
+/// Imports within a layer that are allowed.
+const ALLOWED_IN_LAYER: &[(&str, &str)] = &[
+    ("sweep", "report"),
+    ("compare", "report"),
+    ("shrink", "report"),
+    ("shrink", "sweep"),
+];
+
+/// The highest layer that the state machine of a protocol may import. Only its `protocol.rs` may
+/// use scenarios and the simulator.
+const STATE_MACHINE_LAYER: u32 = 3;
+
+fn sources(under: &str) -> Vec<(PathBuf, String)> {
+    let mut files = Vec::new();
+    collect(
+        &Path::new(env!("CARGO_MANIFEST_DIR")).join(under),
+        &mut files,
+    );
+    files.sort();
+    assert!(!files.is_empty(), "no sources under {under}");
+    files
+}
+
+fn collect(folder: &Path, files: &mut Vec<(PathBuf, String)>) {
+    for entry in fs::read_dir(folder).unwrap() {
+        let path = entry.unwrap().path();
+        if path.is_dir() {
+            collect(&path, files);
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            let text = fs::read_to_string(&path).unwrap();
+            files.push((path, text));
+        }
+    }
+}
+
+/// The folder or file directly under `src/` that `path` belongs to.
+fn folder_of(path: &Path) -> String {
+    let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
+    let inside = path.strip_prefix(src).unwrap();
+    let first = inside
+        .components()
+        .next()
+        .unwrap()
+        .as_os_str()
+        .to_str()
+        .unwrap();
+
+    first.trim_end_matches(".rs").to_owned()
+}
+
+fn layer(folder: &str) -> u32 {
+    let found = LAYERS.iter().find(|(name, _)| *name == folder);
+    found
+        .unwrap_or_else(|| panic!("`{folder}` has no layer: add it to LAYERS"))
+        .1
+}
+
+/// The code of a file without its comments.
+fn code(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    text.lines()
+        .enumerate()
+        .filter(|(_, line)| !line.trim_start().starts_with("//"))
+        .map(|(i, line)| (i + 1, line))
+}
+
+/// The first segment of each path that starts with `crate::`, and the line of `crate::`.
+fn imports(text: &str) -> Vec<(usize, String)> {
+    let lines: Vec<(usize, &str)> = code(text).collect();
+    let mut imports = Vec::new();
+
+    for (index, (number, line)) in lines.iter().enumerate() {
+        for (start, prefix) in line.match_indices("crate::") {
+            // A group in braces can continue on the following lines.
+            let following = lines[index + 1..].iter().flat_map(|(_, line)| line.chars());
+            let mut path = line[start + prefix.len()..]
+                .chars()
+                .chain([' '])
+                .chain(following);
+
+            for name in first_segments(&mut path) {
+                imports.push((*number, name));
+            }
+        }
+    }
+
+    imports
+}
+
+/// The first segment of the path at the start of `letters`, or of each path in a group in braces.
+fn first_segments(letters: &mut dyn Iterator<Item = char>) -> Vec<String> {
+    let mut names = Vec::new();
+    let mut name = String::new();
+    let mut is_first_segment = true;
+    let mut depth = 0;
+
+    for letter in letters {
+        if letter.is_alphanumeric() || letter == '_' {
+            if is_first_segment {
+                name.push(letter);
+            }
+            continue;
+        }
+
+        if !name.is_empty() {
+            names.push(name.clone());
+            name.clear();
+            is_first_segment = false;
+        }
+
+        match letter {
+            '{' if depth > 0 || is_first_segment => depth += 1,
+            '}' if depth > 0 => depth -= 1,
+            ',' if depth == 1 => is_first_segment = true,
+            _ => {}
+        }
+
+        if depth == 0 {
+            break;
+        }
+    }
+
+    names
+}
+
+#[test]
+fn imports_are_found_in_groups_of_several_lines() {
+    let text = "use crate::base::{Seed, run};
+        // crate::report
+        use crate::{
+            check::{Verdict, engine},
+            cli,
+            sweep::Guide,
+        };
+        let verdicts = (crate::check::judge(), registry, crate::run::unfold());";
+
+    let imports = imports(text);
+    let found: Vec<(usize, &str)> = imports
+        .iter()
+        .map(|(line, name)| (*line, name.as_str()))
+        .collect();
+    let expected = [
+        (1, "base"),
+        (3, "check"),
+        (3, "cli"),
+        (3, "sweep"),
+        (8, "check"),
+        (8, "run"),
+    ];
+    assert_eq!(found, expected);
+}
+
+#[test]
+fn files_import_only_from_lower_layers() {
+    let mut wrong = Vec::new();
+    for (path, text) in sources("src") {
+        let here = folder_of(&path);
+        if here == "main" || here == "lib" {
+            continue;
+        }
+
+        let is_registration = path.ends_with("protocols/mod.rs") || path.ends_with("protocol.rs");
+        let is_state_machine = here == "protocols" && !is_registration;
+        let limit = if is_state_machine {
+            STATE_MACHINE_LAYER + 1
+        } else {
+            layer(&here)
+        };
+
+        for (line, there) in imports(&text) {
+            let there = there.as_str();
+            let known = LAYERS.iter().any(|(name, _)| *name == there);
+            // Each module exports the old names of its items.
+            let allowed =
+                there == "deprecated" || ALLOWED_IN_LAYER.contains(&(here.as_str(), there));
+            if known && there != here && !allowed && layer(there) >= limit {
+                wrong.push(format!("{}:{line}: {here} imports {there}", path.display()));
+            }
+        }
+    }
+
+    assert!(
+        wrong.is_empty(),
+        "imports from the same or a higher layer:\n{}",
+        wrong.join("\n")
+    );
+}
+
+#[test]
+fn protocols_do_not_import_one_another() {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/protocols");
+    let entries = fs::read_dir(folder)
+        .unwrap()
+        .map(Result::unwrap)
+        .filter(|entry| entry.path().is_dir());
+    let protocols: Vec<String> = entries
+        .map(|entry| entry.file_name().into_string().unwrap())
+        .collect();
+
+    for protocol in &protocols {
+        for (path, text) in sources(&format!("src/protocols/{protocol}")) {
+            for (line, code) in code(&text) {
+                let names = |other: &str| {
+                    ["protocols", "super::super"]
+                        .iter()
+                        .any(|from| code.contains(&format!("{from}::{other}")))
+                };
+                let other = protocols
+                    .iter()
+                    .find(|other| *other != protocol && names(other));
+                assert!(other.is_none(), "{}:{line}: {code}", path.display());
+            }
+        }
+    }
+}
+
+#[test]
+fn files_start_with_module_docs() {
+    for under in ["src", "tests", "benches"] {
+        for (path, text) in sources(under) {
+            assert!(
+                text.starts_with("//!"),
+                "{} does not start with a module doc",
+                path.display()
+            );
+        }
+    }
+}
+
+#[test]
+fn generic_module_names_are_not_used() {
+    for (path, _) in sources("src") {
+        for part in path
+            .strip_prefix(env!("CARGO_MANIFEST_DIR"))
+            .unwrap()
+            .components()
+        {
+            let name = part.as_os_str().to_str().unwrap().trim_end_matches(".rs");
+            assert!(
+                !["util", "utils", "common", "helpers", "misc"].contains(&name),
+                "{}",
+                path.display()
+            );
+        }
+    }
+}
+
+#[test]
+fn restricted_crates_are_imported_by_one_folder() {
+    for (path, text) in sources("src") {
+        let here = folder_of(&path);
+        for (line, code) in code(&text) {
+            for (crates, owner) in [
+                ("rand", "base"),
+                ("rand_chacha", "base"),
+                ("toml", "scenario"),
+                ("clap", "cli"),
+            ] {
+                let named = code.contains(&format!("use {crates}::"))
+                    || code.contains(&format!(" {crates}::"));
+                assert!(
+                    !named || here == owner,
+                    "{}:{line}: `{crates}` belongs to {owner}",
+                    path.display()
+                );
+            }
+        }
+    }
+}
+
+/// Simulations are deterministic, so only the top layers may use files, clocks, threads and stdout.
+#[test]
+fn simulator_does_no_io() {
+    const IO: &[&str] = &[
+        "std::fs",
+        "std::env",
+        "std::thread",
+        "std::time",
+        "std::net",
+        "println!",
+        "print!(",
+    ];
+
+    for (path, text) in sources("src") {
+        if layer(&folder_of(&path)) >= 9 {
+            continue;
+        }
+
+        for (line, code) in code(&text) {
+            let found = IO.iter().find(|name| code.contains(**name));
+            assert!(
+                found.is_none(),
+                "{}:{line}: {found:?} below layer 9",
+                path.display()
+            );
+        }
+    }
+}
+
+/// Other folders get protocols from the registry.
+#[test]
+fn protocol_names_appear_only_in_their_folders() {
+    for (path, text) in sources("src") {
+        let here = folder_of(&path);
+        if here == "protocols" || path.to_str().unwrap().contains("tests") {
+            continue;
+        }
+
+        let shipped = text.split("#[cfg(test)]").next().unwrap();
+        for (line, code) in code(shipped) {
+            for name in ["\"raft\"", "\"paxos\""] {
+                assert!(!code.contains(name), "{}:{line}: {code}", path.display());
+            }
+        }
+    }
+}
+
+#[test]
+fn architecture_page_names_existing_files_and_items() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let page = fs::read_to_string(root.join("ARCHITECTURE.md")).unwrap();
+    let code: Vec<String> = [sources("src"), sources("tests")]
+        .concat()
+        .into_iter()
+        .map(|(_, text)| text)
+        .collect();
+    let is_word = |letter: char| letter.is_alphanumeric() || letter == '_';
+    let words: BTreeSet<&str> = code
+        .iter()
+        .flat_map(|text| text.split(|letter| !is_word(letter)))
+        .collect();
+
+    let mut names = 0;
+    for quoted in page.split('`').skip(1).step_by(2) {
+        if quoted.contains('/') && !quoted.contains([' ', '(']) {
+            let scenario = root.join("scenarios").join(quoted).with_extension("toml");
+            let exists = [root.join(quoted), root.join("src").join(quoted), scenario]
+                .iter()
+                .any(|path| path.exists());
+            assert!(exists, "ARCHITECTURE.md names the missing file `{quoted}`");
+        } else if quoted
+            .chars()
+            .all(|letter| is_word(letter) || ":.!".contains(letter))
+        {
+            for word in quoted
+                .split([':', '.', '!'])
+                .filter(|word| word.contains(is_word))
+            {
+                assert!(
+                    words.contains(word),
+                    "ARCHITECTURE.md names `{quoted}`, which does not exist"
+                );
+                names += 1;
+            }
+        }
+    }
+
+    assert!(names > 50, "{names}");
+}
+
+#[test]
+fn clippy_messages_name_existing_types() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let [messages, base] =
+        ["clippy.toml", "src/base/mod.rs"].map(|path| fs::read_to_string(root.join(path)).unwrap());
+    let exported: BTreeSet<&str> = base
+        .split(|letter: char| !letter.is_alphanumeric() && letter != '_')
+        .collect();
+
+    for rest in messages.split("use base::").skip(1) {
+        let name = rest
+            .split(|letter: char| !letter.is_alphanumeric() && letter != '_')
+            .next()
+            .unwrap();
+        assert!(
+            exported.contains(name),
+            "clippy.toml recommends `base::{name}`, which does not exist"
+        );
+    }
+}
+
+#[test]
+fn deprecated_items_are_in_one_file() {
+    for (path, text) in sources("src") {
+        let found = code(&text).find(|(_, line)| line.trim_start().starts_with("#[deprecated"));
+        assert!(
+            found.is_none() || path.ends_with("src/deprecated.rs"),
+            "{}: {found:?}",
+            path.display()
+        );
+    }
+}
+
+#[test]
+fn public_types_have_different_names() {
+    let mut files: BTreeMap<String, PathBuf> = BTreeMap::new();
+    for (path, text) in sources("src") {
+        // Each protocol has its own types, such as `Message`.
+        if ["protocols", "deprecated"].contains(&folder_of(&path).as_str()) {
+            continue;
+        }
+
+        for (_, line) in code(&text) {
+            let mut words = line
+                .trim_start()
+                .split(|letter: char| !letter.is_alphanumeric());
+            let is_type = words.next() == Some("pub")
+                && matches!(words.next(), Some("struct" | "enum" | "trait"));
+            let Some(name) = words.next().filter(|_| is_type) else {
+                continue;
+            };
+
+            let other = files.insert(name.to_owned(), path.clone());
+            assert!(
+                other.is_none(),
+                "`{name}` is defined in {} and {other:?}",
+                path.display()
+            );
+        }
+    }
+}

@@ -1,0 +1,873 @@
+//! Aerospike under faults: the expected verdicts, the planted bugs, and the tables of its
+//! documentation.
+//!
+//! `ATROPOS_BLESS=1 cargo test --release --test aerospike -- --ignored` updates the tables.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::ops::Range;
+use std::path::Path;
+
+use atropos::base::{Seed, SimDuration};
+use atropos::check::{Durability, ModelName, Specification, Verdict};
+use atropos::history::{Function, Kind, Value};
+use atropos::protocols::aerospike::{BUGS, PARTITIONS, measure_movement};
+use atropos::registry;
+use atropos::run::{Outcome, TraceLine, Watcher};
+use atropos::scenario::{Scenario, Source, read};
+
+use crate::golden;
+use crate::shipped;
+
+const MANUAL: &str = "docs/systems/aerospike.md";
+const BUG_PAGE: &str = "docs/faults/aerospike-bugs.md";
+const BUG_TABLE: &str = "results/reference/aerospike-bugs.csv";
+
+fn run(scenario: &Scenario, seed: u64) -> Outcome {
+    registry::run(scenario, Seed(seed), &mut ())
+}
+
+fn run_valid(scenario: &Scenario, seed: u64) -> Outcome {
+    let outcome = run(scenario, seed);
+    assert_eq!(
+        outcome.verdict,
+        Verdict::Valid,
+        "{}, seed {seed}: {:?}",
+        scenario.name,
+        outcome.checks
+    );
+    outcome
+}
+
+fn parse(text: &str) -> Result<Scenario, String> {
+    let text = format!("protocol = 'aerospike'\n{text}");
+    let source = Source {
+        path: "test.toml",
+        name: "test".to_owned(),
+        text: text.as_bytes(),
+    };
+    read(source, &registry::specs()).map_err(|errors| errors.render(false))
+}
+
+/// Reads `text` as if it were a file in `scenarios/aerospike/`. Returns the first contestant, which
+/// uses SC.
+fn read_beside(text: &str) -> Scenario {
+    shipped::read_as("aerospike/test", text, &[])
+        .swap_remove(0)
+        .scenario
+}
+
+fn find_violated_check(scenario: &Scenario, seed: u64) -> Option<&'static str> {
+    run(scenario, seed).violation().map(|check| check.name)
+}
+
+fn counter(outcome: &Outcome, name: &str) -> u64 {
+    outcome
+        .protocol_counters
+        .iter()
+        .find(|(known, _)| *known == name)
+        .unwrap()
+        .1
+}
+
+fn read_page(page: &str) -> String {
+    fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(page)).unwrap()
+}
+
+/// Sums over the runs of one mode under one fault.
+#[derive(Default, Debug)]
+struct Totals {
+    operations: u64,
+    unanswered: u64,
+    lost: u64,
+    stale: u64,
+    dirty: u64,
+    dead: u64,
+    partitions: u64,
+    duplicate_resolutions: u64,
+    single_node_clusters: u64,
+    skew_stops: u64,
+}
+
+impl Totals {
+    fn measure(scenario: &Scenario, seeds: Range<u64>) -> Self {
+        let mut totals = Totals::default();
+        for outcome in seeds.map(|seed| run_valid(scenario, seed)) {
+            let losses = outcome
+                .measures
+                .durability
+                .as_ref()
+                .and_then(|one| one.found.as_ref())
+                .unwrap();
+            let staleness = outcome
+                .measures
+                .staleness
+                .as_ref()
+                .and_then(|one| one.found.as_ref())
+                .unwrap();
+
+            totals.operations +=
+                outcome.operations.ok + outcome.operations.fail + outcome.operations.info;
+            totals.unanswered += outcome.operations.info;
+            totals.lost += losses.lost;
+            totals.dirty += losses.dirty_reads;
+            totals.stale += staleness.stale;
+            assert_eq!(counter(&outcome, "writes_discarded"), losses.lost);
+            totals.dead += counter(&outcome, "max_dead_partitions");
+            totals.partitions += counter(&outcome, "partitions_simulated");
+            totals.duplicate_resolutions += counter(&outcome, "duplicate_resolutions");
+
+            let has_timeouts = counter(&outcome, "paxos_rounds_timed_out") > 0;
+            totals.single_node_clusters +=
+                u64::from(has_timeouts && counter(&outcome, "min_cluster_size") == 1);
+            totals.skew_stops += counter(&outcome, "clock_skew_stops");
+        }
+
+        totals
+    }
+
+    fn answered_percent(&self) -> f64 {
+        100.0 - self.unanswered as f64 * 100.0 / self.operations as f64
+    }
+}
+
+/// Each fault, and whether AP loses writes and SC has dead partitions.
+const FAULTS: [(&str, bool, bool); 13] = [
+    ("calm", false, false),
+    ("crash", false, false),
+    ("disk-lost", false, false),
+    ("clock-skew", false, false),
+    ("pause", true, false),
+    ("split", true, false),
+    ("split-busy", true, false),
+    ("skewed-split", true, false),
+    ("fabric-blocked", true, false),
+    ("majority-down", true, false),
+    ("hasty-restarts", true, false),
+    ("two-disks-lost", true, true),
+    ("power-loss", true, true),
+];
+
+/// Asserts the expected verdicts, and returns the rows of the table. Valid runs of SC are
+/// linearizable.
+fn measure_faults(seeds: u64) -> String {
+    let mut rows = String::new();
+    let mut all = BTreeMap::new();
+    for (fault, may_lose, has_dead) in FAULTS {
+        let modes = shipped::contestants(&format!("aerospike/{fault}"), &[]);
+        let [sc, ap] = [0, 1].map(|mode| Totals::measure(&modes[mode].scenario, 0..seeds));
+        assert_eq!([sc.stale, ap.dead, ap.skew_stops], [0; 3], "{fault}");
+
+        // A dead partition is unavailable because its disks may have lost writes.
+        assert_eq!(
+            (sc.lost > 0, sc.dirty > 0 && !has_dead),
+            (has_dead, false),
+            "{fault}: {sc:?}"
+        );
+        assert_eq!(
+            (sc.dead > 0, sc.skew_stops > 0),
+            (has_dead, fault == "clock-skew"),
+            "{fault}"
+        );
+        assert!(may_lose || ap.lost == 0, "{fault}: {ap:?}");
+        assert!(
+            !may_lose || fault == "pause" || ap.lost > 0,
+            "{fault}: {ap:?}"
+        );
+
+        let percent = [&sc, &ap].map(|mode| format!("{:.1} %", mode.answered_percent()));
+        let dead = sc.dead as f64 * 100.0 / sc.partitions as f64;
+        let [sc_lost, lost, stale, dirty] =
+            [sc.lost, ap.lost, ap.stale, ap.dirty].map(|sum| sum as f64 / seeds as f64);
+        rows += &format!(
+            "| `{fault}` | {} | {dead:.0} % | {sc_lost:.1} | {} | {lost:.1} | {stale:.1} | \
+             {dirty:.1} |\n",
+            percent[0], percent[1]
+        );
+        all.insert(fault, (sc, ap));
+    }
+
+    for fault in ["split", "majority-down", "clock-skew"] {
+        let (sc, ap) = &all[fault];
+        assert!(
+            ap.answered_percent() > sc.answered_percent() + 15.0,
+            "{fault}: {sc:?} {ap:?}"
+        );
+    }
+
+    let split = &all["split"].1;
+    assert!(split.lost > 0 && split.stale > 0, "{split:?}");
+
+    let busy = &all["split-busy"].1;
+    let blocked = &all["fabric-blocked"].1;
+    assert!(busy.duplicate_resolutions > 50 * seeds, "{busy:?}");
+    assert_eq!(blocked.single_node_clusters, seeds, "{blocked:?}");
+    rows
+}
+
+#[test]
+fn both_modes_have_their_expected_verdicts() {
+    measure_faults(1);
+}
+
+#[test]
+#[ignore = "takes two minutes"]
+fn fault_table_matches_200_seeds() {
+    golden::check_rows(MANUAL, "| scenario | SC: answered", &measure_faults(200));
+}
+
+#[test]
+fn clock_skew_makes_the_older_write_win() {
+    let count_lost = |name: &str| {
+        let text = format!(
+            "extends = '{name}.toml'\ncontestant = [{{ name = 'ap' }}, {{ name = 'unused' }}]\n\
+             aerospike = {{ mode = 'ap', conflict_resolution = 'last-update-time' }}"
+        );
+
+        // The last reads miss a write only if an older write has won.
+        let count = |seed| {
+            let operations = run_valid(&read_beside(&text), seed)
+                .history
+                .operations()
+                .unwrap();
+            let model = Specification::new(ModelName::CasRegister, Value::Nil);
+            Durability::of(&operations, &model).unwrap().lost.len()
+        };
+
+        count(0) + count(1)
+    };
+
+    let exact = count_lost("split");
+    let skewed = count_lost("skewed-split");
+    assert!(skewed > 10 * exact.max(1), "{exact} {skewed}");
+}
+
+/// The number of unavailable partitions in the latest cluster of each node.
+#[derive(Default)]
+struct Unavailable(BTreeMap<String, usize>);
+
+impl Watcher for Unavailable {
+    fn traces(&self) -> bool {
+        true
+    }
+
+    fn on_line(
+        &mut self,
+        TraceLine {
+            kind, place, text, ..
+        }: TraceLine,
+    ) {
+        if let Some((_, list)) = text
+            .split_once("unavailable: [")
+            .filter(|_| kind == "observe")
+        {
+            self.0.insert(
+                place,
+                list.split(|c: char| !c.is_ascii_digit())
+                    .filter(|id| !id.is_empty())
+                    .count(),
+            );
+        }
+    }
+}
+
+/// Returns the available partitions of each side. The invariant `availability-rules` checks every
+/// partition.
+fn count_available_after_split(groups: &[Vec<u32>]) -> Vec<usize> {
+    let text = format!(
+        "nodes = 5\nduration = '9s'\nclients = {{ count = 1, think = '1s' }}\n\
+         aerospike = {{ all_partitions = true, migrate_fill_delay = '1h' }}\n\
+         faults = [{{ kind = 'partition', groups = {groups:?}, at = '1.5s' }}]"
+    );
+    let mut unavailable = Unavailable::default();
+    let outcome = registry::run(&parse(&text).unwrap(), Seed(1), &mut unavailable);
+    assert!(
+        outcome.violation().is_none(),
+        "{groups:?}: {:?}",
+        outcome.checks
+    );
+    assert_eq!(
+        counter(&outcome, "rebalances"),
+        groups.len() as u64,
+        "{groups:?}"
+    );
+
+    groups
+        .iter()
+        .map(|group| PARTITIONS - unavailable.0[&format!("n{}", group[0])])
+        .collect()
+}
+
+#[test]
+fn exactly_one_side_of_a_split_serves_a_partition() {
+    let available = count_available_after_split(&[vec![0, 1, 2], vec![3, 4]]);
+    assert_eq!(available[0] + available[1], PARTITIONS);
+    assert!((350..470).contains(&available[1]), "{available:?}");
+}
+
+#[test]
+#[ignore = "takes some seconds"]
+fn all_splits_of_five_nodes_follow_the_rules() {
+    let mut splits: Vec<Vec<Vec<u32>>> = vec![Vec::new()];
+    for node in 0..5 {
+        let extend = |groups: &Vec<Vec<u32>>, at: usize| {
+            let mut groups = groups.clone();
+            groups.resize(groups.len().max(at + 1), Vec::new());
+            groups[at].push(node);
+            groups
+        };
+
+        splits = splits
+            .iter()
+            .flat_map(|groups| (0..=groups.len()).map(move |at| extend(groups, at)))
+            .collect();
+    }
+
+    assert_eq!(splits.len(), 52);
+    for groups in splits.iter().filter(|groups| groups.len() > 1) {
+        for (group, available) in groups.iter().zip(count_available_after_split(groups)) {
+            let expected = [0..=0, 350..=470, 3_626..=3_746, PARTITIONS..=PARTITIONS];
+            assert!(
+                expected[group.len() - 1].contains(&available),
+                "{group:?} of {groups:?}: {available}"
+            );
+        }
+    }
+}
+
+#[test]
+fn joins_and_leaves_move_nearly_the_minimum() {
+    let mut rows = String::new();
+    for nodes in [3, 5, 10, 20, 50, 100] {
+        let moved = measure_movement(nodes, 2);
+        assert!(
+            moved.join < moved.min_join * 1.25 && moved.leave < moved.min_leave * 1.25,
+            "{moved:?}"
+        );
+
+        let shares = [moved.join, moved.min_join, moved.leave, moved.min_leave];
+        rows += &format!(
+            "| {nodes} |{}\n",
+            shares
+                .map(|share| format!(" {:.2} % |", share * 100.0))
+                .concat()
+        );
+    }
+
+    golden::check_rows(MANUAL, "| nodes | one joins", &rows);
+}
+
+/// Returns the scenario of `bug`. The scenario must detect the bug with the documented check, and
+/// pass without it.
+fn check_bug_scenario(bug: &str, correct_seeds: Range<u64>) -> Scenario {
+    let scenario = shipped::scenario(&format!("bugs/{bug}"), &[]);
+    assert_eq!(scenario.bugs, [bug]);
+
+    let name = format!("| `{}` |", bug.split_once('/').unwrap().1);
+    let row = read_page(BUG_PAGE)
+        .lines()
+        .find(|line| line.starts_with(&name))
+        .expect(bug)
+        .to_owned();
+    let check = find_violated_check(&scenario, scenario.seed.0)
+        .unwrap_or_else(|| panic!("{bug} is not detected"));
+    assert!(
+        row.contains(&format!("`{check}`")),
+        "{bug} is detected by {check}"
+    );
+
+    let correct = Scenario {
+        bugs: Vec::new(),
+        ..scenario.clone()
+    };
+    for seed in correct_seeds {
+        drop(run_valid(&correct, seed));
+    }
+    scenario
+}
+
+#[test]
+fn each_bug_is_detected_by_its_scenario() {
+    for bug in BUGS.iter() {
+        drop(check_bug_scenario(bug.name, 0..1));
+    }
+    assert_eq!(
+        fs::read_dir(shipped::home().join("bugs/aerospike"))
+            .unwrap()
+            .count(),
+        BUGS.len()
+    );
+}
+
+/// The median is the number of seeds after which half of all searches would have found the bug.
+#[test]
+#[ignore = "takes a minute: 300 seeds for each bug"]
+fn table_of_bug_detections_is_up_to_date() {
+    let measure = |scenario: &Scenario, seeds: u64| {
+        let found = (0..seeds)
+            .filter(|seed| find_violated_check(scenario, *seed).is_some())
+            .count();
+        let miss = 1.0 - found as f64 / seeds as f64;
+        let median = (1..=seeds as i32).find(|tries| miss.powi(*tries) <= 0.5);
+
+        (
+            found,
+            format!(
+                "{seeds},{found},{}",
+                median.map_or(String::new(), |median| median.to_string())
+            ),
+        )
+    };
+
+    let mut table =
+        "bug,own_seeds,own_failures,own_median,hunt_seeds,hunt_failures,hunt_median\n".to_owned();
+    for bug in BUGS.iter().map(|bug| bug.name) {
+        let (found, own) = measure(&check_bug_scenario(bug, 0..50), 50);
+        assert!(found >= 5, "{bug}: caught by {found} of 50 seeds");
+
+        let mode = if bug == "aerospike/skips-replication" {
+            "ap"
+        } else {
+            "sc"
+        };
+        let set = [
+            format!("bugs=['{bug}']"),
+            format!("aerospike.mode='{mode}'"),
+        ];
+        let (_, hunt) = measure(&shipped::scenario("hunt/aerospike", &set), 200);
+        table += &format!("{bug},{own},{hunt}\n");
+    }
+
+    golden::check_file(BUG_TABLE, &table);
+}
+
+/// Clients read only after the faults. Migrations outlast the run, so a restarted master gets no
+/// further reads.
+#[test]
+fn ap_reports_the_loss_in_a_single_crash() {
+    for policy in ["generation", "last-update-time"] {
+        for faults in [
+            "{ kind = 'crash', target = 0, at = '2s' }",
+            "{ kind = 'crash', target = 0, at = '2s', for = '10ms' }",
+            "{ kind = 'crash', target = 0, at = '2s' }, { kind = 'crash', target = 1, at = '7s', \
+             for = '1s' }",
+        ] {
+            let text = format!(
+                "nodes = 5\n\
+                 duration = '16s'\n\
+                 faults = [{faults}]\n\
+                 clients = {{ keys = 30, think = '20ms', until = '1s', read_back = true, \
+                 read_back_after = '13s' }}\n\
+                 aerospike = {{ mode = 'ap', conflict_resolution = '{policy}', cold_records = \
+                 1_000_000_000 }}"
+            );
+            let correct = parse(&text).unwrap();
+            let broken = Scenario {
+                bugs: vec!["aerospike/skips-replication".to_owned()],
+                ..correct.clone()
+            };
+            let found = [&correct, &broken].map(|scenario| find_violated_check(scenario, 0));
+            assert_eq!(
+                found,
+                [None, Some("no-unexpected-loss")],
+                "{policy}: {faults}"
+            );
+        }
+    }
+}
+
+const REVIVE: &str = "{ kind = 'admin', command = 'revive', target = 'all', when = { moment = 'dead-partitions', after = '20ms' } },
+    { kind = 'admin', command = 'recluster', target = 'leader', when = { moment = 'dead-partitions', after = '40ms' } }";
+
+#[test]
+fn revive_ends_the_outage_and_accepts_the_loss() {
+    for (base, fault) in [
+        (
+            "two-disks-lost",
+            "{ kind = 'replace', target = [0, 3], at = '5s', for = '1s' }",
+        ),
+        (
+            "power-loss",
+            "{ kind = 'crash', target = 'all', at = '5.9s', for = '1s' }",
+        ),
+    ] {
+        let outcome = run_valid(
+            &read_beside(&format!(
+                "extends = '{base}.toml'\nfaults = [{fault}, {REVIVE}]"
+            )),
+            0,
+        );
+        let losses = outcome
+            .measures
+            .durability
+            .as_ref()
+            .and_then(|one| one.found.as_ref())
+            .unwrap();
+
+        assert!(counter(&outcome, "records_rolled_back") > 0, "{base}");
+        assert!(losses.lost > 0 && losses.unread == 0, "{base}: {losses:?}");
+    }
+}
+
+#[test]
+fn revive_does_not_excuse_a_later_loss() {
+    let text = format!(
+        "extends = '../bugs/aerospike/accepts-old-regime.toml'\nfaults = [{REVIVE},\n\
+         {{ kind = 'replace', target = 'all', at = '300ms', for = '10ms' }},\n\
+         {{ kind = 'pause', target = 'random', at = '2s', every = '1s', for = '600ms' }}]"
+    );
+    let broken = read_beside(&text);
+    assert!(
+        counter(
+            &run_valid(
+                &Scenario {
+                    bugs: Vec::new(),
+                    ..broken.clone()
+                },
+                0
+            ),
+            "records_rolled_back"
+        ) > 0
+    );
+    assert_eq!(
+        find_violated_check(&broken, 0),
+        Some("committed-writes-survive")
+    );
+}
+
+/// Nodes 3 and 4 crash permanently, so only the partitions with a roster replica on another node
+/// are available.
+#[test]
+fn liveness_is_checked_if_the_rules_allow_service() {
+    let is_checked = |keys: u32| {
+        let text = format!(
+            "nodes = 5\n\
+             duration = '15s'\n\
+             liveness.within = '12s'\n\
+             clients = {{ keys = {keys}, think = '200ms' }}\n\
+             faults = [{{ kind = 'crash', target = [3, 4], at = '1s' }}]"
+        );
+        run_valid(&parse(&text).unwrap(), 0).not_judged.is_empty()
+    };
+
+    assert_eq!([1, 100].map(is_checked), [true, false]);
+}
+
+#[test]
+fn exact_half_counts_its_unavailable_partitions() {
+    let text = "nodes = 4\nduration = '8s'\nclients = { keys = 100, think = '200ms' }\n\
+                faults = [{ kind = 'crash', target = [0, 1], at = '1s' }]";
+    let unavailable = counter(
+        &run_valid(&parse(text).unwrap(), 0),
+        "max_unavailable_partitions",
+    );
+    assert!((35..65).contains(&unavailable), "{unavailable}");
+}
+
+#[test]
+fn racks_of_the_topology_survive_a_lost_region() {
+    let count_unavailable = |uses_racks: bool| {
+        let text = format!(
+            "extends = 'split.toml'\naerospike.racks_from_topology = {uses_racks}\n\
+             faults = [{{ kind = 'crash', target = 'region:west', at = '1s' }}]"
+        );
+        counter(
+            &run_valid(&read_beside(&text), 0),
+            "max_unavailable_partitions",
+        )
+    };
+
+    assert!(count_unavailable(false) > 0 && count_unavailable(true) == 0);
+}
+
+#[test]
+fn restore_fills_an_empty_cluster() {
+    for name in ["aerospike/restore-empty", "aerospike/restore-empty-sc"] {
+        let outcome = run_valid(&shipped::scenario(name, &[]), 0);
+        assert_eq!(
+            ["records_backed_up", "records_restored"].map(|name| counter(&outcome, name)),
+            [50, 50]
+        );
+
+        let reads = outcome
+            .history
+            .events
+            .iter()
+            .filter(|event| event.kind == Kind::Ok && event.f == Function::Read);
+        let after: Vec<&Value> = reads.rev().take(50).map(|event| &event.value).collect();
+
+        // The restore adds 10^12 to each value.
+        assert!(
+            after
+                .iter()
+                .all(|value| matches!(value, Value::Int(1_000_000_000_000..))),
+            "{name}: {after:?}"
+        );
+    }
+
+    let too_late = shipped::scenario(
+        "aerospike/restore-empty",
+        &["aerospike.restore_at='29s'".to_owned()],
+    );
+    assert_eq!(find_violated_check(&too_late, 0), Some("linearizability"));
+}
+
+#[test]
+fn restore_loses_the_deletes_that_it_undoes() {
+    for contestant in shipped::contestants("aerospike/restore-running", &[]) {
+        let totals = Totals::measure(&contestant.scenario, 0..1);
+        let resurrected = counter(&run_valid(&contestant.scenario, 0), "records_resurrected");
+        // A resurrected record also loses the writes between the backup and its delete.
+        assert!(
+            (resurrected..3 * resurrected).contains(&totals.lost) && totals.stale == 0,
+            "{totals:?}"
+        );
+    }
+}
+
+#[test]
+fn restore_policy_selects_the_overwritten_records() {
+    let [unique, generation, all] = ["unique", "generation", "no-generation"].map(|policy| {
+        let set = [format!("aerospike.restore_policy='{policy}'")];
+        let outcome = run_valid(
+            &shipped::contestants("aerospike/restore-running", &set)[0].scenario,
+            0,
+        );
+        assert!(counter(&outcome, "records_resurrected") > 0);
+
+        (
+            counter(&outcome, "records_restored"),
+            counter(&outcome, "records_backed_up"),
+        )
+    });
+
+    // Live generations are never lower, so two of the policies restore only deleted records.
+    assert!(
+        0 < unique.0 && unique == generation && generation.0 < all.0 / 4,
+        "{unique:?} {generation:?}"
+    );
+    assert_eq!(all.0, all.1);
+}
+
+#[test]
+fn migration_time_follows_the_limits() {
+    let measure = |settings: &str| {
+        let text = format!(
+            "nodes = 5\n\
+             duration = '25s'\n\
+             clients = {{ count = 1, keys = 200, think = '100ms' }}\n\
+             faults = [{{ kind = 'crash', target = 0, at = '1s' }}]\n\
+             [aerospike]\n\
+             cold_records = 10_000\n\
+             {settings}"
+        );
+        let outcome = run_valid(&parse(&text).unwrap(), 0);
+
+        SimDuration::from_ms(counter(&outcome, "max_migration_ms")).as_secs_f64()
+    };
+
+    let base = measure("");
+    let parallel = measure("migrate_threads = 4");
+    assert!(base > 3.0 && parallel < base / 2.0, "{base} {parallel}");
+    assert!(measure("migrate_threads = 4\nmigrate_max_incoming = 1") > parallel * 2.0);
+    assert!((measure("migrate_fill_delay = '5s'") - base - 5.0).abs() < 0.5);
+}
+
+#[test]
+fn migrations_that_outlast_the_run_are_counted() {
+    let measure = |duration: &str| {
+        let text = format!(
+            "nodes = 3\n\
+             duration = '{duration}'\n\
+             clients = {{ count = 1, keys = 9, think = '200ms' }}\n\
+             faults = [{{ kind = 'crash', target = 0, at = '1s' }}]\n\
+             aerospike.cold_records = 500_000"
+        );
+        let outcome = run_valid(&parse(&text).unwrap(), 0);
+
+        [
+            "fill_migrations",
+            "migrations_unfinished",
+            "max_migration_ms",
+        ]
+        .map(|name| counter(&outcome, name))
+    };
+
+    let cut = measure("12s");
+    let whole = measure("100s");
+    assert!(cut[0] == 0 && cut[2] > 6_000, "{cut:?}");
+    assert!(
+        whole[0] > 0 && whole[0] == cut[1] && whole[1] == 0,
+        "{cut:?} {whole:?}"
+    );
+}
+
+#[test]
+fn session_reads_can_be_stale_at_a_replaced_master() {
+    let check = |mode: &str| {
+        let text = format!(
+            "extends = 'split.toml'\n\
+             check.levels = ['linearizable']\n\
+             contestant = [{{ name = 'sc', aerospike.read_mode_sc = '{mode}' }}, {{ name = \
+             'unused' }}]\n\
+             faults = [{{ kind = 'partition', isolate = 'region:west', at = '5s', for = '15s' \
+             }},\n\
+             {{ kind = 'stop_clock', target = 'region:west', at = '5s', for = '15s' }}]"
+        );
+
+        run(&read_beside(&text), 0).verdict
+    };
+
+    assert_eq!(
+        ["linearize", "session"].map(check),
+        [Verdict::Valid, Verdict::Invalid]
+    );
+}
+
+#[test]
+fn impossible_settings_are_rejected() {
+    for (text, error) in [
+        ("nodes = 129", "the maximum is 128"),
+        (
+            "nodes = 2\naerospike.replication_factor = 3",
+            "3 replicas need at least 3 nodes",
+        ),
+        (
+            "nodes = 2\naerospike.racks = 3",
+            "3 racks need at least 3 nodes",
+        ),
+        (
+            "aerospike.commit_level = 'master'",
+            "always waits for all replicas",
+        ),
+        (
+            "aerospike = { backup_at = '2s', restore_at = '1s' }",
+            "a restore needs a backup",
+        ),
+        ("aerospike.heartbeat_interval = '0s'", "heartbeat_interval"),
+        ("aerospike.migrate_threads = 0", "migrate_threads"),
+        (
+            "aerospike.racks_from_topology = true",
+            "has no `[topology]`",
+        ),
+        (
+            "duration = '5s'\naerospike.restore_at = '5s'",
+            "the run ends at 5s",
+        ),
+        (
+            "aerospike.conflict_resolution = 'last-update-time'",
+            "no effect unless `mode` is \"ap\"",
+        ),
+        (
+            "aerospike = { mode = 'ap', read_mode_sc = 'session' }",
+            "no effect unless `mode` is \"sc\"",
+        ),
+        (
+            "aerospike.flush_interval = '5s'",
+            "no effect unless `commit_to_device` is false",
+        ),
+    ] {
+        let found = parse(text).unwrap_err();
+        assert!(found.contains(error), "{found}");
+    }
+}
+
+#[test]
+fn only_settings_of_a_server_can_differ_between_nodes() {
+    let spec = registry::specs()
+        .into_iter()
+        .find(|spec| spec.name == "aerospike")
+        .unwrap();
+    let can_differ = |key: &&str| {
+        let found = parse(&format!(
+            "node_settings = [{{ nodes = [1], set = {{ {key} = 1 }} }}]"
+        ));
+        !found.is_err_and(|error| error.contains("cannot differ between nodes"))
+    };
+
+    let keys: Vec<&str> = spec
+        .section
+        .keys
+        .iter()
+        .map(|key| key.name)
+        .filter(can_differ)
+        .collect();
+    assert_eq!(
+        keys.join(" "),
+        "heartbeat_interval heartbeat_timeout transaction_timeout commit_to_device flush_interval \
+         migrate_threads migrate_max_incoming migrate_fill_delay migrate_rate"
+    );
+}
+
+#[test]
+fn extreme_settings_cause_no_violation() {
+    for settings in [
+        "nodes = 1",
+        "nodes = 2\naerospike.mode = 'ap'\naerospike.replication_factor = 1",
+        "aerospike = { heartbeat_interval = '1h', heartbeat_timeout = 1000 }",
+        "aerospike = { commit_to_device = false, flush_interval = '1us' }",
+        "aerospike = { heartbeat_interval = '10ms', heartbeat_timeout = 3, transaction_timeout = \
+         '1us' }",
+        "aerospike = { cold_records = 1000000000, record_size = 8388608, migrate_rate = 1000 }",
+        "aerospike = { delete_one_in = 1, backup_at = '0s', restore_at = '0s' }",
+        "node_settings = [{ nodes = [1], set = { commit_to_device = false, heartbeat_interval = \
+         '50ms' } }]",
+    ] {
+        let text = format!(
+            "duration = '8s'\n\
+             faults = [{{ kind = 'crash', target = 0, at = '1s', for = '1s' }}]\n\
+             {settings}"
+        );
+        let outcome = run(&parse(&text).unwrap(), 0);
+        assert!(
+            outcome.violation().is_none(),
+            "{settings}: {:?}",
+            outcome.checks
+        );
+    }
+}
+
+#[test]
+fn stalled_backup_reports_its_remaining_scans() {
+    let measure = |faults: &str| {
+        let text = format!(
+            "nodes = 5\nduration = '15s'\nclients = {{ count = 1, keys = 100, think = '20ms' }}\n\
+             faults = [{faults}]\naerospike = {{ backup_at = '8s', restore_at = '12s' }}"
+        );
+        let outcome = run_valid(&parse(&text).unwrap(), 0);
+
+        [
+            "backup_scans_left",
+            "restore_writes_left",
+            "backup_last_scan_ms",
+            "restore_last_write_ms",
+        ]
+        .map(|name| counter(&outcome, name))
+    };
+
+    assert!(matches!(measure(""), [0, 0, 8_000..12_000, 12_000..15_000]));
+    assert!(matches!(
+        measure("{ kind = 'crash', target = [0, 3], at = '2s' }"),
+        [1..100, 1..100, _, 0]
+    ));
+}
+
+#[test]
+fn writes_stop_only_above_20_seconds_of_clock_skew() {
+    let count_stops = |ahead: &str| {
+        let text = format!(
+            "nodes = 3\nduration = '6s'\nclients = {{ count = 1, think = '20ms' }}\n\
+             faults = [{{ kind = 'step_clock', target = 0, ahead = '{ahead}', at = '1s' }}]"
+        );
+        counter(&run_valid(&parse(&text).unwrap(), 0), "clock_skew_stops")
+    };
+    assert_eq!(["19s", "21s"].map(count_stops), [0, 3]);
+}
+
+/// In this seed, the clients choose a node that stays slow and cut off.
+#[test]
+fn liveness_is_not_checked_in_a_split_ap_cluster() {
+    let scenario = shipped::scenario("swarm/aerospike-ap", &[]);
+    assert!(!run_valid(&scenario, 0xf53fa).not_judged.is_empty());
+    assert!((0..12).any(|seed| run_valid(&scenario, seed).not_judged.is_empty()));
+}

@@ -1,0 +1,838 @@
+//! The ArangoDB cluster: the effect of each fault, the work of operators, and the tables of the
+//! documentation.
+//!
+//! `ATROPOS_BLESS=1 cargo test --test arangodb -- --ignored` rewrites the tables.
+
+use std::ops::Range;
+
+use atropos::base::{Seed, SimDuration, SimTime};
+use atropos::check::Verdict;
+use atropos::history::{Event, Kind};
+use atropos::protocols::arangodb::BUGS;
+use atropos::registry;
+use atropos::run::{Outcome, TraceLine, Watcher};
+use atropos::scenario::{Scenario, Source, read};
+
+use crate::golden;
+use crate::shipped;
+
+#[derive(Clone, Copy, PartialEq, Debug)]
+enum Anomaly {
+    None,
+    StaleReads,
+    /// A few runs may have stale reads, but no run loses a write.
+    RareStaleReads,
+    LostWrites,
+}
+
+/// Each scenario, the range of its longest time without a write in seconds, and what clients must
+/// see. The ranges follow from the timers. Clients pause at random, so up to 2 s pass without a
+/// write even without faults.
+const FAULTS: &[(&str, Range<u64>, Anomaly)] = &[
+    ("one-shard", 0..2, Anomaly::None),
+    ("coordinator-crashes", 0..2, Anomaly::None),
+    ("agency-leader-crashes", 0..2, Anomaly::None),
+    ("follower-crashes", 9..13, Anomaly::None),
+    ("follower-crashes-classic", 3..5, Anomaly::None),
+    ("leader-crashes", 9..14, Anomaly::None),
+    ("leader-crashes-classic", 14..19, Anomaly::None),
+    ("both-leaders-crash", 55..72, Anomaly::None),
+    ("leader-isolated", 9..14, Anomaly::StaleReads),
+    ("leader-isolated-fenced", 9..14, Anomaly::None),
+    ("agency-lost", 0..2, Anomaly::None),
+    ("agency-and-follower-lost", 25..36, Anomaly::None),
+    ("agency-and-leader-lost", 25..36, Anomaly::None),
+    ("leader-paused", 9..14, Anomaly::RareStaleReads),
+    ("leader-clock-stops", 0..2, Anomaly::RareStaleReads),
+    ("leader-disk-lost", 2..6, Anomaly::None),
+    ("last-disk-lost", 9..13, Anomaly::LostWrites),
+    ("last-disk-lost-write-concern", 20..31, Anomaly::None),
+    ("all-disks-lost", 2..7, Anomaly::LostWrites),
+    ("async", 0..2, Anomaly::None),
+    ("async-primary-crashes", 9..13, Anomaly::LostWrites),
+    ("async-secondary-paused", 9..13, Anomaly::LostWrites),
+    ("async-secondary-lost", 9..13, Anomaly::LostWrites),
+    ("async-agency-lost", 15..26, Anomaly::LostWrites),
+    ("async-disk-lost", 2..4, Anomaly::LostWrites),
+];
+
+const DEPLOYMENTS: [&str; 3] = [
+    "deployment-usual",
+    "deployment-more-dbservers",
+    "deployment-app-coordinators",
+];
+
+/// Every run must have the verdict that the scenario expects, by default `valid`.
+fn run_seeds(name: &str, seeds: u64) -> Vec<Outcome> {
+    let scenario = shipped::scenario(&format!("arangodb/{name}"), &[]);
+    let expected = if scenario.expect.is_some() {
+        Verdict::Invalid
+    } else {
+        Verdict::Valid
+    };
+
+    let run = |seed| {
+        let outcome = registry::run(&scenario, Seed(seed), &mut ());
+        assert_eq!(
+            outcome.verdict, expected,
+            "{name}, seed {seed}: {:?}",
+            outcome.checks
+        );
+        assert!(
+            outcome
+                .violation()
+                .is_none_or(|check| check.name == "durability"),
+            "{name}, seed {seed}"
+        );
+        assert!(outcome.operations.ok > 100, "{name}, seed {seed}");
+
+        outcome
+    };
+
+    (0..seeds).map(run).collect()
+}
+
+fn read_counter(outcome: &Outcome, name: &str) -> u64 {
+    outcome
+        .protocol_counters
+        .iter()
+        .find(|(known, _)| *known == name)
+        .unwrap()
+        .1
+}
+
+/// Returns the minimum, the median and the maximum.
+fn summarise(outcomes: &[Outcome], measure: impl Fn(&Outcome) -> Option<u64>) -> Option<[u64; 3]> {
+    let mut values: Vec<u64> = outcomes.iter().map(measure).collect::<Option<_>>()?;
+    values.sort_unstable();
+    Some([
+        values[0],
+        values[values.len() / 2],
+        values[values.len() - 1],
+    ])
+}
+
+fn summarise_counter(outcomes: &[Outcome], name: &str) -> [u64; 3] {
+    summarise(outcomes, |run| Some(read_counter(run, name))).unwrap()
+}
+
+fn format_counts(counts: [u64; 3]) -> String {
+    if counts[0] == counts[2] {
+        counts[0].to_string()
+    } else {
+        counts.map(|one| one.to_string()).join(" / ")
+    }
+}
+
+/// Ignores the start of the cluster, and the operations that are pending at the end.
+fn count_timeouts(outcome: &Outcome) -> u64 {
+    let events = outcome
+        .history
+        .events
+        .iter()
+        .filter(|event| event.time < Some(outcome.ended));
+    let has_started =
+        |event: &&Event| event.time > Some(SimTime::ZERO + SimDuration::from_secs(14));
+
+    events
+        .filter(has_started)
+        .filter(|event| event.kind == Kind::Info)
+        .count() as u64
+}
+
+/// Counts the lost writes that the final reads reveal.
+fn count_visible_losses(outcome: &Outcome) -> u64 {
+    outcome
+        .measures
+        .durability
+        .as_ref()
+        .unwrap()
+        .found
+        .unwrap()
+        .lost
+}
+
+fn measure_write_outage(outcome: &Outcome) -> Option<u64> {
+    outcome
+        .measures
+        .outage
+        .as_ref()?
+        .found?
+        .writes
+        .map(SimDuration::as_ns)
+}
+
+/// Checks the expectations in `FAULTS`, and returns the rows of the table.
+fn check_faults(seeds: u64) -> String {
+    let check = |(name, outage, anomaly): &(&str, Range<u64>, Anomaly)| {
+        let runs = run_seeds(name, seeds);
+        let writes = summarise(&runs, measure_write_outage).unwrap();
+        let reads = summarise(&runs, |run| {
+            run.measures
+                .outage
+                .as_ref()?
+                .found?
+                .reads
+                .map(SimDuration::as_ns)
+        });
+
+        let stale = summarise(&runs, |run| {
+            Some(run.measures.staleness.as_ref()?.found?.stale)
+        })
+        .unwrap();
+        let [lost, failovers] =
+            ["acknowledged_writes_lost", "failovers"].map(|name| summarise_counter(&runs, name));
+        assert!(
+            writes
+                .iter()
+                .all(|ns| outage.contains(&(ns / 1_000_000_000))),
+            "{name}: {writes:?}"
+        );
+
+        let is_expected = match anomaly {
+            Anomaly::None => stale[2] == 0 && lost[2] == 0,
+            Anomaly::StaleReads => stale[1] > 0 && lost[2] == 0,
+            Anomaly::RareStaleReads => failovers[0] > 0 && lost[2] == 0,
+            Anomaly::LostWrites => lost[1] > 0,
+        };
+
+        assert!(
+            is_expected,
+            "{name}: stale reads {stale:?}, lost writes {lost:?}, failovers {failovers:?}"
+        );
+
+        let seconds = |times: [u64; 3]| {
+            times
+                .map(|ns| format!("{:.1}", ns as f64 / 1e9))
+                .join(" / ")
+        };
+
+        let description = shipped::scenario(&format!("arangodb/{name}"), &[])
+            .description
+            .unwrap();
+        let fault = description
+            .split(". Node")
+            .next()
+            .unwrap()
+            .trim_end_matches('.');
+        let cells = [writes, reads.unwrap()].map(seconds).join(" | ");
+
+        format!(
+            "| `{name}` | {fault}. | {cells} | {} |\n",
+            [failovers, stale, lost].map(format_counts).join(" | ")
+        )
+    };
+
+    FAULTS.iter().map(check).collect()
+}
+
+#[test]
+fn each_fault_has_its_expected_effect() {
+    check_faults(3);
+}
+
+#[test]
+#[ignore = "takes a minute: 200 seeds for each fault"]
+fn table_of_faults_is_up_to_date() {
+    golden::check_rows(
+        "docs/systems/arangodb.md",
+        "| scenario | fault |",
+        &check_faults(200),
+    );
+}
+
+#[test]
+#[ignore = "takes half a minute: 100 seeds for each scenario"]
+fn table_of_shard_outages_is_up_to_date() {
+    let scenarios =
+        DEPLOYMENTS
+            .iter()
+            .chain(&["clean-out", "rolling-upgrade", "rolling-upgrade-prompt"]);
+    let rows = scenarios.map(|name| {
+        let runs = run_seeds(name, 100);
+        let counters = [
+            "shard_outages",
+            "longest_shard_outage_ms",
+            "acknowledged_writes_lost",
+        ];
+        let cells = counters
+            .map(|counter| format_counts(summarise_counter(&runs, counter)))
+            .join(" | ");
+
+        let timeouts = format_counts(summarise(&runs, |run| Some(count_timeouts(run))).unwrap());
+        format!("| `{name}` | {cells} | {timeouts} |\n")
+    });
+
+    golden::check_rows(
+        "docs/systems/arangodb.md",
+        "| scenario | outages",
+        &rows.collect::<String>(),
+    );
+}
+
+/// Returns the random search for `bug`. Some bugs need roles or events that `hunt/arangodb` lacks.
+fn choose_hunt(bug: &str) -> &'static str {
+    match bug.trim_start_matches("arangodb/") {
+        "secondary-skips-changes" | "isolated-primary-writes" => "hunt/arangodb-async",
+        "refuses-newer-version" => "hunt/arangodb-scheduler",
+        "creation-undoes-failover" => "hunt/arangodb-bootstrap",
+        "snapshot-in-two-steps" => "hunt/arangodb-agency",
+        _ => "hunt/arangodb",
+    }
+}
+
+/// The median is the number of seeds after which half of all searches would have found the bug.
+#[test]
+#[ignore = "takes a minute: up to 1,000 seeds for each bug"]
+fn table_of_bug_detections_is_up_to_date() {
+    // The search ends after `wanted` failures.
+    let measure = |scenario: &Scenario, max_seeds: u64, wanted: u64| {
+        let mut seeds = 0;
+        let mut found = 0;
+        while seeds < max_seeds && found < wanted {
+            found += u64::from(
+                registry::run(scenario, Seed(seeds), &mut ())
+                    .violation()
+                    .is_some(),
+            );
+            seeds += 1;
+        }
+
+        let miss = 1.0 - found as f64 / seeds as f64;
+        let median = (1..=seeds as i32).find(|tries| miss.powi(*tries) <= 0.5);
+        let median =
+            median.unwrap_or_else(|| panic!("{} misses {:?}", scenario.name, scenario.bugs));
+        (found, format!("{seeds},{found},{median}"))
+    };
+
+    let mut table =
+        "bug,own_seeds,own_failures,own_median,hunt,hunt_seeds,hunt_failures,hunt_median\n"
+            .to_owned();
+    for bug in BUGS.iter().map(|bug| bug.name) {
+        let (found, own) = measure(&shipped::scenario(&format!("bugs/{bug}"), &[]), 50, 50);
+        assert!(found >= 10, "{bug}: caught by {found} of 50 seeds");
+        let hunt = choose_hunt(bug);
+        let (_, hunted) = measure(
+            &shipped::scenario(hunt, &[format!("bugs=['{bug}']")]),
+            1_000,
+            10,
+        );
+        table += &format!("{bug},{own},{hunt},{hunted}\n");
+    }
+
+    golden::check_file("results/reference/arangodb-bugs.csv", &table);
+}
+
+/// In this seed, the supervision still has the heartbeats from before the shard's new start.
+#[test]
+fn outdated_heartbeat_does_not_empty_current() {
+    let run = registry::run(
+        &shipped::scenario("arangodb/all-disks-lost", &[]),
+        Seed(13),
+        &mut (),
+    );
+    assert_eq!(run.verdict, Verdict::Valid, "{:?}", run.checks);
+}
+
+#[test]
+fn old_following_term_needs_a_new_leader() {
+    let scenario = shipped::scenario("bugs/arangodb/keeps-old-following-term", &[]);
+    for seed in (0..4).map(Seed) {
+        let run = registry::run(&scenario, seed, &mut ());
+        assert_eq!(
+            (
+                run.violation().unwrap().name,
+                read_counter(&run, "failovers")
+            ),
+            ("no-needless-drop", 1)
+        );
+    }
+}
+
+#[test]
+fn other_scenarios_have_their_expected_verdict() {
+    for name in ["calm", "fast", "restore"] {
+        run_seeds(name, 1);
+    }
+}
+
+fn run_contestants(name: &str) -> Vec<Outcome> {
+    let contestants = shipped::contestants(name, &[]);
+    let runs: Vec<Outcome> = contestants
+        .iter()
+        .map(|one| registry::run(&one.scenario, Seed(0), &mut ()))
+        .collect();
+    assert!(
+        runs.iter().all(|run| run.verdict == Verdict::Valid),
+        "{name}"
+    );
+
+    runs
+}
+
+/// The monitor and the final reads count the lost writes independently.
+#[test]
+fn only_synchronous_replication_loses_no_write() {
+    let runs = run_contestants("compare/arangodb-replication");
+    let lost: Vec<u64> = runs.iter().map(count_visible_losses).collect();
+    assert!(
+        lost[0] == 0 && (1..200).contains(&lost[1]) && lost[2] > 2_000,
+        "{lost:?}"
+    );
+
+    for (run, visible) in runs.iter().zip(lost) {
+        // The response to the last write of each client may not have arrived.
+        assert!(
+            (visible..=visible + 4).contains(&read_counter(run, "acknowledged_writes_lost")),
+            "{:?}",
+            run.protocol_counters
+        );
+    }
+}
+
+#[test]
+fn lost_host_stalls_fewer_shards_with_more_dbservers() {
+    let runs = run_contestants("compare/arangodb-deployments");
+    let outages: Vec<u64> = runs
+        .iter()
+        .map(|run| read_counter(run, "shard_outages"))
+        .collect();
+    assert!(
+        0 < outages[1] && outages[1] < outages[0] && outages[0] == outages[2],
+        "{outages:?}"
+    );
+
+    for run in &runs {
+        // The outage of the whole cluster is short, and no timeout cuts the latency of a stalled
+        // shard.
+        assert!(measure_write_outage(run).unwrap() < SimDuration::from_secs(3).as_ns());
+        assert!(read_counter(run, "longest_shard_outage_ms") > 9_000 && count_timeouts(run) == 0);
+    }
+}
+
+#[test]
+fn cleaned_out_server_stops_without_a_failover() {
+    for run in run_seeds("clean-out", 2) {
+        let counters = ["servers_cleaned_out", "servers_failed", "failovers"]
+            .map(|name| read_counter(&run, name));
+        assert_eq!(counters, [1, 1, 0]);
+    }
+}
+
+/// Returns the number of runs that went from 3 to 6 DB servers and back, and from 2 to 3
+/// coordinators.
+fn count_complete_scalings(seeds: u64) -> usize {
+    let runs = run_seeds("scaling", seeds);
+    assert_eq!(summarise_counter(&runs, "acknowledged_writes_lost"), [0; 3]);
+    let is_complete = |run: &&Outcome| {
+        let servers = ["servers_added", "servers_cleaned_out"].map(|name| read_counter(run, name));
+        // Each of the three new servers receives two of the twelve replicas, and returns them.
+        servers == [4, 3] && read_counter(run, "shards_moved") >= 12
+    };
+    runs.iter().filter(is_complete).count()
+}
+
+#[test]
+fn scaling_under_faults_loses_no_write() {
+    assert_eq!(count_complete_scalings(2), 2);
+}
+
+#[test]
+#[ignore = "takes half a minute"]
+fn scaling_completes_in_most_seeds() {
+    let complete = count_complete_scalings(200);
+    assert!(complete >= 180, "{complete} of 200 seeds");
+}
+
+#[test]
+fn scaling_scenario_reveals_lost_writes() {
+    let text = "extends = 'scaling.toml'\n\
+         faults = [{ kind = 'replace', target = 'role:dbservers', at = '10s', for = '100ms' }]";
+    let run = registry::run(
+        &shipped::read_as("arangodb/wiped", text, &[])[0].scenario,
+        Seed(0),
+        &mut (),
+    );
+    let visible = count_visible_losses(&run);
+    let lost = read_counter(&run, "acknowledged_writes_lost");
+    assert!(
+        run.verdict == Verdict::Invalid && lost > 100 && visible > lost * 2 / 3,
+        "{visible} of {lost}"
+    );
+}
+
+#[test]
+fn dump_is_inconsistent_only_while_clients_write() {
+    let busy = &run_seeds("dump", 1)[0];
+    assert!(read_counter(busy, "dumps_inconsistent") > 10);
+    let idle = shipped::scenario("arangodb/dump", &["clients.until='11s'".to_owned()]);
+    let idle = registry::run(&idle, Seed(0), &mut ());
+    assert!(
+        read_counter(&idle, "dumps_consistent") > 10
+            && read_counter(&idle, "dumps_inconsistent") == 0
+    );
+}
+
+#[derive(Default)]
+struct Launches(Vec<String>);
+
+impl Watcher for Launches {
+    fn traces(&self) -> bool {
+        true
+    }
+
+    fn on_line(&mut self, line: TraceLine) {
+        let launch = line
+            .text
+            .split_once("Launched { role: ")
+            .map(|(_, rest)| rest.trim_end_matches(" }"));
+        self.0
+            .extend(launch.map(|launch| launch.replace(", release:", "")));
+    }
+}
+
+fn list_launches(name: &str) -> Vec<String> {
+    let mut launches = Launches::default();
+    registry::run(&shipped::scenario(name, &[]), Seed(0), &mut launches);
+    launches.0.dedup();
+    launches.0
+}
+
+#[test]
+fn scheduler_starts_and_upgrades_roles_in_order() {
+    assert_eq!(
+        list_launches("arangodb/async"),
+        ["Agent 0", "DbServer 0", "Secondary 0", "Coordinator 0"]
+    );
+    let upgrade = list_launches("arangodb/rolling-upgrade");
+    assert_eq!(upgrade[3..], ["Agent 1", "DbServer 1", "Coordinator 1"]);
+}
+
+#[test]
+fn rolling_upgrade_fails_no_request() {
+    // The hand-over takes one round of the supervision, unless it is prompt. Clients retry after
+    // 200 ms.
+    for (name, outage_ms) in [
+        ("rolling-upgrade", 800..1_500),
+        ("rolling-upgrade-prompt", 0..250),
+    ] {
+        let run = &run_seeds(name, 1)[0];
+        let counters = ["servers_upgraded", "servers_awaiting_upgrade", "failovers"];
+        assert_eq!(counters.map(|name| read_counter(run, name)), [8, 0, 0]);
+        assert!(
+            outage_ms.contains(&read_counter(run, "longest_shard_outage_ms")),
+            "{:?}",
+            run.protocol_counters
+        );
+        assert!(
+            count_timeouts(run) == 0 && run.not_judged.is_empty(),
+            "{:?}",
+            run.not_judged
+        );
+    }
+}
+
+fn read_text(text: &str) -> Result<Scenario, String> {
+    let text = format!("protocol = 'arangodb'\n{text}");
+    let source = Source {
+        path: "test.toml",
+        name: "test".to_owned(),
+        text: text.as_bytes(),
+    };
+    read(source, &registry::specs()).map_err(|problems| problems.render(false))
+}
+
+/// Runs 8 s with the `fast` timers. The run must be valid.
+fn run_fast(settings: &str, rest: &str) -> Outcome {
+    let text = format!(
+        "duration = '8s'\n\
+         clients.think = '50ms'\n\
+         arangodb = {{ timers = 'fast', {settings} }}\n\
+         {rest}"
+    );
+    let run = registry::run(&read_text(&text).unwrap(), Seed(0), &mut ());
+    assert_eq!(run.verdict, Verdict::Valid, "{text}: {:?}", run.checks);
+    run
+}
+
+/// Each letter is the host of one node.
+fn place_on_hosts(hosts: &str) -> String {
+    let places: Vec<String> = hosts.chars().map(|host| format!("dc/a/{host}")).collect();
+    format!("topology = {{ nodes = {places:?}, same_rack = '20us', same_zone = '250us' }}\n")
+}
+
+fn format_command(command: &str, target: u32, at: &str) -> String {
+    format!("{{ kind = 'admin', command = '{command}', target = {target}, at = '{at}' }}")
+}
+
+/// The secondaries 7 and 8 are on the hosts of the primaries 5 and 6.
+#[test]
+fn secondary_survives_the_host_of_its_primary() {
+    let fault = "check.levels = ['monotonic-writes']\n\
+         faults = [{ kind = 'crash', target = 'rack:dc/a/a', at = '4s' }]";
+    let run = run_fast(
+        "dbservers = 2, secondaries = 2, schedulers = 1",
+        &(place_on_hosts("xxxxxababx") + fault),
+    );
+    assert!(
+        read_counter(&run, "failovers") > 0 && read_counter(&run, "acknowledged_writes_lost") < 10
+    );
+
+    // Both primaries are now on the host `b`, and no spare is left.
+    assert_eq!(
+        ["shards_sharing_a_host", "secondaries_missing"].map(|name| read_counter(&run, name)),
+        [0, 2]
+    );
+}
+
+#[test]
+fn lost_secondary_is_replaced_on_another_host() {
+    let fault = "faults = [{ kind = 'crash', target = 6, at = '3s' }]";
+    for (hosts, expected) in [("xxxxxabacx", [1, 0, 0]), ("xxxxxabaax", [0, 1, 0])] {
+        let run = run_fast(
+            "dbservers = 1, secondaries = 3, schedulers = 1",
+            &(place_on_hosts(hosts) + fault),
+        );
+        let counters = [
+            "secondaries_replaced",
+            "secondaries_missing",
+            "shards_sharing_a_host",
+        ];
+
+        assert_eq!(
+            counters.map(|name| read_counter(&run, name)),
+            expected,
+            "{hosts}"
+        );
+    }
+}
+
+#[test]
+fn secondary_without_a_copy_is_not_promoted() {
+    let faults = "faults = [{ kind = 'crash', target = 5, at = '3s', for = '3s' }, \
+                  { kind = 'replace', target = 6, at = '3s', for = '100ms' }]";
+    let run = run_fast("dbservers = 1, secondaries = 1, schedulers = 1", faults);
+    assert_eq!(
+        ["failovers", "acknowledged_writes_lost"].map(|name| read_counter(&run, name)),
+        [0, 0]
+    );
+}
+
+#[test]
+fn later_replicas_avoid_the_hosts_of_their_shard() {
+    let moves = "{ kind = 'admin', command = 'move-shard', target = 0, at = '2s', every = \
+         '300ms', until = '6s' }";
+    for (active, fault) in [
+        (
+            6,
+            "{ kind = 'crash', target = [5, 6], at = '2s' }".to_owned(),
+        ),
+        (6, format_command("scale-dbservers 3", 0, "2s")),
+        (3, format_command("scale-dbservers 6", 0, "2s")),
+        (6, moves.to_owned()),
+    ] {
+        let settings = format!("dbservers = 6, active_dbservers = {active}, shards = 12");
+        let hosts = if fault.contains("crash") {
+            "xxxxxaabbcc"
+        } else {
+            "xxxxxababab"
+        };
+        let run = run_fast(
+            &settings,
+            &format!("{}faults = [{fault}]", place_on_hosts(hosts)),
+        );
+
+        assert!(
+            read_counter(&run, "shard_syncs") > 18,
+            "{fault}: {:?}",
+            run.protocol_counters
+        );
+        assert_eq!(read_counter(&run, "shards_sharing_a_host"), 0, "{fault}");
+    }
+
+    let crowded = run_fast("dbservers = 3", &place_on_hosts("xxxxxaaa"));
+    assert_eq!(read_counter(&crowded, "shards_sharing_a_host"), 3);
+}
+
+#[test]
+fn dump_needs_neither_coordinator_0_nor_write_concern() {
+    let dump = format_command("dump", 2, "5s");
+    for (settings, crashed) in [
+        ("dbservers = 2", 0),
+        ("dbservers = 2, write_concern = 2", 6),
+    ] {
+        let faults = format!(
+            "clients.until = '4s'\n\
+             faults = [{{ kind = 'crash', target = {crashed}, at = '3s' }}, {dump}]"
+        );
+        let run = run_fast(settings, &faults);
+        assert_eq!(
+            ["dumps_consistent", "commands_accepted"].map(|name| read_counter(&run, name)),
+            [1, 1]
+        );
+    }
+}
+
+#[test]
+fn every_command_is_accepted_refused_or_unanswered() {
+    let crash = |duration| {
+        format!("{{ kind = 'crash', target = [2, 3], at = '2900ms', for = '{duration}' }}")
+    };
+    let at_3s = |command, target| format_command(command, target, "3s");
+    for (faults, expected) in [
+        // Both commands change the same key of the Agency.
+        (
+            [
+                at_3s("scale-dbservers 2", 0),
+                at_3s("scale-coordinators 1", 1),
+            ],
+            [2, 0, 0],
+        ),
+        (
+            [at_3s("clean-out 5", 0), at_3s("clean-out 6", 0)],
+            [1, 1, 0],
+        ),
+        (
+            [at_3s("restore", 0), at_3s("move-shard 0 5 6", 2)],
+            [0, 2, 0],
+        ),
+        ([at_3s("clean-out 5", 0), crash("200ms")], [1, 0, 0]),
+        ([at_3s("clean-out 5", 0), crash("3s")], [0, 0, 1]),
+    ] {
+        let settings = "allow_restore = true, shards = 1, dbservers = 3";
+        let run = run_fast(settings, &format!("faults = [{}]", faults.join(", ")));
+        let counters = [
+            "commands_accepted",
+            "commands_refused",
+            "commands_unanswered",
+        ];
+        assert_eq!(
+            counters.map(|name| read_counter(&run, name)),
+            expected,
+            "{faults:?}"
+        );
+    }
+}
+
+/// No server stores all shards. The secondaries lag if they poll only once.
+#[test]
+fn convergence_compares_the_replicas_of_each_shard() {
+    let check = "check.levels = ['convergence']\nclients.until = '6s'\n";
+    run_fast("dbservers = 4", check);
+    let lagging =
+        "arangodb = { timers = 'fast', secondaries = 3, schedulers = 1, poll_interval = '1h' }";
+    for (settings, verdict) in [
+        (lagging, Verdict::Invalid),
+        ("arangodb.replication_factor = 1", Verdict::Unknown),
+    ] {
+        let scenario = read_text(&format!("duration = '8s'\n{check}{settings}")).unwrap();
+        assert_eq!(
+            registry::run(&scenario, Seed(0), &mut ()).verdict,
+            verdict,
+            "{settings}"
+        );
+    }
+}
+
+#[test]
+fn timers_of_version_3_12_need_no_quotes() {
+    let read = |text| read_text(text).map(|scenario| scenario.protocol_settings);
+    assert_eq!(
+        read("arangodb.timers = 3.12").unwrap(),
+        read("arangodb.timers = '3.12'").unwrap()
+    );
+    assert!(
+        read("arangodb.timers = 3.11")
+            .unwrap_err()
+            .contains("expected one of `3.12`")
+    );
+}
+
+#[test]
+fn scheduler_replaces_a_coordinator_and_restarts_a_task() {
+    let text = "duration = '8s'\n\
+         check.measure = ['outage']\n\
+         arangodb = { timers = 'fast', schedulers = 1, active_coordinators = 1, \
+         replication_factor = 1 }\n\
+         faults = [{ kind = 'crash', target = 0, at = '3s' }, { kind = 'admin', command = \
+         'kill-task', target = 5, at = '5s' }]";
+    let run = registry::run(&read_text(text).unwrap(), Seed(0), &mut ());
+    assert_eq!(
+        (run.verdict, read_counter(&run, "servers_added")),
+        (Verdict::Valid, 1)
+    );
+    assert!((900..2_000).contains(&(measure_write_outage(&run).unwrap() / 1_000_000)));
+}
+
+/// An agent that has missed more than `compaction_keep` transactions needs a snapshot. Then the
+/// Agency depends on that agent.
+#[test]
+fn agent_catches_up_by_snapshot_and_fails_over() {
+    let text = "duration = '10s'\n\
+         arangodb = { timers = 'fast', coordinators = 8, compaction_step = 50, compaction_keep = \
+         0 }\n\
+         clients.think = '100ms'\n\
+         faults = [{ kind = 'crash', target = 8, at = '1s', for = '5s' }, { kind = 'admin', \
+         command = 'scale-coordinators', target = 0, every = '20ms', until = '5s' }, { kind = \
+         'crash', target = [9, 11], at = '7s' }]";
+    let run = registry::run(&read_text(text).unwrap(), Seed(0), &mut ());
+    assert_eq!(run.verdict, Verdict::Valid, "{:?}", run.checks);
+    assert!(read_counter(&run, "agency_transactions") > 150 && read_counter(&run, "failovers") > 0);
+}
+
+#[test]
+fn bad_settings_are_explained() {
+    let admin = |command| format!("faults = [{}]", format_command(command, 0, "1s"));
+    let one_secondary = "arangodb = { dbservers = 1, secondaries = 1, schedulers = 1 }";
+    for (text, message) in [
+        ("arangodb.agents = 2".to_owned(), "must be odd"),
+        ("arangodb.dbservers = 1000".to_owned(), "too many"),
+        (
+            "arangodb.replication_factor = 4".to_owned(),
+            "exceeds `dbservers`",
+        ),
+        (
+            "arangodb.write_concern = 3".to_owned(),
+            "exceeds `replication_factor`",
+        ),
+        ("arangodb.secondaries = 3".to_owned(), "schedulers = 1"),
+        (
+            "arangodb = { secondaries = 2, schedulers = 1 }".to_owned(),
+            "at least `dbservers`",
+        ),
+        (
+            place_on_hosts("xxxxxaax") + one_secondary,
+            "no secondary on another host is left for the primary n5",
+        ),
+        ("arangodb.grace = '1s'".to_owned(), "heartbeats must arrive"),
+        (admin("move-shard 3"), "from 0 to 2"),
+        (admin("clean-out 2"), "from 5 to 7"),
+        (admin("scale-dbservers 1"), "from 2 to 3"),
+        (admin("upgrade"), "needs a scheduler"),
+        (admin("restore"), "allow_restore"),
+    ] {
+        let error = read_text(&text).unwrap_err();
+        assert!(error.contains(message), "{text}: {error}");
+    }
+}
+
+/// In this seed, a move removes a server and the next move adds it again. The server receives its
+/// new copy before the Plan that had removed it.
+#[test]
+fn delayed_plan_deletes_no_newer_copy() {
+    let outcome = registry::run(
+        &shipped::scenario("swarm/arangodb", &[]),
+        Seed(0xf7624),
+        &mut (),
+    );
+    assert_eq!(outcome.verdict, Verdict::Valid, "{:?}", outcome.checks);
+}
+
+/// An agent crashes before it reports that Current drops a follower, and restarts from a snapshot.
+#[test]
+fn monitor_learns_a_transaction_from_a_snapshot() {
+    let seed = "seed='0x9dd+0xa1e@2.305735375s+0xb01@3.209631221s'".to_owned();
+    let scenario = shipped::scenario("hunt/arangodb-agency", &[seed]);
+    let outcome = registry::run(&scenario, scenario.seed, &mut ());
+    assert_eq!(outcome.verdict, Verdict::Valid, "{:?}", outcome.checks);
+}
