@@ -14,6 +14,7 @@ mod context;
 mod decisions;
 mod lineage;
 mod quorum;
+mod recovery;
 mod roles;
 mod scope;
 
@@ -29,6 +30,7 @@ pub(crate) use decisions::RandomDraws;
 pub use lineage::{FinalState, Lineage};
 pub use quorum::Quorum;
 pub(crate) use quorum::{MAX_NAMED, format_node_list};
+pub use recovery::{OnCorruption, RecoveredJournal};
 pub(crate) use roles::describe_in_cluster;
 pub use roles::{Call, Either, FirstRoleClient, RoleConfig, TwoRoles};
 pub use scope::{OutputWrapper, ResponseDestination};
@@ -193,7 +195,8 @@ impl<R> Boot<R> {
         }
     }
 
-    /// Removes and returns the surviving records of `journal`.
+    /// Removes and returns the surviving records of `journal`, including damaged records.
+    /// [`Boot::recover`] handles the damage.
     pub fn take(&mut self, journal: JournalId) -> Vec<Result<R, Damaged>> {
         let place = self.journals.iter().position(|(id, _)| *id == journal);
         place

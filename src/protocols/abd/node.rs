@@ -9,10 +9,10 @@ use super::{
     Version,
 };
 use crate::base::{
-    ClientId, Damaged, DiskError, HashTable, JournalId, NodeId, SimDuration, SimTime, Ticket,
+    ClientId, DiskError, HashTable, JournalId, NodeId, SimDuration, SimTime, Ticket,
 };
 use crate::monitor::{Incarnation, RegisterEvent, Tag};
-use crate::process::{AbstractState, Boot, BootKind, Context, Process, RequestId};
+use crate::process::{AbstractState, Boot, BootKind, Context, OnCorruption, Process, RequestId};
 use crate::protocols::moments;
 use crate::replication::NodeSet;
 
@@ -122,22 +122,18 @@ impl Process for Abd {
 
         let mut lacks_state =
             boot.kind == BootKind::Replacement && !config.bugs.has_bug(Bug::Amnesia);
-        let mut is_damaged = false;
-        for record in boot.take(JournalId::default()) {
+        let journal = boot.recover(JournalId::default(), OnCorruption::Skip);
+        for record in journal.records {
             match record {
-                Ok(DiskRecord::Stored { key, version }) => node.restore_version(key, version),
-                Ok(DiskRecord::Disk { node: other, disk }) => {
+                DiskRecord::Stored { key, version } => node.restore_version(key, version),
+                DiskRecord::Disk { node: other, disk } => {
                     node.handle_disk_replacement(other, disk);
                 }
-                Ok(DiskRecord::Recovered) => lacks_state = false,
-                // A node acknowledges only durable records, so a torn record was never
-                // acknowledged.
-                Err(Damaged::Torn) => {}
-                Err(Damaged::Corrupt) => is_damaged = true,
+                DiskRecord::Recovered => lacks_state = false,
             }
         }
 
-        if lacks_state || is_damaged {
+        if lacks_state || journal.has_lost_records {
             node.disks.record_new_disk(node.id, boot.incarnation as u32);
             node.status = NodeStatus::Recovering {
                 copied: NodeSet::EMPTY,

@@ -6,12 +6,12 @@ use super::{
     Bug, CandidateState, CatchUpState, Command, DiskRecord, LeaderState, Membership, Message,
     MessageOf, MultiPaxosAdmin, MultiPaxosConfig, ReadMode, RecordOf, Slot, SlotLog, Snapshot,
 };
-use crate::base::{
-    ClientId, Damaged, DiskError, Draw, JournalId, NodeId, SimDuration, SimTime, Ticket,
-};
+use crate::base::{ClientId, DiskError, Draw, JournalId, NodeId, SimDuration, SimTime, Ticket};
 use crate::history::Value;
 use crate::monitor::{self, SlotEvent};
-use crate::process::{AbstractState, Boot, BootKind, Context, Process, Quorum, RequestId};
+use crate::process::{
+    AbstractState, Boot, BootKind, Context, OnCorruption, Process, Quorum, RequestId,
+};
 use crate::protocols::kv_log::Read;
 use crate::protocols::moments;
 use crate::replication::{
@@ -324,10 +324,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         // §5.1).
         let lost_promises =
             boot.kind == BootKind::Replacement && !config.bugs.has_bug(Bug::Amnesia);
-        let Some(chosen) = node
-            .recover(boot.take(JournalId::default()))
-            .filter(|_| !lost_promises)
-        else {
+        let Some(chosen) = node.recover(&mut boot).filter(|_| !lost_promises) else {
             node.stop_node(ctx);
             return node;
         };
@@ -366,35 +363,42 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     /// Returns the last applied slot. Returns `None` if the disk may have lost a promise.
-    fn recover(&mut self, records: Vec<Result<RecordOf<M>, Damaged>>) -> Option<Slot> {
+    fn recover(&mut self, boot: &mut Boot<RecordOf<M>>) -> Option<Slot> {
+        let on_corruption = if self.has_planted_bug(Bug::IgnoresDamage) {
+            OnCorruption::Ignore
+        } else {
+            OnCorruption::Stop
+        };
+        let journal = boot.recover(JournalId::default(), on_corruption);
+
         let mut last_chosen = Slot(0);
-        for record in records {
+        for record in journal.records {
             let chosen = match record {
-                Ok(DiskRecord::Promise { ballot }) => {
+                DiskRecord::Promise { ballot } => {
                     self.promised = self.promised.max(ballot);
                     continue;
                 }
-                Ok(DiskRecord::Accept {
+                DiskRecord::Accept {
                     ballot,
                     first,
                     commands,
                     chosen,
-                }) => {
+                } => {
                     self.promised = self.promised.max(ballot);
                     self.store_accepted_commands(ballot, first, commands.as_slice());
                     chosen
                 }
-                Ok(DiskRecord::Learn {
+                DiskRecord::Learn {
                     first,
                     commands,
                     chosen,
-                }) => {
+                } => {
                     for (i, command) in commands.as_slice().iter().enumerate() {
                         self.store_chosen_command(first.advance_by(i), command.clone());
                     }
                     chosen
                 }
-                Ok(DiskRecord::Snapshot { snapshot, base }) => {
+                DiskRecord::Snapshot { snapshot, base } => {
                     assert!(
                         base <= snapshot.covers.last,
                         "a snapshot covers all truncated slots"
@@ -404,7 +408,7 @@ impl<M: StateMachine> MultiPaxos<M> {
                     self.restore_snapshot(snapshot);
                     self.applied
                 }
-                Ok(DiskRecord::Kept { accepted, chosen }) => {
+                DiskRecord::Kept { accepted, chosen } => {
                     for proposal in accepted.iter() {
                         self.log.store_command(
                             proposal.slot,
@@ -414,13 +418,13 @@ impl<M: StateMachine> MultiPaxos<M> {
                     }
                     chosen
                 }
-                // No message depends on a torn record, because the record never became durable.
-                Err(Damaged::Torn) => continue,
-                Err(Damaged::Corrupt) if self.has_planted_bug(Bug::IgnoresDamage) => continue,
-                Err(Damaged::Corrupt) => return None,
             };
 
             last_chosen = last_chosen.max(chosen);
+        }
+
+        if journal.has_lost_records {
+            return None;
         }
 
         self.max_ballot = self.promised;

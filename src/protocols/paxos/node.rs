@@ -9,11 +9,12 @@ use super::{
     Bug, DiskRecord, InstanceId, Message, PaxosConfig, PaxosRequest, PaxosResponse, VoteReceivers,
 };
 use crate::base::{
-    ClientId, Damaged, DiskError, Draw, HashTable, JournalId, NodeId, SimDuration, SimTime, Ticket,
+    ClientId, DiskError, Draw, HashTable, JournalId, NodeId, SimDuration, SimTime, Ticket,
 };
 use crate::monitor::{Role, SlotEvent};
 use crate::process::{
-    AbstractState, Boot, BootKind, Context, FinalState, Lineage, Process, Quorum, RequestId,
+    AbstractState, Boot, BootKind, Context, FinalState, Lineage, OnCorruption, Process, Quorum,
+    RequestId,
 };
 use crate::protocols::kv_log::RequestOrigin;
 use crate::protocols::moments;
@@ -102,7 +103,7 @@ impl Process for Paxos {
 
         // Other nodes still rely on the promises and acceptances that were on the lost disk.
         let lost_disk = boot.kind == BootKind::Replacement && !config.bugs.has_bug(Bug::Amnesia);
-        if !node.recover(boot.take(JournalId::default()), ctx) || lost_disk {
+        if !node.recover(&mut boot, ctx) || lost_disk {
             node.stop_node(ctx);
         }
         node
@@ -362,22 +363,16 @@ impl Paxos {
 
     /// Returns false if a record is corrupt: the node may have lost a promise or a vote, and must
     /// stop.
-    fn recover(
-        &mut self,
-        records: Vec<Result<DiskRecord, Damaged>>,
-        ctx: &mut Context<Self>,
-    ) -> bool {
-        let mut instances = BTreeSet::new();
-        for record in records {
-            let record = match record {
-                Ok(record) => record,
-                // A node reports only durable records to other nodes, so a torn record was never
-                // reported.
-                Err(Damaged::Torn) => continue,
-                Err(Damaged::Corrupt) if self.config.bugs.has_bug(Bug::IgnoresDamage) => continue,
-                Err(Damaged::Corrupt) => return false,
-            };
+    fn recover(&mut self, boot: &mut Boot<DiskRecord>, ctx: &mut Context<Self>) -> bool {
+        let on_corruption = if self.config.bugs.has_bug(Bug::IgnoresDamage) {
+            OnCorruption::Ignore
+        } else {
+            OnCorruption::Stop
+        };
+        let journal = boot.recover(JournalId::default(), on_corruption);
 
+        let mut instances = BTreeSet::new();
+        for record in journal.records {
             let (DiskRecord::Promised { instance, ballot }
             | DiskRecord::Accepted {
                 instance, ballot, ..
@@ -389,6 +384,10 @@ impl Paxos {
                 acceptor.accepted = Some((ballot, value));
             }
             instances.insert(instance);
+        }
+
+        if journal.has_lost_records {
+            return false;
         }
 
         for instance in instances {

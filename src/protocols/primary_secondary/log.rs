@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use super::{Bug, DiskRecord, Epoch, RecordOf, Replica, Role};
-use crate::base::Damaged;
+use crate::base::JournalId;
 use crate::monitor::{LogEvent, PrimarySecondaryEvent};
-use crate::process::{Context, Payload};
+use crate::process::{Boot, Context, OnCorruption, Payload};
 use crate::protocols::kv_log::{count_extra_bytes, hash_value};
 use crate::protocols::moments;
 use crate::protocols::surviving_state::ReplicatedLog;
@@ -404,20 +404,23 @@ impl<M: StateMachine> Replica<M> {
     }
 
     /// Returns the commit index, or `None` if a durable record is unreadable or missing.
-    pub(super) fn recover(&mut self, records: Vec<Result<RecordOf<M>, Damaged>>) -> Option<u64> {
+    pub(super) fn recover(&mut self, boot: &mut Boot<RecordOf<M>>) -> Option<u64> {
+        // A replica can have acknowledged a torn record only with `ack_on = "memory"`.
+        let journal = boot.recover(JournalId::default(), OnCorruption::Stop);
+
         let mut commit = 0;
-        for record in records {
+        for record in journal.records {
             match record {
-                Ok(DiskRecord::Epoch {
+                DiskRecord::Epoch {
                     epoch,
                     primary,
                     has_all_data,
-                }) => {
+                } => {
                     self.epoch = epoch;
                     self.primary = primary;
                     self.has_all_data = has_all_data;
                 }
-                Ok(DiskRecord::Snapshot { snapshot, base }) => {
+                DiskRecord::Snapshot { snapshot, base } => {
                     self.log = Log {
                         base,
                         entries: Vec::new(),
@@ -425,22 +428,22 @@ impl<M: StateMachine> Replica<M> {
                     commit = snapshot.covers.last.index;
                     self.restore_snapshot(snapshot);
                 }
-                Ok(DiskRecord::Entries {
+                DiskRecord::Entries {
                     first,
                     entries,
                     commit: known,
-                }) => {
+                } => {
                     let is_valid =
                         first > self.log.base.index && first <= self.log.last_position().index + 1;
                     is_valid.then(|| self.log.replace_entries_from(first, entries.as_slice()))?;
                     commit = known.max(commit);
                 }
-                // A replica can have acknowledged a torn record only with `ack_on = "memory"`.
-                Err(Damaged::Torn) => {}
-                Err(Damaged::Corrupt) => return None,
             }
         }
 
+        if journal.has_lost_records {
+            return None;
+        }
         Some(commit)
     }
 

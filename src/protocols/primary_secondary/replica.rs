@@ -8,7 +8,7 @@ use super::{
     Message, MessageOf, PrimaryState, ReadMode, RecordOf, ReplicaStatus, ReplicationMode, Snapshot,
     SupervisorClient, Timer,
 };
-use crate::base::{ClientId, DiskError, JournalId, NodeId, SimDuration, SimTime, Ticket};
+use crate::base::{ClientId, DiskError, NodeId, SimDuration, SimTime, Ticket};
 use crate::history::Value;
 use crate::monitor::{self, LogEvent, PrimarySecondaryEvent};
 use crate::process::{AbstractState, Boot, BootKind, Context, Process, Quorum, RequestId};
@@ -425,7 +425,7 @@ impl<M: StateMachine> Replica<M> {
         ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Recovered));
         let is_first = boot.kind == BootKind::First;
         let is_replaced = boot.kind == BootKind::Replacement;
-        match node.recover(boot.take(JournalId::default())) {
+        match node.recover(&mut boot) {
             Some(commit) if !is_replaced => node.resume_with_recovered_log(commit, ctx),
             Some(_) => {
                 node.epoch = Epoch(0);

@@ -8,10 +8,12 @@ use super::{
     Message, MessageOf, RaftAdmin, RaftConfig, ReadMode, ReadRequester, RecordOf, Snapshot, Term,
     VoteKind,
 };
-use crate::base::{ClientId, Damaged, DiskError, JournalId, NodeId, SimTime, Ticket};
+use crate::base::{ClientId, DiskError, JournalId, NodeId, SimTime, Ticket};
 use crate::history::Value;
 use crate::monitor::{self, LogEvent};
-use crate::process::{AbstractState, Boot, BootKind, Context, Process, Quorum, RequestId};
+use crate::process::{
+    AbstractState, Boot, BootKind, Context, OnCorruption, Process, Quorum, RequestId,
+};
 use crate::protocols::kv_log::Read;
 use crate::replication::quorum::majority_size;
 use crate::replication::{
@@ -413,10 +415,7 @@ impl<M: StateMachine> Raft<M> {
 
         // A node without its old records could vote twice in a term (dissertation §3.8).
         let lost_disk = boot.kind == BootKind::Replacement && !config.bugs.has_bug(Bug::Amnesia);
-        let Some(commit_index) = node
-            .recover(boot.take(JournalId::default()))
-            .filter(|_| !lost_disk)
-        else {
+        let Some(commit_index) = node.recover(&mut boot).filter(|_| !lost_disk) else {
             node.stop_node(ctx);
             return node;
         };
@@ -472,15 +471,22 @@ impl<M: StateMachine> Raft<M> {
 
     /// Returns the commit index. Returns `None` if the disk may have lost a vote or an acknowledged
     /// entry.
-    fn recover(&mut self, records: Vec<Result<RecordOf<M>, Damaged>>) -> Option<LogIndex> {
+    fn recover(&mut self, boot: &mut Boot<RecordOf<M>>) -> Option<LogIndex> {
+        let on_corruption = if self.has_bug(Bug::IgnoresDamage) {
+            OnCorruption::Ignore
+        } else {
+            OnCorruption::Stop
+        };
+        let journal = boot.recover(JournalId::default(), on_corruption);
+
         let mut commit_index = LogIndex(0);
-        for record in records {
+        for record in journal.records {
             match record {
-                Ok(DiskRecord::Vote { term, voted_for }) => {
+                DiskRecord::Vote { term, voted_for } => {
                     self.term = term;
                     self.voted_for = voted_for;
                 }
-                Ok(DiskRecord::Snapshot { snapshot, base }) => {
+                DiskRecord::Snapshot { snapshot, base } => {
                     let end = (snapshot.covers.last_index, snapshot.covers.last_term);
                     let base = if self.has_bug(Bug::JoinsTailToSnapshot) {
                         end
@@ -494,11 +500,11 @@ impl<M: StateMachine> Raft<M> {
                     commit_index = snapshot.covers.last_index;
                     self.restore_snapshot(snapshot);
                 }
-                Ok(DiskRecord::Entries {
+                DiskRecord::Entries {
                     first,
                     entries,
                     commit,
-                }) => {
+                } => {
                     let start = self.log.base.0.next();
                     let first = if self.has_bug(Bug::JoinsTailToSnapshot) {
                         first.max(start)
@@ -516,13 +522,12 @@ impl<M: StateMachine> Raft<M> {
                         return None;
                     }
                 }
-                // No message depends on a torn record, because the record never became durable.
-                Err(Damaged::Torn) => {}
-                Err(Damaged::Corrupt) if self.has_bug(Bug::IgnoresDamage) => {}
-                Err(Damaged::Corrupt) => return None,
             }
         }
 
+        if journal.has_lost_records {
+            return None;
+        }
         Some(commit_index)
     }
 
