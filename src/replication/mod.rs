@@ -4,6 +4,7 @@ mod machine;
 mod members;
 mod payload;
 pub mod quorum;
+mod read_queue;
 mod snapshot;
 mod state_machine;
 mod timeouts;
@@ -14,6 +15,7 @@ pub use machine::{
 pub use members::{Configuration, NodeSet};
 pub(crate) use payload::payload_sizes;
 pub use quorum::{PaxosPhase, QuorumSystem};
+pub(crate) use read_queue::ReadQueue;
 pub use snapshot::{CommandBatch, LogIndex, LogTransferMode, Snapshot, SnapshotTransfer};
 pub use state_machine::{LogRequest, LogResponse, StateMachine};
 pub use timeouts::{calculate_lease_duration, estimate_election_time};

@@ -689,11 +689,7 @@ impl<C: Clone> LeaderState<C> {
         let requests = proposed
             .chain(self.backlog.into_iter().map(|(_, requester)| requester))
             .flatten();
-        let reads = self
-            .reads
-            .reads_in_round
-            .into_iter()
-            .chain(self.reads.queued_reads);
+        let reads = self.reads.queue.into_reads();
 
         for (client, id) in requests.chain(reads.map(|read| (read.client, read.id))) {
             ctx.reply(client, id, LogResponse::NotLeader { leader });

@@ -18,15 +18,13 @@ use crate::process::Context;
 use crate::protocols::kv_log::Read;
 use crate::protocols::moments;
 use crate::replication::{
-    CommandBatch, LogResponse, PaxosPhase, StateMachine, calculate_lease_duration,
+    CommandBatch, LogResponse, PaxosPhase, ReadQueue, StateMachine, calculate_lease_duration,
 };
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct PendingReads {
     pub(super) round: u64,
-    pub(super) queued_reads: Vec<Read>,
-    pub(super) reads_in_round: Vec<Read>,
-    read_round: u64,
+    pub(super) queue: ReadQueue<Read>,
     /// The start times of recent confirmation rounds. Without leases, the list is empty.
     round_starts: VecDeque<(u64, SimTime)>,
 }
@@ -63,7 +61,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             return;
         };
 
-        leader.reads.queued_reads.push(read);
+        leader.reads.queue.push(read);
         self.confirm_queued_reads(ctx);
     }
 
@@ -136,9 +134,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             return;
         };
 
-        let reads = &leader.reads;
-        let can_start = !reads.queued_reads.is_empty() && reads.reads_in_round.is_empty();
-        if !can_start || !self.has_applied_slots_of_earlier_leaders() {
+        if !leader.reads.queue.can_start_round() || !self.has_applied_slots_of_earlier_leaders() {
             return;
         }
 
@@ -149,9 +145,7 @@ impl<M: StateMachine> MultiPaxos<M> {
 
         let ballot = leader.ballot;
         let round = leader.reads.round;
-        let reads = &mut leader.reads;
-        reads.read_round = round;
-        std::mem::swap(&mut reads.queued_reads, &mut reads.reads_in_round);
+        leader.reads.queue.start_round(round);
 
         let first = Slot(0);
         let commands = CommandBatch::None;
@@ -172,11 +166,11 @@ impl<M: StateMachine> MultiPaxos<M> {
 
     pub(super) fn answer_confirmed_reads(&mut self, ctx: &mut Context<Self>) {
         if let Role::Leader(leader) = &self.role
-            && !leader.reads.reads_in_round.is_empty()
-            && self.is_round_acknowledged_by_quorum(leader.reads.read_round)
+            && !leader.reads.queue.reads_in_round().is_empty()
+            && self.is_round_acknowledged_by_quorum(leader.reads.queue.round())
             && let Role::Leader(leader) = &mut self.role
         {
-            for read in leader.reads.reads_in_round.drain(..) {
+            for read in leader.reads.queue.finish_round() {
                 read.send_value(&self.machine, ctx);
             }
         }

@@ -85,10 +85,7 @@ impl<M: StateMachine> Replica<M> {
             first_index: last + 1,
             since: now,
             // A response to an earlier incarnation of the primary never confirms reads.
-            reads: PendingReads {
-                round: self.incarnation << 32,
-                ..PendingReads::default()
-            },
+            reads: PendingReads::after_round(self.incarnation << 32),
             change_requested_at: now,
             uncommitted: VecDeque::new(),
             delayed_writes: Vec::new(),
@@ -127,11 +124,7 @@ impl<M: StateMachine> Replica<M> {
         } = *primary;
         let writes = uncommitted.into_iter().filter_map(|(.., caller)| caller);
         let delayed = delayed_writes.into_iter().map(|(caller, _)| caller);
-        let reads = reads
-            .in_round
-            .into_iter()
-            .chain(reads.queued)
-            .map(|(read, _)| (read.client, read.id));
+        let reads = reads.into_reads().map(|(read, _)| (read.client, read.id));
 
         let leader = self.primary.filter(|primary| *primary != self.id);
         for (client, id) in writes.chain(delayed).chain(reads) {
@@ -283,7 +276,7 @@ impl<M: StateMachine> Replica<M> {
         };
         let epoch = self.epoch;
         let commit = self.commit;
-        let round = primary.reads.round;
+        let round = primary.reads.round();
         ctx.send(
             node,
             Message::Append {
@@ -657,9 +650,9 @@ impl<M: StateMachine> Replica<M> {
 
             let read = primary
                 .reads
-                .in_round
+                .reads_in_round()
                 .first()
-                .filter(|_| progress.round < primary.reads.round);
+                .filter(|_| progress.round < primary.reads.round());
 
             write.is_some_and(|(_, since, _)| has_expired(*since))
                 || read.is_some_and(|(_, since)| has_expired((*since).max(primary.since)))

@@ -12,21 +12,17 @@ use super::{Replica, ReplicationMode, Role};
 use crate::base::{NodeId, SimTime};
 use crate::process::Context;
 use crate::protocols::kv_log::Read;
-use crate::replication::StateMachine;
+use crate::replication::{ReadQueue, StateMachine};
 
-#[derive(Clone, Debug, Default)]
-pub(super) struct PendingReads {
-    pub(super) round: u64,
-    pub(super) queued: Vec<(Read, SimTime)>,
-    pub(super) in_round: Vec<(Read, SimTime)>,
-}
+/// Each read is stored with the time of its arrival.
+pub(super) type PendingReads = ReadQueue<(Read, SimTime)>;
 
 impl<M: StateMachine> Replica<M> {
     pub(super) fn queue_read(&mut self, read: Read, ctx: &mut Context<Self>) {
         let Role::Primary(primary) = &mut self.role else {
             return;
         };
-        primary.reads.queued.push((read, ctx.now()));
+        primary.reads.push((read, ctx.now()));
         self.confirm_reads(ctx);
     }
 
@@ -39,8 +35,8 @@ impl<M: StateMachine> Replica<M> {
 
             let knows_commit = self.commit >= primary.first_index;
             let reads = &mut primary.reads;
-            if reads.round <= confirmed {
-                for (read, _) in reads.in_round.drain(..) {
+            if reads.round() <= confirmed {
+                for (read, _) in reads.finish_round() {
                     assert!(
                         knows_commit,
                         "a primary commits an entry of its epoch before it answers reads"
@@ -49,12 +45,11 @@ impl<M: StateMachine> Replica<M> {
                 }
             }
 
-            if reads.queued.is_empty() || !reads.in_round.is_empty() || !knows_commit {
+            if !reads.can_start_round() || !knows_commit {
                 return;
             }
 
-            reads.round += 1;
-            std::mem::swap(&mut reads.queued, &mut reads.in_round);
+            reads.start_round(reads.round() + 1);
 
             for node in self.other_replicas() {
                 self.send_append_message(node, ctx);

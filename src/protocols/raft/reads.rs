@@ -17,7 +17,7 @@ use crate::base::{NodeId, SimTime};
 use crate::process::Context;
 use crate::protocols::kv_log::Read;
 use crate::protocols::moments;
-use crate::replication::{LogResponse, StateMachine, calculate_lease_duration};
+use crate::replication::{LogResponse, ReadQueue, StateMachine, calculate_lease_duration};
 
 /// A follower requests the leader's commit index. `question` identifies the request.
 #[derive(Clone, Copy, Debug)]
@@ -29,9 +29,7 @@ pub(super) enum ReadRequester {
 #[derive(Clone, Debug, Default)]
 pub(super) struct PendingReads {
     pub(super) latest_round: u64,
-    pub(super) queued_reads: Vec<ReadRequester>,
-    pub(super) reads_in_round: Vec<ReadRequester>,
-    read_round: u64,
+    pub(super) queue: ReadQueue<ReadRequester>,
     /// The commit index at the time when the leader started to confirm the current reads.
     read_index: LogIndex,
     /// For leases: number and start time of each round that no majority has confirmed, oldest
@@ -110,7 +108,7 @@ impl<M: StateMachine> Raft<M> {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
-        leader.reads.queued_reads.push(reader);
+        leader.reads.queue.push(reader);
         self.confirm_queued_reads(ctx);
     }
 
@@ -122,13 +120,12 @@ impl<M: StateMachine> Raft<M> {
 
         let reads = &mut leader.reads;
         let knows_commit = self.commit_index >= leader.noop_index || skips_noop;
-        if reads.queued_reads.is_empty() || !reads.reads_in_round.is_empty() || !knows_commit {
+        if !reads.queue.can_start_round() || !knows_commit {
             return;
         }
 
-        reads.read_round = reads.latest_round + 1;
+        reads.queue.start_round(reads.latest_round + 1);
         reads.read_index = self.commit_index;
-        std::mem::swap(&mut reads.queued_reads, &mut reads.reads_in_round);
         self.start_confirmation_round(ctx);
 
         for peer in self.peers() {
@@ -176,7 +173,7 @@ impl<M: StateMachine> Raft<M> {
             reads.confirmed_at = Some(started_at);
         }
 
-        if reads.read_round <= confirmed {
+        if reads.queue.round() <= confirmed {
             let term = self.term;
             let index = reads.read_index;
             assert!(
@@ -184,7 +181,7 @@ impl<M: StateMachine> Raft<M> {
                 "a leader applies the read index before it answers"
             );
 
-            for reader in reads.reads_in_round.drain(..) {
+            for reader in reads.queue.finish_round() {
                 match reader {
                     ReadRequester::Client(read) => read.send_value(&self.machine, ctx),
                     ReadRequester::Follower { node, question } => {

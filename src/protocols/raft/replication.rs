@@ -106,11 +106,7 @@ impl<M: StateMachine> LeaderState<M> {
 
     pub(super) fn redirect_clients(self, leader: Option<NodeId>, ctx: &mut Context<Raft<M>>) {
         let writes = self.proposals.into_iter().map(|(_, requester)| requester);
-        let readers = self
-            .reads
-            .reads_in_round
-            .into_iter()
-            .chain(self.reads.queued_reads);
+        let readers = self.reads.queue.into_reads();
         let reads = readers.filter_map(|reader| match reader {
             ReadRequester::Client(read) => Some((read.client, read.id)),
             ReadRequester::Follower { .. } => None,
