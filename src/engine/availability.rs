@@ -1,19 +1,45 @@
-//! Checks whether available nodes form the quorums that operations need, and measures the size of
-//! messages.
+//! Checks whether available nodes form the quorums that operations need.
 
-use super::event::Event;
-use super::world::World;
-use crate::base::{Address, ClientId, LinkId, NodeId, SimDuration, SimTime};
+use crate::base::{Address, ClientId, LinkId, NodeId, SimDuration};
 use crate::history::Value;
-use crate::process::{
-    AbstractState, MAX_NAMED, Process, Quorum, count_hashed_bytes, format_node_list,
-};
+use crate::network::Partitions;
+use crate::process::{MAX_NAMED, Quorum, format_node_list};
 
-impl<P: Process, C> World<P, C> {
+/// The nodes of a [`World`](super::World), without the type of their protocol. Code that needs only
+/// this view is compiled once, not once for each protocol.
+///
+/// Functions with the name of a function of [`Process`](crate::process::Process) ask the process of
+/// `node`. A crashed node answers `None`, false or an empty list.
+pub(crate) trait ClusterView {
+    fn count_nodes(&self) -> u32;
+
+    fn partitions(&self) -> &Partitions;
+
+    /// Returns a text such as `has crashed`, or `None` if the node is available.
+    fn explain_node_unavailability(&self, node: NodeId) -> Option<&'static str>;
+
+    /// Returns the time that `node` needs for its inbox, or `None` if the service time is zero.
+    fn backlog(&self, node: NodeId) -> Option<SimDuration>;
+
+    fn leads(&self, node: NodeId) -> Option<u64>;
+
+    fn waits_for(&self, node: NodeId) -> Option<String>;
+
+    fn electorates(&self, node: NodeId) -> Vec<Vec<NodeId>>;
+
+    fn replica_values(&self, node: NodeId, keys: u32) -> Option<Vec<Value>>;
+
+    fn stores_key(&self, node: NodeId, key: u32) -> bool;
+
+    /// Returns `None` if the protocol declares no quorums.
+    fn list_declared_quorums(&self, available: &[NodeId]) -> Option<Vec<Quorum>>;
+}
+
+impl dyn ClusterView + '_ {
     /// Checks that available, connected nodes form the necessary quorums. If the protocol declares
     /// no quorums, `quorum` nodes must be connected. The error names a quorum with too few
     /// available nodes.
-    pub fn check_availability_of_quorums(&self, quorum: usize) -> Result<(), String> {
+    pub(crate) fn check_availability_of_quorums(&self, quorum: usize) -> Result<(), String> {
         let available = self.list_available_nodes();
         let needed = self.list_required_quorums(&available, quorum);
         if let Some(missing) = needed.iter().find(|quorum| !quorum.is_met(&available)) {
@@ -23,7 +49,7 @@ impl<P: Process, C> World<P, C> {
             ));
         }
 
-        if self.core.network.partitions.is_empty() || self.has_connected_quorums(&available, quorum)
+        if self.partitions().is_empty() || self.has_connected_quorums(&available, quorum)
         {
             return Ok(());
         }
@@ -50,7 +76,7 @@ impl<P: Process, C> World<P, C> {
     }
 
     /// Checks that all nodes are available and connected.
-    pub fn check_availability_of_all_nodes(&self) -> Result<(), String> {
+    pub(crate) fn check_availability_of_all_nodes(&self) -> Result<(), String> {
         let all = self.list_all_nodes();
         let every = Quorum {
             role: "nodes",
@@ -61,7 +87,7 @@ impl<P: Process, C> World<P, C> {
             return Err(self.describe_missing_quorum(&every));
         }
 
-        let has_partition = !self.core.network.partitions.is_empty();
+        let has_partition = !self.partitions().is_empty();
         if has_partition {
             Err(format!("{every}, and there is a partition"))
         } else {
@@ -70,7 +96,7 @@ impl<P: Process, C> World<P, C> {
     }
 
     /// Returns true if no partition separates `client` from the quorums that operations need.
-    pub fn can_client_reach_quorums(&self, client: ClientId, quorum: usize) -> bool {
+    pub(crate) fn can_client_reach_quorums(&self, client: ClientId, quorum: usize) -> bool {
         let is_reachable = |node: &NodeId| self.are_nodes_connected(*node, client);
         let mut reachable = self.list_available_nodes();
         reachable.retain(is_reachable);
@@ -79,85 +105,13 @@ impl<P: Process, C> World<P, C> {
     }
 
     /// Returns the available node with the longest backlog, or `None` if the service time is zero.
-    pub fn find_longest_inbox(&self) -> Option<(SimDuration, NodeId)> {
-        let service_time = Some(self.core.service_time).filter(|time| !time.is_zero())?;
-        let backlog = |node: NodeId| {
-            let inbox = self.core.nodes[node.index()].inbox.as_ref();
-            (
-                service_time * inbox.map_or(0, |inbox| inbox.items.len() as u64),
-                node,
-            )
-        };
-        self.list_available_nodes().into_iter().map(backlog).max()
-    }
-
-    /// Returns true if a `delay` fault still holds back a message.
-    pub(crate) fn has_delayed_messages(&self) -> bool {
-        self.core.now < self.core.latest_delayed_arrival
-    }
-
-    /// Returns the time until which steps of clocks by `clock.poll` affect timers, or zero without
-    /// such steps.
-    pub(crate) fn find_end_of_clock_steps(&self) -> SimTime {
-        self.core.clock_steps_end
-    }
-
-    /// Returns `None` if the node is down.
-    pub(crate) fn abstract_state(&self, node: NodeId) -> Option<AbstractState> {
-        Some(
-            self.process(node)?
-                .abstract_state(self.core.read_node_clock(node)),
-        )
-    }
-
-    pub(crate) fn has_unsynced_writes(&self, node: NodeId) -> bool {
-        self.core.nodes[node.index()].flags.has_write_barrier
-    }
-
-    pub(crate) fn has_default_message_size(&self) -> bool {
-        self.core.has_default_message_size == Some(true)
-    }
-
-    /// Returns an upper bound of the total size of all sent messages, in bytes.
-    pub(crate) fn count_sent_bytes(&self) -> u64 {
-        self.core
-            .counters
-            .bytes_sent
-            .wrapping_add(self.core.undeclared_bytes)
-    }
-
-    /// Returns the node or client that handles the next message, timer or sync.
-    pub(crate) fn find_next_receiver(&self) -> Option<Address> {
-        let slot = self.core.queue.peek_event_slot(0)?;
-        match self.core.events.peek_value(slot)? {
-            Event::ClientTimer { client, .. } => Some((*client).into()),
-            Event::Timer { node, .. } | Event::SyncEnd { node, .. } | Event::Wake { node, .. } => {
-                Some((*node).into())
-            }
-            event => event.find_network_link().map(|link| link.to),
-        }
-    }
-
-    /// Returns the number of bytes in transit, and the size and the sender of the largest message.
-    pub(crate) fn count_bytes_in_transit(&self) -> (u64, Option<(u64, Address)>) {
-        let mut total = 0;
-        let mut largest = None;
-        for event in self.core.events.iter().chain(&self.core.stalled_messages) {
-            let bytes = match event {
-                Event::Message { message, .. } => count_hashed_bytes(message),
-                Event::Request { request, .. } => count_hashed_bytes(request),
-                Event::Response { response, .. } => count_hashed_bytes(response),
-                _ => continue,
-            };
-            total += bytes;
-            largest = largest.max(event.find_network_link().map(|link| (bytes, link.from)));
-        }
-
-        (total, largest)
+    pub(crate) fn find_longest_inbox(&self) -> Option<(SimDuration, NodeId)> {
+        let backlog = |node| Some((self.backlog(node)?, node));
+self.list_available_nodes().into_iter().filter_map(backlog).max()
     }
 
     /// Describes the available members of each quorum, as in `the primary n0 is available`.
-    pub fn describe_available_quorum_members(&self, quorum: usize) -> String {
+    pub(crate) fn describe_available_quorum_members(&self, quorum: usize) -> String {
         let available = self.list_available_nodes();
         let connected = self.find_largest_connected_group(&available);
         let cut_off: Vec<NodeId> = available
@@ -206,9 +160,9 @@ impl<P: Process, C> World<P, C> {
     }
 
     /// Explains why nodes wait or are unavailable.
-    pub fn describe_waiting_nodes(&self) -> String {
+    pub(crate) fn describe_waiting_nodes(&self) -> String {
         let describe = |node: NodeId| {
-            let waits_for = || self.process(node).and_then(Process::waits_for);
+            let waits_for = || self.waits_for(node);
             let reason = self.explain_node_unavailability(node).map(str::to_owned);
             Some(format!("{node} {}", reason.or_else(waits_for)?))
         };
@@ -229,7 +183,7 @@ impl<P: Process, C> World<P, C> {
                 return format!("{node} {reason}");
             }
 
-            let state = self.process(*node).and_then(Process::waits_for);
+            let state = self.waits_for(*node);
             let partition = if connected.contains(node) {
                 ""
             } else {
@@ -248,12 +202,13 @@ impl<P: Process, C> World<P, C> {
         nodes.truncate(MAX_NAMED);
         nodes.sort_unstable();
 
-        let more = (omitted > 0).then(|| format!("and {omitted} more nodes"));
-        nodes.iter().map(describe).chain(more).collect()
+let mut lines: Vec<String> = nodes.iter().map(describe).collect();
+if omitted > 0 { lines.push(format!("and {omitted} more nodes")); }
+lines
     }
 
     /// Returns the leader, and the available nodes that are connected to the leader.
-    pub fn find_nodes_connected_to_leader(&self) -> Vec<NodeId> {
+    pub(crate) fn find_nodes_connected_to_leader(&self) -> Vec<NodeId> {
         let Some(leader) = self.leader() else {
             return Vec::new();
         };
@@ -263,9 +218,9 @@ impl<P: Process, C> World<P, C> {
     }
 
     /// Returns the values that each connected replica has for the keys `0..keys`.
-    pub fn list_stored_values_by_replica(&self, keys: u32) -> Vec<(NodeId, Vec<Value>)> {
+    pub(crate) fn list_stored_values_by_replica(&self, keys: u32) -> Vec<(NodeId, Vec<Value>)> {
         let members = self.list_available_members(self.leader());
-        let values = |node| Some((node, self.process(node)?.replica_values(keys)?));
+        let values = |node| Some((node, self.replica_values(node, keys)?));
         self.find_largest_connected_group(&members)
             .into_iter()
             .filter_map(values)
@@ -275,7 +230,7 @@ impl<P: Process, C> World<P, C> {
     /// Returns the available members of `group` that do not lead, or no node if `group` has no
     /// leader.
     pub(super) fn list_followers(&self, group: &[NodeId]) -> Vec<NodeId> {
-        let Some(leader) = self.find_leader(group.iter().copied()) else {
+        let Some(leader) = self.find_leader(group) else {
             return Vec::new();
         };
 
@@ -295,11 +250,7 @@ impl<P: Process, C> World<P, C> {
     /// lists it.
     fn list_available_members(&self, leader: Option<NodeId>) -> Vec<NodeId> {
         let mut available = self.list_available_nodes();
-        let leader = leader.and_then(|leader| self.process(leader));
-        let voters = leader
-            .map(Process::electorates)
-            .unwrap_or_default()
-            .concat();
+        let voters = leader.map_or(Vec::new(), |leader| self.electorates(leader).concat());
         if voters.is_empty() {
             return available;
         }
@@ -312,37 +263,28 @@ impl<P: Process, C> World<P, C> {
     }
 
     fn stores_data(&self, node: NodeId) -> bool {
-        self.process(node)
-            .is_some_and(|process| process.replica_values(0).is_some())
+        self.replica_values(node, 0).is_some()
     }
 
     /// Returns the running leader with the highest term.
-    pub fn leader(&self) -> Option<NodeId> {
-        self.find_leader(self.list_all_nodes())
+    pub(crate) fn leader(&self) -> Option<NodeId> {
+        self.find_leader(&self.list_all_nodes())
     }
 
-    pub(super) fn find_leader(&self, nodes: impl IntoIterator<Item = NodeId>) -> Option<NodeId> {
-        let terms = nodes
-            .into_iter()
-            .filter_map(|node| Some((self.process(node)?.leads()?, node)));
+    pub(super) fn find_leader(&self, nodes: &[NodeId]) -> Option<NodeId> {
+        let terms = nodes.iter().filter_map(|&node| Some((self.leads(node)?, node)));
         terms.max().map(|(_, node)| node)
     }
 
-    /// Returns the process of `node`, if the node is up.
-    pub fn process(&self, node: NodeId) -> Option<&P> {
-        self.processes.get(node.index())?.as_ref()
-    }
-
     pub(super) fn is_leader(&self, node: NodeId) -> bool {
-        self.process(node)
-            .is_some_and(|process| process.leads().is_some())
+        self.leads(node).is_some()
     }
 
     pub(super) fn list_all_nodes(&self) -> Vec<NodeId> {
-        (0..self.processes.len() as u32).map(NodeId).collect()
+        (0..self.count_nodes()).map(NodeId).collect()
     }
 
-    pub(super) fn filter_nodes(&self, condition: impl Fn(NodeId) -> bool) -> Vec<NodeId> {
+    pub(super) fn filter_nodes(&self, condition: &dyn Fn(NodeId) -> bool) -> Vec<NodeId> {
         self.list_all_nodes()
             .into_iter()
             .filter(|node| condition(*node))
@@ -350,15 +292,7 @@ impl<P: Process, C> World<P, C> {
     }
 
     fn list_available_nodes(&self) -> Vec<NodeId> {
-        self.filter_nodes(|node| self.explain_node_unavailability(node).is_none())
-    }
-
-    pub(super) fn explain_node_unavailability(&self, node: NodeId) -> Option<&'static str> {
-        match self.process(node) {
-            None => Some("has crashed"),
-            Some(_) if self.core.nodes[node.index()].is_paused(self.core.now) => Some("is paused"),
-            Some(process) => (!process.takes_part()).then_some("has stopped"),
-        }
+        self.filter_nodes(&|node| self.explain_node_unavailability(node).is_none())
     }
 
     /// Returns a text such as `2 of the voting members n0 and n2, and n0 has crashed`.
@@ -398,23 +332,12 @@ impl<P: Process, C> World<P, C> {
         quorums
     }
 
-    fn list_declared_quorums(&self, available: &[NodeId]) -> Option<Vec<Quorum>> {
-        let state = |node: &NodeId| Some((*node, self.process(*node)?));
-        let states: Vec<(NodeId, &P)> = available.iter().filter_map(state).collect();
-        P::quorums(&states)
-    }
-
     /// Operations need a majority of each set of voters.
     fn list_majority_quorums(&self) -> Vec<Quorum> {
-        let voters = match self.leader().and_then(|leader| self.process(leader)) {
-            Some(leader) => leader.electorates(),
-            None => self
-                .processes
-                .iter()
-                .flatten()
-                .flat_map(Process::electorates)
-                .collect(),
-        };
+        let voters = match self.leader() {
+Some(leader) => self.electorates(leader),
+None => self.list_all_nodes().into_iter().flat_map(|node| self.electorates(node)).collect(),
+};
 
         let voters = voters.into_iter().filter(|set| !set.is_empty());
         voters.map(|set| Quorum::majority("nodes", set)).collect()
@@ -424,15 +347,6 @@ impl<P: Process, C> World<P, C> {
         self.list_majority_quorums()
             .iter()
             .all(|majority| majority.is_met(nodes))
-    }
-
-    /// Returns true if the protocol tolerates damage to the disk of `node`.
-    pub(super) fn tolerates_disk_damage(&self, node: NodeId) -> bool {
-        let disks = &self.core.damaged_disks;
-        let intact = self.filter_nodes(|other| other != node && !disks.is_disk_damaged(other));
-        let is_damaged =
-            disks.is_disk_damaged(node) && !(P::RECOVERS && disks.has_lost_records(node));
-        disks.is_disk_damage_allowed(node) && (is_damaged || self.is_majority_of_voters(&intact))
     }
 
     fn has_connected_quorums(&self, available: &[NodeId], quorum: usize) -> bool {
@@ -445,7 +359,7 @@ impl<P: Process, C> World<P, C> {
     }
 
     fn find_largest_connected_group(&self, nodes: &[NodeId]) -> Vec<NodeId> {
-        if self.core.network.partitions.is_empty() {
+        if self.partitions().is_empty() {
             return nodes.to_vec();
         }
 
@@ -477,12 +391,17 @@ impl<P: Process, C> World<P, C> {
         group
     }
 
+    /// Lists the nodes that a partition prevents `node` from sending to.
+    pub(crate) fn list_unreachable_nodes(&self, node: NodeId) -> Vec<NodeId> {
+        self.filter_nodes(&|to| to != node && self.partitions().blocks_link(LinkId::new(node, to)))
+    }
+
     pub(crate) fn are_nodes_connected(
         &self,
         node: NodeId,
         other: impl Into<Address> + Copy,
     ) -> bool {
-        let partitions = &self.core.network.partitions;
+        let partitions = self.partitions();
         !partitions.blocks_link(LinkId::new(node, other))
             && !partitions.blocks_link(LinkId::new(other, node))
     }

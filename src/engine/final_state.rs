@@ -35,9 +35,10 @@ impl<P: Process, C> World<P, C> {
 
     fn is_restart_scheduled(&self, node: NodeId) -> bool {
         let current = (node, self.core.nodes[node.index()].incarnation);
-        self.core.events.iter().any(|event| {
-            matches!(*event, Event::Fault(FaultEvent::Restart { node, incarnation }) if (node, incarnation) == current)
-        })
+        self.core.events.iter().any(|event| match *event {
+Event::Fault(FaultEvent::Restart { node, incarnation }) => (node, incarnation) == current,
+_ => false,
+})
     }
 
     fn restart_in_isolation(&self, node: NodeId) -> P {

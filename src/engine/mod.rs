@@ -24,12 +24,14 @@ mod faults;
 mod final_state;
 mod host;
 mod injections;
+mod inspection;
 mod node;
 mod observer;
 mod queue;
 mod timers;
 mod world;
 
+pub(crate) use availability::ClusterView;
 pub use counters::{COUNTERS, CounterSpec, Counters};
 pub use injections::InjectionLog;
 pub(crate) use injections::{InjectedFault, RoutedMessage};

@@ -187,19 +187,7 @@ impl<T: Copy + Eq + Hash> Timers<T> {
                 self.slots.reserve_exact(1); // Most nodes have one or two timers.
             }
 
-            let deadline = SimTime::ZERO;
-            let entry_time = SimTime::ZERO;
-            let state = TimerState::Idle;
-            let sequence = NOT_QUEUED;
-            let entry_sequence = NOT_QUEUED;
-            self.slots.push(TimerSlot {
-                deadline,
-                sequence,
-                entry_time,
-                entry_sequence,
-                timer,
-                state,
-            });
+            self.slots.push(TimerSlot { deadline: SimTime::ZERO, sequence: NOT_QUEUED, entry_time: SimTime::ZERO, entry_sequence: NOT_QUEUED, timer, state: TimerState::Idle });
 
             if self.slots.len() == MAX_SCANNED + 1 {
                 let mut lookup = TimerSlotMap {
@@ -309,7 +297,7 @@ impl<P: Process> EngineState<P> {
     pub(super) fn change_clock(
         &mut self,
         node: NodeId,
-        f: impl FnOnce(&mut Clock, SimTime),
+        change: &mut dyn FnMut(&mut Clock, SimTime),
     ) -> bool {
         let now = self.now;
         let state = &mut self.nodes[node.index()];
@@ -322,7 +310,7 @@ impl<P: Process> EngineState<P> {
             }
         }
 
-        f(&mut state.clock.get_or_init().clock, now);
+        change(&mut state.clock.get_or_init().clock, now);
         let armed: Vec<(u32, SimTime)> = timers.list_armed_timers().collect();
         for &(index, before) in &armed {
             let state = &mut self.nodes[node.index()];
@@ -358,7 +346,7 @@ impl<P: Process> EngineState<P> {
         let mut draws = self.decisions.random_stream(RandomStreamId::Clock(node));
         let error = self.clock.draw_clock_measurement_error(&mut draws);
         let before = self.read_node_clock(node);
-        self.change_clock(node, |clock, now| {
+        self.change_clock(node, &mut |clock, now| {
             clock.start_ntp_correction(now, poll, error);
         });
 

@@ -242,18 +242,6 @@ impl<P: Process, C: Client<P>> World<P, C> {
         writes.map_or((0, 0), |writes| (writes.next_ticket, writes.delayed.len()))
     }
 
-    /// Lists the nodes that a partition prevents `node` from sending to.
-    pub(crate) fn list_unreachable_nodes(&self, node: NodeId) -> Vec<NodeId> {
-        self.filter_nodes(|to| {
-            to != node
-                && self
-                    .core
-                    .network
-                    .partitions
-                    .blocks_link(LinkId::new(node, to))
-        })
-    }
-
     pub(crate) fn record_injections(&mut self) {
         self.core.injections = Some(Box::default());
         self.core.update_link_fault_flags();

@@ -4,9 +4,8 @@ use super::cause::Cause;
 use super::consistency::LevelVerdict;
 use crate::base::NodeId;
 use crate::check::{ConsistencyPromise, Verdict};
-use crate::engine::World;
+use crate::engine::ClusterView;
 use crate::history::Value;
-use crate::process::Process;
 
 /// The result of the consistency level `convergence`.
 pub(super) struct Convergence {
@@ -16,8 +15,8 @@ pub(super) struct Convergence {
 
 impl Convergence {
     /// `excuse` explains why replicas with different data do not violate convergence.
-    pub(super) fn check<P: Process, C>(
-        world: &World<P, C>,
+    pub(super) fn check(
+        world: &dyn ClusterView,
         keys: u32,
         quorum: usize,
         excuse: Option<String>,
@@ -34,12 +33,7 @@ impl Convergence {
         };
 
         let list_values = |key: usize| -> Vec<(NodeId, &Value)> {
-            let stores_key = |node| {
-                world
-                    .process(node)
-                    .is_some_and(|process| process.stores_key(key as u32))
-            };
-            let storing = replicas.iter().filter(|(node, _)| stores_key(*node));
+                        let storing = replicas.iter().filter(|(node, _)| world.stores_key(*node, key as u32));
             storing
                 .map(|(node, values)| (*node, &values[key]))
                 .collect()
@@ -124,7 +118,7 @@ fn describe_values(values: &[(NodeId, &Value)]) -> String {
 }
 
 /// Returns `None` if all nodes are available, because the cluster can then elect a leader.
-fn explain_missing_leader<P: Process, C>(world: &World<P, C>, quorum: usize) -> Option<String> {
+fn explain_missing_leader(world: &dyn ClusterView, quorum: usize) -> Option<String> {
     let is_incomplete =
         world.leader().is_none() && world.check_availability_of_all_nodes().is_err();
     let why = world

@@ -200,7 +200,7 @@ impl DetailReporter {
 
         if std::mem::take(&mut self.have_partitions_changed) {
             let unreachable =
-                (0..self.nodes).map(|node| world.list_unreachable_nodes(NodeId(node)));
+                (0..self.nodes).map(|node| world.view().list_unreachable_nodes(NodeId(node)));
             report(RunDetail::Unreachable(&unreachable.collect::<Vec<_>>()));
         }
     }

@@ -17,13 +17,14 @@ use super::event_loop::check_limits;
 use super::invariants::check_invariants;
 use super::limits::RunLimitChecker;
 use super::liveness::{LivenessChecker, LivenessVerdict};
+use super::observer::RunObserver;
 use super::outcome::Outcome;
 use super::panics::{CaughtPanic, catch_panic_in_sweep};
 use super::recovery::{Backlog, Cluster, RecoveryResults};
 use super::trace::Watcher;
-use crate::base::{NodeId, SimDuration, SimTime};
+use crate::base::{SimDuration, SimTime};
 use crate::check::Verdict;
-use crate::engine::{Happening, Observer, World};
+use crate::engine::World;
 use crate::history::{Event, Kind};
 use crate::monitor::Monitor;
 use crate::process::{Client, Process};
@@ -50,7 +51,8 @@ pub(super) struct ExtraTime<'a, P: Process, C, M> {
     scenario: &'a Scenario,
     world: &'a mut World<P, C>,
     quorum: usize,
-    observer: ExtraTimeObserver<M>,
+    observer: RunObserver<'a, M>,
+    service: ServiceProgress,
     limits: RunLimitChecker,
     /// The total number of events at which the extra time ends.
     max_events: u64,
@@ -70,6 +72,7 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
         quorum: usize,
         monitor: M,
         liveness: &LivenessChecker,
+        unwatched: &'a mut (),
         outcome: &Outcome,
     ) -> Self {
         let end = outcome.ended.max(world.now());
@@ -84,9 +87,8 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
                 .any(|event| event.f.is_read() == is_read)
         };
 
-        let observer = ExtraTimeObserver {
-            monitor,
-            liveness: liveness.continue_after_run(from, &pending, outcome.operations.info),
+        let continued = liveness.continue_after_run(from, &pending, outcome.operations.info);
+let service = ServiceProgress {
             from,
             is_served: vec![false; scenario.clients.clients as usize],
             unserved_clients: scenario.clients.clients as usize,
@@ -100,8 +102,8 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
             scenario,
             world,
             quorum,
-            observer,
-            limits: RunLimitChecker::new(scenario.limits),
+observer: RunObserver::for_extra_time(monitor, continued, unwatched), service,
+limits: RunLimitChecker::new(scenario.limits),
             max_events: outcome.counters.events * (1 + EVENTS_PER_EVENT) + MIN_EVENTS,
             backlog: None,
             last_available: from,
@@ -152,6 +154,7 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
 
         self.world.end_faults(end, &mut self.observer);
         self.world.start_extra_time_of_clients(&mut self.observer);
+self.count_new_operations();
 
         let mut now = self.world.now();
         loop {
@@ -177,7 +180,7 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
         until: SimTime,
         watcher: &mut dyn Watcher,
     ) -> Result<SimTime, String> {
-        let was_served = self.observer.has_served_all();
+        let was_served = self.service.has_served_all();
 
         while let Some(next) = self.world.next_due_time().filter(|next| *next <= until) {
             if let Some(why) = self.explain_reached_limit(next, watcher) {
@@ -185,12 +188,19 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
             }
 
             self.world.step_until(until, &mut self.observer);
-            if self.observer.monitor.is_violated() || self.observer.has_served_all() != was_served {
+self.count_new_operations();
+            if self.observer.monitor.is_violated() || self.service.has_served_all() != was_served {
                 return Ok(self.world.now());
             }
         }
 
         Ok(until)
+    }
+
+    fn count_new_operations(&mut self) {
+        if let Some(operations) = &mut self.observer.extra_operations {
+            for event in operations.drain(..) { self.service.observe(&event, &mut self.observer.liveness); }
+        }
     }
 
     fn explain_reached_limit(
@@ -209,7 +219,7 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
             .limits
             .is_check_due(events, self.world.pending(), self.world.count_sent_bytes())
             && let Some(limit) =
-                check_limits(self.world, &mut self.limits, next, self.observer.operations)
+                check_limits(self.world, &mut self.limits, next, self.service.operations)
         {
             return Some(format!("in the extra time after its end, {limit}"));
         }
@@ -233,16 +243,16 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
 
         let cluster = self.cluster();
         let state = cluster.inspect();
-        let observer = &self.observer;
-        let liveness = &observer.liveness;
-        let elapsed = now.since(observer.from);
+        let service = &self.service;
+let liveness = &self.observer.liveness;
+        let elapsed = now.since(service.from);
 
         let is_pausing = |client| elapsed >= MAX_CLIENT_PAUSE && !liveness.is_waiting(client);
         let is_done = |client| {
-            observer.is_served[client] || is_pausing(client) || !(state.is_connected)(client)
+            service.is_served[client] || is_pausing(client) || !(state.is_connected)(client)
         };
         let has_served_all =
-            observer.has_served_reads_and_writes() && (0..observer.is_served.len()).all(is_done);
+            service.has_served_reads_and_writes() && (0..observer.is_served.len()).all(is_done);
 
         if elapsed > liveness.bound()
             && let verdict @ (LivenessVerdict::Stalled(_) | LivenessVerdict::Inconclusive(_)) =
@@ -252,9 +262,10 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
             // that work.
             let may_have_backlog = matches!(verdict, LivenessVerdict::Stalled(_))
                 && self.scenario.liveness.within.is_none()
-                && observer.is_served.contains(&true)
+                && service.is_served.contains(&true)
                 && elapsed <= liveness.bound() * BOUNDS_FOR_BACKLOG;
-            drop(state);
+drop(state);
+drop(cluster);
 
             let first = self.overdue.take().unwrap_or(verdict);
             if !may_have_backlog {
@@ -288,12 +299,12 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
         // the bound.
         let is_over = elapsed > liveness.bound() * 2 + MAX_CLIENT_PAUSE;
         let is_idle =
-            now.since(observer.last_event) >= MAX_INCONCLUSIVE && !liveness.has_pending_operation();
+            now.since(service.last_event) >= MAX_INCONCLUSIVE && !liveness.has_pending_operation();
         if !is_over && !is_idle {
             return None;
         }
 
-        let is_served = has_recovered || observer.is_served.contains(&true);
+        let is_served = has_recovered || service.is_served.contains(&true);
         let is_waiting = |client| liveness.is_waiting(client) && (state.is_connected)(client);
         if is_served && !(0..observer.is_served.len()).any(is_waiting) {
             return Some(LivenessVerdict::Live);
@@ -311,8 +322,7 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
     ) -> LivenessVerdict {
         let mut causes = Vec::new();
         let checks = check_invariants(
-            self.scenario,
-            &self.observer.monitor,
+&self.observer.monitor,
             panic,
             self.world.now(),
             &mut causes,
@@ -345,22 +355,7 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
         LivenessVerdict::Inconclusive("a violation ended the extra time after the run".to_owned())
     }
 
-    fn cluster(&self) -> Cluster<'_, P, C, M> {
-        let ExtraTime {
-            scenario,
-            quorum,
-            backlog,
-            ..
-        } = *self;
-
-        Cluster {
-            scenario,
-            world: self.world,
-            monitor: &self.observer.monitor,
-            quorum,
-            backlog,
-        }
-    }
+    fn cluster(&self) -> Cluster<'_> { Cluster::new(self.scenario, self.world, &self.observer.monitor, self.quorum, self.backlog) }
 }
 
 fn explain_interruption(watcher: &mut dyn Watcher) -> Option<String> {
@@ -398,11 +393,12 @@ fn list_pending_operations(outcome: &Outcome) -> Vec<&Event> {
 
 /// Only an operation that starts in the extra time proves liveness. The response to an earlier
 /// operation may have been sent before the last fault.
-struct ExtraTimeObserver<M> {
-    monitor: M,
-    liveness: LivenessChecker,
+struct ServiceProgress {
+    /// The start of the extra time.
     from: SimTime,
+    /// For each client, true once an operation that started at `from` or later has its response.
     is_served: Vec<bool>,
+    /// The number of false entries of `is_served`.
     unserved_clients: usize,
     reads: Demand,
     writes: Demand,
@@ -412,7 +408,35 @@ struct ExtraTimeObserver<M> {
     last_event: SimTime,
 }
 
-impl<M> ExtraTimeObserver<M> {
+impl ServiceProgress {
+    fn observe(&mut self, event: &Event, liveness: &mut LivenessChecker) {
+        let client = liveness.find_client(event);
+        let is_new = liveness
+            .find_invocation_time(event)
+            .is_some_and(|at| at >= self.from);
+        liveness.observe(event);
+        self.last_event = self.last_event.max(event.time.unwrap_or_default());
+
+        let demand = if event.f.is_read() {
+            &mut self.reads
+        } else {
+            &mut self.writes
+        };
+
+        match event.kind {
+            Kind::Invoke => {
+                self.operations += 1;
+                *demand = Demand::Open.max(*demand);
+            }
+            Kind::Ok | Kind::Fail if is_new => {
+                *demand = Demand::Served;
+                self.unserved_clients -= usize::from(!self.is_served[client]);
+                self.is_served[client] = true;
+            }
+            _ => {}
+        }
+    }
+
     fn has_served_all(&self) -> bool {
         self.unserved_clients == 0 && self.has_served_reads_and_writes()
     }
@@ -441,47 +465,3 @@ impl Demand {
     }
 }
 
-impl<P: Process, M: Monitor<P::Observation>> Observer<P> for ExtraTimeObserver<M> {
-    fn listens(&self) -> bool {
-        true
-    }
-
-    fn on_happening(&mut self, at: SimTime, happening: &Happening<P>) {
-        if let Happening::Crashed { node, .. } = happening {
-            self.monitor.on_crash(at, *node);
-        }
-    }
-
-    fn on_observation(&mut self, at: SimTime, node: NodeId, observation: &P::Observation) {
-        self.monitor.observe(at, node, observation);
-    }
-
-    fn on_operation(&mut self, event: Event) {
-        let client = self.liveness.find_client(&event);
-        let is_new = self
-            .liveness
-            .find_invocation_time(&event)
-            .is_some_and(|at| at >= self.from);
-        self.liveness.observe(&event);
-        self.last_event = self.last_event.max(event.time.unwrap_or_default());
-
-        let demand = if event.f.is_read() {
-            &mut self.reads
-        } else {
-            &mut self.writes
-        };
-
-        match event.kind {
-            Kind::Invoke => {
-                self.operations += 1;
-                *demand = Demand::Open.max(*demand);
-            }
-            Kind::Ok | Kind::Fail if is_new => {
-                *demand = Demand::Served;
-                self.unserved_clients -= usize::from(!self.is_served[client]);
-                self.is_served[client] = true;
-            }
-            _ => {}
-        }
-    }
-}

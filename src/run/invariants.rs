@@ -9,7 +9,6 @@ use crate::base::SimTime;
 use crate::base::keys::CheckSpec;
 use crate::check::Verdict;
 use crate::monitor::{CONVERGENCE, Monitor, find_cause};
-use crate::scenario::Scenario;
 
 thread_local! {
     /// The registry knows the checks of a protocol, but the protocol's own function creates the
@@ -34,7 +33,6 @@ pub(crate) fn require_checks<T>(checks: &'static [CheckSpec], run: impl FnOnce()
 
 /// Adds the cause of each violation to `causes`.
 pub(super) fn check_invariants<O, M: Monitor<O>>(
-    _scenario: &Scenario,
     monitor: &M,
     panic: Option<CaughtPanic>,
     ended: SimTime,

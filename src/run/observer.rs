@@ -41,6 +41,8 @@ pub(super) struct RunObserver<'w, M> {
     online: Option<Box<Online>>,
     pub(super) impossible: Option<ReportedOperation>,
     pub(super) states: Option<Box<StateRecorder>>,
+    /// In the extra time, operations wait here instead of entering the history.
+    pub(super) extra_operations: Option<Vec<history::Event>>,
 }
 
 impl<'w, M> RunObserver<'w, M> {
@@ -90,7 +92,14 @@ impl<'w, M> RunObserver<'w, M> {
             states: scenario
                 .records_states
                 .then(|| Box::new(StateRecorder::new(scenario.nodes, period))),
+            extra_operations: None,
         }
+    }
+
+    /// The extra time has no observer type of its own, because the compiler would then generate the
+    /// whole engine twice for each protocol.
+    pub(super) fn for_extra_time(monitor: M, liveness: LivenessChecker, unwatched: &'w mut ()) -> Self {
+        RunObserver { monitor, recorder: Recorder::default(), faults: FaultRecorder::default(), watcher: unwatched, traces: false, forwards_lines: false, details: None, inspects_world: false, forwards_observations: false, role_starts: &[], event: 0, liveness, backlog: None, online: None, impossible: None, states: None, extra_operations: Some(Vec::new()) }
     }
 
     #[cold]
@@ -277,6 +286,11 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
     }
 
     fn on_operation(&mut self, event: history::Event) {
+        if let Some(operations) = &mut self.extra_operations {
+            operations.push(event);
+            return;
+        }
+
         if self.traces {
             self.forward_operation(&event);
         }

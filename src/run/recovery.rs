@@ -8,9 +8,8 @@ use super::liveness::{
 use super::outcome::{CheckResult, LIVENESS, NOT_JUDGED};
 use crate::base::{ClientId, NodeId, SimDuration, SimTime};
 use crate::check::Verdict;
-use crate::engine::World;
+use crate::engine::ClusterView;
 use crate::monitor::{CONVERGENCE, Monitor};
-use crate::process::Process;
 use crate::scenario::Scenario;
 
 /// The longest time that a node needed to handle its waiting requests.
@@ -25,16 +24,25 @@ pub(super) struct RecoveryResults {
     pub(super) needs_extra_time: bool,
 }
 
+/// [`Monitor::convergence`], without the type of the monitor.
+type ConvergenceCheck<'a> = dyn Fn(SimTime, &[NodeId]) -> Option<Result<(), String>> + 'a;
+
 /// The cluster at the time of a check.
-pub(super) struct Cluster<'a, P: Process, C, M> {
+pub(super) struct Cluster<'a> {
     pub(super) scenario: &'a Scenario,
-    pub(super) world: &'a World<P, C>,
-    pub(super) monitor: &'a M,
+    pub(super) world: &'a dyn ClusterView,
+    /// True if a node has led during the run.
+    had_leader: bool,
+    convergence: Box<ConvergenceCheck<'a>>,
     pub(super) quorum: usize,
-    pub(super) backlog: Backlog,
+    backlog: Backlog,
 }
 
-impl<P: Process, C, M: Monitor<P::Observation>> Cluster<'_, P, C, M> {
+impl<'a> Cluster<'a> {
+pub(super) fn new<O>(scenario: &'a Scenario, world: &'a dyn ClusterView, monitor: &'a impl Monitor<O>, quorum: usize, backlog: Backlog) -> Self {
+Cluster { scenario, world, had_leader: monitor.leader_terms() > 0, convergence: Box::new(|since, nodes| monitor.convergence(since, nodes)), quorum, backlog }
+}
+
     pub(super) fn check_recovery(&self, liveness: &LivenessChecker) -> RecoveryResults {
         let end = SimTime::ZERO + self.scenario.duration;
         let mut results = RecoveryResults::default();
@@ -72,9 +80,8 @@ impl<P: Process, C, M: Monitor<P::Observation>> Cluster<'_, P, C, M> {
         match verdict {
             LivenessVerdict::Live => results.judged.push(create_passed_check(LIVENESS)),
             LivenessVerdict::Stalled(stall) => {
-                let had_leader = self.monitor.leader_terms() > 0;
                 let bound = liveness.describe_bound();
-                let (check, cause) = stall.explain(&bound, self.scenario, self.world, had_leader);
+                let (check, cause) = stall.explain(&bound, self.scenario, self.world, self.had_leader);
                 results.judged.push(check);
                 results.causes.push(cause);
             }
@@ -114,7 +121,7 @@ impl<P: Process, C, M: Monitor<P::Observation>> Cluster<'_, P, C, M> {
         }
 
         let connected = self.world.find_nodes_connected_to_leader();
-        let Some(result) = self.monitor.convergence(since, &connected) else {
+        let Some(result) = (self.convergence)(since, &connected) else {
             return;
         };
 

@@ -250,8 +250,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
 
         let executed =
             catch_panic_in_sweep(|| execute_run(scenario, seed, quorum, &mut world, &mut observer));
-        let (ending, panic) =
-            executed.map_or_else(|text| (RunEnd::Violation, Some(text)), |end| (end, None));
+        let (ending, panic) = match executed { Ok(ending) => (ending, None), Err(panic) => (RunEnd::Violation, Some(panic)) };
         let limit = if let RunEnd::Limit(why) = &ending {
             Some(why.clone())
         } else {
@@ -300,14 +299,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         let case = expect_valid_history(model.case(&history, all));
 
         liveness.count_clock_steps_as_faults(world.find_end_of_clock_steps(), &history);
-        let cluster = Cluster {
-            scenario,
-            world: &world,
-            monitor: &monitor,
-            quorum,
-            backlog,
-        };
-        let (convergence, recovery) = check_final_state(&cluster, ending, &liveness, ended);
+        let (convergence, recovery) = check_final_state(&Cluster::new(scenario, &world, &monitor, quorum, backlog), ending, &liveness, ended);
 
         let mut causes = recovery.causes;
         let checker = HistoryChecker {
@@ -332,18 +324,16 @@ impl<P: Process, C, M> Simulation<P, C, M> {
                 .unwrap_or_else(|| format!("by a violation, at {ended}"));
             Measures::not_measured(scenario, &format!("the run was cut short: {why}"))
         };
-        let invariants = check_invariants(scenario, &monitor, panic, ended, &mut causes);
+        let invariants = check_invariants(&monitor, panic, ended, &mut causes);
         let invariant_count = invariants.len();
         let mut checks = sort_checks(scenario, [invariants, history_checks, recovery.judged]);
 
-        let cut = |why| CheckResult {
+        if let Some(why) = limit { checks.push(CheckResult {
             name: LIMITS,
             verdict: Verdict::Unknown,
             detail: Some(why),
             at: None,
-        };
-
-        checks.extend(limit.map(cut));
+        }); }
 
         let mut outcome = Outcome {
             checks,
@@ -367,8 +357,8 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         // The extra time changes the world and the monitor, so `outcome` must have all figures by
         // now.
         if allows_extra_time && reached_duration && recovery.needs_extra_time {
-            let extra_time =
-                ExtraTime::new(scenario, &mut world, quorum, monitor, &liveness, &outcome);
+            let unwatched = &mut ();
+let extra_time = ExtraTime::new(scenario, &mut world, quorum, monitor, &liveness, unwatched, &outcome);
             extra_time.judge_liveness(liveness.has_served_workload(), watcher, &mut outcome);
             sort_check_of_extra_time(scenario, &mut outcome.checks, invariant_count);
         }
@@ -424,8 +414,8 @@ impl<P: Process> ClusterSetup<P> {
 }
 
 /// `ended` is the time at which the run ended.
-fn check_final_state<P: Process, C, M: Monitor<P::Observation>>(
-    cluster: &Cluster<'_, P, C, M>,
+fn check_final_state(
+    cluster: &Cluster<'_>,
     ending: RunEnd,
     liveness: &LivenessChecker,
     ended: SimTime,

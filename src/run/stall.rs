@@ -6,9 +6,8 @@ use super::outcome::{CheckResult, LIVENESS};
 use crate::base::keys::{SettingValue, Settings};
 use crate::base::{NodeId, SimDuration, SimTime};
 use crate::check::Verdict;
-use crate::engine::World;
+use crate::engine::ClusterView;
 use crate::history::Event;
-use crate::process::Process;
 use crate::scenario::Scenario;
 
 /// A wait for a response that exceeded the liveness bound.
@@ -59,11 +58,11 @@ enum Leadership {
 
 impl Stall {
     /// `had_leader` is true if a node has led during the run.
-    pub(super) fn explain<P: Process, C>(
+    pub(super) fn explain(
         &self,
         bound: &LivenessBound,
         scenario: &Scenario,
-        world: &World<P, C>,
+        world: &dyn ClusterView,
         had_leader: bool,
     ) -> (CheckResult, Cause) {
         let leadership = match world.leader() {

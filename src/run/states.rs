@@ -102,7 +102,7 @@ impl StateRecorder {
             for (other, state) in (0..).map(NodeId).zip(&self.nodes).filter(is_other) {
                 let link = [
                     world.process(other).is_some(),
-                    world.are_nodes_connected(node, other),
+                    world.view().are_nodes_connected(node, other),
                 ];
                 let surroundings = [
                     [false; 2],

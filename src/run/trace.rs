@@ -8,7 +8,7 @@ use crate::engine::{DiskFaultEffect, Happening, Loss};
 use crate::monitor::ObservationId;
 use crate::process::{Payload, Process};
 
-/// The watcher `()` ignores all events.
+/// Follows a run, and can end it early. The watcher `()` ignores all events.
 pub trait Watcher {
     /// If `traces` returns true, the run calls [`on_line`](Watcher::on_line) for each line of the
     /// trace.
@@ -16,6 +16,7 @@ pub trait Watcher {
         false
     }
 
+    /// Receives a line of the trace, in the order of the events.
     fn on_line(&mut self, _line: TraceLine) {}
 
     /// If `listens` returns true, the run calls [`on_observation`](Watcher::on_observation).
@@ -64,14 +65,18 @@ pub trait Watcher {
 
 impl Watcher for () {}
 
+/// A line of the trace of a run, as `atropos replay` prints it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct TraceLine {
     /// Event numbers begin at 1. An event can have several lines in the trace.
     pub event: u64,
+    /// The simulated time of the event.
     pub time: SimTime,
+    /// One of [`KINDS`](TraceLine::KINDS).
     pub kind: &'static str,
     /// The place of an event is a node, a client, or a link such as `n0 -> n1`.
     pub place: String,
+    /// Describes the event for people, for example with the `Debug` output of a message.
     pub text: String,
 }
 

@@ -247,12 +247,10 @@ impl<R: Clone> Disk<R> {
             .iter()
             .position(|journal| journal.id == id)
             .unwrap_or_else(|| {
-                let durable = Vec::new();
-                let pending = VecDeque::new();
+                
                 self.journals.push(Journal {
                     id,
-                    durable,
-                    pending,
+                    durable: Vec::new(), pending: VecDeque::new(),
                     false_reports: 0,
                     sync_size: 0,
                 });
@@ -286,18 +284,13 @@ impl<R: Clone> Disk<R> {
 
     /// Returns false if the disk has no intact record.
     pub(crate) fn corrupt_record(&mut self, draws: &mut impl Draw) -> bool {
-        let records = self
-            .journals
-            .iter_mut()
-            .flat_map(|journal| &mut journal.durable);
-        let mut intact: Vec<_> = records.filter(|record| record.is_ok()).collect();
-        if intact.is_empty() {
-            return false;
-        }
+        let mut intact = Vec::new();
+for journal in &mut self.journals { for record in &mut journal.durable { if record.is_ok() { intact.push(record); } } }
+if intact.is_empty() { return false; }
 
-        let hit = draws.below(intact.len() as u64) as usize;
-        *intact[hit] = Err(Damaged::Corrupt);
-        true
+let hit = draws.below(intact.len() as u64) as usize;
+*intact[hit] = Err(Damaged::Corrupt);
+true
     }
 
     pub(crate) fn replace_with_empty_disk(&mut self) {

@@ -21,7 +21,7 @@ impl<P: Process, C> World<P, C> {
         let clients = self.core.clients.len() as u32;
         let split_clients =
             |place: &str| Some(topology.as_ref()?.split_clients_by_place(place, clients));
-        let mut others = self.filter_nodes(|node| !targets.contains(&node));
+        let mut others = self.view().filter_nodes(&|node| !targets.contains(&node));
 
         match shape {
             PartitionShape::Groups(groups) => Shape::create_group_partition(groups),
@@ -103,7 +103,7 @@ impl<P: Process, C> World<P, C> {
     /// Only traces report connected groups, because the search is quadratic in the number of nodes.
     pub(super) fn report_connected_node_groups<O: Observer<P>>(&mut self, observer: &mut O) {
         if observer.traces() {
-            let running = self.filter_nodes(|node| self.core.nodes[node.index()].is_up());
+            let running = self.view().filter_nodes(&|node| self.core.nodes[node.index()].is_up());
             let components = self
                 .core
                 .network

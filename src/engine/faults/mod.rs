@@ -22,12 +22,15 @@ use crate::process::Process;
 #[derive(Clone, Debug)]
 pub(super) struct FaultSchedule<P: Process> {
     faults: Vec<Fault>,
+    /// How often each of `faults` has occurred.
     occurrences: Vec<u64>,
     sequences: Vec<CrashSequence>,
     /// The nodes for the targets `itself` and `peer`.
     moment: Option<CriticalMomentNodes>,
     healing: Option<Healing>,
+    /// True once all faults have ended. No fault begins afterwards.
     is_over: bool,
+    /// The nodes that do not restart when all faults end.
     stay_crashed: Vec<NodeId>,
     admin: fn(&str) -> Option<P::Admin>,
 }
@@ -41,29 +44,9 @@ struct CrashSequence {
 }
 
 impl<P: Process> FaultSchedule<P> {
-    pub(super) fn new(
-        WorldConfig {
-            faults,
-            healing,
-            admin,
-            ..
-        }: WorldConfig<P>,
-    ) -> Self {
-        let occurrences = vec![0; faults.len()];
-        let sequences = Vec::new();
-        let moment = None;
-        let stay_crashed = Vec::new();
-        FaultSchedule {
-            faults,
-            occurrences,
-            sequences,
-            moment,
-            healing,
-            is_over: false,
-            stay_crashed,
-            admin,
-        }
-    }
+    pub(super) fn new(config: WorldConfig<P>) -> Self {
+FaultSchedule { occurrences: vec![0; config.faults.len()], faults: config.faults, sequences: Vec::new(), moment: None, healing: config.healing, is_over: false, stay_crashed: Vec::new(), admin: config.admin }
+}
 }
 
 impl<P: Process, C> World<P, C> {
@@ -148,14 +131,14 @@ impl<P: Process, C> World<P, C> {
         };
 
         // A rolling restart checks `max_down` before each crash.
-        if let (Some(max_down), false) = (max_down, matches!(action, Action::RollingRestart { .. }))
-        {
+        if let Some(max_down) = max_down && !matches!(action, Action::RollingRestart { .. }) {
             self.limit_unavailable_nodes(max_down, action.target(), &mut targets);
         }
 
         self.schedule.occurrences[fault as usize] += 1;
         if targets.is_empty() && action.target().is_some() {
-            return self.core.counters.misses += 1;
+self.core.counters.misses += 1;
+return;
         }
 
         action.resolve_link_endpoints(|word, _| self.select_fault_targets(word, fault));
@@ -257,9 +240,9 @@ impl<P: Process, C> World<P, C> {
 
         let list_blocked = |shape: &Shape| {
             let receivers = |from| {
-                self.filter_nodes(|to| from != to && shape.blocks_link(LinkId::new(from, to)))
+                self.view().filter_nodes(&|to| from != to && shape.blocks_link(LinkId::new(from, to)))
             };
-            self.list_all_nodes().into_iter().map(receivers).collect()
+            self.view().list_all_nodes().into_iter().map(receivers).collect()
         };
 
         let blocked = partition.map(list_blocked).unwrap_or_default();
@@ -292,7 +275,7 @@ impl<P: Process, C> World<P, C> {
             return self.select_fault_targets(target, fault);
         }
 
-        let candidates = self.filter_nodes(|node| self.tolerates_disk_damage(node));
+        let candidates = self.view().filter_nodes(&|node| self.tolerates_disk_damage(node));
         let targets = self.choose_targets_from_candidates(candidates, target, fault);
         self.limit_damaged_disks(targets)
     }
@@ -313,7 +296,7 @@ impl<P: Process, C> World<P, C> {
     }
 
     fn select_fault_targets(&mut self, target: &Target, fault: u32) -> Vec<NodeId> {
-        self.choose_targets_from_candidates(self.list_all_nodes(), target, fault)
+        self.choose_targets_from_candidates(self.view().list_all_nodes(), target, fault)
     }
 
     /// Returns the senders and the receivers that a fault affects. An empty list selects all
@@ -346,7 +329,7 @@ impl<P: Process, C> World<P, C> {
                 candidates.retain(|node| nodes.contains(node));
                 (nodes.clone(), &**target)
             }
-            _ => (self.list_all_nodes(), target),
+            _ => (self.view().list_all_nodes(), target),
         };
 
         let count = match target {
@@ -354,7 +337,7 @@ impl<P: Process, C> World<P, C> {
                 let occurrence = self.schedule.occurrences[fault as usize];
                 return vec![group[(occurrence % group.len() as u64) as usize]];
             }
-            Target::Leader => return self.find_leader(group).into_iter().collect(),
+            Target::Leader => return self.view().find_leader(&group).into_iter().collect(),
             Target::Itself | Target::Peer => {
                 let Some(CriticalMomentNodes { node, peer }) = self.schedule.moment else {
                     return Vec::new();
@@ -371,7 +354,7 @@ impl<P: Process, C> World<P, C> {
                     .collect();
             }
             Target::Follower => {
-                let followers = self.list_followers(&group);
+                let followers = self.view().list_followers(&group);
                 candidates.retain(|node| followers.contains(node));
                 1
             }
@@ -399,9 +382,9 @@ impl<P: Process, C> World<P, C> {
     ) {
         let group = match target {
             Some(Target::Role { nodes, .. }) => nodes.clone(),
-            _ => self.list_all_nodes(),
+            _ => self.view().list_all_nodes(),
         };
-        let is_unavailable = |node: &NodeId| self.explain_node_unavailability(*node).is_some();
+        let is_unavailable = |node: &NodeId| self.view().explain_node_unavailability(*node).is_some();
         let mut unavailable = group.iter().filter(|node| is_unavailable(node)).count();
         targets.retain(|node| {
             let is_kept = is_unavailable(node) || unavailable < max_down as usize;
@@ -427,7 +410,7 @@ impl<P: Process, C> World<P, C> {
     fn clear_all_faults<O: Observer<P>>(&mut self, observer: &mut O) {
         self.schedule.is_over = true;
         let healthy = self.choose_nodes_to_recover();
-        let faulty = self.filter_nodes(|node| healthy.binary_search(&node).is_err());
+        let faulty = self.view().filter_nodes(&|node| healthy.binary_search(&node).is_err());
         assert!(
             healthy.len() > faulty.len(),
             "only a minority of the nodes stays faulty"
@@ -488,7 +471,7 @@ impl<P: Process, C> World<P, C> {
                 ) => {
                     restarting.extend(nodes);
                 }
-                Action::Restart(_) => restarting = self.list_all_nodes(),
+                Action::Restart(_) => restarting = self.view().list_all_nodes(),
                 _ => {}
             }
         }
@@ -504,27 +487,23 @@ impl<P: Process, C> World<P, C> {
         self.clear_faults_of_links_and_random_faults();
 
         restarting.retain(|node| !self.schedule.stay_crashed.contains(node));
-        for node in self.filter_nodes(|node| {
-            self.core.nodes[node.index()].is_up() || restarting.contains(&node)
-        }) {
+        let recovering = self.view().filter_nodes(&|node| {            self.core.nodes[node.index()].is_up() || restarting.contains(&node)});
+for node in recovering {
             self.recover_node(node, observer);
         }
     }
 
     /// Lists the faults that would occur again if the run went on.
     fn list_future_actions(&self) -> Vec<Action> {
-        let recurs = |fault: &&Fault| fault.when.every.is_some() || fault.when.first.is_none();
-        let faults = self
-            .schedule
-            .faults
-            .iter()
-            .filter(|_| !self.schedule.is_over)
-            .filter(recurs);
+        if self.schedule.is_over { return Vec::new(); }
 
-        faults
-            .filter(|fault| fault.when.until > self.core.now)
-            .map(|fault| fault.action.clone())
-            .collect()
+let mut actions = Vec::new();
+for fault in &self.schedule.faults {
+let recurs = fault.when.every.is_some() || fault.when.first.is_none();
+if recurs && fault.when.until > self.core.now { actions.push(fault.action.clone()); }
+}
+
+actions
     }
 
     fn clear_faults_of_links_and_random_faults(&mut self) {
@@ -539,9 +518,9 @@ impl<P: Process, C> World<P, C> {
 
     /// `healing.core` is the probability that only a random majority of the nodes recovers.
     fn choose_nodes_to_recover(&mut self) -> Vec<NodeId> {
-        let all = self.list_all_nodes();
+        let all = self.view().list_all_nodes();
         let majority = all.len() / 2 + 1;
-        let intact = self.filter_nodes(|node| !self.core.damaged_disks.is_disk_damaged(node));
+        let intact = self.view().filter_nodes(&|node| !self.core.damaged_disks.is_disk_damaged(node));
         let draws = &mut self.core.decisions.random_stream(RandomStreamId::Healing);
         let is_partial = self
             .schedule
@@ -553,7 +532,7 @@ impl<P: Process, C> World<P, C> {
 
         let count = draws.between(majority as u64, intact.len() as u64) as usize;
         let healthy = choose_random_nodes(intact, count, draws);
-        if self.is_majority_of_voters(&healthy) {
+        if self.view().is_majority_of_voters(&healthy) {
             healthy
         } else {
             all
@@ -603,7 +582,7 @@ impl<P: Process, C> World<P, C> {
             .as_ref()
             .is_some_and(|own| own.clock.needs_correction(now))
         {
-            self.core.change_clock(node, Clock::clear_clock_faults);
+            self.core.change_clock(node, &mut Clock::clear_clock_faults);
         }
 
         if self.processes[node.index()]

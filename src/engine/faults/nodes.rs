@@ -78,10 +78,11 @@ impl<P: Process, C> World<P, C> {
         wait: Option<SimDuration>,
         observer: &mut impl Observer<P>,
     ) {
-        let leads = self.is_leader(node);
+        let leads = self.view().is_leader(node);
         let state = &mut self.core.nodes[node.index()];
         if !state.is_up() {
-            return self.core.counters.misses += 1;
+self.core.counters.misses += 1;
+return;
         }
 
         state.clear_volatile_state();
@@ -145,7 +146,8 @@ impl<P: Process, C> World<P, C> {
 
     pub(super) fn restart_node<O: Observer<P>>(&mut self, node: NodeId, observer: &mut O) {
         if self.core.nodes[node.index()].is_up() {
-            return self.core.counters.misses += 1;
+self.core.counters.misses += 1;
+return;
         }
 
         self.core.counters.restarts += 1;
@@ -249,18 +251,14 @@ impl<P: Process, C> World<P, C> {
         }
 
         let crashes = self.core.counters.crashes - before;
-        let counters = &mut self.core.counters;
-        *if is_rolling {
-            &mut counters.crashes_in_turn
-        } else {
-            &mut counters.crashes_in_loops
-        } += crashes;
+        if is_rolling { self.core.counters.crashes_in_turn += crashes; } else { self.core.counters.crashes_in_loops += crashes; }
     }
 
     fn pause_node<O: Observer<P>>(&mut self, node: NodeId, lasts: SimDuration, observer: &mut O) {
         let state = &mut self.core.nodes[node.index()];
         if !state.is_up() {
-            return self.core.counters.misses += 1;
+self.core.counters.misses += 1;
+return;
         }
 
         state.flags.may_be_busy = true;
@@ -271,7 +269,7 @@ impl<P: Process, C> World<P, C> {
             self.core.now,
             &Happening::Paused {
                 node,
-                leads: self.is_leader(node),
+                leads: self.view().is_leader(node),
                 lasts,
             },
         );
@@ -284,7 +282,8 @@ impl<P: Process, C> World<P, C> {
             .random_stream(RandomStreamId::RottenRecord(node));
         let writes = self.core.nodes[node.index()].writes.as_mut();
         if !writes.is_some_and(|writes| writes.disk.corrupt_record(&mut draws)) {
-            return self.core.counters.misses += 1;
+self.core.counters.misses += 1;
+return;
         }
 
         self.core.damaged_disks.mark_disk_damaged(node);
@@ -347,7 +346,7 @@ impl<P: Process, C> World<P, C> {
         lasts: Option<SimDuration>,
     ) {
         let mut number = None;
-        let has_timer = self.core.change_clock(node, |clock, now| {
+        let has_timer = self.core.change_clock(node, &mut |clock, now| {
             number = clock.apply_clock_change(now, change);
         });
         if let Some(number) = number {
@@ -356,12 +355,12 @@ impl<P: Process, C> World<P, C> {
         }
 
         let counters = &mut self.core.counters;
-        *match change {
-            _ if !has_timer => &mut counters.misses,
-            ClockChange::Ahead(_) | ClockChange::Back(_) => &mut counters.clocks_stepped,
-            ClockChange::Drift(_) => &mut counters.clocks_drifted,
-            ClockChange::Stop => &mut counters.clocks_stopped,
-        } += 1;
+        match change {
+_ if !has_timer => counters.misses += 1,
+ClockChange::Ahead(_) | ClockChange::Back(_) => counters.clocks_stepped += 1,
+ClockChange::Drift(_) => counters.clocks_drifted += 1,
+ClockChange::Stop => counters.clocks_stopped += 1,
+}
     }
 
     pub(super) fn end_clock_fault<O: Observer<P>>(
@@ -371,7 +370,7 @@ impl<P: Process, C> World<P, C> {
         observer: &mut O,
     ) {
         let mut ended = None;
-        self.core.change_clock(node, |clock, now| {
+        self.core.change_clock(node, &mut |clock, now| {
             ended = clock.end_clock_fault(now, number);
         });
 

@@ -1,0 +1,162 @@
+//! Answers questions about a [`World`] without changing it.
+
+use super::availability::ClusterView;
+use super::event::Event;
+use super::world::World;
+use crate::base::{Address, ClientId, NodeId, SimDuration, SimTime};
+use crate::history::Value;
+use crate::network::Partitions;
+use crate::process::{AbstractState, Process, Quorum, count_hashed_bytes};
+
+impl<P: Process, C> World<P, C> {
+    pub(crate) fn view(&self) -> &dyn ClusterView { self }
+
+    /// Returns the process of `node`, if the node is up.
+    pub fn process(&self, node: NodeId) -> Option<&P> {
+        self.processes.get(node.index())?.as_ref()
+    }
+
+    /// Returns true if a `delay` fault still holds back a message.
+    pub(crate) fn has_delayed_messages(&self) -> bool {
+        self.core.now < self.core.latest_delayed_arrival
+    }
+
+    /// Returns the time until which steps of clocks by `clock.poll` affect timers, or zero without
+    /// such steps.
+    pub(crate) fn find_end_of_clock_steps(&self) -> SimTime {
+        self.core.clock_steps_end
+    }
+
+    /// Returns `None` if the node is down.
+    pub(crate) fn abstract_state(&self, node: NodeId) -> Option<AbstractState> {
+        Some(
+            self.process(node)?
+                .abstract_state(self.core.read_node_clock(node)),
+        )
+    }
+
+    pub(crate) fn has_unsynced_writes(&self, node: NodeId) -> bool {
+        self.core.nodes[node.index()].flags.has_write_barrier
+    }
+
+    pub(crate) fn has_default_message_size(&self) -> bool {
+        self.core.has_default_message_size == Some(true)
+    }
+
+    /// Returns an upper bound of the total size of all sent messages, in bytes.
+    pub(crate) fn count_sent_bytes(&self) -> u64 {
+        self.core
+            .counters
+            .bytes_sent
+            .wrapping_add(self.core.undeclared_bytes)
+    }
+
+    /// Returns the node or client that handles the next message, timer or sync.
+    pub(crate) fn find_next_receiver(&self) -> Option<Address> {
+        let slot = self.core.queue.peek_event_slot(0)?;
+        match self.core.events.peek_value(slot)? {
+            Event::ClientTimer { client, .. } => Some((*client).into()),
+            Event::Timer { node, .. } | Event::SyncEnd { node, .. } | Event::Wake { node, .. } => {
+                Some((*node).into())
+            }
+            event => event.find_network_link().map(|link| link.to),
+        }
+    }
+
+    /// Returns the number of bytes in transit, and the size and the sender of the largest message.
+    pub(crate) fn count_bytes_in_transit(&self) -> (u64, Option<(u64, Address)>) {
+        let mut total = 0;
+        let mut largest = None;
+        for event in self.core.events.iter().chain(&self.core.stalled_messages) {
+            let bytes = match event {
+                Event::Message { message, .. } => count_hashed_bytes(message),
+                Event::Request { request, .. } => count_hashed_bytes(request),
+                Event::Response { response, .. } => count_hashed_bytes(response),
+                _ => continue,
+            };
+            total += bytes;
+            largest = largest.max(event.find_network_link().map(|link| (bytes, link.from)));
+        }
+
+        (total, largest)
+    }
+
+    /// Returns true if the protocol tolerates damage to the disk of `node`.
+    pub(super) fn tolerates_disk_damage(&self, node: NodeId) -> bool {
+        let disks = &self.core.damaged_disks;
+        let intact = self.view().filter_nodes(&|other| other != node && !disks.is_disk_damaged(other));
+        let is_damaged =
+            disks.is_disk_damaged(node) && !(P::RECOVERS && disks.has_lost_records(node));
+        disks.is_disk_damage_allowed(node) && (is_damaged || self.view().is_majority_of_voters(&intact))
+    }
+
+    #[doc(hidden)]
+    pub fn check_availability_of_quorums(&self, quorum: usize) -> Result<(), String> { self.view().check_availability_of_quorums(quorum) }
+
+    #[doc(hidden)]
+    pub fn check_availability_of_all_nodes(&self, ) -> Result<(), String> { self.view().check_availability_of_all_nodes() }
+
+    #[doc(hidden)]
+    pub fn can_client_reach_quorums(&self, client: ClientId, quorum: usize) -> bool { self.view().can_client_reach_quorums(client, quorum) }
+
+    #[doc(hidden)]
+    pub fn find_longest_inbox(&self, ) -> Option<(SimDuration, NodeId)> { self.view().find_longest_inbox() }
+
+    #[doc(hidden)]
+    pub fn describe_available_quorum_members(&self, quorum: usize) -> String { self.view().describe_available_quorum_members(quorum) }
+
+    #[doc(hidden)]
+    pub fn describe_waiting_nodes(&self, ) -> String { self.view().describe_waiting_nodes() }
+
+    #[doc(hidden)]
+    pub fn find_nodes_connected_to_leader(&self, ) -> Vec<NodeId> { self.view().find_nodes_connected_to_leader() }
+
+    #[doc(hidden)]
+    pub fn list_stored_values_by_replica(&self, keys: u32) -> Vec<(NodeId, Vec<Value>)> { self.view().list_stored_values_by_replica(keys) }
+
+    /// Returns the running leader with the highest term.
+    pub fn leader(&self, ) -> Option<NodeId> { self.view().leader() }
+
+}
+
+impl<P: Process, C> ClusterView for World<P, C> {
+    fn count_nodes(&self) -> u32 { self.processes.len() as u32 }
+
+    fn partitions(&self) -> &Partitions { &self.core.network.partitions }
+
+    fn explain_node_unavailability(&self, node: NodeId) -> Option<&'static str> {
+        match self.process(node) {
+            None => Some("has crashed"),
+            Some(_) if self.core.nodes[node.index()].is_paused(self.core.now) => Some("is paused"),
+            Some(process) => (!process.takes_part()).then_some("has stopped"),
+        }
+    }
+
+
+    fn backlog(&self, node: NodeId) -> Option<SimDuration> {
+        if self.core.service_time.is_zero() { return None; }
+
+        let inbox = self.core.nodes[node.index()].inbox.as_ref();
+        let waiting = inbox.map_or(0, |inbox| inbox.items.len() as u64);
+        Some(self.core.service_time * waiting)
+    }
+
+    fn leads(&self, node: NodeId) -> Option<u64> { self.process(node)?.leads() }
+
+    fn waits_for(&self, node: NodeId) -> Option<String> { self.process(node)?.waits_for() }
+
+    fn electorates(&self, node: NodeId) -> Vec<Vec<NodeId>> { self.process(node).map_or(Vec::new(), P::electorates) }
+
+    fn replica_values(&self, node: NodeId, keys: u32) -> Option<Vec<Value>> { self.process(node)?.replica_values(keys) }
+
+    fn stores_key(&self, node: NodeId, key: u32) -> bool { self.process(node).is_some_and(|process| process.stores_key(key)) }
+
+    fn list_declared_quorums(&self, available: &[NodeId]) -> Option<Vec<Quorum>> {
+        let mut states = Vec::new();
+        for &node in available {
+            if let Some(process) = self.process(node) { states.push((node, process)); }
+        }
+
+        P::quorums(&states)
+    }
+}
