@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::sync::{Mutex, PoisonError, mpsc};
+use std::sync::{Mutex, MutexGuard, PoisonError, mpsc};
 use std::thread::{self, Builder, available_parallelism};
 use std::time::Instant;
 
@@ -48,6 +48,41 @@ pub(crate) fn in_order_with_window<T: Send, E: From<io::Error>>(
     work: impl Fn(u64) -> T + Sync,
     mut deliver: impl FnMut(u64, T) -> Result<(), E>,
 ) -> Result<(), E> {
+    let results = Mutex::new(Vec::new());
+    let run_task = |index| {
+        let result = work(index);
+        lock(&results).push((index, result));
+    };
+
+    let mut delivery = Ok(());
+    let mut deliver_task = |index| {
+        let mut undelivered = lock(&results);
+        let place = undelivered.iter().position(|(other, _)| *other == index);
+        let (_, result) = undelivered.swap_remove(place.expect("the task has finished"));
+        drop(undelivered);
+
+        delivery = deliver(index, result);
+        delivery.is_ok()
+    };
+
+    schedule_tasks(count, threads, window, &run_task, &mut deliver_task)?;
+    delivery
+}
+
+/// A panic of a task is raised again when its turn comes, so a poisoned lock is no error.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Calls `deliver` for each finished task in order, until it returns false. The function is not
+/// generic, because channels and threads are expensive to compile.
+fn schedule_tasks(
+    count: u64,
+    threads: usize,
+    window: usize,
+    work: &(dyn Fn(u64) + Sync),
+    deliver: &mut dyn FnMut(u64) -> bool,
+) -> io::Result<()> {
     let threads = threads
         .max(1)
         .min(usize::try_from(count).unwrap_or(usize::MAX));
@@ -55,13 +90,7 @@ pub(crate) fn in_order_with_window<T: Send, E: From<io::Error>>(
     let (send_result, results) = mpsc::channel();
     let indices = Mutex::new(indices);
 
-    let next_index = || {
-        indices
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .recv()
-            .ok()
-    };
+    let next_index = || lock(&indices).recv().ok();
 
     let run_worker = || {
         while let Some(index) = next_index() {
@@ -83,7 +112,7 @@ pub(crate) fn in_order_with_window<T: Send, E: From<io::Error>>(
             {
                 Err(error) if started == 0 => {
                     let message = format!("cannot start a thread: {error}");
-                    return Err(io::Error::new(error.kind(), message).into());
+                    return Err(io::Error::new(error.kind(), message));
                 }
                 // If a thread cannot start, the other threads do its work.
                 Err(_) => break,
@@ -109,7 +138,14 @@ pub(crate) fn in_order_with_window<T: Send, E: From<io::Error>>(
                     None => finished.extend(results.recv()),
                 }
             };
-            deliver(index, result.unwrap_or_else(|panic| resume_unwind(panic)))?;
+            if let Err(panic) = result {
+                resume_unwind(panic);
+            }
+
+            if !deliver(index) {
+                break;
+            }
+
             add_indices(1);
         }
 
