@@ -49,8 +49,7 @@ impl dyn ClusterView + '_ {
             ));
         }
 
-        if self.partitions().is_empty() || self.has_connected_quorums(&available, quorum)
-        {
+        if self.partitions().is_empty() || self.has_connected_quorums(&available, quorum) {
             return Ok(());
         }
 
@@ -107,7 +106,10 @@ impl dyn ClusterView + '_ {
     /// Returns the available node with the longest backlog, or `None` if the service time is zero.
     pub(crate) fn find_longest_inbox(&self) -> Option<(SimDuration, NodeId)> {
         let backlog = |node| Some((self.backlog(node)?, node));
-self.list_available_nodes().into_iter().filter_map(backlog).max()
+        self.list_available_nodes()
+            .into_iter()
+            .filter_map(backlog)
+            .max()
     }
 
     /// Describes the available members of each quorum, as in `the primary n0 is available`.
@@ -202,9 +204,11 @@ self.list_available_nodes().into_iter().filter_map(backlog).max()
         nodes.truncate(MAX_NAMED);
         nodes.sort_unstable();
 
-let mut lines: Vec<String> = nodes.iter().map(describe).collect();
-if omitted > 0 { lines.push(format!("and {omitted} more nodes")); }
-lines
+        let mut lines: Vec<String> = nodes.iter().map(describe).collect();
+        if omitted > 0 {
+            lines.push(format!("and {omitted} more nodes"));
+        }
+        lines
     }
 
     /// Returns the leader, and the available nodes that are connected to the leader.
@@ -272,7 +276,9 @@ lines
     }
 
     pub(super) fn find_leader(&self, nodes: &[NodeId]) -> Option<NodeId> {
-        let terms = nodes.iter().filter_map(|&node| Some((self.leads(node)?, node)));
+        let terms = nodes
+            .iter()
+            .filter_map(|&node| Some((self.leads(node)?, node)));
         terms.max().map(|(_, node)| node)
     }
 
@@ -335,9 +341,13 @@ lines
     /// Operations need a majority of each set of voters.
     fn list_majority_quorums(&self) -> Vec<Quorum> {
         let voters = match self.leader() {
-Some(leader) => self.electorates(leader),
-None => self.list_all_nodes().into_iter().flat_map(|node| self.electorates(node)).collect(),
-};
+            Some(leader) => self.electorates(leader),
+            None => self
+                .list_all_nodes()
+                .into_iter()
+                .flat_map(|node| self.electorates(node))
+                .collect(),
+        };
 
         let voters = voters.into_iter().filter(|set| !set.is_empty());
         voters.map(|set| Quorum::majority("nodes", set)).collect()

@@ -36,9 +36,11 @@ impl<P: Process, C> World<P, C> {
     fn is_restart_scheduled(&self, node: NodeId) -> bool {
         let current = (node, self.core.nodes[node.index()].incarnation);
         self.core.events.iter().any(|event| match *event {
-Event::Fault(FaultEvent::Restart { node, incarnation }) => (node, incarnation) == current,
-_ => false,
-})
+            Event::Fault(FaultEvent::Restart { node, incarnation }) => {
+                (node, incarnation) == current
+            }
+            _ => false,
+        })
     }
 
     fn restart_in_isolation(&self, node: NodeId) -> P {

@@ -9,7 +9,9 @@ use crate::network::Partitions;
 use crate::process::{AbstractState, Process, Quorum, count_hashed_bytes};
 
 impl<P: Process, C> World<P, C> {
-    pub(crate) fn view(&self) -> &dyn ClusterView { self }
+    pub(crate) fn view(&self) -> &dyn ClusterView {
+        self
+    }
 
     /// Returns the process of `node`, if the node is up.
     pub fn process(&self, node: NodeId) -> Option<&P> {
@@ -84,45 +86,69 @@ impl<P: Process, C> World<P, C> {
     /// Returns true if the protocol tolerates damage to the disk of `node`.
     pub(super) fn tolerates_disk_damage(&self, node: NodeId) -> bool {
         let disks = &self.core.damaged_disks;
-        let intact = self.view().filter_nodes(&|other| other != node && !disks.is_disk_damaged(other));
+        let intact = self
+            .view()
+            .filter_nodes(&|other| other != node && !disks.is_disk_damaged(other));
         let is_damaged =
             disks.is_disk_damaged(node) && !(P::RECOVERS && disks.has_lost_records(node));
-        disks.is_disk_damage_allowed(node) && (is_damaged || self.view().is_majority_of_voters(&intact))
+        disks.is_disk_damage_allowed(node)
+            && (is_damaged || self.view().is_majority_of_voters(&intact))
     }
 
     #[doc(hidden)]
-    pub fn check_availability_of_quorums(&self, quorum: usize) -> Result<(), String> { self.view().check_availability_of_quorums(quorum) }
+    pub fn check_availability_of_quorums(&self, quorum: usize) -> Result<(), String> {
+        self.view().check_availability_of_quorums(quorum)
+    }
 
     #[doc(hidden)]
-    pub fn check_availability_of_all_nodes(&self, ) -> Result<(), String> { self.view().check_availability_of_all_nodes() }
+    pub fn check_availability_of_all_nodes(&self) -> Result<(), String> {
+        self.view().check_availability_of_all_nodes()
+    }
 
     #[doc(hidden)]
-    pub fn can_client_reach_quorums(&self, client: ClientId, quorum: usize) -> bool { self.view().can_client_reach_quorums(client, quorum) }
+    pub fn can_client_reach_quorums(&self, client: ClientId, quorum: usize) -> bool {
+        self.view().can_client_reach_quorums(client, quorum)
+    }
 
     #[doc(hidden)]
-    pub fn find_longest_inbox(&self, ) -> Option<(SimDuration, NodeId)> { self.view().find_longest_inbox() }
+    pub fn find_longest_inbox(&self) -> Option<(SimDuration, NodeId)> {
+        self.view().find_longest_inbox()
+    }
 
     #[doc(hidden)]
-    pub fn describe_available_quorum_members(&self, quorum: usize) -> String { self.view().describe_available_quorum_members(quorum) }
+    pub fn describe_available_quorum_members(&self, quorum: usize) -> String {
+        self.view().describe_available_quorum_members(quorum)
+    }
 
     #[doc(hidden)]
-    pub fn describe_waiting_nodes(&self, ) -> String { self.view().describe_waiting_nodes() }
+    pub fn describe_waiting_nodes(&self) -> String {
+        self.view().describe_waiting_nodes()
+    }
 
     #[doc(hidden)]
-    pub fn find_nodes_connected_to_leader(&self, ) -> Vec<NodeId> { self.view().find_nodes_connected_to_leader() }
+    pub fn find_nodes_connected_to_leader(&self) -> Vec<NodeId> {
+        self.view().find_nodes_connected_to_leader()
+    }
 
     #[doc(hidden)]
-    pub fn list_stored_values_by_replica(&self, keys: u32) -> Vec<(NodeId, Vec<Value>)> { self.view().list_stored_values_by_replica(keys) }
+    pub fn list_stored_values_by_replica(&self, keys: u32) -> Vec<(NodeId, Vec<Value>)> {
+        self.view().list_stored_values_by_replica(keys)
+    }
 
     /// Returns the running leader with the highest term.
-    pub fn leader(&self, ) -> Option<NodeId> { self.view().leader() }
-
+    pub fn leader(&self) -> Option<NodeId> {
+        self.view().leader()
+    }
 }
 
 impl<P: Process, C> ClusterView for World<P, C> {
-    fn count_nodes(&self) -> u32 { self.processes.len() as u32 }
+    fn count_nodes(&self) -> u32 {
+        self.processes.len() as u32
+    }
 
-    fn partitions(&self) -> &Partitions { &self.core.network.partitions }
+    fn partitions(&self) -> &Partitions {
+        &self.core.network.partitions
+    }
 
     fn explain_node_unavailability(&self, node: NodeId) -> Option<&'static str> {
         match self.process(node) {
@@ -132,29 +158,43 @@ impl<P: Process, C> ClusterView for World<P, C> {
         }
     }
 
-
     fn backlog(&self, node: NodeId) -> Option<SimDuration> {
-        if self.core.service_time.is_zero() { return None; }
+        if self.core.service_time.is_zero() {
+            return None;
+        }
 
         let inbox = self.core.nodes[node.index()].inbox.as_ref();
         let waiting = inbox.map_or(0, |inbox| inbox.items.len() as u64);
         Some(self.core.service_time * waiting)
     }
 
-    fn leads(&self, node: NodeId) -> Option<u64> { self.process(node)?.leads() }
+    fn leads(&self, node: NodeId) -> Option<u64> {
+        self.process(node)?.leads()
+    }
 
-    fn waits_for(&self, node: NodeId) -> Option<String> { self.process(node)?.waits_for() }
+    fn waits_for(&self, node: NodeId) -> Option<String> {
+        self.process(node)?.waits_for()
+    }
 
-    fn electorates(&self, node: NodeId) -> Vec<Vec<NodeId>> { self.process(node).map_or(Vec::new(), P::electorates) }
+    fn electorates(&self, node: NodeId) -> Vec<Vec<NodeId>> {
+        self.process(node).map_or(Vec::new(), P::electorates)
+    }
 
-    fn replica_values(&self, node: NodeId, keys: u32) -> Option<Vec<Value>> { self.process(node)?.replica_values(keys) }
+    fn replica_values(&self, node: NodeId, keys: u32) -> Option<Vec<Value>> {
+        self.process(node)?.replica_values(keys)
+    }
 
-    fn stores_key(&self, node: NodeId, key: u32) -> bool { self.process(node).is_some_and(|process| process.stores_key(key)) }
+    fn stores_key(&self, node: NodeId, key: u32) -> bool {
+        self.process(node)
+            .is_some_and(|process| process.stores_key(key))
+    }
 
     fn list_declared_quorums(&self, available: &[NodeId]) -> Option<Vec<Quorum>> {
         let mut states = Vec::new();
         for &node in available {
-            if let Some(process) = self.process(node) { states.push((node, process)); }
+            if let Some(process) = self.process(node) {
+                states.push((node, process));
+            }
         }
 
         P::quorums(&states)

@@ -50,101 +50,168 @@ pub trait Observer<P: Process> {
 impl<P: Process> Observer<P> for () {}
 
 /// An event of a run.
-#[expect(missing_docs, reason = "the names of the fields say enough")]
 pub enum Happening<'a, P: Process> {
-    /// `incarnation` is the number of earlier starts of the node.
-    Started { node: NodeId, incarnation: u64 },
+    /// A node starts or restarts.
+    Started {
+        /// The node at which the event occurs.
+        node: NodeId,
+        /// The number of earlier starts of the node.
+        incarnation: u64,
+    },
     /// A node handles a message.
     Message {
+        /// The sender.
         from: NodeId,
+        /// The receiver.
         to: NodeId,
+        /// The content.
         message: &'a P::Message,
     },
     /// A node handles a request.
     Request {
+        /// The client that the event belongs to.
         client: ClientId,
+        /// The receiver.
         to: NodeId,
+        /// Pairs a response with its request.
         id: RequestId,
+        /// The content.
         request: &'a P::Request,
     },
     /// A client handles a response.
     Response {
+        /// The sender.
         from: NodeId,
+        /// The client that the event belongs to.
         client: ClientId,
+        /// Pairs a response with its request.
         id: RequestId,
+        /// The content.
         response: &'a P::Response,
     },
     /// A message, request or response is lost.
     Lost {
+        /// The sender and the receiver.
         link: LinkId,
+        /// The [kind](crate::process::Payload::kind) of the payload.
         kind: &'static str,
+        /// The cause of the loss.
         why: Loss,
     },
     /// A timer of a node fires.
-    Timer { node: NodeId, timer: P::Timer },
+    Timer {
+        /// The node at which the event occurs.
+        node: NodeId,
+        /// The value with which the timer was set.
+        timer: P::Timer,
+    },
     /// A timer of a client fires.
     ClientTimer {
+        /// The client that the event belongs to.
         client: ClientId,
+        /// The value with which the timer was set.
         timer: ClientTimer,
     },
-    /// `writes` is the number of writes that became durable or failed.
-    Durable { node: NodeId, writes: u64 },
+    /// A sync ends.
+    Durable {
+        /// The node at which the event occurs.
+        node: NodeId,
+        /// The number of writes that became durable or failed.
+        writes: u64,
+    },
     /// A node reached a critical moment of its protocol. The engine reports moments only if the
     /// fault schedule uses them.
     Moment {
+        /// The node at which the event occurs.
         node: NodeId,
+        /// The other node of the moment, such as the candidate that got a vote.
         peer: Option<NodeId>,
+        /// The name of the moment in scenarios.
         name: &'static str,
     },
     /// A node handles an admin command.
-    Admin { node: NodeId, command: &'a P::Admin },
-    /// `targets` is empty for link faults. `lasts` is `None` if the fault has no fixed end.
+    Admin {
+        /// The node at which the event occurs.
+        node: NodeId,
+        /// The parsed command.
+        command: &'a P::Admin,
+    },
+    /// A fault begins. `lasts` is `None` if the fault has no fixed end.
     Fault {
+        /// The kind and the parameters of the fault.
         action: &'a Action,
+        /// The affected nodes. Empty for faults of links.
         targets: &'a [NodeId],
+        /// The duration.
         lasts: Option<SimDuration>,
     },
     /// A link fault or a clock fault ends.
     Over {
+        /// The kind and the parameters of the fault.
         action: &'a Action,
+        /// The affected nodes. Empty for faults of links.
         targets: &'a [NodeId],
     },
-    /// `writes_lost` counts the unsynced writes that the crash removed. `leads` is true if a leader
-    /// crashed.
+    /// A node crashes.
     Crashed {
+        /// The node at which the event occurs.
         node: NodeId,
+        /// True if the node was a leader at this time.
         leads: bool,
+        /// The number of unsynced writes that the crash removed.
         writes_lost: u64,
     },
-    /// A node is paused. `leads` is true if the paused node is a leader.
+    /// A node is paused.
     Paused {
+        /// The node at which the event occurs.
         node: NodeId,
+        /// True if the node was a leader at this time.
         leads: bool,
+        /// The duration.
         lasts: SimDuration,
     },
     /// A disk fault affects a node.
     Disk {
+        /// The node at which the event occurs.
         node: NodeId,
+        /// What happened to the disk.
         trouble: DiskFaultEffect,
     },
-    /// The nodes in `core` recover from all faults.
-    Settled { core: &'a [NodeId] },
-    /// A partition began or healed. The largest group of connected nodes comes first.
-    Connectivity { components: &'a [Vec<NodeId>] },
+    /// All faults end.
+    Settled {
+        /// The nodes that recover. The others stay crashed or partitioned.
+        core: &'a [NodeId],
+    },
+    /// A partition began or healed.
+    Connectivity {
+        /// The groups of connected nodes, the largest first.
+        components: &'a [Vec<NodeId>],
+    },
 }
 
 /// The effect of a disk fault.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[expect(missing_docs, reason = "the names of the fields say enough")]
 pub enum DiskFaultEffect {
     /// No sync can end before the time `until`.
-    Stalled { until: SimTime },
+    Stalled {
+        /// The end of the fault.
+        until: SimTime,
+    },
     /// A sync failed.
-    Failed { writes: u64 },
+    Failed {
+        /// The number of affected writes.
+        writes: u64,
+    },
     /// The full disk rejected writes.
-    Refused { writes: u64 },
+    Refused {
+        /// The number of affected writes.
+        writes: u64,
+    },
     /// A crash removed writes that the disk had reported as durable.
-    Forgot { writes: u64 },
+    Forgot {
+        /// The number of affected writes.
+        writes: u64,
+    },
     /// A durable record was corrupted.
     Rotted,
     /// The node lost its disk and got an empty disk.

@@ -187,7 +187,14 @@ impl<T: Copy + Eq + Hash> Timers<T> {
                 self.slots.reserve_exact(1); // Most nodes have one or two timers.
             }
 
-            self.slots.push(TimerSlot { deadline: SimTime::ZERO, sequence: NOT_QUEUED, entry_time: SimTime::ZERO, entry_sequence: NOT_QUEUED, timer, state: TimerState::Idle });
+            self.slots.push(TimerSlot {
+                deadline: SimTime::ZERO,
+                sequence: NOT_QUEUED,
+                entry_time: SimTime::ZERO,
+                entry_sequence: NOT_QUEUED,
+                timer,
+                state: TimerState::Idle,
+            });
 
             if self.slots.len() == MAX_SCANNED + 1 {
                 let mut lookup = TimerSlotMap {

@@ -27,16 +27,20 @@ use crate::storage::{DiskConfig, SyncResult};
 /// Configures a [`World`]. Override fields of [`WorldConfig::new`], because later versions may add
 /// fields.
 #[derive(Clone, Debug)]
-#[expect(missing_docs, reason = "the names of the fields say enough")]
 pub struct WorldConfig<P: Process> {
     /// Determines every random draw.
     pub seed: Seed,
+    /// The nodes have the ids `0..nodes`.
     pub nodes: u32,
+    /// Latencies and random faults of the links.
     pub network: NetworkConfig,
+    /// Sync times and random faults of the disk of each node.
     pub disk: DiskConfig,
+    /// The errors of the clocks of the nodes.
     pub clock: ClockConfig,
     /// Time that a node needs to handle an event.
     pub service_time: SimDuration,
+    /// The fault schedule. Each fault draws from its own random stream, selected by its position.
     pub faults: Vec<Fault>,
     /// The faults that occur at critical moments of the protocol.
     pub triggers: Vec<FaultTrigger>,

@@ -18,4 +18,4 @@ pub use link_state::LossBursts;
 pub(crate) use links::{Arrival, Delivery, Network, SentMessage};
 pub use links::{Loss, draws};
 pub use partitions::PartialPartition;
-pub(crate) use partitions::{PartitionId, Shape};
+pub(crate) use partitions::{PartitionId, Partitions, Shape};

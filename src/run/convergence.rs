@@ -33,7 +33,9 @@ impl Convergence {
         };
 
         let list_values = |key: usize| -> Vec<(NodeId, &Value)> {
-                        let storing = replicas.iter().filter(|(node, _)| world.stores_key(*node, key as u32));
+            let storing = replicas
+                .iter()
+                .filter(|(node, _)| world.stores_key(*node, key as u32));
             storing
                 .map(|(node, values)| (*node, &values[key]))
                 .collect()

@@ -88,7 +88,7 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
         };
 
         let continued = liveness.continue_after_run(from, &pending, outcome.operations.info);
-let service = ServiceProgress {
+        let service = ServiceProgress {
             from,
             is_served: vec![false; scenario.clients.clients as usize],
             unserved_clients: scenario.clients.clients as usize,
@@ -102,8 +102,9 @@ let service = ServiceProgress {
             scenario,
             world,
             quorum,
-observer: RunObserver::for_extra_time(monitor, continued, unwatched), service,
-limits: RunLimitChecker::new(scenario.limits),
+            observer: RunObserver::for_extra_time(monitor, continued, unwatched),
+            service,
+            limits: RunLimitChecker::new(scenario.limits),
             max_events: outcome.counters.events * (1 + EVENTS_PER_EVENT) + MIN_EVENTS,
             backlog: None,
             last_available: from,
@@ -154,7 +155,7 @@ limits: RunLimitChecker::new(scenario.limits),
 
         self.world.end_faults(end, &mut self.observer);
         self.world.start_extra_time_of_clients(&mut self.observer);
-self.count_new_operations();
+        self.count_new_operations();
 
         let mut now = self.world.now();
         loop {
@@ -188,7 +189,7 @@ self.count_new_operations();
             }
 
             self.world.step_until(until, &mut self.observer);
-self.count_new_operations();
+            self.count_new_operations();
             if self.observer.monitor.is_violated() || self.service.has_served_all() != was_served {
                 return Ok(self.world.now());
             }
@@ -199,7 +200,9 @@ self.count_new_operations();
 
     fn count_new_operations(&mut self) {
         if let Some(operations) = &mut self.observer.extra_operations {
-            for event in operations.drain(..) { self.service.observe(&event, &mut self.observer.liveness); }
+            for event in operations.drain(..) {
+                self.service.observe(&event, &mut self.observer.liveness);
+            }
         }
     }
 
@@ -244,7 +247,7 @@ self.count_new_operations();
         let cluster = self.cluster();
         let state = cluster.inspect();
         let service = &self.service;
-let liveness = &self.observer.liveness;
+        let liveness = &self.observer.liveness;
         let elapsed = now.since(service.from);
 
         let is_pausing = |client| elapsed >= MAX_CLIENT_PAUSE && !liveness.is_waiting(client);
@@ -252,7 +255,7 @@ let liveness = &self.observer.liveness;
             service.is_served[client] || is_pausing(client) || !(state.is_connected)(client)
         };
         let has_served_all =
-            service.has_served_reads_and_writes() && (0..observer.is_served.len()).all(is_done);
+            service.has_served_reads_and_writes() && (0..service.is_served.len()).all(is_done);
 
         if elapsed > liveness.bound()
             && let verdict @ (LivenessVerdict::Stalled(_) | LivenessVerdict::Inconclusive(_)) =
@@ -264,8 +267,8 @@ let liveness = &self.observer.liveness;
                 && self.scenario.liveness.within.is_none()
                 && service.is_served.contains(&true)
                 && elapsed <= liveness.bound() * BOUNDS_FOR_BACKLOG;
-drop(state);
-drop(cluster);
+            drop(state);
+            drop(cluster);
 
             let first = self.overdue.take().unwrap_or(verdict);
             if !may_have_backlog {
@@ -306,7 +309,7 @@ drop(cluster);
 
         let is_served = has_recovered || service.is_served.contains(&true);
         let is_waiting = |client| liveness.is_waiting(client) && (state.is_connected)(client);
-        if is_served && !(0..observer.is_served.len()).any(is_waiting) {
+        if is_served && !(0..service.is_served.len()).any(is_waiting) {
             return Some(LivenessVerdict::Live);
         }
 
@@ -321,12 +324,7 @@ drop(cluster);
         outcome: &mut Outcome,
     ) -> LivenessVerdict {
         let mut causes = Vec::new();
-        let checks = check_invariants(
-&self.observer.monitor,
-            panic,
-            self.world.now(),
-            &mut causes,
-        );
+        let checks = check_invariants(&self.observer.monitor, panic, self.world.now(), &mut causes);
 
         // Without its own kind, shrinking would move each violation into the extra time, where
         // events cost nothing.
@@ -355,7 +353,15 @@ drop(cluster);
         LivenessVerdict::Inconclusive("a violation ended the extra time after the run".to_owned())
     }
 
-    fn cluster(&self) -> Cluster<'_> { Cluster::new(self.scenario, self.world, &self.observer.monitor, self.quorum, self.backlog) }
+    fn cluster(&self) -> Cluster<'_> {
+        Cluster::new(
+            self.scenario,
+            self.world,
+            &self.observer.monitor,
+            self.quorum,
+            self.backlog,
+        )
+    }
 }
 
 fn explain_interruption(watcher: &mut dyn Watcher) -> Option<String> {
@@ -464,4 +470,3 @@ impl Demand {
         }
     }
 }
-

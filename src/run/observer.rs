@@ -98,8 +98,30 @@ impl<'w, M> RunObserver<'w, M> {
 
     /// The extra time has no observer type of its own, because the compiler would then generate the
     /// whole engine twice for each protocol.
-    pub(super) fn for_extra_time(monitor: M, liveness: LivenessChecker, unwatched: &'w mut ()) -> Self {
-        RunObserver { monitor, recorder: Recorder::default(), faults: FaultRecorder::default(), watcher: unwatched, traces: false, forwards_lines: false, details: None, inspects_world: false, forwards_observations: false, role_starts: &[], event: 0, liveness, backlog: None, online: None, impossible: None, states: None, extra_operations: Some(Vec::new()) }
+    pub(super) fn for_extra_time(
+        monitor: M,
+        liveness: LivenessChecker,
+        unwatched: &'w mut (),
+    ) -> Self {
+        RunObserver {
+            monitor,
+            recorder: Recorder::default(),
+            faults: FaultRecorder::default(),
+            watcher: unwatched,
+            traces: false,
+            forwards_lines: false,
+            details: None,
+            inspects_world: false,
+            forwards_observations: false,
+            role_starts: &[],
+            event: 0,
+            liveness,
+            backlog: None,
+            online: None,
+            impossible: None,
+            states: None,
+            extra_operations: Some(Vec::new()),
+        }
     }
 
     #[cold]

@@ -39,9 +39,22 @@ pub(super) struct Cluster<'a> {
 }
 
 impl<'a> Cluster<'a> {
-pub(super) fn new<O>(scenario: &'a Scenario, world: &'a dyn ClusterView, monitor: &'a impl Monitor<O>, quorum: usize, backlog: Backlog) -> Self {
-Cluster { scenario, world, had_leader: monitor.leader_terms() > 0, convergence: Box::new(|since, nodes| monitor.convergence(since, nodes)), quorum, backlog }
-}
+    pub(super) fn new<O>(
+        scenario: &'a Scenario,
+        world: &'a dyn ClusterView,
+        monitor: &'a impl Monitor<O>,
+        quorum: usize,
+        backlog: Backlog,
+    ) -> Self {
+        Cluster {
+            scenario,
+            world,
+            had_leader: monitor.leader_terms() > 0,
+            convergence: Box::new(|since, nodes| monitor.convergence(since, nodes)),
+            quorum,
+            backlog,
+        }
+    }
 
     pub(super) fn check_recovery(&self, liveness: &LivenessChecker) -> RecoveryResults {
         let end = SimTime::ZERO + self.scenario.duration;
@@ -81,7 +94,8 @@ Cluster { scenario, world, had_leader: monitor.leader_terms() > 0, convergence: 
             LivenessVerdict::Live => results.judged.push(create_passed_check(LIVENESS)),
             LivenessVerdict::Stalled(stall) => {
                 let bound = liveness.describe_bound();
-                let (check, cause) = stall.explain(&bound, self.scenario, self.world, self.had_leader);
+                let (check, cause) =
+                    stall.explain(&bound, self.scenario, self.world, self.had_leader);
                 results.judged.push(check);
                 results.causes.push(cause);
             }

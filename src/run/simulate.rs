@@ -250,7 +250,10 @@ impl<P: Process, C, M> Simulation<P, C, M> {
 
         let executed =
             catch_panic_in_sweep(|| execute_run(scenario, seed, quorum, &mut world, &mut observer));
-        let (ending, panic) = match executed { Ok(ending) => (ending, None), Err(panic) => (RunEnd::Violation, Some(panic)) };
+        let (ending, panic) = match executed {
+            Ok(ending) => (ending, None),
+            Err(panic) => (RunEnd::Violation, Some(panic)),
+        };
         let limit = if let RunEnd::Limit(why) = &ending {
             Some(why.clone())
         } else {
@@ -299,7 +302,12 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         let case = expect_valid_history(model.case(&history, all));
 
         liveness.count_clock_steps_as_faults(world.find_end_of_clock_steps(), &history);
-        let (convergence, recovery) = check_final_state(&Cluster::new(scenario, &world, &monitor, quorum, backlog), ending, &liveness, ended);
+        let (convergence, recovery) = check_final_state(
+            &Cluster::new(scenario, &world, &monitor, quorum, backlog),
+            ending,
+            &liveness,
+            ended,
+        );
 
         let mut causes = recovery.causes;
         let checker = HistoryChecker {
@@ -328,12 +336,14 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         let invariant_count = invariants.len();
         let mut checks = sort_checks(scenario, [invariants, history_checks, recovery.judged]);
 
-        if let Some(why) = limit { checks.push(CheckResult {
-            name: LIMITS,
-            verdict: Verdict::Unknown,
-            detail: Some(why),
-            at: None,
-        }); }
+        if let Some(why) = limit {
+            checks.push(CheckResult {
+                name: LIMITS,
+                verdict: Verdict::Unknown,
+                detail: Some(why),
+                at: None,
+            });
+        }
 
         let mut outcome = Outcome {
             checks,
@@ -358,7 +368,9 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         // now.
         if allows_extra_time && reached_duration && recovery.needs_extra_time {
             let unwatched = &mut ();
-let extra_time = ExtraTime::new(scenario, &mut world, quorum, monitor, &liveness, unwatched, &outcome);
+            let extra_time = ExtraTime::new(
+                scenario, &mut world, quorum, monitor, &liveness, unwatched, &outcome,
+            );
             extra_time.judge_liveness(liveness.has_served_workload(), watcher, &mut outcome);
             sort_check_of_extra_time(scenario, &mut outcome.checks, invariant_count);
         }

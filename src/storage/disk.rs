@@ -247,10 +247,10 @@ impl<R: Clone> Disk<R> {
             .iter()
             .position(|journal| journal.id == id)
             .unwrap_or_else(|| {
-                
                 self.journals.push(Journal {
                     id,
-                    durable: Vec::new(), pending: VecDeque::new(),
+                    durable: Vec::new(),
+                    pending: VecDeque::new(),
                     false_reports: 0,
                     sync_size: 0,
                 });
@@ -285,12 +285,20 @@ impl<R: Clone> Disk<R> {
     /// Returns false if the disk has no intact record.
     pub(crate) fn corrupt_record(&mut self, draws: &mut impl Draw) -> bool {
         let mut intact = Vec::new();
-for journal in &mut self.journals { for record in &mut journal.durable { if record.is_ok() { intact.push(record); } } }
-if intact.is_empty() { return false; }
+        for journal in &mut self.journals {
+            for record in &mut journal.durable {
+                if record.is_ok() {
+                    intact.push(record);
+                }
+            }
+        }
+        if intact.is_empty() {
+            return false;
+        }
 
-let hit = draws.below(intact.len() as u64) as usize;
-*intact[hit] = Err(Damaged::Corrupt);
-true
+        let hit = draws.below(intact.len() as u64) as usize;
+        *intact[hit] = Err(Damaged::Corrupt);
+        true
     }
 
     pub(crate) fn replace_with_empty_disk(&mut self) {
@@ -328,12 +336,16 @@ fn make_write_durable<R>(durable: &mut Vec<Result<R, Damaged>>, write: Write<R>)
 
 /// A disk fault.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[expect(missing_docs, reason = "the variant explains its fields")]
 pub enum DiskFault {
     /// No sync ends before the end of the fault.
     Stalled,
     /// Each sync takes `factor` times as long, plus the time `by`.
-    Slow { factor: u64, by: SimDuration },
+    Slow {
+        /// Multiplies the duration of a sync.
+        factor: u64,
+        /// Is added after the multiplication.
+        by: SimDuration,
+    },
     /// Makes the given number of syncs fail.
     FailsSyncs(u64),
     /// The disk reports writes as durable, but the next crash loses these writes.

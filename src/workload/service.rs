@@ -130,11 +130,13 @@ impl<P: Process<Request = Operation, Response = Reply>> Service<P> for DirectSer
 
 /// A client request that a node can store on its disk and send to other nodes. See the
 /// [example](crate::process::TwoRoles) of a server.
-#[expect(missing_docs, reason = "the names of the fields say enough")]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct ClientRequest {
+    /// The client that waits for the response.
     pub client: ClientId,
+    /// A repeated request has the same id.
     pub id: RequestId,
+    /// The operation that the client asks for.
     pub operation: Operation,
 }
 

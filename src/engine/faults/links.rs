@@ -103,7 +103,9 @@ impl<P: Process, C> World<P, C> {
     /// Only traces report connected groups, because the search is quadratic in the number of nodes.
     pub(super) fn report_connected_node_groups<O: Observer<P>>(&mut self, observer: &mut O) {
         if observer.traces() {
-            let running = self.view().filter_nodes(&|node| self.core.nodes[node.index()].is_up());
+            let running = self
+                .view()
+                .filter_nodes(&|node| self.core.nodes[node.index()].is_up());
             let components = self
                 .core
                 .network

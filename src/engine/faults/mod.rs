@@ -45,8 +45,17 @@ struct CrashSequence {
 
 impl<P: Process> FaultSchedule<P> {
     pub(super) fn new(config: WorldConfig<P>) -> Self {
-FaultSchedule { occurrences: vec![0; config.faults.len()], faults: config.faults, sequences: Vec::new(), moment: None, healing: config.healing, is_over: false, stay_crashed: Vec::new(), admin: config.admin }
-}
+        FaultSchedule {
+            occurrences: vec![0; config.faults.len()],
+            faults: config.faults,
+            sequences: Vec::new(),
+            moment: None,
+            healing: config.healing,
+            is_over: false,
+            stay_crashed: Vec::new(),
+            admin: config.admin,
+        }
+    }
 }
 
 impl<P: Process, C> World<P, C> {
@@ -131,14 +140,16 @@ impl<P: Process, C> World<P, C> {
         };
 
         // A rolling restart checks `max_down` before each crash.
-        if let Some(max_down) = max_down && !matches!(action, Action::RollingRestart { .. }) {
+        if let Some(max_down) = max_down
+            && !matches!(action, Action::RollingRestart { .. })
+        {
             self.limit_unavailable_nodes(max_down, action.target(), &mut targets);
         }
 
         self.schedule.occurrences[fault as usize] += 1;
         if targets.is_empty() && action.target().is_some() {
-self.core.counters.misses += 1;
-return;
+            self.core.counters.misses += 1;
+            return;
         }
 
         action.resolve_link_endpoints(|word, _| self.select_fault_targets(word, fault));
@@ -240,9 +251,14 @@ return;
 
         let list_blocked = |shape: &Shape| {
             let receivers = |from| {
-                self.view().filter_nodes(&|to| from != to && shape.blocks_link(LinkId::new(from, to)))
+                self.view()
+                    .filter_nodes(&|to| from != to && shape.blocks_link(LinkId::new(from, to)))
             };
-            self.view().list_all_nodes().into_iter().map(receivers).collect()
+            self.view()
+                .list_all_nodes()
+                .into_iter()
+                .map(receivers)
+                .collect()
         };
 
         let blocked = partition.map(list_blocked).unwrap_or_default();
@@ -275,7 +291,9 @@ return;
             return self.select_fault_targets(target, fault);
         }
 
-        let candidates = self.view().filter_nodes(&|node| self.tolerates_disk_damage(node));
+        let candidates = self
+            .view()
+            .filter_nodes(&|node| self.tolerates_disk_damage(node));
         let targets = self.choose_targets_from_candidates(candidates, target, fault);
         self.limit_damaged_disks(targets)
     }
@@ -384,7 +402,8 @@ return;
             Some(Target::Role { nodes, .. }) => nodes.clone(),
             _ => self.view().list_all_nodes(),
         };
-        let is_unavailable = |node: &NodeId| self.view().explain_node_unavailability(*node).is_some();
+        let is_unavailable =
+            |node: &NodeId| self.view().explain_node_unavailability(*node).is_some();
         let mut unavailable = group.iter().filter(|node| is_unavailable(node)).count();
         targets.retain(|node| {
             let is_kept = is_unavailable(node) || unavailable < max_down as usize;
@@ -410,7 +429,9 @@ impl<P: Process, C> World<P, C> {
     fn clear_all_faults<O: Observer<P>>(&mut self, observer: &mut O) {
         self.schedule.is_over = true;
         let healthy = self.choose_nodes_to_recover();
-        let faulty = self.view().filter_nodes(&|node| healthy.binary_search(&node).is_err());
+        let faulty = self
+            .view()
+            .filter_nodes(&|node| healthy.binary_search(&node).is_err());
         assert!(
             healthy.len() > faulty.len(),
             "only a minority of the nodes stays faulty"
@@ -487,23 +508,29 @@ impl<P: Process, C> World<P, C> {
         self.clear_faults_of_links_and_random_faults();
 
         restarting.retain(|node| !self.schedule.stay_crashed.contains(node));
-        let recovering = self.view().filter_nodes(&|node| {            self.core.nodes[node.index()].is_up() || restarting.contains(&node)});
-for node in recovering {
+        let recovering = self.view().filter_nodes(&|node| {
+            self.core.nodes[node.index()].is_up() || restarting.contains(&node)
+        });
+        for node in recovering {
             self.recover_node(node, observer);
         }
     }
 
     /// Lists the faults that would occur again if the run went on.
     fn list_future_actions(&self) -> Vec<Action> {
-        if self.schedule.is_over { return Vec::new(); }
+        if self.schedule.is_over {
+            return Vec::new();
+        }
 
-let mut actions = Vec::new();
-for fault in &self.schedule.faults {
-let recurs = fault.when.every.is_some() || fault.when.first.is_none();
-if recurs && fault.when.until > self.core.now { actions.push(fault.action.clone()); }
-}
+        let mut actions = Vec::new();
+        for fault in &self.schedule.faults {
+            let recurs = fault.when.every.is_some() || fault.when.first.is_none();
+            if recurs && fault.when.until > self.core.now {
+                actions.push(fault.action.clone());
+            }
+        }
 
-actions
+        actions
     }
 
     fn clear_faults_of_links_and_random_faults(&mut self) {
@@ -520,7 +547,9 @@ actions
     fn choose_nodes_to_recover(&mut self) -> Vec<NodeId> {
         let all = self.view().list_all_nodes();
         let majority = all.len() / 2 + 1;
-        let intact = self.view().filter_nodes(&|node| !self.core.damaged_disks.is_disk_damaged(node));
+        let intact = self
+            .view()
+            .filter_nodes(&|node| !self.core.damaged_disks.is_disk_damaged(node));
         let draws = &mut self.core.decisions.random_stream(RandomStreamId::Healing);
         let is_partial = self
             .schedule

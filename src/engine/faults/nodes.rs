@@ -81,8 +81,8 @@ impl<P: Process, C> World<P, C> {
         let leads = self.view().is_leader(node);
         let state = &mut self.core.nodes[node.index()];
         if !state.is_up() {
-self.core.counters.misses += 1;
-return;
+            self.core.counters.misses += 1;
+            return;
         }
 
         state.clear_volatile_state();
@@ -146,8 +146,8 @@ return;
 
     pub(super) fn restart_node<O: Observer<P>>(&mut self, node: NodeId, observer: &mut O) {
         if self.core.nodes[node.index()].is_up() {
-self.core.counters.misses += 1;
-return;
+            self.core.counters.misses += 1;
+            return;
         }
 
         self.core.counters.restarts += 1;
@@ -251,14 +251,18 @@ return;
         }
 
         let crashes = self.core.counters.crashes - before;
-        if is_rolling { self.core.counters.crashes_in_turn += crashes; } else { self.core.counters.crashes_in_loops += crashes; }
+        if is_rolling {
+            self.core.counters.crashes_in_turn += crashes;
+        } else {
+            self.core.counters.crashes_in_loops += crashes;
+        }
     }
 
     fn pause_node<O: Observer<P>>(&mut self, node: NodeId, lasts: SimDuration, observer: &mut O) {
         let state = &mut self.core.nodes[node.index()];
         if !state.is_up() {
-self.core.counters.misses += 1;
-return;
+            self.core.counters.misses += 1;
+            return;
         }
 
         state.flags.may_be_busy = true;
@@ -282,8 +286,8 @@ return;
             .random_stream(RandomStreamId::RottenRecord(node));
         let writes = self.core.nodes[node.index()].writes.as_mut();
         if !writes.is_some_and(|writes| writes.disk.corrupt_record(&mut draws)) {
-self.core.counters.misses += 1;
-return;
+            self.core.counters.misses += 1;
+            return;
         }
 
         self.core.damaged_disks.mark_disk_damaged(node);
@@ -356,11 +360,11 @@ return;
 
         let counters = &mut self.core.counters;
         match change {
-_ if !has_timer => counters.misses += 1,
-ClockChange::Ahead(_) | ClockChange::Back(_) => counters.clocks_stepped += 1,
-ClockChange::Drift(_) => counters.clocks_drifted += 1,
-ClockChange::Stop => counters.clocks_stopped += 1,
-}
+            _ if !has_timer => counters.misses += 1,
+            ClockChange::Ahead(_) | ClockChange::Back(_) => counters.clocks_stepped += 1,
+            ClockChange::Drift(_) => counters.clocks_drifted += 1,
+            ClockChange::Stop => counters.clocks_stopped += 1,
+        }
     }
 
     pub(super) fn end_clock_fault<O: Observer<P>>(
