@@ -135,9 +135,28 @@
 //! assert_eq!(world.process(NodeId(0)).unwrap().seen, 30);
 //! ```
 //!
+//! # Cargo features
+//!
+//! Each built-in protocol has a feature of its name. All are on by default. A program that tests
+//! only its own protocol builds much faster with `default-features = false`.
+//!
+//! | feature | enables |
+//! | --- | --- |
+//! | `protocols` | `raft`, `paxos`, `multi-paxos`, `primary-secondary`, `abd` and `sharded` |
+//! | `databases` | the models `arangodb` and `aerospike` |
+//!
+//! [`Registry::builtin`](registry::Registry::builtin) contains the enabled protocols, and
+//! [`Registry::empty`](registry::Registry::empty) contains none.
+//!
+//! Items without a page in this documentation are internals of the command line.
 //! `ARCHITECTURE.md` describes the modules.
 
 #![warn(missing_docs)]
+// Some shared code has no caller without the protocols. The default build finds what is really unused.
+#![cfg_attr(
+    not(all(feature = "protocols", feature = "databases")),
+    allow(dead_code, unused_imports, unused_macros)
+)]
 
 pub mod balancing;
 pub mod base;

@@ -6,6 +6,7 @@ pub use crate::run::Protocol;
 use crate::base::Seed;
 use crate::base::keys::{BugSwitch, ScenarioItem};
 use crate::check::{Model, ModelName, NamedModel, SelectedModel};
+use crate::protocols::FEATURES;
 use crate::run::{Outcome, Watcher, require_checks, unfold};
 use crate::scenario::{ProtocolSpec, Scenario, list_valid_names, sections};
 
@@ -19,7 +20,15 @@ pub struct Registry {
 }
 
 impl Registry {
-    /// Returns the protocols that are part of atropos.
+    /// Returns a registry without protocols, whichever [features](crate#cargo-features) are on.
+    pub fn empty() -> Self {
+        Registry {
+            protocols: Vec::new(),
+            models: Vec::new(),
+        }
+    }
+
+    /// Returns the built-in protocols that the [features](crate#cargo-features) enable.
     pub fn builtin() -> Self {
         Registry {
             protocols: PROTOCOLS.to_vec(),
@@ -78,6 +87,11 @@ impl Registry {
             .iter()
             .map(|protocol| protocol.spec)
             .collect()
+    }
+
+    /// Returns true if `name` is a built-in protocol that this registry does not contain.
+    pub(crate) fn lacks_builtin(&self, name: &str) -> bool {
+        FEATURES.contains(&name) && self.protocols.iter().all(|own| own.spec.name != name)
     }
 
     /// Runs `scenario` with `seed`. With swarm testing, the seed also determines the faults and

@@ -50,7 +50,7 @@ pub(super) fn print_available_names(
     for (i, what) in requested.into_iter().enumerate() {
         let (objects, rows): (Vec<Value>, Vec<Vec<String>>) = if what == NameCategory::Scenarios {
             let describe = |(name, path)| describe_scenario(session.protocols, name, path);
-            find_scenarios().into_iter().map(describe).unzip()
+            find_scenarios().into_iter().filter_map(describe).unzip()
         } else {
             let line = |(name, doc): (String, String)| {
                 (json!({ "name": name, "doc": doc }), vec![name, doc])
@@ -90,7 +90,7 @@ pub(super) fn print_available_names(
 
 pub(super) fn find_scenario_description(protocols: &[ProtocolSpec], name: &str) -> Option<String> {
     let (name, path) = find_scenarios().remove_entry(name)?;
-    describe_scenario(protocols, name, path).1.pop()
+    describe_scenario(protocols, name, path)?.1.pop()
 }
 
 fn find_scenarios() -> BTreeMap<String, Option<PathBuf>> {
@@ -99,27 +99,28 @@ fn find_scenarios() -> BTreeMap<String, Option<PathBuf>> {
     scenario_file::list_scenarios("", files)
 }
 
-/// If `path` is `None`, the scenario is shipped with the program.
+/// If `path` is `None`, the scenario is shipped with the program. Returns `None` for a
+/// shipped scenario of a protocol that the program does not contain.
 fn describe_scenario(
     specs: &[ProtocolSpec],
     name: String,
     path: Option<PathBuf>,
-) -> (Value, Vec<String>) {
+) -> Option<(Value, Vec<String>)> {
     let file = path.map(|path| path.to_string_lossy().into_owned());
     match scenario_file::read_scenarios_of_argument(specs, file.as_deref().unwrap_or(&name), &[]) {
         Ok(all) => {
             let description = all.into_iter().find_map(|(_, one)| one.description);
             let doc = escape_for_terminal(&description.unwrap_or_default());
-            (
+            Some((
                 json!({ "name": name, "file": file, "valid": true, "description": doc }),
                 vec![name, doc],
-            )
+            ))
         }
         Err(failure) => {
-            let file = file.unwrap_or_default();
+            let file = file?;
             let problem = summarize_scenario_errors(failure);
             let json = json!({ "name": name, "file": file, "valid": false, "problem": problem });
-            (json, vec![name, format!("invalid: {problem}")])
+            Some((json, vec![name, format!("invalid: {problem}")]))
         }
     }
 }

@@ -136,17 +136,33 @@ pub fn run(registry: &Registry) -> ExitCode {
         interrupt: Interrupt::create_interrupt_for_signals(),
     };
 
-    let code = match execute_command(&args.command, &mut session)
-        .and_then(|()| Ok(session.out.flush()?))
-    {
+    let result =
+        execute_command(&args.command, &mut session).and_then(|()| Ok(session.out.flush()?));
+    let code = match result {
         Ok(()) => session.exit_code,
-        Err(failure) => failure.write_error_message(session.err, session.exit_code),
+        Err(failure) => explain_missing_protocol(failure, registry)
+            .write_error_message(session.err, session.exit_code),
     };
 
     let interrupt = session.interrupt;
     drop(out);
     interrupt.end_process_by_signal();
     code
+}
+
+/// A built-in protocol is unknown to a program that was built without its feature.
+fn explain_missing_protocol(failure: CommandError, registry: &Registry) -> CommandError {
+    let CommandError::Scenario(mut diagnostics) = failure else {
+        return failure;
+    };
+
+    diagnostics.replace_help(&|name| {
+        if !registry.lacks_builtin(name) { return None; }
+
+        Some(format!("this program does not contain the built-in protocol `{name}`: add `features = [\"{name}\"]` to \
+            `atropos` in Cargo.toml, and start from `Registry::builtin()`"))
+    });
+    CommandError::Scenario(diagnostics)
 }
 
 struct CommandContext<'a> {

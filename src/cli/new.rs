@@ -142,7 +142,11 @@ mod tests {
 
     #[test]
     fn random_faults_violate_no_check() {
-        Registry::builtin().with(PROTOCOL).test("scenarios/NAME-swarm.toml").seeds(0..100).check();
+        Registry::builtin()
+            .with(PROTOCOL)
+            .test("scenarios/NAME-swarm.toml")
+            .seeds(0..100)
+            .check();
     }
 }
 "#;
@@ -236,6 +240,8 @@ fn create_protocol_package(
     )?)
 }
 
+/// Returns the keys of the dependency that say where atropos is.
+///
 /// `library` is a path or a git address. Cargo resolves a relative path from the folder of the new
 /// package. By default, the new package uses atropos from `source`, the folder in which this
 /// program was built.
@@ -256,7 +262,7 @@ fn format_dependency(library: Option<&str>, source: &str, has_own_folder: bool) 
         && !is_in_registry
         && has_manifest_line(source, &format!("version={version}"));
     let Some(library) = library.or(is_usable.then_some(source)) else {
-        return Ok(git.unwrap_or(version));
+        return Ok(git.unwrap_or(format!("version = {version}")));
     };
 
     let address = match library.split_once(':') {
@@ -268,7 +274,7 @@ fn format_dependency(library: Option<&str>, source: &str, has_own_folder: bool) 
     };
 
     if address.contains("://") {
-        return Ok(format!("{{ git = {address:?} }}"));
+        return Ok(format!("git = {address:?}"));
     }
 
     if !has_manifest_line(library, "name=\"atropos\"") {
@@ -283,7 +289,7 @@ fn format_dependency(library: Option<&str>, source: &str, has_own_folder: bool) 
         std::path::absolute(library)?
     };
 
-    Ok(format!("{{ path = {:?} }}", path.to_string_lossy()))
+    Ok(format!("path = {:?}", path.to_string_lossy()))
 }
 
 /// Cargo stores a repository in `git/db/NAME`, and the source of a revision in
@@ -298,7 +304,7 @@ fn find_git_dependency(source: &str) -> Option<String> {
         .find(|word| word.contains("://"))?;
 
     Some(format!(
-        "{{ git = {address:?}, rev = {:?} }}",
+        "git = {address:?}, rev = {:?}",
         revision.split('/').next()?
     ))
 }
@@ -321,7 +327,7 @@ mod tests {
             let manifest = format!("[package]\nname = \"atropos\"\nversion = \"{version}\"\n");
             fs::write(source.join("Cargo.toml"), manifest).unwrap();
             let library = format_dependency(None, source.to_str().unwrap(), false).unwrap();
-            assert_eq!(library.starts_with("{ path = "), is_path, "{library}");
+            assert_eq!(library.starts_with("path = "), is_path, "{library}");
         }
 
         // Cargo may delete the source of a program that was installed from a git address.
@@ -338,15 +344,15 @@ mod tests {
         let format = |library| format_dependency(library, source.to_str().unwrap(), false).unwrap();
         assert_eq!(
             format(None),
-            r#"{ git = "https://host/owner/atropos.git", rev = "62522aa" }"#
+            r#"git = "https://host/owner/atropos.git", rev = "62522aa""#
         );
         assert_eq!(
             format(Some("https://host/fork")),
-            r#"{ git = "https://host/fork" }"#
+            r#"git = "https://host/fork""#
         );
         fs::remove_dir_all(&root).unwrap();
 
         let library = format_dependency(None, root.to_str().unwrap(), false).unwrap();
-        assert_eq!(library, format!("\"{version}\""));
+        assert_eq!(library, format!("version = \"{version}\""));
     }
 }

@@ -5,22 +5,33 @@
 //!
 //! The compiler warns if the constant `PROTOCOL` of a protocol is missing from [`PROTOCOLS`].
 
+#[cfg(feature = "abd")]
 pub mod abd;
+#[cfg(feature = "aerospike")]
 pub mod aerospike;
+#[cfg(feature = "arangodb")]
 pub mod arangodb;
 pub mod kv_log;
 pub mod kv_service;
 mod member_commands;
 mod moments;
+#[cfg(feature = "multi-paxos")]
 pub mod multi_paxos;
+#[cfg(feature = "paxos")]
 pub mod paxos;
 mod planted_bugs;
+#[cfg(feature = "primary-secondary")]
 pub mod primary_secondary;
+#[cfg(feature = "raft")]
 pub mod raft;
+#[cfg(feature = "arangodb")]
 mod raft_agency;
+#[cfg(feature = "primary-secondary")]
 mod raft_supervisors;
 mod setting_problems;
+#[cfg(feature = "sharded")]
 mod shard_groups;
+#[cfg(feature = "sharded")]
 pub mod sharded;
 mod surviving_state;
 
@@ -28,27 +39,67 @@ use crate::base::keys::VariedValue;
 use crate::concat_slices;
 use crate::monitor::CONVERGENCE;
 use crate::run::{self, Protocol};
-use shard_groups::ShippedGroups;
-use sharded::GroupProtocols;
+#[cfg(feature = "sharded")]
+use {shard_groups::ShippedGroups, sharded::GroupProtocols};
 
-/// The docs and the command line list the protocols in the order of `PROTOCOLS`.
+/// The built-in protocols that the Cargo features of this build enable. The docs and the command
+/// line list the protocols in this order.
 pub const PROTOCOLS: &[Protocol] = &[
+    #[cfg(feature = "raft")]
     raft::PROTOCOL,
+    #[cfg(feature = "paxos")]
     paxos::PROTOCOL,
+    #[cfg(feature = "multi-paxos")]
     multi_paxos::PROTOCOL,
+    #[cfg(feature = "primary-secondary")]
     primary_secondary::define_protocol::<raft::Raft>(),
+    #[cfg(feature = "abd")]
     abd::PROTOCOL,
+    #[cfg(feature = "sharded")]
     sharded::define_protocol::<ShippedGroups>(concat_slices![
         sharded::CHECKS,
         ShippedGroups::CHECKS,
         &[CONVERGENCE],
         run::CHECKS
     ]),
+    #[cfg(feature = "arangodb")]
     arangodb::define_protocol::<raft::Raft<arangodb::AgencyStore>>(),
+    #[cfg(feature = "aerospike")]
     aerospike::PROTOCOL,
+];
+
+/// The names of all built-in protocols, enabled or not. Each is also the name of a Cargo feature.
+pub(crate) const FEATURES: &[&str] = &[
+    "raft",
+    "paxos",
+    "multi-paxos",
+    "primary-secondary",
+    "abd",
+    "sharded",
+    "arangodb",
+    "aerospike",
 ];
 
 /// Returns a duration of `count` milliseconds, which swarm testing can select for a scenario key.
 const fn ms(count: u64) -> VariedValue {
     VariedValue::duration_from_ms(count)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_protocol_has_a_cargo_feature() {
+        let names: Vec<&str> = PROTOCOLS
+            .iter()
+            .map(|protocol| protocol.spec.name)
+            .collect();
+        assert_eq!(names, FEATURES);
+
+        let manifest = include_str!("../../Cargo.toml");
+        for name in FEATURES {
+            assert!(manifest.contains(&format!("\n{name} = [")), "{name}");
+        }
+    }
 }

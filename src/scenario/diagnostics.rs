@@ -102,6 +102,19 @@ impl Diagnostics {
         &self.list
     }
 
+    /// `find_help` receives the text that a problem points at, without its quotes.
+    pub(crate) fn replace_help(&mut self, find_help: &dyn Fn(&str) -> Option<String>) {
+        for problem in &mut self.list {
+            let file = self.sources.file_at_offset(problem.span.start);
+            let start = problem.span.start - file.start;
+            let text = file.text.get(start..start + problem.span.len());
+
+            if let Some(help) = find_help(text.unwrap_or_default().trim_matches(['"', '\''])) {
+                problem.help = Some(help);
+            }
+        }
+    }
+
     pub fn problems(&self) -> Vec<LocatedError> {
         let problem = |problem: &Diagnostic| {
             let (file, number, start) = locate_line(&self.sources, problem.span.start);
