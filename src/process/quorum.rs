@@ -29,11 +29,8 @@ impl Quorum {
 
     /// Returns true if enough members are available.
     pub fn is_met(&self, available: &[NodeId]) -> bool {
-        self.members
-            .iter()
-            .filter(|node| available.contains(node))
-            .count()
-            >= self.needed
+        let available_members = self.members.iter().filter(|node| available.contains(node));
+        available_members.count() >= self.needed
     }
 }
 

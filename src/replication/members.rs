@@ -4,20 +4,23 @@
 
 use std::fmt;
 
+use super::declare_node_set;
 use super::quorum::{find_value_reached_by_majority, majority_size};
 use crate::base::NodeId;
 
-/// The set contains node `i` if bit `i` is 1. If all 64 bits are 1, the set contains every node,
-/// even in larger clusters.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Default)]
-pub struct NodeSet(pub(crate) u64);
+declare_node_set! {
+    /// The set contains node `i` if bit `i` is 1. If all 64 bits are 1, the set contains every
+    /// node, even in larger clusters.
+    ///
+    /// Clusters with [`NodeSet::CAPACITY`] or more nodes cannot change their members.
+    pub struct NodeSet(pub(crate) u64);
+}
 
 impl NodeSet {
-    pub const EMPTY: NodeSet = NodeSet(0);
+    /// Contains every node of a cluster of any size.
     pub const ALL: NodeSet = NodeSet(u64::MAX);
-    /// Clusters with `CAPACITY` or more nodes cannot change their members.
-    pub const CAPACITY: u32 = 64;
 
+    /// Returns the nodes `0..count`, or [`NodeSet::ALL`] if they need all bits or more.
     pub const fn from_node_count(count: u32) -> NodeSet {
         if count >= NodeSet::CAPACITY {
             NodeSet::ALL
@@ -26,72 +29,42 @@ impl NodeSet {
         }
     }
 
+    /// Returns true if `node` is in the set. Only [`NodeSet::ALL`] contains nodes beyond
+    /// [`NodeSet::CAPACITY`].
     #[inline]
     pub const fn contains(self, node: NodeId) -> bool {
         if node.0 < NodeSet::CAPACITY {
-            self.0 >> node.0 & 1 == 1
+            self.has_bit(node)
         } else {
             self.0 == u64::MAX
         }
     }
 
-    pub const fn with_node(self, node: NodeId) -> NodeSet {
-        NodeSet(self.0 | 1 << node.0)
-    }
-
-    pub const fn without_node(self, node: NodeId) -> NodeSet {
-        NodeSet(self.0 & !(1 << node.0))
-    }
-
-    pub const fn union(self, other: NodeSet) -> NodeSet {
-        NodeSet(self.0 | other.0)
-    }
-
-    pub const fn difference(self, other: NodeSet) -> NodeSet {
-        NodeSet(self.0 & !other.0)
-    }
-
-    pub const fn intersection(self, other: NodeSet) -> NodeSet {
-        NodeSet(self.0 & other.0)
-    }
-
-    pub const fn is_empty(self) -> bool {
-        self.0 == 0
-    }
-
+    /// Counts the nodes of the set. `nodes` is the size of the cluster, which is the result for
+    /// [`NodeSet::ALL`].
     #[inline]
     pub const fn len(self, nodes: u32) -> usize {
         if self.0 == u64::MAX {
             nodes as usize
         } else {
-            self.0.count_ones() as usize
+            self.count_bits() as usize
         }
     }
 
+    /// Lists the nodes in ascending order. `nodes` is the size of the cluster, which limits
+    /// [`NodeSet::ALL`].
     #[inline]
     pub fn iter(self, nodes: u32) -> impl Iterator<Item = NodeId> {
-        let all = self.0 == u64::MAX;
-        let mut low = if all && nodes < NodeSet::CAPACITY {
-            (1 << nodes) - 1
+        let all = self == NodeSet::ALL;
+        let mut low = if all {
+            NodeSet::from_node_count(nodes)
         } else {
-            self.0
+            self
         };
+        // The nodes that have no bit.
         let mut high = NodeSet::CAPACITY..if all { nodes } else { NodeSet::CAPACITY };
 
-        std::iter::from_fn(move || {
-            if low == 0 {
-                return high.next().map(NodeId);
-            }
-            let first = low.trailing_zeros();
-            low &= low - 1;
-            Some(NodeId(first))
-        })
-    }
-}
-
-impl FromIterator<NodeId> for NodeSet {
-    fn from_iter<T: IntoIterator<Item = NodeId>>(nodes: T) -> Self {
-        nodes.into_iter().fold(NodeSet::EMPTY, NodeSet::with_node)
+        std::iter::from_fn(move || low.pop_lowest().or_else(|| high.next().map(NodeId)))
     }
 }
 
@@ -106,17 +79,23 @@ impl fmt::Debug for NodeSet {
     }
 }
 
+/// The members of a cluster, and their right to vote.
+///
 /// In a joint configuration, decisions require a majority of the old voters and a majority of the
 /// new voters (Ongaro's dissertation, §4.3).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Configuration {
+    /// The nodes that vote. In a joint configuration, these are the new voters.
     pub voters: NodeSet,
+    /// The old voters of a joint configuration, including those that stay. Empty in any other
+    /// configuration.
     pub outgoing: NodeSet,
     /// Learners receive the log, but do not vote.
     pub learners: NodeSet,
 }
 
 impl Configuration {
+    /// Creates a configuration that is not joint and has no learners.
     pub const fn with_voters(voters: NodeSet) -> Self {
         Configuration {
             voters,
@@ -125,18 +104,22 @@ impl Configuration {
         }
     }
 
+    /// Returns true during a change in which both the old and the new voters decide.
     pub const fn is_joint(&self) -> bool {
         !self.outgoing.is_empty()
     }
 
+    /// Returns all nodes that receive the log: new voters, old voters and learners.
     pub const fn members(&self) -> NodeSet {
         self.voters.union(self.outgoing).union(self.learners)
     }
 
+    /// Returns true if `node` is a new or an old voter.
     pub const fn is_voter(&self, node: NodeId) -> bool {
         self.voters.contains(node) || self.outgoing.contains(node)
     }
 
+    /// Returns the configuration that follows this joint configuration.
     pub const fn without_old_voters(&self) -> Self {
         Configuration {
             outgoing: NodeSet::EMPTY,
@@ -144,6 +127,8 @@ impl Configuration {
         }
     }
 
+    /// Returns true if a majority of the voters meets `condition`, and in a joint configuration
+    /// also a majority of the old voters. `nodes` is the size of the cluster.
     pub fn has_quorum(&self, nodes: u32, condition: impl Fn(NodeId) -> bool) -> bool {
         let count = |set: NodeSet| set.iter(nodes).filter(|node| condition(*node)).count();
         let has_majority = |set: NodeSet| count(set) >= majority_size(set.len(nodes));

@@ -2,6 +2,7 @@
 
 mod machine;
 mod members;
+mod node_set;
 mod payload;
 pub mod quorum;
 mod read_queue;
@@ -13,6 +14,7 @@ pub use machine::{
     ClientSessions, KvAnswer, KvCommand, KvMachine, KvOp, KvRequest, KvResponse, SessionId,
 };
 pub use members::{Configuration, NodeSet};
+pub(crate) use node_set::declare_node_set;
 pub(crate) use payload::payload_sizes;
 pub use quorum::{PaxosPhase, QuorumSystem};
 pub(crate) use read_queue::ReadQueue;

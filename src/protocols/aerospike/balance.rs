@@ -69,10 +69,10 @@ impl Census {
     pub(super) fn add(&mut self, node: NodeId, version: &Version) {
         self.latest_regime = self.latest_regime.max(version.promised);
         if version.content != Content::Nothing {
-            self.with_data = self.with_data.with(node);
+            self.with_data = self.with_data.with_node(node);
         }
         if version.is_evading {
-            self.evading = self.evading.with(node);
+            self.evading = self.evading.with_node(node);
         }
     }
 
@@ -152,7 +152,7 @@ impl Plan {
             let duplicates = if first_full.is_some() {
                 NodeSet::EMPTY
             } else {
-                with_data.without(order[0])
+                with_data.without_node(order[0])
             };
 
             (
@@ -175,7 +175,7 @@ impl Plan {
             )
         };
         let immigrants = if duplicates.is_empty() {
-            replicas - full.with(working_master)
+            replicas - full.with_node(working_master)
         } else {
             replicas
         };
@@ -196,7 +196,10 @@ impl Plan {
     /// The nodes that migrate the partition to `node`.
     pub(super) fn list_sources(&self, node: NodeId) -> NodeSet {
         match node == self.final_master {
-            true => self.duplicates.with(self.working_master).without(node),
+            true => self
+                .duplicates
+                .with_node(self.working_master)
+                .without_node(node),
             false if self.immigrants.contains(node) => NodeSet::of(self.final_master),
             false => NodeSet::EMPTY,
         }
@@ -205,7 +208,7 @@ impl Plan {
     /// The number of nodes to which `node` migrates the partition.
     pub(super) fn count_emigrations(&self, node: NodeId) -> u32 {
         match node == self.final_master {
-            true => self.immigrants.without(node).len(),
+            true => self.immigrants.without_node(node).len(),
             false => self.list_sources(self.final_master).contains(node).into(),
         }
     }
@@ -328,13 +331,13 @@ fn find_duplicates(
             .filter(|node| version(**node).content == content)
         {
             if !lineages.contains(&version(node).lineage) {
-                duplicates = duplicates.with(node);
+                duplicates = duplicates.with_node(node);
                 lineages.extend((content == Content::Full).then(|| version(node).lineage));
             }
         }
     }
 
-    duplicates.without(master)
+    duplicates.without_node(master)
 }
 
 #[cfg(test)]
@@ -440,7 +443,7 @@ mod tests {
             "n2 [] []"
         );
 
-        let after_crash = layout.roster.without(NodeId(2));
+        let after_crash = layout.roster.without_node(NodeId(2));
         assert_eq!(
             plan(after_crash, [full(1, false), none, none]),
             "n0 [] [n1]"

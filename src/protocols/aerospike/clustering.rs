@@ -122,7 +122,7 @@ impl Clustering {
             let has_join_expired = self.ticks_since_change > self.quantum * 5 / 2;
             if has_join_expired || self.choose_join_target(heartbeats).is_none() {
                 self.propose(
-                    heartbeats.find_clique(self.id, joiners.with(self.id)),
+                    heartbeats.find_clique(self.id, joiners.with_node(self.id)),
                     heartbeats,
                     ctx,
                 );
@@ -130,7 +130,7 @@ impl Clustering {
             return;
         };
 
-        let remaining = in_cluster(self.cluster.key).with(self.id);
+        let remaining = in_cluster(self.cluster.key).with_node(self.id);
         if (neighbours - remaining - in_cluster(Cluster::ORPHAN.key)).contains(principal) {
             return self.become_orphan();
         }
@@ -146,7 +146,7 @@ impl Clustering {
             .find_joinable_cluster(members, heartbeats)
             .is_some_and(|other| rank(other) > rank(members))
         {
-            for node in members.without(self.id).iter() {
+            for node in members.without_node(self.id).iter() {
                 send(node, ClusteringMessage::MergeMove(self.cluster.key), ctx);
             }
             self.become_orphan();
@@ -282,7 +282,7 @@ impl Clustering {
     ) {
         use ClusteringMessage::*;
         match message {
-            JoinRequest => self.join_requests = self.join_requests.with(from),
+            JoinRequest => self.join_requests = self.join_requests.with_node(from),
             MergeMove(key) if key == self.cluster.key => self.become_orphan(),
             MergeMove(_) => {}
             PaxosPrepare(sequence) | PaxosAccept(sequence) if sequence < self.promised => {
@@ -309,7 +309,7 @@ impl Clustering {
                     .find_proposal(sequence)
                     .filter(|proposal| !proposal.is_prepared())
                 {
-                    proposal.promises = proposal.promises.with(from);
+                    proposal.promises = proposal.promises.with_node(from);
                     if proposal.is_prepared() {
                         self.send_proposal(ctx);
                     }

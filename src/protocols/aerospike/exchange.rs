@@ -114,7 +114,7 @@ impl Aerospike {
             versions,
         }));
 
-        let missing_reports = cluster.members.without(self.id);
+        let missing_reports = cluster.members.without_node(self.id);
         let ready = NodeSet::EMPTY;
         self.exchange = Exchange {
             cluster,
@@ -144,7 +144,8 @@ impl Aerospike {
                     self.exchange.send_report(from, false, ctx);
                 }
                 if self.exchange.missing_reports.contains(from) {
-                    self.exchange.missing_reports = self.exchange.missing_reports.without(from);
+                    self.exchange.missing_reports =
+                        self.exchange.missing_reports.without_node(from);
                     self.exchange.reports[from.index()] = Some(report);
                     self.prepare_rebalance(ctx);
                 }
@@ -200,9 +201,9 @@ impl Aerospike {
 
     fn count_ready_member(&mut self, node: NodeId, ctx: &mut Ctx) {
         let exchange = &mut self.exchange;
-        exchange.ready = exchange.ready.with(node);
+        exchange.ready = exchange.ready.with_node(node);
         if exchange.ready == exchange.cluster.members {
-            for node in exchange.ready.without(self.id).iter() {
+            for node in exchange.ready.without_node(self.id).iter() {
                 exchange.send(node, ExchangeMessage::Commit, ctx);
             }
             self.commit_exchange(ctx);

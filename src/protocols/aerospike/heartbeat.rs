@@ -31,10 +31,10 @@ impl Heartbeats {
         let latest = vec![(Broadcast::new(pulse), 0); config.nodes as usize];
 
         Heartbeats {
-            other_nodes: NodeSet::all(config.nodes).without(id).iter().collect(),
+            other_nodes: NodeSet::all(config.nodes).without_node(id).iter().collect(),
             latest,
             received: Vec::new(),
-            adjacent: cluster.members.with(id),
+            adjacent: cluster.members.with_node(id),
             hybrid_clock: SimTime::ZERO,
         }
     }
@@ -59,7 +59,7 @@ impl Heartbeats {
             .filter(|(_, (_, tick))| *tick < min_tick);
 
         self.adjacent =
-            (self.adjacent - silent.map(|(node, _)| NodeId(node as u32)).collect()).with(id);
+            (self.adjacent - silent.map(|(node, _)| NodeId(node as u32)).collect()).with_node(id);
         let hybrid_clock = self.read_hybrid_clock(now);
         let clock_lag = hybrid_clock.since(now);
         let pulse = Broadcast::new(Pulse {
@@ -89,7 +89,7 @@ impl Heartbeats {
             let latest = &mut self.latest[from.index()];
             if pulse.serial > latest.0.serial {
                 *latest = (pulse, tick);
-                adjacent = adjacent.with(from);
+                adjacent = adjacent.with_node(from);
             }
         }
 
@@ -111,7 +111,7 @@ impl Heartbeats {
     /// The other nodes that exchange heartbeats with `id` in both directions.
     pub(super) fn list_neighbours(&self, id: NodeId) -> NodeSet {
         self.adjacent
-            .without(id)
+            .without_node(id)
             .filter(|node| self.pulse_of(node).adjacent.contains(id))
     }
 
@@ -136,10 +136,10 @@ impl Heartbeats {
                     .filter(|other| adjacent(other).contains(*node))
                     .len()
             };
-            let Some(worst) = nodes.without(id).iter().min_by_key(count_links) else {
+            let Some(worst) = nodes.without_node(id).iter().min_by_key(count_links) else {
                 break;
             };
-            nodes = nodes.without(worst);
+            nodes = nodes.without_node(worst);
         }
 
         nodes
@@ -149,7 +149,7 @@ impl Heartbeats {
     /// some of its neighbours, and must not displace a member.
     pub(super) fn admit(&self, id: NodeId, members: NodeSet, joiners: NodeSet) -> NodeSet {
         joiners.iter().fold(members, |members, joiner| {
-            let larger = members.with(joiner);
+            let larger = members.with_node(joiner);
             if self.find_clique(id, larger) == larger {
                 larger
             } else {
@@ -174,7 +174,7 @@ impl Heartbeats {
             .zip(nodes.iter().min_by_key(lag));
 
         extremes
-            .map(|(max, min)| (lag(&max) - lag(&min), NodeSet::of(max).with(min)))
+            .map(|(max, min)| (lag(&max) - lag(&min), NodeSet::of(max).with_node(min)))
             .unwrap_or_default()
     }
 }

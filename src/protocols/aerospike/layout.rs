@@ -256,7 +256,7 @@ pub fn measure_movement(nodes: u32, replication_factor: u32) -> Movement {
     Movement {
         join: measure(layout.roster),
         min_join: 1.0 / f64::from(nodes + 1),
-        leave: measure(before.without(NodeId(0))),
+        leave: measure(before.without_node(NodeId(0))),
         min_leave: 1.0 / f64::from(nodes),
     }
 }

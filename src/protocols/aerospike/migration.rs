@@ -339,7 +339,7 @@ impl Aerospike {
             return;
         };
 
-        role.sources = role.sources.without(from);
+        role.sources = role.sources.without_node(from);
         let plan = role.plan;
         let mut version = self.storage.versions()[index];
         if self.id != plan.final_master {
@@ -374,7 +374,7 @@ impl Aerospike {
         }
 
         if is_full && self.id == plan.final_master {
-            for to in plan.immigrants.without(self.id).iter() {
+            for to in plan.immigrants.without_node(self.id).iter() {
                 self.queue_migration(index, &plan, to);
             }
             self.count_filled_replica(index, self.id);
@@ -391,7 +391,7 @@ impl Aerospike {
             return;
         };
 
-        role.unfilled = role.unfilled.without(replica);
+        role.unfilled = role.unfilled.without_node(replica);
         if role.unfilled.is_empty() {
             self.migrations
                 .queue

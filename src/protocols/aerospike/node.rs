@@ -205,7 +205,7 @@ impl Process for Aerospike {
             let hears_all = |(id, node): &(NodeId, &Self)| {
                 node.heartbeats
                     .list_neighbours(*id)
-                    .with(*id)
+                    .with_node(*id)
                     .contains_all(all)
             };
 

@@ -4,47 +4,34 @@ use std::fmt;
 use std::ops::{BitAnd, BitOr, Sub};
 
 use crate::base::NodeId;
+use crate::replication::declare_node_set;
 
-/// The alignment of `u128` would enlarge every message.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Default)]
-#[repr(C, packed(8))]
-pub(super) struct NodeSet(u128);
+declare_node_set! {
+    /// The alignment of `u128` would enlarge every message.
+    #[repr(C, packed(8))]
+    pub(super) struct NodeSet(u128);
+}
 
 impl NodeSet {
-    pub(super) const CAPACITY: u32 = u128::BITS;
-    pub(super) const EMPTY: NodeSet = NodeSet(0);
-
     /// The nodes `0..count`.
     pub(super) fn all(count: u32) -> Self {
         (0..count).map(NodeId).collect()
     }
 
     pub(super) fn of(node: NodeId) -> Self {
-        NodeSet(1 << node.0)
-    }
-
-    pub(super) fn with(self, node: NodeId) -> Self {
-        self | NodeSet::of(node)
-    }
-
-    pub(super) fn without(self, node: NodeId) -> Self {
-        self - NodeSet::of(node)
+        NodeSet::EMPTY.with_node(node)
     }
 
     pub(super) fn contains(self, node: NodeId) -> bool {
-        self.0 >> node.0 & 1 == 1
+        self.has_bit(node)
     }
 
     pub(super) fn contains_all(self, other: NodeSet) -> bool {
         (other - self).is_empty()
     }
 
-    pub(super) fn is_empty(self) -> bool {
-        self == NodeSet::EMPTY
-    }
-
     pub(super) fn len(self) -> u32 {
-        self.0.count_ones()
+        self.count_bits()
     }
 
     pub(super) fn highest(self) -> Option<NodeId> {
@@ -52,13 +39,8 @@ impl NodeSet {
     }
 
     /// Lists the nodes in ascending order.
-    pub(super) fn iter(self) -> impl Iterator<Item = NodeId> {
-        let mut rest = self.0;
-        std::iter::from_fn(move || {
-            let lowest = (rest != 0).then(|| NodeId(rest.trailing_zeros()))?;
-            rest &= rest - 1;
-            Some(lowest)
-        })
+    pub(super) fn iter(mut self) -> impl Iterator<Item = NodeId> {
+        std::iter::from_fn(move || self.pop_lowest())
     }
 
     pub(super) fn filter(self, keep: impl Fn(NodeId) -> bool) -> Self {
@@ -66,17 +48,11 @@ impl NodeSet {
     }
 }
 
-impl FromIterator<NodeId> for NodeSet {
-    fn from_iter<I: IntoIterator<Item = NodeId>>(nodes: I) -> Self {
-        nodes.into_iter().fold(NodeSet::EMPTY, NodeSet::with)
-    }
-}
-
 impl BitOr for NodeSet {
     type Output = Self;
 
     fn bitor(self, other: Self) -> Self {
-        NodeSet(self.0 | other.0)
+        self.union(other)
     }
 }
 
@@ -84,7 +60,7 @@ impl BitAnd for NodeSet {
     type Output = Self;
 
     fn bitand(self, other: Self) -> Self {
-        NodeSet(self.0 & other.0)
+        self.intersection(other)
     }
 }
 
@@ -92,7 +68,7 @@ impl Sub for NodeSet {
     type Output = Self;
 
     fn sub(self, other: Self) -> Self {
-        NodeSet(self.0 & !other.0)
+        self.difference(other)
     }
 }
 

@@ -40,7 +40,7 @@ impl Plans {
             .enumerate()
             .filter_map(|(index, plan)| Some((index, plan.as_ref()?)))
         {
-            let nodes = (plan.replicas | plan.duplicates).with(plan.working_master);
+            let nodes = (plan.replicas | plan.duplicates).with_node(plan.working_master);
             for node in nodes.iter() {
                 by_node[node.index()].push(index);
             }

@@ -140,7 +140,7 @@ impl Aerospike {
                 NodeSet::EMPTY
             }
             Phase::Replicating(_) if self.config.has_bug(Bug::SkipsReplication) => NodeSet::EMPTY,
-            _ => role.plan.replicas.without(self.id),
+            _ => role.plan.replicas.without_node(self.id),
         };
 
         self.rounds += 1;
@@ -368,7 +368,7 @@ impl Aerospike {
 
                 // With two replicas, the master is the only other replica.
                 let is_replicated =
-                    self.config.is_consistent() && role.plan.replicas.with(from).len() == 2;
+                    self.config.is_consistent() && role.plan.replicas.with_node(from).len() == 2;
                 self.storage.merge(
                     key,
                     Record {
@@ -406,7 +406,7 @@ impl Aerospike {
             return;
         };
 
-        running.waiting_for = running.waiting_for.without(from);
+        running.waiting_for = running.waiting_for.without_node(from);
         let is_complete = running.waiting_for.is_empty();
         match step {
             Step::ReplicaNack => return self.abort(key, Rejection::ClusterChange, ctx),

@@ -269,7 +269,7 @@ impl AerospikeMonitor {
                     _ = view.records.remove(key);
                 }
             }
-            Event::Untrusted => self.untrusted = self.untrusted.with(node),
+            Event::Untrusted => self.untrusted = self.untrusted.with_node(node),
             Event::Revived { ref partitions } => {
                 for partition in partitions.iter() {
                     self.commits.revive(*partition, view.cluster_start);
