@@ -2,7 +2,8 @@
 //!
 //! A protocol implements [`Process`] for its nodes and [`Client`] for its clients. Processes and
 //! clients receive all input through handlers, and produce all output through a context. The
-//! simulator controls time, messages, disks and random numbers.
+//! simulator controls time, messages, disks and random numbers. With [`testing`], a unit test calls
+//! the handlers without a simulation.
 //!
 //! Protocols with membership changes implement [`Process::electorates`] and [`Process::quorums`].
 //! Faults with `max_down = "minority"` use `electorates` to leave a majority of the current members
@@ -17,6 +18,7 @@ mod quorum;
 mod recovery;
 mod roles;
 mod scope;
+pub mod testing;
 
 use std::convert::Infallible;
 use std::fmt::Debug;

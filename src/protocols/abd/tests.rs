@@ -4,73 +4,20 @@ use std::sync::Arc;
 
 use super::*;
 use crate::base::keys::Settings;
-use crate::base::{ClientId, DiskError, JournalId, NodeId, SimDuration, SimTime, Ticket};
-use crate::monitor::{Incarnation, RegisterEvent, Tag};
-use crate::process::{Boot, BootKind, Damaged, Process, ProcessHost, RequestId, SendTiming};
+use crate::base::{ClientId, DiskError, JournalId, NodeId, SimDuration, Ticket};
+use crate::monitor::{Incarnation, Tag};
+use crate::process::testing::{RandomNumbers, RecordingHost};
+use crate::process::{Boot, BootKind, Damaged, Process, RequestId, SendTiming};
 
 fn five_node_config() -> AbdConfig {
     AbdConfig::from_settings(&Settings::default(), 5, &[])
 }
 
-struct RecordingHost {
-    id: NodeId,
-    sent: Vec<(u32, Message, SendTiming)>,
-    timers: Vec<(Timer, SimDuration)>,
-    replies: Vec<(u32, AbdResponse)>,
-    journal: Vec<DiskRecord>,
-}
-
-impl ProcessHost<Abd> for RecordingHost {
-    fn now(&self) -> SimTime {
-        SimTime::ZERO
-    }
-
-    fn id(&self) -> NodeId {
-        self.id
-    }
-
-    fn send_message(&mut self, to: NodeId, message: Message, when: SendTiming) {
-        self.sent.push((to.0, message, when));
-    }
-
-    fn reply(&mut self, client: ClientId, _: RequestId, response: AbdResponse) {
-        self.replies.push((client.0, response));
-    }
-
-    fn write_record(&mut self, _: JournalId, record: DiskRecord, _: bool) -> Ticket {
-        self.journal.push(record);
-        Ticket(self.journal.len() as u64 - 1)
-    }
-
-    fn compact_journal(&mut self, _: JournalId, records: Vec<DiskRecord>) -> Ticket {
-        self.journal = records;
-        Ticket(self.journal.len() as u64 - 1)
-    }
-
-    fn set_timer(&mut self, timer: Timer, after: SimDuration) {
-        self.timers.retain(|(set, _)| *set != timer);
-        self.timers.push((timer, after));
-    }
-
-    fn cancel_timer(&mut self, timer: Timer) {
-        self.timers.retain(|(set, _)| *set != timer);
-    }
-
-    fn draw_random_number(&mut self) -> u64 {
-        unreachable!("ABD draws no random numbers")
-    }
-
-    fn has_monitors(&self) -> bool {
-        false
-    }
-
-    fn observe(&mut self, _: RegisterEvent) {}
-}
-
 struct TestNode {
     abd: Abd,
-    host: RecordingHost,
-    durable: usize,
+    host: RecordingHost<Abd>,
+    /// The writes with lower tickets are durable.
+    durable: u64,
 }
 
 const KEY: Key = 7;
@@ -86,14 +33,12 @@ impl TestNode {
             .iter()
             .filter_map(|record| record.as_ref().ok().copied())
             .collect();
-        let durable = journal.len();
-        let mut host = RecordingHost {
-            id: NodeId(id),
-            sent: Vec::new(),
-            timers: Vec::new(),
-            replies: Vec::new(),
-            journal,
-        };
+        let durable = journal.len() as u64;
+
+        let mut host = RecordingHost::new(NodeId(id));
+        host.random = RandomNumbers::Forbidden;
+        host.writes = durable;
+        *host.journal_mut(JournalId::default()) = journal;
 
         let boot = Boot::new(kind, earlier, vec![(JournalId(0), records)]);
         let abd = Abd::start(&config, boot, &mut host);
@@ -109,10 +54,13 @@ impl TestNode {
     }
 
     /// A crash loses all writes that are not durable.
-    fn restart_node(mut self) -> TestNode {
-        self.host.journal.truncate(self.durable);
+    fn restart_node(self) -> TestNode {
+        let unsynced = (self.host.writes - self.durable) as usize;
+        let written = self.host.records();
+        let surviving = &written[..written.len() - unsynced];
+
         let earlier = u64::from(self.abd.incarnation.0 >> 6) + 1;
-        let records = self.host.journal.into_iter().map(Ok).collect();
+        let records = surviving.iter().copied().map(Ok).collect();
         TestNode::start_node(
             self.abd.config,
             self.host.id.0,
@@ -124,7 +72,7 @@ impl TestNode {
     fn receive_message(&mut self, from: u32, message: Message) -> Vec<(u32, Message, SendTiming)> {
         self.host.sent.clear();
         self.abd.on_message(NodeId(from), message, &mut self.host);
-        std::mem::take(&mut self.host.sent)
+        self.take_sent_messages()
     }
 
     fn send_request(
@@ -137,29 +85,37 @@ impl TestNode {
         let ctx = &mut self.host;
         self.abd
             .on_request(ClientId(client), RequestId(number), request, ctx);
-        std::mem::take(&mut self.host.sent)
+        self.take_sent_messages()
     }
 
     fn fire_timer(&mut self) -> Vec<(u32, Message, SendTiming)> {
         self.host.sent.clear();
         let (timer, _) = self.host.timers.pop().expect("a timer is set");
         self.abd.on_timer(timer, &mut self.host);
-        std::mem::take(&mut self.host.sent)
+        self.take_sent_messages()
     }
 
     fn sync_disk(&mut self) {
-        while self.durable < self.host.journal.len() {
+        while self.durable < self.host.writes {
             self.durable += 1;
-            let ticket = Ticket(self.durable as u64 - 1);
+            let ticket = Ticket(self.durable - 1);
             self.abd.on_durable(ticket, Ok(()), &mut self.host);
         }
+    }
+
+    fn take_sent_messages(&mut self) -> Vec<(u32, Message, SendTiming)> {
+        self.host
+            .sent
+            .drain(..)
+            .map(|sent| (sent.to.0, sent.message, sent.timing))
+            .collect()
     }
 
     fn take_responses(&mut self) -> Vec<AbdResponse> {
         self.host
             .replies
             .drain(..)
-            .map(|(_, response)| response)
+            .map(|reply| reply.response)
             .collect()
     }
 
@@ -515,7 +471,7 @@ fn replica_reports_only_durable_versions() {
         [SendTiming::Now],
         "the replica has a later version"
     );
-    assert_eq!((node.stored_version(), node.host.journal.len()), (NEW, 1));
+    assert_eq!((node.stored_version(), node.host.records().len()), (NEW, 1));
     assert_eq!(node.restart_node().stored_version(), NEW);
 }
 
@@ -686,7 +642,7 @@ fn node_with_a_replaced_disk_copies_state_from_other_nodes() {
         key: KEY,
     };
     assert_eq!(
-        find_receivers(&node.host.sent, |message| matches!(
+        find_receivers(&node.take_sent_messages(), |message| matches!(
             message,
             Message::Recover { disk: 1 }
         )),
@@ -732,7 +688,7 @@ fn node_with_a_replaced_disk_copies_state_from_other_nodes() {
         matches!(&answer[..], [(1, Message::Held { disks, .. }, _)] if disks.disk_generation(NodeId(0)) == 1 && disks.disk_generation(NodeId(4)) == 6)
     );
 
-    let records: Vec<_> = node.host.journal.iter().copied().map(Ok).collect();
+    let records: Vec<_> = node.host.records().iter().copied().map(Ok).collect();
     let node = TestNode::start_node(five_node_config(), 0, (BootKind::Replacement, 2), records);
     assert!(node.abd.takes_part());
     assert_eq!(

@@ -10,14 +10,14 @@ fn promise_is_durable_before_it_is_sent() {
         node.receive_message(1, new_prepare_message(new_ballot(2, 1), 0)),
         [new_promise_message(new_ballot(2, 1), 0, &[])]
     );
-    assert_eq!(node.host.effects, [NodeAction::Persists, NodeAction::Sends]);
+    assert_eq!(node.host.outputs, [Output::Persist, Output::Send]);
     assert_eq!(
         node.receive_message(1, new_prepare_message(new_ballot(2, 1), 0))
             .len(),
         1,
         "the promise is repeated"
     );
-    assert_eq!(node.host.effects, [NodeAction::Sends]);
+    assert_eq!(node.host.outputs, [Output::Send]);
 
     let mut node = node.restart_node();
     assert_eq!(
@@ -51,18 +51,18 @@ fn acceptance_is_durable_before_it_is_sent() {
 
     let sends = node
         .host
-        .effects
+        .outputs
         .iter()
-        .position(|step| *step == NodeAction::Sends)
+        .position(|step| *step == Output::Send)
         .unwrap();
     assert!(
-        node.host.effects[..sends]
+        node.host.outputs[..sends]
             .iter()
-            .all(|step| *step == NodeAction::Persists)
+            .all(|step| *step == Output::Persist)
             && sends > 0
     );
     assert!(matches!(
-        node.host.journal[..],
+        node.host.records()[..],
         [.., DiskRecord::Accept { .. }]
     ));
     node.receive_message(
@@ -75,8 +75,8 @@ fn acceptance_is_durable_before_it_is_sent() {
         ),
     );
     assert_eq!(
-        node.host.effects,
-        [NodeAction::Sends],
+        node.host.outputs,
+        [Output::Send],
         "the disk already has the commands"
     );
 
@@ -107,7 +107,7 @@ fn acceptance_is_also_a_promise() {
         TestNode::start_node_from_disk(
             five_node_config(),
             BootKind::First,
-            node.host.journal.clone(),
+            node.host.records().to_vec(),
         ),
         node,
     ] {
@@ -172,7 +172,7 @@ const PROMISED: DiskRecord = DiskRecord::Promise {
 };
 
 fn start_node_with_records(kind: BootKind, records: Vec<Result<DiskRecord, Damaged>>) -> TestNode {
-    let mut host = RecordingHost::default();
+    let mut host = create_host();
     let boot = Boot::new(kind, 1, vec![(JournalId(0), records)]);
     let paxos = MultiPaxos::start(&five_node_config(), boot, &mut host);
     TestNode { paxos, host }
@@ -204,7 +204,7 @@ fn torn_record_is_ignored_at_recovery() {
     let mut node =
         start_node_with_records(BootKind::Restart, vec![Ok(PROMISED), Err(Damaged::Torn)]);
     assert_eq!(
-        (node.paxos.promised, &node.host.timers[..]),
+        (node.paxos.promised, &node.host.pending_timers()[..]),
         (new_ballot(3, 2), &[Timer::Election][..])
     );
     assert!(does_node_respond(&mut node));
@@ -214,7 +214,7 @@ fn torn_record_is_ignored_at_recovery() {
 fn corrupt_record_stops_the_node() {
     let mut node =
         start_node_with_records(BootKind::Restart, vec![Ok(PROMISED), Err(Damaged::Corrupt)]);
-    assert_eq!(node.host.timers, []);
+    assert_eq!(node.host.pending_timers(), []);
     assert!(!does_node_respond(&mut node));
 }
 
@@ -236,7 +236,7 @@ fn failed_write_stops_the_node() {
         node.send_request(0, KvRequest::OpenSession);
         node.collect_messages(|node, ctx| node.on_durable(Ticket(0), Err(error), ctx));
         assert_eq!(node.paxos.leads(), None);
-        assert_eq!(node.host.timers, [], "{error:?}");
+        assert_eq!(node.host.pending_timers(), [], "{error:?}");
         assert!(!does_node_respond(&mut node));
     }
 }

@@ -63,8 +63,8 @@ fn ballots_grow_across_restarts_and_rejections() {
     let mut node = TestNode::new(five_node_config());
     assert_eq!(next_ballot(&mut node), new_ballot(1, 0));
     assert_eq!(
-        node.host.effects[0],
-        NodeAction::Persists,
+        node.host.outputs[0],
+        Output::Persist,
         "the candidate's own promise is durable first"
     );
     assert_eq!(
@@ -101,25 +101,25 @@ fn promises_of_earlier_ballots_do_not_count() {
 fn failed_campaigns_double_the_election_timeout() {
     let mut node = TestNode::new(five_node_config());
     let timeout_ms = |node: &mut TestNode, word| {
-        node.host.word = word;
+        node.host.random = RandomNumbers::Fixed(word);
         node.expire_timer(Timer::Election);
-        node.host.election_timeout.as_ns() / 1_000_000
+        node.election_timeout().as_ns() / 1_000_000
     };
 
     // Each failed campaign doubles the maximum timeout of 300 ms, up to a factor of 8.
     let timeouts: Vec<u64> = (0..5).map(|_| timeout_ms(&mut node, u64::MAX)).collect();
     assert_eq!(timeouts, [600, 1_200, 2_400, 2_400, 2_400]);
     assert_eq!(timeout_ms(&mut node, 0), 150, "the minimum does not change");
-    node.host.word = u64::MAX;
+    node.host.random = RandomNumbers::Fixed(u64::MAX);
     node.receive_message(1, new_nack_message(new_ballot(20, 1)));
     assert_eq!(
-        node.host.election_timeout,
+        node.election_timeout(),
         SimDuration::from_ms(2_400),
         "a rejection does not reset the timeout"
     );
     assert_eq!(node.paxos.leads(), None);
     node.receive_message(1, new_accept_message(new_ballot(20, 1), 0, &[], 0));
-    assert_eq!(node.host.election_timeout, SimDuration::from_ms(300));
+    assert_eq!(node.election_timeout(), SimDuration::from_ms(300));
     assert_eq!(
         timeout_ms(&mut node, u64::MAX),
         600,
@@ -135,10 +135,10 @@ fn leader_steps_down_only_for_a_higher_ballot() {
     node.send_request(0, KvRequest::OpenSession);
     node.receive_message(3, new_nack_message(new_ballot(1, 1)));
     assert_eq!(
-        (node.paxos.leads(), &node.host.replies[..]),
+        (node.paxos.leads(), &node.host.responses()[..]),
         (None, &[KvResponse::NotLeader { leader: None }][..])
     );
-    assert!(node.host.timers.contains(&Timer::Election));
+    assert!(node.host.pending_timers().contains(&Timer::Election));
 }
 
 #[test]
@@ -403,7 +403,7 @@ fn reused_ballot_proposes_two_commands_for_a_slot() {
             TestNode::start_node_from_disk(config, BootKind::Restart, vec![promised.clone()]);
         leader.elect_as_leader(&[3, 4], 1);
         leader.send_request(0, request);
-        let (_, proposal) = leader.host.sent.remove(0);
+        let proposal = leader.host.sent.remove(0).message;
         acceptor.receive_message(0, proposal);
     }
 }
@@ -413,8 +413,8 @@ fn leader_ignores_duplicate_and_unsynced_acceptances() {
     let mut node = TestNode::start_as_elected_leader(five_node_config(), &[1, 2]);
     node.send_request(0, KvRequest::OpenSession);
     assert_eq!(
-        node.host.effects[0],
-        NodeAction::Writes,
+        node.host.outputs[0],
+        Output::Write,
         "the leader sends proposals before its own write is durable"
     );
     node.receive_acceptances(&[1, 1, 2, 2], 1, 1);
@@ -424,7 +424,7 @@ fn leader_ignores_duplicate_and_unsynced_acceptances() {
 
     let mut node = TestNode::start_as_elected_leader(five_node_config(), &[1, 2]);
     node.send_request(0, KvRequest::OpenSession);
-    let early = node.host.written;
+    let early = node.host.writes;
     node.receive_message(1, new_nack_message(new_ballot(1, 3)));
     node.elect_as_leader(&[1, 2], 2);
     node.receive_acceptances(&[1, 2], 1, 1);
@@ -455,7 +455,7 @@ fn leader_applies_slots_in_log_order() {
     assert_eq!(node.last_applied_slot(), 3);
 
     let opened = |session| KvResponse::Opened(SessionId(session));
-    assert_eq!(node.host.replies, [opened(1), opened(2), opened(3)]);
+    assert_eq!(node.host.responses(), [opened(1), opened(2), opened(3)]);
 }
 
 /// A membership change in an unapplied slot may determine the members of later slots.
@@ -627,7 +627,7 @@ fn repeated_command_gets_the_same_response() {
     node.receive_acceptances(&[1, 2], 1, 3);
     node.receive_message(3, new_accepted_message(new_ballot(1, 0), 1, 3, 0));
     assert_eq!(
-        node.host.replies[1..],
+        node.host.responses()[1..],
         [KvResponse::Done(KvAnswer::Written); 2]
     );
 }

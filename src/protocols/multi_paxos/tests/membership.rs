@@ -104,8 +104,8 @@ fn leader_requests_promises_of_new_members() {
         .host
         .sent
         .iter()
-        .filter(|(_, message)| matches!(message, Message::Prepare { .. }))
-        .map(|(to, _)| to.0)
+        .filter(|sent| matches!(sent.message, Message::Prepare { .. }))
+        .map(|sent| sent.to.0)
         .collect();
     assert_eq!(receivers, [3, 4]);
     node.receive_message(4, new_promise_message(new_ballot(1, 0), 0, &[]));
@@ -165,7 +165,10 @@ fn removed_leader_announces_chosen_slots_and_steps_down() {
         (node.list_message_receivers(), node.paxos.leads()),
         (vec![1, 2], None)
     );
-    assert_eq!(node.host.replies, [KvResponse::NotLeader { leader: None }]);
+    assert_eq!(
+        node.host.responses(),
+        [KvResponse::NotLeader { leader: None }]
+    );
     assert_eq!(
         node.expire_timer(Timer::Election),
         [new_chosen_message(5, &[], 4), new_chosen_message(5, &[], 4)]
@@ -359,7 +362,7 @@ fn reads_wait_for_promises_of_the_new_members() {
     }
 
     assert_eq!(
-        node.host.replies,
+        node.host.responses(),
         [],
         "an acknowledgement does not report accepted commands"
     );
@@ -375,11 +378,18 @@ fn reads_wait_for_promises_of_the_new_members() {
         node.list_proposals_sent_to(4),
         [(2, vec![Command::OpenSession])]
     );
-    assert_eq!(node.host.replies, [], "the reported command may be chosen");
+    assert_eq!(
+        node.host.responses(),
+        [],
+        "the reported command may be chosen"
+    );
     node.complete_disk_writes();
     node.receive_message(4, new_accepted_message(new_ballot(1, 0), 2, 1, 0));
     assert_eq!(node.last_applied_slot(), 2);
-    assert_eq!(node.host.replies, [KvResponse::Done(KvAnswer::Value(None))]);
+    assert_eq!(
+        node.host.responses(),
+        [KvResponse::Done(KvAnswer::Value(None))]
+    );
 }
 
 #[test]

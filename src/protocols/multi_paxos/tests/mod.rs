@@ -8,8 +8,8 @@ mod replica;
 
 use super::*;
 use crate::base::{ClientId, JournalId, NodeId, SimDuration, SimTime, Ticket};
-use crate::monitor::SlotEvent;
-use crate::process::{Boot, BootKind, Context, Process, ProcessHost, RequestId, SendTiming};
+use crate::process::testing::{Output, RandomNumbers, RecordingHost, SentMessage};
+use crate::process::{Boot, BootKind, Context, Process, RequestId};
 use crate::replication::{Ballot, KvCommand, KvOp, KvRequest, KvResponse, NodeSet, SessionId};
 
 fn five_node_config() -> MultiPaxosConfig {
@@ -23,99 +23,16 @@ fn config_with_planted_bug(bug: Bug) -> MultiPaxosConfig {
     }
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum NodeAction {
-    /// A disk write that delays later messages.
-    Persists,
-    /// A disk write that delays no messages.
-    Writes,
-    Sends,
-}
-
-#[derive(Default)]
-struct RecordingHost {
-    now: SimTime,
-    sent: Vec<(NodeId, Message)>,
-    effects: Vec<NodeAction>,
-    timers: Vec<Timer>,
-    election_timeout: SimDuration,
-    /// Every random draw returns this number.
-    word: u64,
-    replies: Vec<KvResponse>,
-    journal: Vec<DiskRecord>,
-    written: u64,
-}
-
-impl RecordingHost {
-    fn record_disk_write(&mut self, step: NodeAction) -> Ticket {
-        self.effects.push(step);
-        self.written += 1;
-        Ticket(self.written - 1)
-    }
-}
-
-impl ProcessHost<MultiPaxos> for RecordingHost {
-    fn now(&self) -> SimTime {
-        self.now
-    }
-
-    fn id(&self) -> NodeId {
-        NodeId(0)
-    }
-
-    fn send_message(&mut self, to: NodeId, message: Message, when: SendTiming) {
-        assert_eq!(
-            when,
-            SendTiming::Durable,
-            "every message waits for earlier writes"
-        );
-        self.effects.push(NodeAction::Sends);
-        self.sent.push((to, message));
-    }
-
-    fn reply(&mut self, _: ClientId, _: RequestId, response: KvResponse) {
-        self.replies.push(response);
-    }
-
-    fn write_record(&mut self, _: JournalId, record: DiskRecord, barrier: bool) -> Ticket {
-        self.journal.push(record);
-        self.record_disk_write(if barrier {
-            NodeAction::Persists
-        } else {
-            NodeAction::Writes
-        })
-    }
-
-    fn compact_journal(&mut self, _: JournalId, records: Vec<DiskRecord>) -> Ticket {
-        self.journal = records;
-        self.record_disk_write(NodeAction::Persists)
-    }
-
-    fn set_timer(&mut self, timer: Timer, after: SimDuration) {
-        self.timers.push(timer);
-        if timer == Timer::Election {
-            self.election_timeout = after;
-        }
-    }
-
-    fn cancel_timer(&mut self, timer: Timer) {
-        self.timers.retain(|set| *set != timer);
-    }
-
-    fn draw_random_number(&mut self) -> u64 {
-        self.word
-    }
-
-    fn has_monitors(&self) -> bool {
-        false
-    }
-
-    fn observe(&mut self, _: SlotEvent) {}
+/// Returns the host of node 0, on which every random draw returns 0.
+fn create_host() -> RecordingHost<MultiPaxos> {
+    let mut host = RecordingHost::new(NodeId(0));
+    host.random = RandomNumbers::Fixed(0);
+    host
 }
 
 struct TestNode {
     paxos: MultiPaxos,
-    host: RecordingHost,
+    host: RecordingHost<MultiPaxos>,
 }
 
 impl TestNode {
@@ -124,12 +41,10 @@ impl TestNode {
         kind: BootKind,
         records: Vec<DiskRecord>,
     ) -> TestNode {
-        let mut host = RecordingHost {
-            journal: records.clone(),
-            ..RecordingHost::default()
-        };
-        let records = records.into_iter().map(Ok).collect();
-        let boot = Boot::new(kind, 1, vec![(JournalId(0), records)]);
+        let mut host = create_host();
+        *host.journal_mut(JournalId::default()) = records;
+
+        let boot = host.boot(kind, 1);
         let paxos = MultiPaxos::start(&config, boot, &mut host);
         TestNode { paxos, host }
     }
@@ -139,7 +54,11 @@ impl TestNode {
     }
 
     fn restart_node(self) -> TestNode {
-        TestNode::start_node_from_disk(self.paxos.config, BootKind::Restart, self.host.journal)
+        TestNode::start_node_from_disk(
+            self.paxos.config,
+            BootKind::Restart,
+            self.host.records().to_vec(),
+        )
     }
 
     /// Returns a leader whose disk writes are not durable yet.
@@ -165,14 +84,15 @@ impl TestNode {
         what: impl FnOnce(&mut MultiPaxos, &mut Context<MultiPaxos>),
     ) -> Vec<Message> {
         self.host.sent.clear();
-        self.host.effects.clear();
+        self.host.outputs.clear();
         self.host.replies.clear();
         what(&mut self.paxos, &mut self.host);
-        self.host
-            .sent
-            .iter()
-            .map(|(_, message)| message.clone())
-            .collect()
+
+        assert!(
+            !self.host.outputs.contains(&Output::SendNow),
+            "every message waits for earlier writes"
+        );
+        self.host.messages()
     }
 
     /// Returns the messages that the node sends.
@@ -193,11 +113,11 @@ impl TestNode {
         self.collect_messages(|node, ctx| {
             node.on_request(ClientId(0), RequestId(id), request, ctx);
         });
-        self.host.replies.clone()
+        self.host.responses()
     }
 
     fn complete_disk_writes(&mut self) -> Vec<Message> {
-        let written = self.host.written;
+        let written = self.host.writes;
         self.collect_messages(|node, ctx| {
             for write in 0..written {
                 node.on_durable(Ticket(write), Ok(()), ctx);
@@ -217,7 +137,7 @@ impl TestNode {
 
     /// Returns the first slot and the commands of each `Accept` message to `node`.
     fn list_proposals_sent_to(&self, node: u32) -> Vec<(u64, Vec<Command>)> {
-        let proposal = |(to, message): &(NodeId, Message)| match message {
+        let proposal = |SentMessage { to, message, .. }: &SentMessage<Message>| match message {
             Message::Accept {
                 first, commands, ..
             } if *to == NodeId(node) && !commands.is_empty() => {
@@ -229,11 +149,17 @@ impl TestNode {
     }
 
     fn list_message_receivers(&self) -> Vec<u32> {
-        self.host.sent.iter().map(|(to, _)| to.0).collect()
+        self.host.sent.iter().map(|sent| sent.to.0).collect()
     }
 
     fn set_time_ms(&mut self, ms: u64) {
         self.host.now = SimTime::ZERO + SimDuration::from_ms(ms);
+    }
+
+    fn election_timeout(&self) -> SimDuration {
+        self.host
+            .timer_duration(Timer::Election)
+            .expect("the election timer is set")
     }
 
     fn last_applied_slot(&self) -> u64 {

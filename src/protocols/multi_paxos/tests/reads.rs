@@ -9,15 +9,15 @@ const NO_VALUE: KvResponse = KvResponse::Done(KvAnswer::Value(None));
 /// Returns all responses that clients have received so far.
 fn acknowledge_read_round(node: &mut TestNode, from: u32, round: u64) -> Vec<KvResponse> {
     node.receive_message(from, new_accepted_message(new_ballot(1, 0), 0, 0, round));
-    node.host.replies.clone()
+    node.host.responses()
 }
 
 fn list_confirmation_rounds(node: &TestNode) -> Vec<u64> {
-    let round = |(_, message): &(NodeId, Message)| match message {
+    let round = |message: &Message| match message {
         Message::Accept { round, .. } => Some(*round),
         _ => None,
     };
-    node.host.sent.iter().filter_map(round).collect()
+    node.host.messages().iter().filter_map(round).collect()
 }
 
 #[test]
@@ -49,7 +49,7 @@ fn read_waits_until_a_quorum_acknowledges_its_round() {
     );
     node.receive_message(2, new_accepted_message(new_ballot(0, 1), 0, 0, 9));
     assert_eq!(
-        node.host.replies,
+        node.host.responses(),
         [],
         "the acknowledgement is for another ballot"
     );
@@ -135,7 +135,7 @@ fn former_leader_redirects_pending_reads() {
     node.send_request(1, READ);
     node.receive_message(3, new_prepare_message(new_ballot(2, 3), 0));
     assert_eq!(
-        node.host.replies,
+        node.host.responses(),
         [KvResponse::NotLeader { leader: None }; 2]
     );
 }
@@ -160,7 +160,7 @@ fn reads_can_become_log_entries() {
     }
 
     node.receive_acceptances(&[1, 2, 3], 1, 1);
-    assert_eq!(node.host.replies, [NO_VALUE]);
+    assert_eq!(node.host.responses(), [NO_VALUE]);
 }
 
 fn lease_config() -> MultiPaxosConfig {

@@ -26,7 +26,7 @@ fn replica_fetches_commands_accepted_in_another_ballot() {
     node.receive_message(2, new_accept_message(new_ballot(2, 2), 0, &[], 2));
     assert_eq!(node.last_applied_slot(), 1);
     assert!(
-        node.host.timers.contains(&Timer::Fetch),
+        node.host.pending_timers().contains(&Timer::Fetch),
         "the missing command may still arrive"
     );
     assert_eq!(node.expire_timer(Timer::Fetch), [new_fetch_message(1)]);
@@ -125,12 +125,12 @@ fn replica_ignores_commands_that_it_has_applied() {
         new_chosen_message(1, &[new_read_command(1), new_read_command(2)], 2),
     );
 
-    let written = node.host.written;
+    let written = node.host.writes;
     node.receive_message(
         2,
         new_chosen_message(1, &[new_read_command(1), new_read_command(2)], 2),
     );
-    assert_eq!((node.last_applied_slot(), node.host.written), (2, written));
+    assert_eq!((node.last_applied_slot(), node.host.writes), (2, written));
     node.receive_message(
         2,
         new_chosen_message(
@@ -144,7 +144,7 @@ fn replica_ignores_commands_that_it_has_applied() {
         ),
     );
     assert_eq!(
-        (node.last_applied_slot(), node.host.written),
+        (node.last_applied_slot(), node.host.writes),
         (3, written + 1)
     );
 }
@@ -236,7 +236,7 @@ fn command_that_is_chosen_twice_takes_effect_once() {
     node.receive_message(1, new_accepted_message(new_ballot(2, 0), 0, 0, 9));
     node.receive_message(2, new_accepted_message(new_ballot(2, 0), 0, 0, 9));
     assert_eq!(
-        node.host.replies,
+        node.host.responses(),
         [KvResponse::Done(KvAnswer::Value(Some(8)))]
     );
 }
@@ -303,9 +303,9 @@ fn snapshot_and_remaining_log_replace_the_journal() {
         DiskRecord::Promise { ballot: promised },
         DiskRecord::Snapshot { snapshot, base },
         DiskRecord::Kept { .. },
-    ] = &node.host.journal[..]
+    ] = &node.host.records()[..]
     else {
-        panic!("{:?}", node.host.journal)
+        panic!("{:?}", node.host.records().to_vec())
     };
 
     assert_eq!(
@@ -373,7 +373,7 @@ fn installed_snapshot_keeps_later_accepted_commands() {
         TestNode::start_node_from_disk(
             five_node_config(),
             BootKind::Restart,
-            node.host.journal.clone(),
+            node.host.records().to_vec(),
         ),
         node,
     ]
@@ -416,7 +416,7 @@ fn snapshot_contains_members_and_client_sessions() {
     }
 
     assert_eq!(
-        node.host.replies,
+        node.host.responses(),
         [KvResponse::Done(KvAnswer::Value(Some(8)))]
     );
 }
@@ -429,7 +429,7 @@ fn replica_ignores_a_snapshot_of_applied_slots() {
         new_chosen_message(1, &[1, 2, 3, 4].map(new_read_command), 4),
     );
 
-    let written = node.host.written;
+    let written = node.host.writes;
     assert_eq!(
         node.receive_message(1, create_complete_snapshot_message(3)),
         []
@@ -437,7 +437,7 @@ fn replica_ignores_a_snapshot_of_applied_slots() {
     assert_eq!(
         (
             node.last_applied_slot(),
-            node.host.written,
+            node.host.writes,
             node.paxos.log.base
         ),
         (4, written, Slot(0))

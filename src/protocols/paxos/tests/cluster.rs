@@ -31,7 +31,7 @@ impl Cluster {
         let sent = std::mem::take(&mut self.nodes[id].host.sent);
         self.in_flight.extend(
             sent.into_iter()
-                .map(|(to, message)| (NodeId(id as u32), to, message)),
+                .map(|sent| (NodeId(id as u32), sent.to, sent.message)),
         );
     }
 
@@ -64,7 +64,7 @@ impl Cluster {
 
     fn restart_node(&mut self, id: usize) {
         let config = self.nodes[id].paxos.config;
-        let journal = std::mem::take(&mut self.nodes[id].host.journal);
+        let journal = self.nodes[id].host.records().to_vec();
         self.nodes[id] = TestNode::start_node(config, id as u32, BootKind::Restart, journal);
     }
 
@@ -157,8 +157,10 @@ fn competing_proposers_reach_a_decision() {
         let mut cluster = Cluster::new(five_node_config(), seed);
         let mut due = [0; 5];
         for (id, node) in cluster.nodes.iter_mut().enumerate() {
-            node.host.random =
-                RandomStream::new(Seed(seed * 5 + id as u64), RandomStreamId::Weather);
+            node.host.random = RandomNumbers::Stream(RandomStream::new(
+                Seed(seed * 5 + id as u64),
+                RandomStreamId::Weather,
+            ));
         }
 
         for id in 0..5 {
@@ -176,8 +178,8 @@ fn competing_proposers_reach_a_decision() {
             }
 
             for (id, node) in cluster.nodes.iter_mut().enumerate() {
-                if let Some(Timer::Proposal(_)) = node.host.timers.pop() {
-                    due[id] = rounds + node.host.after.as_ns() / 2_000_000;
+                if let Some((Timer::Proposal(_), after)) = node.host.timers.pop() {
+                    due[id] = rounds + after.as_ns() / 2_000_000;
                 }
             }
 

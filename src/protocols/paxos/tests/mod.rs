@@ -7,85 +7,15 @@ use crate::base::check_property;
 use crate::base::keys::Settings;
 use crate::base::{
     ClientId, Damaged, DiskError, Draw, JournalId, NodeId, RandomStream, RandomStreamId, Seed,
-    SimDuration, SimTime, Ticket,
+    SimDuration, Ticket,
 };
-use crate::monitor::SlotEvent;
-use crate::process::{Boot, BootKind, Process, ProcessHost, RequestId, SendTiming};
+use crate::process::testing::{RandomNumbers, RecordingHost};
+use crate::process::{Boot, BootKind, Process, RequestId};
 use crate::replication::{Ballot, QuorumSystem};
-
-struct RecordingHost {
-    id: NodeId,
-    sent: Vec<(NodeId, Message)>,
-    timers: Vec<Timer>,
-    after: SimDuration,
-    random: RandomStream,
-    replies: Vec<PaxosResponse>,
-    journal: Vec<DiskRecord>,
-}
-
-impl RecordingHost {
-    fn new(id: NodeId) -> Self {
-        RecordingHost {
-            id,
-            sent: Vec::new(),
-            timers: Vec::new(),
-            after: SimDuration::ZERO,
-            random: RandomStream::new(Seed(u64::from(id.0)), RandomStreamId::Workload(ClientId(0))),
-            replies: Vec::new(),
-            journal: Vec::new(),
-        }
-    }
-}
-
-impl ProcessHost<Paxos> for RecordingHost {
-    fn now(&self) -> SimTime {
-        SimTime::ZERO
-    }
-
-    fn id(&self) -> NodeId {
-        self.id
-    }
-
-    fn send_message(&mut self, to: NodeId, message: Message, _: SendTiming) {
-        self.sent.push((to, message));
-    }
-
-    fn reply(&mut self, _: ClientId, _: RequestId, response: PaxosResponse) {
-        self.replies.push(response);
-    }
-
-    fn write_record(&mut self, _: JournalId, record: DiskRecord, _: bool) -> Ticket {
-        self.journal.push(record);
-        Ticket(self.journal.len() as u64 - 1)
-    }
-
-    fn compact_journal(&mut self, _: JournalId, _: Vec<DiskRecord>) -> Ticket {
-        unreachable!("Paxos never compacts its journal")
-    }
-
-    fn set_timer(&mut self, timer: Timer, after: SimDuration) {
-        self.timers.push(timer);
-        self.after = after;
-    }
-
-    fn cancel_timer(&mut self, timer: Timer) {
-        self.timers.retain(|set| *set != timer);
-    }
-
-    fn draw_random_number(&mut self) -> u64 {
-        self.random.next_u64()
-    }
-
-    fn has_monitors(&self) -> bool {
-        false
-    }
-
-    fn observe(&mut self, _: SlotEvent) {}
-}
 
 struct TestNode {
     paxos: Paxos,
-    host: RecordingHost,
+    host: RecordingHost<Paxos>,
     durable: u64,
 }
 
@@ -99,10 +29,11 @@ impl TestNode {
         records: Vec<DiskRecord>,
     ) -> TestNode {
         let mut host = RecordingHost::new(NodeId(id));
-        host.journal.clone_from(&records);
         let durable = records.len() as u64;
-        let records = records.into_iter().map(Ok).collect();
-        let boot = Boot::new(kind, 1, vec![(JournalId(0), records)]);
+        host.writes = durable;
+        *host.journal_mut(JournalId::default()) = records;
+
+        let boot = host.boot(kind, 1);
         let paxos = Paxos::start(&config, boot, &mut host);
 
         TestNode {
@@ -118,14 +49,19 @@ impl TestNode {
 
     fn restart_node(self) -> TestNode {
         let config = self.paxos.config;
-        TestNode::start_node(config, self.host.id.0, BootKind::Restart, self.host.journal)
+        TestNode::start_node(
+            config,
+            self.host.id.0,
+            BootKind::Restart,
+            self.host.records().to_vec(),
+        )
     }
 
     fn receive_message(&mut self, from: u32, message: Message) -> Vec<Message> {
         self.host.sent.clear();
         self.paxos.on_message(NodeId(from), message, &mut self.host);
         self.sync_disk();
-        self.list_sent_messages()
+        self.host.messages()
     }
 
     fn fire_timer(&mut self) -> Vec<Message> {
@@ -134,7 +70,7 @@ impl TestNode {
         self.paxos
             .on_timer(Timer::Proposal(INSTANCE), &mut self.host);
         self.sync_disk();
-        self.list_sent_messages()
+        self.host.messages()
     }
 
     fn send_request(&mut self, client: u32, value: i64) -> Vec<Message> {
@@ -146,19 +82,27 @@ impl TestNode {
         self.paxos
             .on_request(ClientId(client), RequestId(0), request, &mut self.host);
         self.sync_disk();
-        self.list_sent_messages()
+        self.host.messages()
     }
 
     fn sync_disk(&mut self) {
-        while self.durable < self.host.journal.len() as u64 {
+        assert_eq!(
+            self.host.records().len() as u64,
+            self.host.writes,
+            "Paxos never compacts its journal"
+        );
+
+        while self.durable < self.host.writes {
             self.durable += 1;
             self.paxos
                 .on_durable(Ticket(self.durable - 1), Ok(()), &mut self.host);
         }
     }
 
-    fn list_sent_messages(&self) -> Vec<Message> {
-        self.host.sent.iter().map(|(_, message)| *message).collect()
+    fn proposal_timeout(&self) -> SimDuration {
+        self.host
+            .timer_duration(Timer::Proposal(INSTANCE))
+            .expect("the timer of the proposal is set")
     }
 
     fn decided_value(&self) -> Option<i64> {
@@ -258,7 +202,7 @@ fn acceptor_promises_only_higher_ballots() {
         node.receive_message(1, new_accept_message(new_ballot(2, 1), 5)),
         [new_nack_message(new_ballot(2, 1), new_ballot(2, 2))]
     );
-    assert_eq!(node.host.journal.len(), 3);
+    assert_eq!(node.host.records().len(), 3);
 }
 
 #[test]
@@ -271,7 +215,7 @@ fn acceptor_promises_each_ballot_that_it_accepts() {
             five_node_config(),
             0,
             BootKind::Restart,
-            node.host.journal.clone(),
+            node.host.records().to_vec(),
         ),
         node,
     ] {
@@ -294,9 +238,9 @@ fn acceptor_repeats_a_lost_acceptance() {
         node.receive_message(1, new_accept_message(new_ballot(1, 1), 5)),
         [new_accepted_message(new_ballot(1, 1), 5)]
     );
-    assert_eq!(node.host.sent[0].0, NodeId(1));
+    assert_eq!(node.host.sent[0].to, NodeId(1));
     assert_eq!(
-        node.host.journal.len(),
+        node.host.records().len(),
         1,
         "a repeated acceptance needs no record"
     );
@@ -360,7 +304,7 @@ fn acceptor_informs_only_the_proposer_if_configured() {
         node.receive_message(1, new_accept_message(new_ballot(1, 1), 5)),
         [new_accepted_message(new_ballot(1, 1), 5)]
     );
-    assert_eq!(node.host.sent[0].0, NodeId(1));
+    assert_eq!(node.host.sent[0].to, NodeId(1));
 }
 
 /// Returns a proposer and its ballot, which only the proposer's own acceptor has promised.
@@ -395,10 +339,13 @@ fn proposer_proposes_the_value_of_its_client() {
     assert_eq!((node.decided_value(), node.host.replies.len()), (None, 0));
     node.receive_message(3, new_accepted_message(mine, 4));
     assert_eq!(
-        (node.decided_value(), &node.host.replies[..]),
+        (node.decided_value(), &node.host.responses()[..]),
         (Some(4), &[PaxosResponse::Decided(4)][..])
     );
-    assert_eq!((&node.host.timers[..], node.paxos.leads()), (&[][..], None));
+    assert_eq!(
+        (&node.host.pending_timers()[..], node.paxos.leads()),
+        (&[][..], None)
+    );
 }
 
 /// The value 8 has the higher ballot, so only this value may already have been chosen (*Paxos Made
@@ -557,7 +504,7 @@ fn proposer_resends_requests_to_silent_acceptors() {
         node.host
             .sent
             .iter()
-            .map(|(to, _)| to.0)
+            .map(|sent| sent.to.0)
             .collect::<Vec<_>>(),
         [1, 3, 4]
     );
@@ -569,7 +516,7 @@ fn retry_interval_doubles_up_to_its_maximum() {
     let waits = |node: &mut TestNode| {
         let waits = (0..6).map(|_| {
             node.fire_timer();
-            node.host.after
+            node.proposal_timeout()
         });
         waits.collect::<Vec<_>>()
     };
@@ -579,7 +526,7 @@ fn retry_interval_doubles_up_to_its_maximum() {
     node.receive_message(1, new_promise_message(mine, None));
     node.receive_message(2, new_promise_message(mine, None));
     assert_eq!(
-        node.host.after,
+        node.proposal_timeout(),
         SimDuration::from_ms(50),
         "phase 2 starts with the initial interval"
     );
@@ -670,18 +617,21 @@ fn each_pre_empted_ballot_doubles_the_maximum_wait() {
     let max_wait = |pre_emptions: u64| {
         let waits = (0..200).map(|id| {
             let mut node = TestNode::new(config, id % 5);
-            node.host.random = RandomStream::new(Seed(u64::from(id)), RandomStreamId::Weather);
+            node.host.random = RandomNumbers::Stream(RandomStream::new(
+                Seed(u64::from(id)),
+                RandomStreamId::Weather,
+            ));
             node.send_request(0, 4);
 
+            let mut back_off = node.proposal_timeout();
             for _ in 0..pre_emptions {
                 let mine = node.paxos.promised_ballot(INSTANCE);
                 node.receive_message(1, new_nack_message(mine, new_ballot(mine.round() + 1, 4)));
-                let after = node.host.after;
+                back_off = node.proposal_timeout();
                 node.fire_timer();
-                node.host.after = after;
             }
 
-            node.host.after.as_ns()
+            back_off.as_ns()
         });
 
         waits.max().unwrap()
@@ -703,7 +653,7 @@ fn concurrent_requests_share_one_proposal() {
     assert_eq!(node.send_request(1, 5), []);
     assert_eq!(node.send_request(1, 5), [], "a retry");
     node.receive_message(1, new_learn_message(6));
-    assert_eq!(node.host.replies, [PaxosResponse::Decided(6); 2]);
+    assert_eq!(node.host.responses(), [PaxosResponse::Decided(6); 2]);
     assert_eq!(node.receive_message(3, new_promise_message(mine, None)), []);
 }
 
@@ -718,7 +668,7 @@ fn non_proposers_redirect_clients() {
     );
     assert_eq!(node.send_request(5, 4), []);
     assert_eq!(
-        node.host.replies,
+        node.host.responses(),
         [PaxosResponse::NotProposer {
             proposer: NodeId(1)
         }]
@@ -726,7 +676,7 @@ fn non_proposers_redirect_clients() {
     node.receive_message(1, new_learn_message(6));
     node.send_request(5, 4);
     assert_eq!(
-        node.host.replies[1..],
+        node.host.responses()[1..],
         [PaxosResponse::Decided(6)],
         "every node can report a decision"
     );
@@ -793,7 +743,7 @@ fn learner_responds_to_proposers_with_the_decision() {
         [new_learn_message(8)]
     );
     node.send_request(0, 4);
-    assert_eq!(node.host.replies, [PaxosResponse::Decided(8)]);
+    assert_eq!(node.host.responses(), [PaxosResponse::Decided(8)]);
 }
 
 /// Nodes 1, 3 and 4 accepted the value 8 in the first ballot.

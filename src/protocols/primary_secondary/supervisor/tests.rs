@@ -4,8 +4,9 @@ use quickcheck::{Arbitrary, Gen};
 
 use super::*;
 use crate::base::check_property;
-use crate::base::{DiskError, JournalId, Ticket};
-use crate::process::{Boot, Process, ProcessHost, SendTiming};
+use crate::base::{DiskError, Ticket};
+use crate::process::testing::RecordingHost;
+use crate::process::{Boot, Process};
 use crate::protocols::primary_secondary::Admin;
 use crate::protocols::primary_secondary::message::DiskRecord;
 use crate::replication::KvMachine;
@@ -88,64 +89,9 @@ impl DataNode for IdleProcess {
     type Machine = crate::replication::KvMachine;
 }
 
-#[derive(Default)]
-struct RecordingHost {
-    requests: Vec<(u32, u64, KvRequest)>,
-    has_timer: bool,
-}
-
-impl ProcessHost<IdleProcess> for RecordingHost {
-    fn now(&self) -> SimTime {
-        SimTime::ZERO
-    }
-
-    fn id(&self) -> NodeId {
-        NodeId(0)
-    }
-
-    fn send_message(&mut self, to: NodeId, message: Message, _: SendTiming) {
-        let Message::Ask {
-            request_id,
-            request,
-        } = message
-        else {
-            panic!("{message:?}")
-        };
-        self.requests.push((to.0, request_id, request));
-    }
-
-    fn reply(&mut self, _: ClientId, _: RequestId, _: KvResponse) {}
-
-    fn write_record(&mut self, _: JournalId, _: DiskRecord, _: bool) -> Ticket {
-        Ticket(0)
-    }
-
-    fn compact_journal(&mut self, _: JournalId, _: Vec<DiskRecord>) -> Ticket {
-        Ticket(0)
-    }
-
-    fn set_timer(&mut self, _: Timer, _: SimDuration) {
-        self.has_timer = true;
-    }
-
-    fn cancel_timer(&mut self, _: Timer) {
-        self.has_timer = false;
-    }
-
-    fn draw_random_number(&mut self) -> u64 {
-        0
-    }
-
-    fn has_monitors(&self) -> bool {
-        false
-    }
-
-    fn observe(&mut self, _: PrimarySecondaryEvent) {}
-}
-
 struct ClientNode {
     client: SupervisorClient,
-    host: RecordingHost,
+    host: RecordingHost<IdleProcess>,
 }
 
 const READ: KvRequest = KvRequest::Read { key: REGISTER };
@@ -165,7 +111,7 @@ impl ClientNode {
         let client = SupervisorClient::new(supervisors, SimDuration::from_ms(500), 1, 3);
         ClientNode {
             client,
-            host: RecordingHost::default(),
+            host: RecordingHost::new(NodeId(0)),
         }
     }
 
@@ -176,11 +122,26 @@ impl ClientNode {
         method(&mut self.client, &mut self.host)
     }
 
+    /// Returns the receiver, the ID and the content of each request.
+    fn list_client_requests(&self) -> Vec<(u32, u64, KvRequest)> {
+        let mut requests = Vec::new();
+        for sent in &self.host.sent {
+            let Message::Ask {
+                request_id,
+                request,
+            } = sent.message
+            else {
+                panic!("{sent:?}")
+            };
+            requests.push((sent.to.0, request_id, request));
+        }
+
+        requests
+    }
+
     fn last_client_request(&self) -> (u32, u64, KvRequest) {
-        *self
-            .host
-            .requests
-            .last()
+        self.list_client_requests()
+            .pop()
             .expect("the client has sent a request")
     }
 
@@ -202,12 +163,12 @@ fn initial_roles_apply_until_the_first_change() {
     let mut node = ClientNode::new();
     node.call_supervisor_client(SupervisorClient::request_assignment);
     assert_eq!(node.last_client_request(), (3, 1 << 32 | 1, READ));
-    assert!(node.host.has_timer);
+    assert!(!node.host.timers.is_empty());
     assert_eq!(
         node.receive_response(KvResponse::Done(KvAnswer::Value(None))),
         Some(initial_roles())
     );
-    assert!(!node.host.has_timer && node.client.is_idle());
+    assert!(node.host.timers.is_empty() && node.client.is_idle());
     assert_eq!(
         node.receive_response(create_read_response(initial_roles())),
         None,
@@ -220,7 +181,7 @@ fn response_to_an_earlier_role_query_is_ignored() {
     let mut node = ClientNode::new();
     node.call_supervisor_client(SupervisorClient::request_assignment);
     node.call_supervisor_client(SupervisorClient::request_assignment);
-    assert_eq!(node.host.requests.len(), 1);
+    assert_eq!(node.host.sent.len(), 1);
     assert_eq!(
         node.receive_response(create_read_response(initial_roles())),
         None
@@ -229,7 +190,7 @@ fn response_to_an_earlier_role_query_is_ignored() {
     let later = initial_roles().with_next_revision(None, initial_roles().in_sync);
     assert_eq!(
         (
-            node.host.requests.len(),
+            node.host.sent.len(),
             node.receive_response(create_read_response(later))
         ),
         (2, Some(later))
@@ -315,7 +276,7 @@ fn client_follows_one_leader_hint_per_timeout() {
     assert_eq!(node.last_client_request().0, 5);
     node.receive_response(hint(0));
     assert_eq!(
-        node.host.requests.len(),
+        node.host.sent.len(),
         2,
         "two supervisors that name each other cause no loop"
     );
@@ -323,7 +284,7 @@ fn client_follows_one_leader_hint_per_timeout() {
     assert_eq!(node.last_client_request().0, 3);
     node.receive_response(KvResponse::NotLeader { leader: None });
     node.receive_response(hint(9));
-    assert_eq!(node.host.requests.len(), 3);
+    assert_eq!(node.host.sent.len(), 3);
     node.call_supervisor_client(SupervisorClient::on_timer);
     assert_eq!(node.last_client_request().0, 4);
 }
@@ -360,25 +321,25 @@ fn client_ignores_responses_to_cancelled_requests() {
         );
     });
     node.call_supervisor_client(SupervisorClient::cancel_requests);
-    assert!(node.client.change.is_none() && !node.host.has_timer);
+    assert!(node.client.change.is_none() && node.host.timers.is_empty());
     assert_eq!(
         node.receive_response(KvResponse::Opened(SessionId(7))),
         None
     );
     node.call_supervisor_client(SupervisorClient::on_timer);
-    assert_eq!(node.host.requests.len(), 1);
+    assert_eq!(node.host.sent.len(), 1);
 }
 
 #[test]
 fn requests_to_the_same_node_do_not_use_the_network() {
     let mut client = SupervisorClient::new(vec![NodeId(0)], SimDuration::from_ms(500), 0, 3);
-    let mut host = RecordingHost::default();
+    let mut host = RecordingHost::<IdleProcess>::new(NodeId(0));
     client.request_assignment(&mut host);
     assert_eq!(
         (client.local_request.take(), client.local_request.take()),
         (Some((1, READ)), None)
     );
-    assert!(host.requests.is_empty());
+    assert!(host.sent.is_empty());
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -435,7 +396,7 @@ impl Simulation {
         match event {
             RandomEvent::Request(which) => {
                 let node = usize::from(which) % 3;
-                let requests = &self.nodes[node].host.requests;
+                let requests = self.nodes[node].list_client_requests();
                 let back = (usize::from(which) / 3 % 8).saturating_sub(5);
                 if let Some(place) = requests.len().checked_sub(back + 1) {
                     let (_, request_id, request) = requests[place];

@@ -1,18 +1,29 @@
 //! Tests of recovery, disk faults, and votes during slow disk writes.
 
 use super::super::*;
-use super::RecordingHost;
+use super::create_host;
 use crate::base::{Damaged, DiskError, JournalId, NodeId, Ticket};
-use crate::process::{Boot, BootKind, Process};
+use crate::process::testing::RecordingHost;
+use crate::process::{Boot, BootKind, Process, SendTiming};
 
-fn start_node_with_records(records: Vec<Result<DiskRecord, Damaged>>) -> (Raft, RecordingHost) {
-    let mut host = RecordingHost::default();
+fn start_node_with_records(
+    records: Vec<Result<DiskRecord, Damaged>>,
+) -> (Raft, RecordingHost<Raft>) {
+    let mut host = create_host();
     let boot = Boot::new(BootKind::Restart, 1, vec![(JournalId(0), records)]);
     let node = Raft::start(&RaftConfig::with_node_count(5), boot, &mut host);
     (node, host)
 }
 
-fn deliver_vote_request(node: &mut Raft, host: &mut RecordingHost) {
+/// Counts the messages that do not wait for the disk.
+fn count_immediate_messages(host: &RecordingHost<Raft>) -> usize {
+    host.sent
+        .iter()
+        .filter(|sent| sent.timing == SendTiming::Now)
+        .count()
+}
+
+fn deliver_vote_request(node: &mut Raft, host: &mut RecordingHost<Raft>) {
     let ballot = Message::RequestVote {
         term: Term(9),
         ballot: VoteKind::Vote,
@@ -55,7 +66,7 @@ fn restart_recovers_term_and_log() {
         LogIndex(0),
         "no record contains a commit index"
     );
-    assert_eq!(host.timers, [Timer::Election], "it is a follower");
+    assert_eq!(host.pending_timers(), [Timer::Election], "it is a follower");
 }
 
 #[test]
@@ -63,7 +74,7 @@ fn torn_record_at_the_end_is_ignored() {
     let (mut node, mut host) = start_node_with_records(vec![Ok(VOTE), Err(Damaged::Torn)]);
     deliver_vote_request(&mut node, &mut host);
     assert!(matches!(
-        host.sent[..],
+        host.messages()[..],
         [Message::Vote { granted: true, .. }]
     ));
 }
@@ -75,7 +86,7 @@ fn corrupt_record_stops_the_node() {
     node.on_timer(Timer::Election, &mut host);
     node.on_admin(RaftAdmin::Campaign, &mut host);
     assert!(host.sent.is_empty(), "it neither votes nor campaigns");
-    assert_eq!(host.timers, []);
+    assert_eq!(host.pending_timers(), []);
 }
 
 #[test]
@@ -89,8 +100,8 @@ fn failed_write_stops_the_node() {
     }
 }
 
-fn create_candidate(parallel_vote: bool) -> (Raft, RecordingHost) {
-    let mut host = RecordingHost::default();
+fn create_candidate(parallel_vote: bool) -> (Raft, RecordingHost<Raft>) {
+    let mut host = create_host();
     let boot = Boot::new(BootKind::Restart, 1, vec![(JournalId(0), vec![Ok(VOTE)])]);
     let config = RaftConfig {
         parallel_vote,
@@ -101,7 +112,11 @@ fn create_candidate(parallel_vote: bool) -> (Raft, RecordingHost) {
     (node, host)
 }
 
-fn grant_votes(node: &mut Raft, from: impl IntoIterator<Item = u32>, host: &mut RecordingHost) {
+fn grant_votes(
+    node: &mut Raft,
+    from: impl IntoIterator<Item = u32>,
+    host: &mut RecordingHost<Raft>,
+) {
     for from in from {
         let vote = Message::Vote {
             term: node.term,
@@ -116,7 +131,7 @@ fn grant_votes(node: &mut Raft, from: impl IntoIterator<Item = u32>, host: &mut 
 #[test]
 fn candidate_counts_its_own_vote_after_the_disk_write() {
     let (mut node, mut host) = create_candidate(false);
-    assert_eq!((host.sent.len(), host.immediate), (4, 0));
+    assert_eq!((host.sent.len(), count_immediate_messages(&host)), (4, 0));
     grant_votes(&mut node, [1, 2], &mut host);
     assert_eq!(
         node.leads(),
@@ -125,7 +140,7 @@ fn candidate_counts_its_own_vote_after_the_disk_write() {
     );
 
     let (mut node, mut host) = create_candidate(true);
-    assert_eq!((host.sent.len(), host.immediate), (4, 4));
+    assert_eq!((host.sent.len(), count_immediate_messages(&host)), (4, 4));
     grant_votes(&mut node, [1, 2], &mut host);
     assert_eq!(node.leads(), None, "two votes of five");
     node.on_durable(Ticket(0), Ok(()), &mut host);
@@ -163,8 +178,8 @@ fn vote_requests_wait_for_unsynced_entries() {
 
     node.on_message(NodeId(2), append, &mut host);
     node.on_timer(Timer::Election, &mut host);
-    assert_eq!((host.sent.len(), host.immediate), (9, 4));
+    assert_eq!((host.sent.len(), count_immediate_messages(&host)), (9, 4));
     node.on_durable(Ticket(1), Ok(()), &mut host);
     node.on_timer(Timer::Election, &mut host);
-    assert_eq!((host.sent.len(), host.immediate), (13, 8));
+    assert_eq!((host.sent.len(), count_immediate_messages(&host)), (13, 8));
 }

@@ -220,12 +220,12 @@ fn only_a_granted_vote_restarts_the_election_timer() {
         node.receive_message(1, create_vote_request(VoteKind::Vote, 4, (2, 9))),
         [create_vote_response(4, false, false)]
     );
-    assert_eq!(node.host.timers, []);
+    assert_eq!(node.host.pending_timers(), []);
     assert_eq!(
         node.receive_message(2, create_vote_request(VoteKind::Vote, 4, (3, 2))),
         [create_vote_response(4, true, false)]
     );
-    assert_eq!(node.host.timers, [Timer::Election]);
+    assert_eq!(node.host.pending_timers(), [Timer::Election]);
     assert_eq!(
         node.receive_message(3, create_vote_request(VoteKind::Vote, 4, (3, 9))),
         [create_vote_response(4, false, false)],
@@ -364,7 +364,11 @@ fn leader_without_a_responsive_majority_steps_down() {
 fn vote_and_term_survive_a_restart() {
     let mut node = TestNode::start_with_log(five_node_config(), 3, &[]);
     node.receive_message(1, create_vote_request(VoteKind::Vote, 4, (0, 0)));
-    let mut again = TestNode::start_node(five_node_config(), BootKind::Restart, node.host.journal);
+    let mut again = TestNode::start_node(
+        five_node_config(),
+        BootKind::Restart,
+        node.host.records().to_vec(),
+    );
     assert_eq!(
         again.receive_message(2, create_vote_request(VoteKind::Vote, 4, (0, 0))),
         [create_vote_response(4, false, false)]
@@ -375,7 +379,11 @@ fn vote_and_term_survive_a_restart() {
     );
     again.receive_message(2, create_append_entries_message(9, (7, 7), &[], 0));
 
-    let mut again = TestNode::start_node(five_node_config(), BootKind::Restart, again.host.journal);
+    let mut again = TestNode::start_node(
+        five_node_config(),
+        BootKind::Restart,
+        again.host.records().to_vec(),
+    );
     assert_eq!(
         again.receive_message(1, create_vote_request(VoteKind::Vote, 8, (0, 0))),
         [create_vote_response(9, false, false)],
@@ -412,7 +420,7 @@ fn forgotten_vote_elects_two_leaders() {
     let config = config_with_planted_bug(Bug::VoteNotPersisted);
     let mut node = TestNode::start_with_log(config, 3, &[]);
     node.receive_message(1, create_vote_request(VoteKind::Vote, 4, (0, 0)));
-    let mut node = TestNode::start_node(config, BootKind::Restart, node.host.journal);
+    let mut node = TestNode::start_node(config, BootKind::Restart, node.host.records().to_vec());
     node.receive_message(2, create_vote_request(VoteKind::Vote, 4, (0, 0)));
     for leader in [1, 2] {
         node.receive_message(leader, create_append_entries_message(4, (0, 0), &[], 0));
@@ -437,10 +445,13 @@ fn election_timeouts_are_random() {
     let mut node = TestNode::start_with_log(five_node_config(), 3, &[]);
     for (word, after) in [(0, 150), (u64::MAX, 300)] {
         node.host.timers.clear();
-        node.host.word = word;
+        node.host.random = RandomNumbers::Fixed(word);
         node.expire_timer(Timer::Election);
-        assert_eq!(node.host.timers, [Timer::Election]);
-        assert_eq!(node.host.after, SimDuration::from_ms(after));
+        assert_eq!(node.host.pending_timers(), [Timer::Election]);
+        assert_eq!(
+            node.host.timer_duration(Timer::Election),
+            Some(SimDuration::from_ms(after))
+        );
     }
 }
 

@@ -77,7 +77,11 @@ fn truncation_restores_the_previous_configuration() {
     );
     assert_eq!(node.raft.electorates()[0].len(), 5);
 
-    let again = TestNode::start_node(five_node_config(), BootKind::Restart, node.host.journal);
+    let again = TestNode::start_node(
+        five_node_config(),
+        BootKind::Restart,
+        node.host.records().to_vec(),
+    );
     assert_eq!(again.raft.electorates()[0].len(), 5);
 }
 
@@ -111,7 +115,7 @@ fn new_members_vote_after_the_change_is_applied() {
     );
     assert_eq!(node.expire_timer(Timer::Election).len(), 2);
 
-    let mut again = TestNode::start_node(config, BootKind::Restart, node.host.journal);
+    let mut again = TestNode::start_node(config, BootKind::Restart, node.host.records().to_vec());
     assert_eq!(again.expire_timer(Timer::Election).len(), 2);
 }
 
@@ -158,7 +162,7 @@ fn leader_refuses_overlapping_membership_changes() {
 fn new_voter_catches_up_before_it_votes() {
     let mut node = create_leader_of_three_voters(config_with_single_voter_changes(), true);
     node.run_admin_command(RaftAdmin::Add(Some(NodeId(3))));
-    assert_eq!(node.host.to, [NodeId(3)]);
+    assert_eq!(node.host.receivers(), [NodeId(3)]);
     assert_eq!(configurations_in_log(&node), []);
     node.set_time_ms(150);
     node.acknowledge_entries(3, 1, 0);
@@ -364,7 +368,7 @@ fn removed_node_refuses_vote_and_reports_its_commit_index() {
     let sent = node.receive_message(4, create_vote_request(VoteKind::PreVote, 2, (1, 1)));
     assert_eq!(sent[0], refused(true, 0));
     assert_eq!(sent[1..], vec![told.clone(); 4]);
-    assert_eq!(node.host.to, [4, 1, 2, 3, 4].map(NodeId));
+    assert_eq!(node.host.receivers(), [4, 1, 2, 3, 4].map(NodeId));
 
     let sent = node.receive_message(1, create_vote_request(VoteKind::Vote, 2, (1, 1)));
     assert_eq!(

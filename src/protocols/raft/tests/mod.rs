@@ -10,8 +10,8 @@ mod snapshots;
 
 use super::*;
 use crate::base::{ClientId, JournalId, NodeId, SimDuration, SimTime, Ticket};
-use crate::monitor::LogEvent;
-use crate::process::{Boot, BootKind, Process, ProcessHost, RequestId, SendTiming};
+use crate::process::testing::{RandomNumbers, RecordingHost};
+use crate::process::{BootKind, Process, RequestId};
 use crate::replication::{
     Configuration, KvCommand, KvOp, KvRequest, KvResponse, NodeSet, SessionId,
 };
@@ -27,85 +27,24 @@ fn config_with_planted_bug(bug: Bug) -> RaftConfig {
     }
 }
 
-#[derive(Default)]
-struct RecordingHost {
-    now: SimTime,
-    sent: Vec<Message>,
-    to: Vec<NodeId>,
-    /// The number of messages that the node sent without waiting for the disk.
-    immediate: usize,
-    timers: Vec<Timer>,
-    /// The duration of the latest timer.
-    after: SimDuration,
-    /// Every random draw returns `word`.
-    word: u64,
-    replies: Vec<KvResponse>,
-    journal: Vec<DiskRecord>,
-    writes: u64,
-}
-
-impl ProcessHost<Raft> for RecordingHost {
-    fn now(&self) -> SimTime {
-        self.now
-    }
-
-    fn id(&self) -> NodeId {
-        NodeId(0)
-    }
-
-    fn send_message(&mut self, to: NodeId, message: Message, when: SendTiming) {
-        self.immediate += usize::from(when == SendTiming::Now);
-        self.sent.push(message);
-        self.to.push(to);
-    }
-
-    fn reply(&mut self, _: ClientId, _: RequestId, response: KvResponse) {
-        self.replies.push(response);
-    }
-
-    fn write_record(&mut self, _: JournalId, record: DiskRecord, _: bool) -> Ticket {
-        self.journal.push(record);
-        self.writes += 1;
-        Ticket(self.writes - 1)
-    }
-
-    fn compact_journal(&mut self, _: JournalId, records: Vec<DiskRecord>) -> Ticket {
-        self.journal = records;
-        self.writes += 1;
-        Ticket(self.writes - 1)
-    }
-
-    fn set_timer(&mut self, timer: Timer, after: SimDuration) {
-        self.timers.push(timer);
-        self.after = after;
-    }
-
-    fn cancel_timer(&mut self, _: Timer) {}
-
-    fn draw_random_number(&mut self) -> u64 {
-        self.word
-    }
-
-    fn has_monitors(&self) -> bool {
-        false
-    }
-
-    fn observe(&mut self, _: LogEvent) {}
+/// Returns the host of node 0, on which every random draw returns 0.
+fn create_host() -> RecordingHost<Raft> {
+    let mut host = RecordingHost::new(NodeId(0));
+    host.random = RandomNumbers::Fixed(0);
+    host
 }
 
 struct TestNode {
     raft: Raft,
-    host: RecordingHost,
+    host: RecordingHost<Raft>,
 }
 
 impl TestNode {
     fn start_node(config: RaftConfig, kind: BootKind, records: Vec<DiskRecord>) -> TestNode {
-        let mut host = RecordingHost {
-            journal: records.clone(),
-            ..RecordingHost::default()
-        };
-        let records = records.into_iter().map(Ok).collect();
-        let boot = Boot::new(kind, 1, vec![(JournalId(0), records)]);
+        let mut host = create_host();
+        *host.journal_mut(JournalId::default()) = records;
+
+        let boot = host.boot(kind, 1);
         let raft = Raft::start(&config, boot, &mut host);
         TestNode { raft, host }
     }
@@ -152,23 +91,20 @@ impl TestNode {
     /// Returns the messages that the node sends.
     fn receive_message(&mut self, from: u32, message: Message) -> Vec<Message> {
         self.host.sent.clear();
-        self.host.to.clear();
         self.raft.on_message(NodeId(from), message, &mut self.host);
-        self.host.sent.clone()
+        self.host.messages()
     }
 
     fn expire_timer(&mut self, timer: Timer) -> Vec<Message> {
         self.host.sent.clear();
-        self.host.to.clear();
         self.raft.on_timer(timer, &mut self.host);
-        self.host.sent.clone()
+        self.host.messages()
     }
 
     fn run_admin_command(&mut self, command: RaftAdmin) -> Vec<Message> {
         self.host.sent.clear();
-        self.host.to.clear();
         self.raft.on_admin(command, &mut self.host);
-        self.host.sent.clone()
+        self.host.messages()
     }
 
     /// Returns the responses that the node sends to clients.
@@ -176,7 +112,7 @@ impl TestNode {
         self.host.replies.clear();
         self.raft
             .on_request(ClientId(0), RequestId(0), request, &mut self.host);
-        self.host.replies.clone()
+        self.host.responses()
     }
 
     fn complete_disk_write(&mut self, write: u64) {

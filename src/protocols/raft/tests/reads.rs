@@ -24,7 +24,7 @@ fn leader_confirms_its_leadership_before_it_answers_a_read() {
 
     for from in [1, 2, 3] {
         node.acknowledge_entries(from, 0, 9);
-        assert_eq!(node.host.replies, []);
+        assert_eq!(node.host.responses(), []);
     }
 
     let mut node = TestNode::start_as_elected_leader(five_node_config(), 3, &[]);
@@ -34,7 +34,7 @@ fn leader_confirms_its_leadership_before_it_answers_a_read() {
         node.acknowledge_entries(from, 1, 0);
     }
 
-    assert_eq!(node.host.replies, [], "the round has just started");
+    assert_eq!(node.host.responses(), [], "the round has just started");
     node.acknowledge_entries(1, 1, 1);
     let stale = Message::Appended {
         term: Term(3),
@@ -42,9 +42,9 @@ fn leader_confirms_its_leadership_before_it_answers_a_read() {
         result: AppendResult::Matched(LogIndex(1)),
     };
     node.receive_message(2, stale);
-    assert_eq!(node.host.replies, [], "a response of an earlier term");
+    assert_eq!(node.host.responses(), [], "a response of an earlier term");
     node.acknowledge_entries(2, 1, 1);
-    assert_eq!(node.host.replies, [NOTHING]);
+    assert_eq!(node.host.responses(), [NOTHING]);
 }
 
 #[test]
@@ -52,7 +52,7 @@ fn deposed_leader_redirects_pending_reads() {
     let mut node = create_leader_with_committed_noop(five_node_config());
     node.send_request(READ);
     node.receive_message(2, create_append_entries_message(9, (0, 0), &[], 0));
-    assert_eq!(node.host.replies, [ELSEWHERE]);
+    assert_eq!(node.host.responses(), [ELSEWHERE]);
 }
 
 /// The clocks of followers may run faster than the leader's clock (dissertation §6.4.1).
@@ -70,7 +70,7 @@ fn lease_starts_at_the_heartbeat() {
     node.set_time_ms(1_040);
     assert_eq!(node.send_request(READ), [], "no follower has responded");
     node.acknowledge_entries(1, 1, 1);
-    assert_eq!(node.host.replies, []);
+    assert_eq!(node.host.responses(), []);
     node.acknowledge_entries(2, 1, 1);
     node.set_time_ms(1_099);
     assert_eq!(node.send_request(READ), [NOTHING]);
@@ -118,7 +118,7 @@ fn leader_refuses_proposals_during_a_transfer() {
             [],
             "the successor is behind"
         );
-        assert!(node.host.timers.contains(&Timer::Transfer));
+        assert!(node.host.pending_timers().contains(&Timer::Transfer));
         assert_eq!(node.send_request(KvRequest::OpenSession), [ELSEWHERE]);
         assert_eq!(
             node.send_request(KvRequest::Propose(create_write_command(1, 1, 7))),
@@ -156,7 +156,7 @@ fn transfer_target_is_the_most_up_to_date_voter() {
     assert_eq!(node.send_request(KvRequest::OpenSession), []);
     node.acknowledge_entries(2, 2, 0);
     node.run_admin_command(RaftAdmin::Transfer(None));
-    assert_eq!(node.host.to, [NodeId(2)]);
+    assert_eq!(node.host.receivers(), [NodeId(2)]);
 }
 
 /// If IDs repeated, the response to an old request could answer a new read.
@@ -176,10 +176,10 @@ fn each_read_index_request_has_its_own_id() {
     let mut asked = Vec::new();
     for _ in 0..2 {
         assert_eq!(node.send_request(READ), []);
-        let Some(Message::ReadIndex { question, .. }) = node.host.sent.last() else {
+        let Some(Message::ReadIndex { question, .. }) = node.host.messages().pop() else {
             panic!()
         };
-        asked.push(*question);
+        asked.push(question);
     }
 
     assert_ne!(asked[0], asked[1]);
@@ -206,9 +206,12 @@ fn each_read_index_request_has_its_own_id() {
     assert_eq!(node.send_request(READ), []);
     node.receive_message(2, create_append_entries_message(4, (0, 0), &[], 0));
     assert!(
-        matches!(node.host.replies[..], [.., KvResponse::NotLeader { .. }]),
+        matches!(
+            node.host.responses()[..],
+            [.., KvResponse::NotLeader { .. }]
+        ),
         "{:?}",
-        node.host.replies
+        node.host.responses()
     );
 }
 

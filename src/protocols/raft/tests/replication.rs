@@ -207,7 +207,11 @@ fn commit_index_survives_a_restart() {
         create_append_entries_message(3, (1, 2), &create_noop_entries(&[3]), 2),
     );
 
-    let node = TestNode::start_node(five_node_config(), BootKind::Restart, node.host.journal);
+    let node = TestNode::start_node(
+        five_node_config(),
+        BootKind::Restart,
+        node.host.records().to_vec(),
+    );
     assert_eq!(
         (node.raft.commit_index, node.terms_in_log()),
         (LogIndex(2), vec![1, 1, 3])

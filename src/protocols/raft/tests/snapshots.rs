@@ -96,7 +96,11 @@ fn snapshot_replaces_a_conflicting_or_shorter_log() {
         assert_eq!(node.raft.log.base, (LogIndex(last_index), Term(last_term)));
         assert_eq!(node.raft.commit_index, LogIndex(last_index));
 
-        let again = TestNode::start_node(five_node_config(), BootKind::Restart, node.host.journal);
+        let again = TestNode::start_node(
+            five_node_config(),
+            BootKind::Restart,
+            node.host.records().to_vec(),
+        );
         assert_eq!(again.raft.log.base, (LogIndex(last_index), Term(last_term)));
         assert_eq!((again.terms_in_log(), again.raft.term), (vec![], Term(3)));
     }
@@ -128,7 +132,7 @@ fn snapshot_restores_members_and_sessions() {
     node.acknowledge_entries(1, 5, 1);
     node.acknowledge_entries(2, 5, 1);
     assert_eq!(
-        node.host.replies,
+        node.host.responses(),
         [KvResponse::Done(KvAnswer::Value(Some(8)))]
     );
 }
@@ -170,7 +174,7 @@ fn snapshot_and_remaining_entries_survive_a_restart() {
         ),
     );
 
-    let DiskRecord::Snapshot { snapshot, base } = &node.host.journal[0] else {
+    let DiskRecord::Snapshot { snapshot, base } = &node.host.records()[0] else {
         panic!()
     };
 
@@ -180,7 +184,7 @@ fn snapshot_and_remaining_entries_survive_a_restart() {
     );
     assert_eq!(*base, (LogIndex(1), Term(1)));
 
-    let again = TestNode::start_node(config, BootKind::Restart, node.host.journal);
+    let again = TestNode::start_node(config, BootKind::Restart, node.host.records().to_vec());
     assert_eq!(
         (again.terms_in_log(), again.raft.log.base),
         (vec![2, 3, 3], (LogIndex(1), Term(1)))
@@ -235,7 +239,9 @@ fn command_of_an_expired_session_is_refused() {
         for from in [1, 2, 3] {
             node.acknowledge_entries(from, last, 0);
         }
-        std::mem::take(&mut node.host.replies)
+        let responses = node.host.responses();
+        node.host.replies.clear();
+        responses
     };
 
     for session in 1..=2 {
@@ -387,7 +393,7 @@ fn leader_sends_a_snapshot_piece_by_piece() {
     );
     node.send_request(KvRequest::OpenSession);
     assert!(
-        node.host.to.contains(&NodeId(4)),
+        node.host.receivers().contains(&NodeId(4)),
         "the leader sends entries again"
     );
 }
@@ -406,11 +412,11 @@ fn installed_snapshot_answers_waiting_reads() {
     node.receive_message(1, create_append_entries_message(3, (0, 0), &[], 0));
     assert_eq!(node.send_request(KvRequest::Read { key: 0 }), []);
 
-    let Some(Message::ReadIndex { question, .. }) = node.host.sent.last() else {
+    let Some(Message::ReadIndex { question, .. }) = node.host.messages().pop() else {
         panic!()
     };
 
-    let question = *question;
+    let question = question;
     let index = LogIndex(5);
     node.receive_message(
         1,
@@ -420,10 +426,10 @@ fn installed_snapshot_answers_waiting_reads() {
             index,
         },
     );
-    assert_eq!(node.host.replies, []);
+    assert_eq!(node.host.responses(), []);
     node.receive_message(1, create_install_snapshot_message(5, 3));
     assert_eq!(
-        node.host.replies,
+        node.host.responses(),
         [KvResponse::Done(KvAnswer::Value(Some(7)))]
     );
 }
