@@ -1,4 +1,10 @@
 //! The names that most protocols need: `use atropos::prelude::*;`
+//!
+//! * [`Process`] and [`Context`] are the interface of a node.
+//! * [`Service`] lets the shipped [`ServiceClient`] use a protocol. Implement [`Client`] for other
+//!   workloads, and [`Model`] for other data types.
+//! * [`Monitor`] checks invariants.
+//! * [`Simulation`] connects these parts, and [`Protocol`] declares the result for a [`Registry`].
 
 pub use crate::base::keys::{BugSwitch, CheckSpec, Key, KeyKind};
 pub use crate::base::{

@@ -4,25 +4,33 @@ use std::fmt;
 
 use super::NodeId;
 
+/// A ballot number of Paxos, which belongs to one proposer.
+///
 /// Ballots are ordered by round, then by node. The upper 48 bits of a ballot are the round.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Ballot(pub u64);
 
 impl Ballot {
+    /// The ballot below all others, for an acceptor that has made no promise.
     pub const NONE: Ballot = Ballot(0);
 
+    /// Creates the ballot of `node` in `round`. Rounds start at 1, and node ids must be below
+    /// 65,536.
     pub const fn new(round: u64, node: NodeId) -> Self {
         Ballot(round << 16 | node.0 as u64 & 0xffff)
     }
 
+    /// Returns the round, which is 0 for [`Ballot::NONE`].
     pub const fn round(self) -> u64 {
         self.0 >> 16
     }
 
+    /// Returns the proposer of the ballot, or `None` for [`Ballot::NONE`].
     pub fn owner(self) -> Option<NodeId> {
         (self != Ballot::NONE).then_some(NodeId(self.0 as u32 & 0xffff))
     }
 
+    /// Returns the ballot of `node` in the next round, which is higher than `self`.
     pub const fn next_ballot_for_node(self, node: NodeId) -> Self {
         Ballot::new(self.round() + 1, node)
     }

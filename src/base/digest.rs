@@ -13,14 +13,21 @@ use super::fate::{GOLDEN, mix_bits, multiply_and_fold};
 /// digest.
 pub const DIGEST_SCHEME: u32 = 4;
 
+/// A 64-bit hash that is the same on every platform. It prints in hexadecimal.
+///
+/// The digest of a run covers every event, so two runs with different digests differ. The hash is
+/// not cryptographic. Add values through [`Hasher`], but no slices of integers such as `[u32]`:
+/// their hash depends on the byte order.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Digest(u64);
 
 impl Digest {
+    /// Creates the digest of no data.
     pub const fn new() -> Self {
         Digest(GOLDEN)
     }
 
+    #[doc(hidden)]
     #[inline]
     pub fn hash_u64(&mut self, word: u64) {
         // The addition keeps the earlier words in the digest, even if the multiplication gives
@@ -29,12 +36,14 @@ impl Digest {
     }
 
     /// Hashes two 64-bit words with a single multiplication.
+    #[doc(hidden)]
     #[inline]
     pub fn hash_u64_pair(&mut self, first: u64, second: u64) {
         self.0 =
             multiply_and_fold(self.0 ^ first, GOLDEN ^ second).wrapping_add(self.0.rotate_left(23));
     }
 
+    /// Returns the hash of all data so far.
     pub const fn value(self) -> u64 {
         mix_bits(self.0)
     }

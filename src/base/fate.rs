@@ -22,15 +22,18 @@ pub(super) const fn multiply_and_fold(a: u64, b: u64) -> u64 {
     (product >> 64) as u64 ^ product as u64
 }
 
+#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct NetworkRngSeed {
     link: u64,
     multiplier: u64,
 }
 
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct LinkRngSeed(u64);
 
+#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct HashRng(u64);
 

@@ -7,10 +7,13 @@ use std::str::FromStr;
 use super::keys::parse_duration;
 use super::{Seed, SimDuration, SimTime};
 
-/// All random choices from the time `at` on depend on `seed` instead of the earlier seed.
+/// A change of the seed during a run. All random choices from the time `at` on depend on `seed`
+/// instead of the earlier seed.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Fork {
+    /// The simulated time of the change.
     pub at: SimTime,
+    /// The seed from `at` until the next fork.
     pub seed: Seed,
 }
 
@@ -26,15 +29,18 @@ pub struct Fork {
 /// ```
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Default, Debug)]
 pub struct ForkedSeed {
+    /// The seed with which the run starts.
     pub seed: Seed,
-    /// Invariant: the times increase, and are above zero.
+    /// The changes of the seed. Their times increase, and are above zero.
     pub forks: Vec<Fork>,
 }
 
 impl ForkedSeed {
-    /// The text of a seed is the name of a results folder, and a file name has at most 255 bytes.
+    /// The maximum number of forks of a run. The text of a seed is the name of a results folder,
+    /// and a file name has at most 255 bytes.
     pub const MAX_FORKS: usize = 6;
 
+    /// Combines a seed with forks, whose times must increase.
     pub fn new(seed: Seed, forks: &[Fork]) -> Self {
         ForkedSeed {
             seed,

@@ -29,30 +29,38 @@ macro_rules! debug_as_number {
 }
 pub(crate) use debug_as_number;
 
-/// Node ids start at 0. In the texts of a role, an id prints as the id of that node in the cluster.
+/// Identifies a node. Node ids start at 0. In the texts of a role, an id prints as the id of that
+/// node in the cluster.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct NodeId(pub u32);
 
+/// Identifies a client. Client ids start at 0, and are independent of node ids.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClientId(pub u32);
 
-/// The top bit of an address is 1 for clients and 0 for nodes.
+/// The sender or receiver of a message: a node or a client. Both kinds of id convert into an
+/// address.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Address(u32);
 
+/// One direction of the connection between two nodes, or between a node and a client.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct LinkId {
+    /// The sender.
     pub from: Address,
+    /// The receiver.
     pub to: Address,
 }
 
 impl NodeId {
+    /// Returns the id as an index into a list with one entry for each node.
     pub const fn index(self) -> usize {
         self.0 as usize
     }
 }
 
 impl ClientId {
+    /// Returns the id as an index into a list with one entry for each client.
     pub const fn index(self) -> usize {
         self.0 as usize
     }
@@ -62,15 +70,17 @@ impl Address {
     const CLIENT: u32 = 1 << 31;
 
     /// The digest of a run contains this integer, so the encoding must not change.
+    #[doc(hidden)]
     pub const fn as_packed_integer(self) -> u32 {
         self.0
     }
 
+    /// Returns the number of the node or client. A node and a client can have the same index.
     pub const fn index(self) -> usize {
         (self.0 & !Self::CLIENT) as usize
     }
 
-    /// Returns `None` for the address of a client.
+    /// Returns the node, or `None` for the address of a client.
     pub const fn as_node(self) -> Option<NodeId> {
         if self.0 & Self::CLIENT == 0 {
             Some(NodeId(self.0))
@@ -95,6 +105,7 @@ impl From<ClientId> for Address {
 }
 
 impl LinkId {
+    /// Creates the link on which `from` sends to `to`.
     pub fn new(from: impl Into<Address>, to: impl Into<Address>) -> Self {
         LinkId {
             from: from.into(),
@@ -103,6 +114,7 @@ impl LinkId {
     }
 
     /// Packs the sender of the link into the high 32 bits, and the receiver into the low 32 bits.
+    #[doc(hidden)]
     pub const fn as_packed_integer(self) -> u64 {
         (self.from.0 as u64) << 32 | self.to.0 as u64
     }
@@ -129,14 +141,17 @@ impl fmt::Display for Address {
     }
 }
 
-/// The writes to a journal become durable in order.
+/// Identifies one of the append-only sequences of records on a node's disk. The writes to a journal
+/// become durable in order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct JournalId(pub u32);
 
-/// Each disk write of a node has a unique ticket, even after a restart.
+/// Identifies a disk write until it is durable or has failed. Each disk write of a node has a
+/// unique ticket, even after a restart.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Ticket(pub u64);
 
+/// The reason why a restarting node cannot read a record.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Damaged {
     /// A crash interrupted the write of the last record. Only the next restart reads the torn
@@ -146,6 +161,7 @@ pub enum Damaged {
     Corrupt,
 }
 
+/// The reason why a disk write did not become durable.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum DiskError {
     /// After a failed sync, the disk contains all, some or none of the unsynced writes.

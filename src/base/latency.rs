@@ -9,16 +9,40 @@ use std::sync::Arc;
 
 use super::{Digest, Draw, SimDuration};
 
+/// A distribution of durations, such as the delay of messages or the time of a disk sync.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Latency {
+    /// Always the same duration.
     Constant(SimDuration),
-    Uniform { min: SimDuration, max: SimDuration },
-    // No sample is below `min`. The parameter `mean` is the mean of all samples.
-    Exponential { min: SimDuration, mean: SimDuration },
-    // The parameter `sigma` is the standard deviation of the logarithm of the latency.
-    Lognormal { median: SimDuration, sigma: f64 },
-    // A smaller `alpha` gives a heavier tail. The mean is finite only if `alpha` > 1.
-    Pareto { min: SimDuration, alpha: f64 },
+    /// All durations in a range are equally likely.
+    Uniform {
+        /// The shortest sample.
+        min: SimDuration,
+        /// The longest sample. Must not be below `min`.
+        max: SimDuration,
+    },
+    /// A fixed delay plus an exponentially distributed one.
+    Exponential {
+        /// The fixed delay. No sample is shorter.
+        min: SimDuration,
+        /// The mean of all samples, including `min`. Must not be below `min`.
+        mean: SimDuration,
+    },
+    /// The logarithm of the duration has a normal distribution.
+    Lognormal {
+        /// Half of the samples are shorter.
+        median: SimDuration,
+        /// The standard deviation of the logarithm of the duration.
+        sigma: f64,
+    },
+    /// A distribution with a heavy tail.
+    Pareto {
+        /// The shortest sample.
+        min: SimDuration,
+        /// A smaller `alpha` gives a heavier tail. The mean is finite only if `alpha` > 1.
+        alpha: f64,
+    },
+    /// The distribution of measured latencies.
     Empirical(Arc<LatencySamples>),
 }
 
@@ -31,12 +55,15 @@ impl From<SimDuration> for Latency {
 }
 
 impl Latency {
+    /// No delay.
     pub const ZERO: Latency = Latency::Constant(SimDuration::ZERO);
 
+    /// Returns true for a constant duration of zero.
     pub fn is_zero(&self) -> bool {
         matches!(self, Latency::Constant(d) if d.is_zero())
     }
 
+    /// Returns an upper bound of all samples.
     pub fn max_sample(&self) -> SimDuration {
         // The smallest random float is 2^-53, so exponential samples are at most ln 2^53 = 36.74.
         // The method of Box and Muller turns random floats of at least 2^-53 into normal samples of
@@ -44,6 +71,7 @@ impl Latency {
         self.find_upper_quantile(36.8, 8.6)
     }
 
+    /// Returns a duration that about one sample in a thousand exceeds.
     pub fn percentile_99_9(&self) -> SimDuration {
         match self {
             Latency::Empirical(samples) => samples.find_quantile(u64::MAX / 1_000 * 999),
@@ -53,6 +81,7 @@ impl Latency {
         }
     }
 
+    /// Returns the duration that half of the samples exceed.
     pub fn median(&self) -> SimDuration {
         match self {
             Latency::Uniform { min, max } => {
@@ -77,6 +106,7 @@ impl Latency {
         SimDuration::from_ns(longest.min(LONGEST_NS) as u64)
     }
 
+    /// Returns a lower bound of all samples.
     pub fn min_sample(&self) -> SimDuration {
         match self {
             Latency::Constant(min) | Latency::Uniform { min, .. } => *min,
@@ -97,6 +127,7 @@ impl Latency {
         }
     }
 
+    /// Draws a random duration.
     #[inline]
     pub fn sample(&self, draw: &mut impl Draw) -> SimDuration {
         match self {
@@ -146,6 +177,9 @@ pub struct LatencySamples {
 }
 
 impl LatencySamples {
+    /// Creates a distribution from latencies, each with the number of its occurrences. `source` is
+    /// the path of the CSV file in the scenario.
+    ///
     /// Returns `None` if the sum of all counts is 0 or needs more than 64 bits.
     pub fn new(source: impl Into<String>, measured: &[(SimDuration, u64)]) -> Option<Self> {
         let mut counts: BTreeMap<SimDuration, u64> = BTreeMap::new();
@@ -168,14 +202,17 @@ impl LatencySamples {
         })
     }
 
+    /// Returns the shortest measured latency.
     pub fn min_sample(&self) -> SimDuration {
         self.distinct[0].0
     }
 
+    /// Returns the longest measured latency.
     pub fn max_sample(&self) -> SimDuration {
         self.distinct[self.distinct.len() - 1].0
     }
 
+    #[doc(hidden)]
     pub fn hash_samples(&self) -> Digest {
         let mut digest = Digest::new();
         digest.write_u64(self.count);
@@ -234,12 +271,11 @@ mod samples_tests {
             let mut sorted = values;
             sorted.sort_unstable();
             let place = word as f64 / 18_446_744_073_709_551_616.0 * (sorted.len() - 1) as f64;
-            let (whole, part) = (place as usize, place.fract());
-            let (below, above) = (
-                f64::from(sorted[whole]),
-                f64::from(sorted[(whole + 1).min(sorted.len() - 1)]),
-            );
-            let expected = below + (above - below) * part;
+            let whole = place as usize;
+            let below = f64::from(sorted[whole]);
+            let above = f64::from(sorted[(whole + 1).min(sorted.len() - 1)]);
+
+            let expected = below + (above - below) * place.fract();
             let drawn = create_samples_from_ns(&measured)
                 .find_quantile(word)
                 .as_ns() as f64;

@@ -1,4 +1,14 @@
-//! Types that all other modules use, such as ids, simulated time and random streams.
+//! The types that all other modules use: ids, simulated time, random numbers and scenario keys.
+//!
+//! * [`NodeId`] and [`ClientId`] identify the participants of a run. [`JournalId`], [`Ticket`],
+//!   [`DiskError`] and [`Damaged`] describe disk writes.
+//! * [`SimTime`] is an instant and [`SimDuration`] a length of time. [`Latency`] is a distribution
+//!   of durations.
+//! * [`Seed`] selects a run, and [`Digest`] shows whether two runs were equal.
+//! * [`Draw`] makes random choices. A protocol draws from its context; other code can create a
+//!   [`RandomStream`].
+//! * [`HashTable`] replaces `HashMap`, whose order of iteration would break determinism.
+//! * [`keys`] declares the settings, checks, planted bugs and admin commands of a protocol.
 
 mod ballot;
 mod digest;

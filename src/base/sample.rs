@@ -4,16 +4,23 @@
 //! affect later choices. The crate `rand` does not guarantee the same random numbers in every
 //! version.
 
+/// A source of random numbers that are the same on every platform.
+///
+/// Each method consumes exactly one number, so a changed bound or probability does not affect later
+/// choices.
 pub trait Draw {
+    /// Returns 64 random bits.
     fn next_u64(&mut self) -> u64;
 
-    /// Returns a random number in `0..bound`. The bias is at most `bound / 2^64`.
+    /// Returns a random number in `0..bound`. The bias is at most `bound / 2^64`. Panics if `bound`
+    /// is 0.
     #[inline]
     fn below(&mut self, bound: u64) -> u64 {
         assert!(bound > 0, "`below(0)` has no result");
         ((u128::from(self.next_u64()) * u128::from(bound)) >> 64) as u64
     }
 
+    /// Returns a random number in `low..=high`. `low` must not exceed `high`.
     #[inline]
     fn between(&mut self, low: u64, high: u64) -> u64 {
         debug_assert!(low <= high);
@@ -23,6 +30,7 @@ pub trait Draw {
         }
     }
 
+    /// Returns true with the given probability.
     #[inline]
     fn chance(&mut self, probability: Probability) -> bool {
         if probability.is_zero() {
@@ -47,17 +55,22 @@ impl<F: FnMut() -> u64> Draw for RandomSource<F> {
     }
 }
 
+#[doc(hidden)]
 pub trait SkipAhead: Draw + Sized {
     /// Skips `draws` random numbers in constant time.
     fn skip_draws(&self, draws: u32) -> Self;
 }
 
-/// Stores the probability `p` as the integer `p · 2^64`, or `u64::MAX` for 1.
+/// A probability from 0 to 1, for [`Draw::chance`].
+///
+/// The probability `p` is stored as the integer `p · 2^64`, or `u64::MAX` for 1.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct Probability(u64);
 
 impl Probability {
+    /// The probability 0.
     pub const NEVER: Probability = Probability(0);
+    /// The probability 1.
     pub const ALWAYS: Probability = Probability(u64::MAX);
 
     /// Converts the float `p`. Returns `None` if `p` is outside of `0.0..=1.0`.
@@ -69,14 +82,17 @@ impl Probability {
             .then_some(Probability((p * 18_446_744_073_709_551_616.0) as u64))
     }
 
+    /// Returns true for [`Probability::NEVER`].
     pub const fn is_zero(self) -> bool {
         self.0 == 0
     }
 
+    #[doc(hidden)]
     pub const fn as_fixed_point(self) -> u64 {
         self.0
     }
 
+    /// Returns the probability as a float in `0.0..=1.0`.
     pub fn as_f64(self) -> f64 {
         self.0 as f64 / 18_446_744_073_709_551_616.0
     }

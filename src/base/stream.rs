@@ -16,6 +16,7 @@ use rand_chacha::ChaCha8Rng;
 use super::fate::{GOLDEN, mix_bits};
 use super::{ClientId, Draw, NodeId};
 
+/// The purpose of a [`RandomStream`]. Streams with different purposes are independent.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum RandomStreamId {
     /// Random properties of messages, such as loss and latency.
@@ -28,6 +29,7 @@ pub enum RandomStreamId {
     Client(ClientId),
     /// Kinds and keys of a client's operations.
     Workload(ClientId),
+    /// Decides if a sync of a disk fails.
     SyncFailures(NodeId),
     /// Number of writes that survive a failed sync.
     SyncRemains(NodeId),
@@ -49,6 +51,7 @@ pub enum RandomStreamId {
 
 impl RandomStreamId {
     /// If the ID of a random stream changes, the digests of runs change.
+    #[doc(hidden)]
     #[inline(always)]
     pub const fn random_stream_id(self) -> u64 {
         let (purpose, index) = match self {
@@ -72,6 +75,7 @@ impl RandomStreamId {
     }
 }
 
+/// The random numbers of one purpose in one run. Use them through [`Draw`].
 #[derive(Clone, Debug)]
 pub struct RandomStream {
     key: NonZeroU64,
@@ -79,6 +83,7 @@ pub struct RandomStream {
 }
 
 impl RandomStream {
+    /// Creates the stream `name` of a seed. Equal arguments give equal numbers.
     pub fn new(seed: Seed, name: RandomStreamId) -> Self {
         let mut key = [0u8; 32];
         let mut state = seed.0;
@@ -95,6 +100,7 @@ impl RandomStream {
         }
     }
 
+    #[doc(hidden)]
     pub fn count_drawn_numbers(&self) -> u64 {
         self.draw_count
     }
@@ -113,6 +119,9 @@ impl Draw for RandomStream {
     }
 }
 
+/// Determines all random choices of a run. The same scenario and seed give the same run.
+///
+/// A seed parses from decimal or hexadecimal text, such as `42` or `0x2a`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
 pub struct Seed(pub u64);
 

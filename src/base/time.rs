@@ -8,25 +8,33 @@ use super::ids::debug_as_display;
 
 debug_as_display!(SimTime, SimDuration);
 
-/// Nanoseconds since the start of the run.
+/// An instant of simulated time, in nanoseconds since the start of the run. Addition saturates at
+/// [`SimTime::MAX`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct SimTime(u64);
 
+/// A length of simulated time, in nanoseconds. The operators `+`, `-` and `*` saturate instead of
+/// overflowing.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct SimDuration(u64);
 
 impl SimTime {
+    /// The start of the run.
     pub const ZERO: SimTime = SimTime(0);
+    /// A time that no run reaches, about 584 years after the start.
     pub const MAX: SimTime = SimTime(u64::MAX);
 
+    /// Returns the instant `ns` nanoseconds after the start of the run.
     pub const fn from_ns(ns: u64) -> Self {
         SimTime(ns)
     }
 
+    /// Returns the nanoseconds since the start of the run.
     pub const fn as_ns(self) -> u64 {
         self.0
     }
 
+    /// Returns the seconds since the start of the run, for reports.
     pub fn as_secs_f64(self) -> f64 {
         self.0 as f64 / 1e9
     }
@@ -38,36 +46,45 @@ impl SimTime {
 }
 
 impl SimDuration {
+    /// No time at all.
     pub const ZERO: SimDuration = SimDuration(0);
 
+    /// Creates a duration of `ns` nanoseconds.
     pub const fn from_ns(ns: u64) -> Self {
         SimDuration(ns)
     }
 
+    /// Creates a duration of `us` microseconds.
     pub const fn from_us(us: u64) -> Self {
         SimDuration(us * 1_000)
     }
 
+    /// Creates a duration of `ms` milliseconds.
     pub const fn from_ms(ms: u64) -> Self {
         SimDuration(ms * 1_000_000)
     }
 
+    /// Creates a duration of `secs` seconds.
     pub const fn from_secs(secs: u64) -> Self {
         SimDuration(secs * 1_000_000_000)
     }
 
+    /// Returns the exact length in nanoseconds.
     pub const fn as_ns(self) -> u64 {
         self.0
     }
 
+    /// Returns the length in milliseconds, for reports.
     pub fn as_ms_f64(self) -> f64 {
         self.0 as f64 / 1e6
     }
 
+    /// Returns the length in seconds, for reports.
     pub fn as_secs_f64(self) -> f64 {
         self.0 as f64 / 1e9
     }
 
+    /// Returns true for [`SimDuration::ZERO`].
     pub const fn is_zero(self) -> bool {
         self.0 == 0
     }

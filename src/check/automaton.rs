@@ -215,7 +215,9 @@ impl Automaton {
                 .map_or(NONE, |number| number as StateId);
         };
 
-        states.iter_mut().for_each(renumber);
+        for state in states.iter_mut() {
+            renumber(state);
+        }
         self.assignments.clear();
 
         for (number, class) in self.classes.iter_mut().enumerate() {

@@ -1,6 +1,9 @@
 //! Limits the steps and bytes of a check. A time limit would make the verdict depend on the
 //! machine.
 
+/// Limits the work and the memory of a check. If the budget runs out, the verdict is unknown.
+///
+/// A budget has no time limit, so the verdict is the same on every machine.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Budget {
     steps: u64,
@@ -8,16 +11,21 @@ pub struct Budget {
 }
 
 impl Budget {
+    /// No limit. The search can take exponential time and memory on a history with many concurrent
+    /// operations.
     pub const UNLIMITED: Budget = Budget::new(u64::MAX, u64::MAX);
 
+    /// Allows `steps` steps of the search, and `bytes` bytes for its data at any one time.
     pub const fn new(steps: u64, bytes: u64) -> Self {
         Budget { steps, bytes }
     }
 
+    /// Allows further steps.
     pub fn add_steps(&mut self, steps: u64) {
         self.steps = self.steps.saturating_add(steps);
     }
 
+    /// Returns the number of steps that checks have not used.
     pub fn count_remaining_steps(&self) -> u64 {
         self.steps
     }

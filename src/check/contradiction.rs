@@ -73,10 +73,11 @@ impl<'a> ContradictionSearch<'a> {
             .iter()
             .map(|&index| case.operations[index].clone())
             .collect();
-        operations
-            .iter_mut()
-            .filter(|operation| operation.returned > end)
-            .for_each(remove_result);
+        for operation in &mut operations {
+            if operation.returned > end {
+                remove_result(operation);
+            }
+        }
 
         let events = operations
             .iter()
@@ -86,10 +87,8 @@ impl<'a> ContradictionSearch<'a> {
 
         let renumber = |event: usize| events.partition_point(|&other| other < event);
         for operation in &mut operations {
-            (operation.invoked, operation.returned) = (
-                renumber(operation.invoked),
-                operation.returned.map(renumber),
-            );
+            operation.invoked = renumber(operation.invoked);
+            operation.returned = operation.returned.map(renumber);
         }
 
         let history = history.copy_selected_events(&events);
@@ -115,7 +114,9 @@ impl<'a> ContradictionSearch<'a> {
 
                 let start = end.saturating_sub(length);
                 match self.check_with_results(&[fixed, &kept[..start], &kept[end..]].concat()) {
-                    Verdict::Invalid => drop(kept.drain(start..end)),
+                    Verdict::Invalid => {
+                        kept.drain(start..end);
+                    }
                     Verdict::Unknown => is_minimal &= length > 1,
                     Verdict::Valid => {}
                 }
@@ -131,9 +132,10 @@ impl<'a> ContradictionSearch<'a> {
 
     fn check_with_results(&mut self, kept: &[usize]) -> Verdict {
         let mut operations = self.operations.clone();
-        operations.iter_mut().for_each(remove_result);
-
-        for &index in kept.iter() {
+        for operation in &mut operations {
+            remove_result(operation);
+        }
+        for &index in kept {
             operations[index] = self.operations[index].clone();
         }
 

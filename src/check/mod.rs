@@ -2,12 +2,18 @@
 //!
 //! The checkers read only client histories, and share no code with the engine or the protocols.
 //!
-//! * [`check`] and [`judge`] find the first impossible operation.
-//! * [`find_history_verdict`] finds only the verdict.
-//! * [`Model`] defines how operations change an object. [`ModelName`] lists the available models.
-//! * [`Level`] lists the consistency levels, and [`Measure`] lists measurements such as stale
-//!   reads.
-//! * [`Online`] checks a history during the run.
+//! * [`check`] checks a history for linearizability, within a [`Budget`]. Its [`Report`] has the
+//!   [`Verdict`] and the first impossible operation.
+//! * [`Model`] defines how operations change an object. Implement it for your own data type, or use
+//!   a built-in model such as [`Register`].
+//! * [`Specification`] selects a built-in model by its [`ModelName`], and prepares a [`CheckInput`]
+//!   for [`judge`]. [`find_history_verdict`] finds only the verdict, and is faster for an invalid
+//!   history.
+//! * [`Online`] checks a history event by event.
+//! * [`Level`] lists the consistency levels. [`check_consistency`](crate::sweep::check_consistency)
+//!   checks them, and gives a [`ConsistencyReport`].
+//! * [`Durability`], [`Staleness`] and [`Outage`] measure lost writes, stale reads and
+//!   unavailability.
 
 mod automaton;
 mod budget;
@@ -46,6 +52,7 @@ pub use partition_check::{
 pub use report::{Report, ReportedOperation, Verdict, ViolationExplanation};
 
 #[allow(deprecated)]
+#[doc(hidden)]
 pub use crate::deprecated::{Case, Promise, Violation, decide};
 use crate::history::{History, HistoryError};
 
@@ -76,20 +83,25 @@ pub fn check<M: Model>(
     Ok(case.require_evidence(judge(&case, budget)))
 }
 
+/// Checks a prepared history for linearizability, and finds the first impossible operation.
+///
+/// Unlike in [`check`], a history in which no operation succeeded can be valid.
 pub fn judge(case: &CheckInput, budget: &mut Budget) -> Report {
     // After a violation on one key, later events on other keys do not matter.
-    let mut horizon = None;
-    let check = |place| {
+    let mut horizon: Option<usize> = None;
+    let mut results = Vec::with_capacity(case.partitions.len());
+
+    for place in 0..case.partitions.len() {
         let check = PerObjectCheck::new(case, place).with_event_limit(horizon);
         let result = run_check_within_budget(check, budget);
-        horizon = horizon
-            .into_iter()
-            .chain(case.find_violation_event(&result))
-            .min();
-        result
-    };
 
-    case.merge_object_results((0..case.partitions.len()).map(check).collect())
+        if let Some(event) = case.find_violation_event(&result) {
+            horizon = Some(horizon.map_or(event, |earlier| earlier.min(event)));
+        }
+        results.push(result);
+    }
+
+    case.merge_object_results(results)
 }
 
 /// Finds the verdict, but not the first impossible operation.

@@ -27,6 +27,10 @@ use crate::history::{Completion, Event, HistoryError, HistoryOperation, Kind, So
 /// A search configuration needs about 100 bytes.
 const CONFIGURATIONS_MAX: usize = 1 << 20;
 
+/// Checks linearizability event by event, so that a run can stop at the first violation.
+///
+/// Pass each event to [`Online::push`], and then call [`Online::finish`]. For a complete history,
+/// [`check`](super::check) is faster.
 pub struct Online {
     model: Arc<dyn ErasedModel>,
     events: usize,
@@ -52,6 +56,7 @@ struct ObjectChecker {
 }
 
 impl Online {
+    /// Creates a check of an empty history. Each key is a separate object of `model`.
     pub fn new<M: Model>(model: &M) -> Self {
         Online::create_online_checker(Arc::new(model.clone()), CONFIGURATIONS_MAX)
     }
@@ -82,9 +87,9 @@ impl Online {
         }
     }
 
-    /// Reports the first impossible operation only when the check of all earlier responses is
-    /// complete. The limited search of [`check`](super::check) may report a later impossible
-    /// operation than `push`.
+    /// Adds the next event of the history. Reports the first impossible operation only when the
+    /// check of all earlier responses is complete. The limited search of [`check`](super::check)
+    /// may report a later impossible operation than `push`.
     ///
     /// # Errors
     /// [`HistoryError::line`] is the number of the event, counted from 1.
@@ -111,15 +116,20 @@ impl Online {
             .as_ref()
             .is_some_and(|first| self.has_checked_events_before(first.index));
 
-        Ok(self.found.clone().filter(|_| self.is_over))
+        if self.is_over {
+            Ok(self.found.clone())
+        } else {
+            Ok(None)
+        }
     }
 
-    /// Treats open operations as crashed. Returns `None` if [`Online::push`] already returned the
-    /// violation.
+    /// Ends the history. Treats open operations as crashed. Returns `None` if [`Online::push`]
+    /// already returned the violation.
     pub fn finish(&mut self) -> Option<ReportedOperation> {
-        if std::mem::replace(&mut self.is_over, true) {
+        if self.is_over {
             return None;
         }
+        self.is_over = true;
 
         // After the check gives up, the search configurations of an object may be incomplete.
         if !self.gave_up {
@@ -131,6 +141,8 @@ impl Online {
         self.found.clone()
     }
 
+    /// Returns the verdict on the events that are checked so far. It is unknown if too many
+    /// concurrent operations made the check give up.
     pub fn verdict(&self) -> Verdict {
         match (self.found.is_some(), self.gave_up) {
             (true, _) => Verdict::Invalid,

@@ -34,6 +34,7 @@ pub(super) struct OperationEntry {
     pub source: u32,
 }
 
+#[doc(hidden)]
 #[derive(Clone, Default, Debug)]
 pub struct HistoryPartition {
     pub key: Option<Value>,
@@ -47,10 +48,13 @@ pub struct HistoryPartition {
     pub(super) end: u32,
 }
 
+/// A history that is split by object and bound to a model, ready for [`judge`](super::judge).
 #[derive(Debug)]
 pub struct CheckInput {
     /// Empty if the time limit expired before the history was split.
+    #[doc(hidden)]
     pub partitions: Vec<HistoryPartition>,
+    /// The number of operations in the history, by outcome.
     pub counts: OutcomeCounts,
     /// False if every order of the operations is legal.
     pub has_constraints: bool,
@@ -64,6 +68,11 @@ pub struct CheckInput {
 const OPERATIONS_PER_TIME_CHECK: usize = 1 << 16;
 
 impl CheckInput {
+    /// Prepares `history` for a check. [`Specification::case`](super::Specification::case) does the
+    /// same for a model that is selected by name.
+    ///
+    /// # Errors
+    /// Fails if the history is malformed, or if the model does not support one of its operations.
     pub fn new<M: Model>(history: &History, model: &M) -> Result<Self, HistoryError> {
         CheckInput::split_by_object(
             history,
@@ -83,7 +92,7 @@ impl CheckInput {
             history.create_error_at(operation.invoked, message)
         };
         let is_too_long = history.events.len() >= COMPUTED_GUARD as usize / 2;
-        if let Some(last) = operations.last().filter(|_| is_too_long) {
+        if is_too_long && let Some(last) = operations.last() {
             return Err(error(
                 last,
                 "a history can have at most 2 billion events".into(),
@@ -128,17 +137,20 @@ impl CheckInput {
     }
 
     /// Objects with few operations come first, because their checks take the least time.
+    #[doc(hidden)]
     pub fn sort_history_partitions_by_size(&self) -> Vec<usize> {
         let mut places: Vec<usize> = (0..self.partitions.len()).collect();
         places.sort_by_key(|&place| self.partitions[place].entries.len());
         places
     }
 
+    #[doc(hidden)]
     pub fn find_violation_event(&self, result: &PerObjectResult) -> Option<usize> {
         self.operations[result.impossible.as_ref()?.operation].returned
     }
 
     /// `results` has the same order as [`CheckInput::partitions`].
+    #[doc(hidden)]
     pub fn merge_object_results(&self, results: Vec<PerObjectResult>) -> Report {
         assert_eq!(
             results.len(),
@@ -225,9 +237,8 @@ impl CheckInput {
 
     /// Makes a valid verdict unknown if no operation succeeded.
     pub(crate) fn require_evidence(&self, mut report: Report) -> Report {
-        if let Some(why) = self
-            .explain_missing_evidence()
-            .filter(|_| report.verdict == Verdict::Valid)
+        if report.verdict == Verdict::Valid
+            && let Some(why) = self.explain_missing_evidence()
         {
             report.verdict = Verdict::Unknown;
             report.note = Some(why.to_owned());
@@ -235,14 +246,18 @@ impl CheckInput {
         report
     }
 
+    /// Returns all operations in the order of their invocations. Indexes of operations in results
+    /// refer to this list.
     pub fn operations(&self) -> &[HistoryOperation] {
         &self.operations
     }
 
+    #[doc(hidden)]
     pub fn create_empty_report(&self) -> Report {
         Report::new(self.counts, self.partitions.len(), self.has_constraints)
     }
 
+    #[doc(hidden)]
     pub fn create_reported_operation(&self, index: usize) -> Option<ReportedOperation> {
         ReportedOperation::create_reported_operation(self.operations.get(index)?, &self.origin)
     }

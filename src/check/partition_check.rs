@@ -14,6 +14,7 @@ use super::special::FastCheckResult::{Between, Impossible, NotApplicable, Possib
 use super::special::check_with_fast_algorithm;
 use super::{Budget, CheckInput, HistoryPartition, Verdict};
 
+#[doc(hidden)]
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Progress {
     Done(PerObjectResult),
@@ -21,6 +22,7 @@ pub enum Progress {
     Exhausted,
 }
 
+#[doc(hidden)]
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PerObjectResult {
     pub verdict: Verdict,
@@ -31,6 +33,7 @@ pub struct PerObjectResult {
 
 /// An operation is impossible if no legal order explains the history up to the return of the
 /// operation.
+#[doc(hidden)]
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ImpossibleOperation {
     /// An index into `CheckInput::operations`.
@@ -72,8 +75,10 @@ impl PerObjectResult {
     }
 }
 
+/// Selects how much a check finds out about an invalid history.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Verbosity {
+    /// The result contains only the verdict, which takes less time.
     Verdict,
     /// The result contains the verdict and the first impossible operation.
     Explanation,
@@ -81,6 +86,7 @@ pub enum Verbosity {
 
 /// Checks one object of a [`CheckInput`]. [`PerObjectCheck::check_object`] can continue an
 /// interrupted check.
+#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct PerObjectCheck<'c> {
     case: &'c CheckInput,
@@ -200,8 +206,10 @@ impl<'c> PerObjectCheck<'c> {
             Possible if self.horizon.is_some() => return Some(result(Verdict::Unknown)),
             Possible => return Some(result(Verdict::Valid)),
             Impossible(impossible) => {
-                let impossible =
-                    Some(impossible).filter(|_| self.question == Verbosity::Explanation);
+                let impossible = match self.question {
+                    Verbosity::Explanation => Some(impossible),
+                    Verbosity::Verdict => None,
+                };
                 return Some(PerObjectResult {
                     impossible,
                     ..result(Verdict::Invalid)

@@ -9,6 +9,7 @@ use crate::history::{
 };
 
 choices! {
+    /// The result of a check.
     #[derive(Hash, Default)]
     pub enum Verdict {
         /// The operations have a legal order.
@@ -21,35 +22,48 @@ choices! {
     }
 }
 
+/// The result of a check of linearizability.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Report {
+    /// The verdict on the whole history, which is invalid if any object has a violation.
     pub verdict: Verdict,
     /// Contains the names of all algorithms that the check used, separated by ` + `.
     pub algorithm: String,
+    /// The number of operations in the history, by outcome.
     pub operations: OutcomeCounts,
+    /// The number of objects, such as keys, that the check treats separately.
     pub partitions: usize,
     /// False if no completed operation constrains the order.
     pub has_constraints: bool,
-    /// An earlier operation may also be impossible, unless [`ViolationExplanation::is_first`] is
-    /// true.
+    /// In an invalid history, an operation that no legal order explains. An earlier operation may
+    /// also be impossible, unless [`ViolationExplanation::is_first`] is true.
     pub first_impossible: Option<ReportedOperation>,
+    /// Details about `first_impossible`.
     pub explanation: Option<ViolationExplanation>,
+    /// A remark on the verdict, such as the reason why it is unknown.
     pub note: Option<String>,
 }
 
+/// An operation that a report names. It prints as a phrase for error messages.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ReportedOperation {
     /// The position of the completion event in the history.
     pub index: usize,
+    /// The process that invoked the operation.
     pub process: u64,
+    /// The operation, such as a read or a write.
     pub f: Function,
+    /// The object of the operation, or `None` if the history has a single object.
     pub key: Option<Value>,
     /// The output of a read, or the input of a write.
     pub value: Value,
+    /// The position of the completion in the history file.
     pub place: EventPosition,
+    /// The name of the process, if the file has names instead of numbers.
     pub name: Option<Text>,
 }
 
+/// Explains why no legal order contains [`Report::first_impossible`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ViolationExplanation {
     /// True if the check has proved that the operation is the first impossible one.
@@ -60,6 +74,7 @@ pub struct ViolationExplanation {
     pub reason: Option<String>,
     /// Lists the possible states of the object before the impossible operation.
     pub states: Vec<String>,
+    /// A timeline of the most relevant operations, as lines of text.
     pub picture: String,
 }
 
@@ -123,6 +138,7 @@ impl Report {
         format!("{total} {operations} ({ok} ok, {fail} fail, {info} info), keys: {keys}")
     }
 
+    /// Formats the verdict, the note and the explanation as lines of text.
     pub fn format_report(&self) -> String {
         let counts = Report::describe_operation_counts(self.operations, self.partitions);
         let mut lines = vec![format!("{}: {counts}", self.verdict)];

@@ -1,3 +1,6 @@
+//! Collects the runs of all contestants in a [`Comparison`], with one [`ContestantResults`] for
+//! each.
+//!
 //! A run that stops early has fewer faults, so its results may look better. If a run stops early,
 //! the comparison excludes its seed for all contestants.
 
@@ -16,15 +19,26 @@ use crate::report::figures::{OptionalFigure, RunFigures};
 use crate::run::FaultOccurrence;
 use crate::scenario::{LocatedError, Scenario};
 
+/// The results of several contestants that ran with the same seeds.
+///
+/// For each seed, pass one [`Observation`] of each contestant to [`Comparison::take`]. If a run
+/// stops early, the measures exclude its seed for all contestants.
 #[derive(Clone, Debug, Default)]
 pub struct Comparison {
+    /// The name of the comparison in reports.
     pub scenario: String,
+    /// Says what the comparison shows.
     pub description: Option<String>,
+    /// The length of each run.
     pub duration: SimDuration,
+    /// The time at the start of each run that the latencies exclude.
     pub warmup: SimDuration,
     slot_length: SimDuration,
+    /// The results, in the order of the contestants in [`Comparison::new`].
     pub contestants: Vec<ContestantResults>,
+    /// The seeds that the measures include, because no contestant stopped early.
     pub seeds: Vec<Seed>,
+    /// The number of runs of each contestant, including those that stopped early.
     pub runs: u64,
     /// The warnings of all contestants, each of them once.
     pub warnings: Vec<LocatedError>,
@@ -32,26 +46,36 @@ pub struct Comparison {
     active_faults: BTreeMap<&'static str, [usize; TIME_SLOTS + 1]>,
 }
 
+/// The results of one contestant over all seeds.
 #[derive(Clone, Debug, Default)]
 pub struct ContestantResults {
+    /// The name of the contestant in reports.
     pub name: String,
+    /// The name of its protocol.
     pub protocol: String,
+    /// The fingerprint of its scenario.
     pub settings: String,
     /// The array counts the valid, invalid and unknown runs, in this order.
     pub verdicts: [u64; 3],
+    /// The first three failed runs, each with its [`Observation::failure`].
     pub failures: Vec<(Seed, String)>,
     /// `violation_times[i]` belongs to `failures[i]`.
     pub violation_times: Vec<Option<SimTime>>,
+    /// The number of failed runs.
     pub failed: u64,
+    /// The number of runs that stopped early.
     pub cut: u64,
-    /// A fault is skipped if it has no target, or no effect on its target.
+    /// The number of included runs with a skipped fault. A fault is skipped if it has no target, or
+    /// no effect on its target.
     pub runs_with_skipped_faults: u64,
+    /// The latencies of all operations in the included runs.
     pub latencies: LatencyDistribution,
     /// The keys are `(true, region)` for latencies by region, and `(false, kind)` for latencies by
     /// operation.
     latency_groups: BTreeMap<(bool, String), LatencyDistribution>,
     /// The sum of the latencies in nanoseconds, and the number of operations, for each time slot.
     time_slots: Vec<(u128, u64)>,
+    /// `values[i][m]` is the measure `MEASURES[m]` in the run with the seed `Comparison::seeds[i]`.
     pub values: Vec<[Option<f64>; MEASURES.len()]>,
     /// `figures_by_seed[i]` belongs to the same run as `values[i]`.
     pub(crate) figures_by_seed: Vec<RunFigures>,
@@ -65,6 +89,8 @@ pub struct ContestantResults {
 const MAX_FAILURES: usize = 3;
 
 impl Comparison {
+    /// Creates a comparison without runs. Each contestant has a name and a scenario. The first
+    /// scenario gives the duration and the warm-up.
     pub fn new(scenario: &str, contestants: &[(String, &Scenario)]) -> Self {
         let first = contestants
             .first()
@@ -98,7 +124,8 @@ impl Comparison {
         }
     }
 
-    /// The run `observations[i]` belongs to the contestant `contestants[i]`.
+    /// Adds the runs of one seed. The run `observations[i]` belongs to the contestant
+    /// `contestants[i]`.
     pub fn take(&mut self, observations: &[Observation]) {
         self.runs += 1;
         let is_complete = observations
@@ -137,6 +164,7 @@ impl Comparison {
         }
     }
 
+    #[doc(hidden)]
     pub fn find_frequent_fault_periods(&self) -> Vec<FaultBand> {
         let runs = self.seeds.len() * self.contestants.len();
         let is_common = |count: usize| count > 0 && 2 * count >= runs;
@@ -162,6 +190,7 @@ impl Comparison {
 
     /// In each chart point, x is the middle of a time slot in seconds, and y is the mean latency in
     /// ms.
+    #[doc(hidden)]
     pub fn list_latencies_over_time(&self, contestant: &ContestantResults) -> Vec<(f64, f64)> {
         let point = |(index, (sum, count)): (usize, &(u128, u64))| {
             (
@@ -195,6 +224,10 @@ impl Comparison {
         names
     }
 
+    /// Compares contestant `b` with contestant `a` in `MEASURES[measure]`, seed by seed. Also
+    /// returns the number of seeds in which both have a value.
+    ///
+    /// Returns `None` if too few seeds have values. Panics if an index is out of range.
     pub fn contrast(&self, a: usize, b: usize, measure: usize) -> Option<(MeanDifference, usize)> {
         let a = &self.contestants[a].values;
         let b = &self.contestants[b].values;
@@ -211,6 +244,7 @@ impl Comparison {
     }
 }
 
+#[doc(hidden)]
 pub fn list_available_measures(
     all: &Comparison,
 ) -> impl Iterator<Item = (usize, &'static MeasuredQuantity)> {
@@ -313,6 +347,7 @@ impl ContestantResults {
         }
     }
 
+    #[doc(hidden)]
     pub fn list_latency_distributions(&self) -> impl Iterator<Item = (&str, &LatencyDistribution)> {
         let groups = self
             .latency_groups
@@ -338,6 +373,8 @@ impl ContestantResults {
         (runs > 0).then(|| total as f64 / runs as f64)
     }
 
+    /// Returns the mean of `MEASURES[measure]` over the seeds and, with enough seeds, its
+    /// confidence interval. Returns `None` if no run has a value.
     pub fn mean(&self, measure: usize) -> Option<(f64, Option<Interval>)> {
         let values: Vec<f64> = self
             .values
@@ -351,7 +388,8 @@ impl ContestantResults {
     }
 }
 
-/// Quantiles have an error of at most 0.1 %. The mean and the maximum are exact.
+/// A histogram of the latencies of many runs. Quantiles have an error of at most 0.1 %. The mean
+/// and the maximum are exact.
 #[derive(Clone, Debug)]
 pub struct LatencyDistribution {
     histogram: Histogram<u64>,
@@ -359,6 +397,7 @@ pub struct LatencyDistribution {
     max: u64,
 }
 
+#[doc(hidden)]
 pub const LATENCY_STATISTICS: [&str; 6] = ["mean", "p50", "p90", "p99", "p99.9", "max"];
 
 impl Default for LatencyDistribution {
@@ -373,6 +412,7 @@ impl Default for LatencyDistribution {
 }
 
 impl LatencyDistribution {
+    #[doc(hidden)]
     pub fn add_sample(&mut self, latency: SimDuration) {
         let ns = latency.as_ns();
         self.histogram
@@ -382,21 +422,25 @@ impl LatencyDistribution {
         self.max = self.max.max(ns);
     }
 
+    /// Returns the number of latencies.
     pub fn count_operations(&self) -> u64 {
         self.histogram.len()
     }
 
+    /// Returns the mean, or `None` without latencies.
     pub fn calculate_mean_in_ms(&self) -> Option<f64> {
         (self.count_operations() > 0)
             .then(|| self.sum as f64 / self.count_operations() as f64 / 1e6)
     }
 
+    /// Returns the quantile for a share from 0 to 1, or `None` without latencies.
     pub fn calculate_quantile_in_ms(&self, quantile: f64) -> Option<f64> {
         // The upper end of a histogram bucket can exceed the largest latency.
         let ns = || self.histogram.value_at_quantile(quantile).min(self.max);
         (self.count_operations() > 0).then(|| ns() as f64 / 1e6)
     }
 
+    #[doc(hidden)]
     pub fn calculate_statistics_in_ms(&self) -> [Option<f64>; LATENCY_STATISTICS.len()] {
         let [p50, p90, p99, p999, max] =
             [0.5, 0.9, 0.99, 0.999, 1.0].map(|share| self.calculate_quantile_in_ms(share));
@@ -405,6 +449,7 @@ impl LatencyDistribution {
 
     /// Each chart point has a latency in milliseconds, and the share of operations with at most
     /// this latency.
+    #[doc(hidden)]
     pub fn list_latency_cdf_points(&self) -> Vec<(f64, f64)> {
         let mut count = 0;
         let total = self.count_operations() as f64;

@@ -1,5 +1,7 @@
 //! `compare.json` contains the values of each seed, so that `--baseline` can compare seed by seed.
 
+#![doc(hidden)]
+
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

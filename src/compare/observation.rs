@@ -1,3 +1,5 @@
+//! Measures one run of a comparison.
+//!
 //! The latencies exclude the warm-up, because the first election would distort them. Messages,
 //! bytes and disk syncs are counted for the whole run. So are losses and outages, which therefore
 //! equal those of `atropos run`.
@@ -15,20 +17,27 @@ use crate::report::figures::{Figure, FigureField, FigureGroup, OptionalFigure, R
 use crate::run::{FaultOccurrence, Outcome};
 use crate::scenario::Scenario;
 
+/// Describes a quantity that a comparison measures in each run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct MeasuredQuantity {
+    /// The name in `compare.json`, such as `throughput_per_s`.
     pub name: &'static str,
+    /// The heading in tables.
     pub title: &'static str,
+    /// The unit in tables, such as `ms`. A count has an empty unit.
     pub unit: &'static str,
+    /// Says whether lower or higher values are better.
     pub better: BetterDirection,
 }
 
 macro_rules! measures {
     ($($(#[$doc:meta])* $id:ident = $name:literal, $title:literal, $unit:literal, $better:expr;)+) => {
         /// Each discriminant is an index into [`MEASURES`].
+        #[doc(hidden)]
         #[derive(Clone, Copy, PartialEq, Eq, Debug)]
         pub enum MeasureId { $($(#[$doc])* $id,)+ }
 
+        /// All quantities that a comparison measures. Find the index of a measure by its name.
         pub const MEASURES: [MeasuredQuantity; [$($name),+].len()] =
             [$(MeasuredQuantity { name: $name, title: $title, unit: $unit, better: $better }),+];
     };
@@ -100,25 +109,39 @@ pub(super) const SHARED_MEASURES: [(MeasureId, Figure); 7] = [
     ),
 ];
 
+/// The measures of one run of one contestant.
+///
+/// The latencies exclude the warm-up. The latency of a timed-out operation is the client timeout.
 #[derive(Clone, Debug, Default)]
 pub struct Observation {
+    /// The seed of the run.
     pub seed: Seed,
+    /// The verdict of the run.
     pub verdict: Verdict,
+    /// The reason why the run counts as failed, or `None` if it passed.
     pub failure: Option<String>,
     /// End time of a run that stopped early. A run that stopped early has no measured values.
     pub cut: Option<SimTime>,
+    /// The value of each of the [`MEASURES`], or `None` if the run does not have it.
     pub values: [Option<f64>; MEASURES.len()],
+    #[doc(hidden)]
     pub kinds: Vec<String>,
+    #[doc(hidden)]
     pub regions: Vec<String>,
+    #[doc(hidden)]
     pub timings: Vec<OperationTiming>,
+    #[doc(hidden)]
     pub fault_occurrences: Vec<FaultOccurrence>,
+    #[doc(hidden)]
     pub skipped_faults: u64,
+    #[doc(hidden)]
     pub violation_time: Option<SimTime>,
     pub(super) figures: RunFigures,
     pub(super) protocol_events: ProtocolEvents,
     pub(super) stalled: StalledLatency,
 }
 
+#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct OperationTiming {
     pub began: SimTime,
@@ -128,6 +151,8 @@ pub struct OperationTiming {
 }
 
 impl Observation {
+    /// Measures `run`, whose history has `operations`. The caller decides whether the run has
+    /// failed, and passes the reason as `failure`.
     pub fn new(
         scenario: &Scenario,
         run: Outcome,

@@ -19,6 +19,7 @@ use crate::report::palette::{HEADING, escape_for_terminal, style_text};
 use crate::report::summary_line::describe_checked_levels;
 use crate::report::{Table, format_counter_name};
 
+#[doc(hidden)]
 pub fn format_comparison_tables(comparison: &Comparison) -> String {
     use MeasureId::*;
     let Comparison {
@@ -291,6 +292,7 @@ fn describe_skipped_faults(comparison: &Comparison) -> Vec<String> {
         .collect()
 }
 
+#[doc(hidden)]
 pub fn format_latency_under_load(load: &[LoadTestResult]) -> Table {
     let mut sorted: Vec<&LoadTestResult> = load.iter().collect();
     sorted.sort_by_key(|served| {
@@ -313,6 +315,7 @@ pub fn format_latency_under_load(load: &[LoadTestResult]) -> Table {
     table
 }
 
+#[doc(hidden)]
 pub fn describe_contestant_differences(
     comparison: &Comparison,
 ) -> Vec<(&'static str, Vec<String>)> {
@@ -373,6 +376,7 @@ fn rank_contestants(comparison: &Comparison, id: MeasureId) -> Vec<String> {
     sentences
 }
 
+#[doc(hidden)]
 pub struct ComparisonChart {
     pub file: &'static str,
     heading: &'static str,
@@ -380,8 +384,10 @@ pub struct ComparisonChart {
     pub svg: String,
 }
 
+#[doc(hidden)]
 pub const BY_THROUGHPUT: &str = "latency-by-throughput.svg";
 
+#[doc(hidden)]
 pub fn draw_comparison_charts(
     comparison: &Comparison,
     load: &[LoadTestResult],
@@ -464,6 +470,7 @@ pub fn draw_comparison_charts(
     pictures
 }
 
+#[doc(hidden)]
 pub fn create_html_page(comparison: &Comparison, pictures: &[ComparisonChart]) -> String {
     let Comparison {
         description,

@@ -1,3 +1,6 @@
+//! Estimates means, and differences of means, with 95 % confidence intervals. [`estimate_mean`]
+//! takes one sample, and [`MeanDifference`] compares two.
+//!
 //! The percentile bootstrap makes no assumption about the distribution of the values.
 //!
 //! * The bootstrap resamples seeds, because runs with different seeds are independent.
@@ -11,25 +14,34 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::{Draw, RandomStream, RandomStreamId, Seed};
 
+/// The smallest number of values for which a confidence interval is estimated.
 pub const MIN_SAMPLE: usize = 5;
 
+/// An estimate with its 95 % confidence interval.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Interval {
+    /// The value in the measured sample.
     pub estimate: f64,
+    /// The lower end of the interval.
     pub low: f64,
+    /// The upper end of the interval.
     pub high: f64,
 }
 
 impl Interval {
+    /// Returns half the length of the interval, which need not be symmetric around the estimate.
     pub fn half_width(&self) -> f64 {
         (self.high - self.low) / 2.0
     }
 
+    /// Returns true if `value` is in the interval, including its ends.
     pub fn contains(&self, value: f64) -> bool {
         (self.low..=self.high).contains(&value)
     }
 }
 
+/// Estimates the mean. Returns `None` if the sample has fewer than [`MIN_SAMPLE`] values, or a
+/// value that is not finite.
 pub fn estimate_mean(sample: &[f64]) -> Option<Interval> {
     let origin = choose_reference_value(sample)?;
     let values = subtract_reference_value(sample, origin);
@@ -46,18 +58,22 @@ pub fn estimate_mean(sample: &[f64]) -> Option<Interval> {
     ))
 }
 
+/// Says whether two samples come from the same seeds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Pairing {
     /// Values at the same index come from the same seed.
     Paired,
+    /// The samples are independent, and can have different sizes.
     Unpaired,
 }
 
+/// Compares the means of two samples.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
 pub struct MeanDifference {
     /// The difference is the mean of the second sample minus the mean of the first sample.
     pub difference: Interval,
-    /// The ratio is `None` if a resampled mean is not positive.
+    /// The mean of the second sample divided by the mean of the first. The ratio is `None` if a
+    /// resampled mean is not positive.
     pub ratio: Option<Interval>,
     /// Hedges' g is the difference divided by the pooled standard deviation, corrected for small
     /// samples.
@@ -65,10 +81,13 @@ pub struct MeanDifference {
 }
 
 impl MeanDifference {
+    /// Compares `b` with `a`. Returns `None` if a sample has fewer than [`MIN_SAMPLE`] values, or a
+    /// value that is not finite.
     pub fn from_samples(a: &[f64], b: &[f64], pairing: Pairing) -> Option<MeanDifference> {
         MeanDifference::estimate_difference(a, b, pairing, RESAMPLES)
     }
 
+    /// Returns true if the confidence interval of the difference excludes 0.
     pub fn is_detected(&self) -> bool {
         !self.difference.contains(0.0)
     }
@@ -237,14 +256,18 @@ fn calculate_t_quantile(degrees: f64) -> f64 {
         .fold(0.0, |sum, term| (sum + term) / degrees)
 }
 
+/// Says which values of a measure are better.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum BetterDirection {
+    /// Lower values are better, as for latency.
     Less,
+    /// Higher values are better, as for throughput.
     More,
 }
 
 impl BetterDirection {
     /// Returns -1 if lower values are worse, as for throughput, and 1 if higher values are worse.
+    #[doc(hidden)]
     pub fn find_worse_sign(self) -> f64 {
         if self == BetterDirection::Less {
             1.0
@@ -256,6 +279,7 @@ impl BetterDirection {
 
 /// Returns a text such as "raft ran 1.20 ± 0.05 times faster than abd". `better` is `More` for
 /// throughput.
+#[doc(hidden)]
 pub fn describe_speedup(
     a: &str,
     b: &str,

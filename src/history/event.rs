@@ -12,6 +12,7 @@ use crate::base::keys::choices;
 /// Lists invocations and completions in the order in which they occurred.
 #[derive(Clone, Debug, Default)]
 pub struct History {
+    /// The events in real-time order. The checks use this order, not [`Event::time`].
     pub events: Vec<Event>,
     pub(super) origin: SourceMap,
     pub(super) remarks: FormatAssumptions,
@@ -19,6 +20,7 @@ pub struct History {
 }
 
 impl History {
+    /// Creates a history that comes from no file. [`History::operations`] validates the events.
     pub fn new(events: Vec<Event>) -> Self {
         History {
             events,
@@ -26,14 +28,17 @@ impl History {
         }
     }
 
+    #[doc(hidden)]
     pub fn file_positions(&self) -> &SourceMap {
         &self.origin
     }
 
+    #[doc(hidden)]
     pub fn file_warnings(&self) -> &FormatAssumptions {
         &self.remarks
     }
 
+    #[doc(hidden)]
     pub fn create_error_at(&self, index: usize, message: String) -> HistoryError {
         self.origin.find_file_position(index).create_error(message)
     }
@@ -70,6 +75,7 @@ impl PartialEq for History {
 
 impl Eq for History {}
 
+#[doc(hidden)]
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct FormatAssumptions {
     /// Names of processes that are not clients, each with its number of events.
@@ -85,21 +91,27 @@ pub struct FormatAssumptions {
     pub errors: BTreeMap<(String, Kind), u64>,
 }
 
+/// The invocation or the completion of a client's operation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Event {
-    /// After an `info`, a client continues as a new process.
+    /// The sequential process that runs the operation. It has at most one open operation. After an
+    /// `info`, a client continues as a new process.
     pub process: u64,
+    /// Tells invocations from completions, and gives the outcome of a completion.
     pub kind: Kind,
+    /// The operation, such as a read or a write.
     pub f: Function,
-    /// If all operations use the same object, events have no keys.
+    /// The object of the operation. If all operations use the same object, events have no keys.
     pub key: Option<Value>,
     /// An `invoke` event has the argument of its operation. An `ok` event has the result of its
     /// operation.
     pub value: Value,
+    /// The time of the event, which measurements of latency, staleness and outages need.
     pub time: Option<SimTime>,
 }
 
 choices! {
+    /// The type of an [`Event`], with Jepsen's names.
     #[derive(PartialOrd, Ord, Hash)]
     pub enum Kind {
         /// A client starts the operation.
@@ -113,32 +125,48 @@ choices! {
     }
 }
 
+/// The name of an operation, which Jepsen calls `:f`. The [`Model`](crate::check::Model) gives it a
+/// meaning.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum Function {
+    /// Returns the value of a register, a counter or a set.
     Read,
+    /// Sets a register to the argument.
     Write,
     /// A cas with the argument `[old, new]` replaces the value `old` by `new`.
     Cas,
+    /// Returns the value of a key in a key-value store.
     Get,
+    /// Sets the value of a key in a key-value store.
     Put,
+    /// Appends the argument to the string of a key.
     Append,
+    /// Adds a number to a counter, or an element to a set.
     Add,
+    /// Adds the argument to a queue.
     Enqueue,
+    /// Removes and returns an element of a queue.
     Dequeue,
+    /// Adds the argument to a stack.
     Push,
+    /// Removes and returns the newest element of a stack.
     Pop,
+    /// Takes a lock.
     Acquire,
+    /// Frees a lock.
     Release,
     /// Proposes a value, and returns the decided value.
     Propose,
     /// The value of a transaction is a list of steps `[f, key, value]`.
     Txn,
+    /// An operation of your own model. Create it with [`Function::parse`].
     Other(Text),
     /// Removes and returns all elements of a queue.
     Drain,
 }
 
 impl Function {
+    /// Returns true for `read` and `get`.
     pub const fn is_read(&self) -> bool {
         matches!(self, Function::Read | Function::Get)
     }
@@ -152,6 +180,7 @@ impl Function {
 macro_rules! function_names {
     ($($name:literal => $function:ident,)+) => {
         impl Function {
+            /// Returns the function with this name. An unknown name gives [`Function::Other`].
             pub fn parse(name: &str) -> Function {
                 match name {
                     $($name => Function::$function,)+
@@ -159,6 +188,7 @@ macro_rules! function_names {
                 }
             }
 
+            /// Returns the name in history files, such as `cas`.
             pub fn name(&self) -> &str {
                 match self {
                     $(Function::$function => $name,)+
@@ -181,6 +211,7 @@ impl fmt::Display for Function {
     }
 }
 
+/// Collects events into a [`History`], and counts the outcomes of their operations.
 #[derive(Clone, Debug, Default)]
 pub struct Recorder {
     history: History,
@@ -188,20 +219,26 @@ pub struct Recorder {
     completed: OutcomeCounts,
 }
 
+/// The number of operations with each [`Completion`](super::Completion).
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, serde::Serialize)]
 pub struct OutcomeCounts {
+    /// Operations that succeeded.
     pub ok: u64,
+    /// Operations that did not take effect.
     pub fail: u64,
+    /// Operations with an unknown outcome, including those that never returned.
     pub info: u64,
 }
 
 impl OutcomeCounts {
+    /// Returns the number of all operations.
     pub fn total(self) -> u64 {
         self.ok + self.fail + self.info
     }
 }
 
 impl Recorder {
+    /// Appends an event, which must not be earlier than the previous one.
     pub fn push(&mut self, event: Event) {
         match event.kind {
             Kind::Invoke => self.invoked += 1,
@@ -212,7 +249,7 @@ impl Recorder {
         self.history.events.push(event);
     }
 
-    /// An operation without a completion counts as `info`.
+    /// Counts the operations so far. An operation without a completion counts as `info`.
     pub fn counts(&self) -> OutcomeCounts {
         let open = self.invoked.saturating_sub(self.completed.total());
         OutcomeCounts {
@@ -221,6 +258,7 @@ impl Recorder {
         }
     }
 
+    /// Returns the history of all events.
     pub fn finish(self) -> History {
         self.history
     }

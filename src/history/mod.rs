@@ -1,10 +1,13 @@
 //! Histories of client operations, and the formats of history files.
 //!
 //! * [`History`] lists the [`Event`]s that clients observed. The names of event types come from
-//!   Jepsen.
+//!   Jepsen. A [`Recorder`] collects the events of a run.
 //! * [`History::operations`] pairs each invocation with its completion.
+//! * [`Value`] is a key, an argument or a result of an operation.
 //! * [`read`] reads a file in any [`Format`]. [`JsonLines`] reads a large file block by block.
-//! * [`SourceMap`] has the line and column of each event, for error messages.
+//! * [`write_jsonl`] and [`write_edn`] write a file.
+//!
+//! The module [`check`](crate::check) decides whether a history is consistent.
 
 mod event;
 mod format;

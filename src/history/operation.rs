@@ -3,28 +3,40 @@
 use super::{Event, Function, History, HistoryError, Kind, OutcomeCounts, Value, shorten_text};
 use crate::base::HashTable;
 
+/// The outcome of an operation, as its client knows it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Completion {
+    /// The operation took effect between its invocation and its completion.
     Ok,
+    /// The operation did not take effect.
     Fail,
+    /// The operation may take effect at any time after its invocation, or never.
     Info,
 }
 
+/// An invocation together with its completion. [`History::operations`] creates the pairs.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct HistoryOperation {
+    /// The process that invoked the operation.
     pub process: u64,
+    /// The operation, such as a read or a write.
     pub f: Function,
+    /// The object of the operation, or `None` if the history has a single object.
     pub key: Option<Value>,
+    /// The value of the invocation, such as the written value.
     pub input: Value,
-    /// Only a successful operation has a result.
+    /// The value of the completion. Only a successful operation has a result.
     pub output: Value,
-    /// `invoked` and `returned` are indices into [`History::events`].
+    /// The index of the invocation in [`History::events`].
     pub invoked: usize,
+    /// The index of the completion in [`History::events`], or `None` if the history ends first.
     pub returned: Option<usize>,
+    /// An operation without a completion has the outcome [`Completion::Info`].
     pub outcome: Completion,
 }
 
 impl Completion {
+    /// Counts the operations with each outcome.
     pub fn count_by_outcome(operations: &[HistoryOperation]) -> OutcomeCounts {
         let of = |outcome| {
             operations
@@ -43,6 +55,10 @@ impl Completion {
 
 impl History {
     /// Returns the operations in the order of their invocations.
+    ///
+    /// # Errors
+    /// Fails if a process invokes an operation while another is open, or if a completion matches no
+    /// invocation.
     pub fn operations(&self) -> Result<Vec<HistoryOperation>, HistoryError> {
         let mut operations: Vec<HistoryOperation> = Vec::with_capacity(self.events.len() / 2);
         let mut open_operations = OpenOperations {
@@ -118,6 +134,7 @@ impl OpenOperations {
 }
 
 impl HistoryOperation {
+    #[doc(hidden)]
     pub fn from_invocation(event: &Event, index: usize) -> HistoryOperation {
         let f = event.f.clone();
         let key = event.key.clone();
@@ -138,6 +155,7 @@ impl HistoryOperation {
         }
     }
 
+    #[doc(hidden)]
     pub fn set_completion(&mut self, event: &Event, index: usize) -> Result<(), String> {
         if event.f != self.f {
             let found = shorten_text(&event.f);

@@ -5,11 +5,14 @@ use std::fmt;
 
 use super::{Text, shorten_text};
 
+/// The reason why a history is malformed, or does not fit its model.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct HistoryError {
+    /// The line in the file, counted from 1. In a history without a file, the number of the event.
     pub line: usize,
     /// A column is the position of a byte in the line, counted from 1.
     pub column: Option<usize>,
+    /// Says what is wrong, without the position.
     pub message: String,
 }
 
@@ -35,6 +38,7 @@ impl fmt::Display for HistoryError {
 
 impl std::error::Error for HistoryError {}
 
+#[doc(hidden)]
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct SourceMap {
     /// `sources` is empty for files with exactly one event per line and no `:index` or `:final?`
@@ -155,12 +159,15 @@ impl SourceMap {
     }
 }
 
-/// Prints `line 6`, `line 6 (:index 40)` or `line 1, column 80`.
+/// The position of an event in its file. Prints `line 6`, `line 6 (:index 40)` or
+/// `line 1, column 80`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct EventPosition {
+    /// The line, counted from 1. In a history without a file, the number of the event.
     pub line: usize,
     /// Error messages show the column only if the line has several events.
     pub column: Option<usize>,
+    /// The field `:index` of a Jepsen event.
     pub index: Option<u32>,
 }
 
@@ -245,6 +252,7 @@ impl ParseError {
     }
 }
 
+#[doc(hidden)]
 pub fn find_similar_name<'a>(wrong: &str, names: &[&'a str]) -> Option<&'a str> {
     let distance = |name: &str| strsim::damerau_levenshtein(wrong, name);
     let best = names.iter().copied().min_by_key(|name| distance(name))?;

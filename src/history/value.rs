@@ -11,15 +11,24 @@ use super::format::parse_json_key;
 use super::place::excerpt;
 use super::shorten_text;
 
-/// Keywords of EDN become texts, and sets become sorted lists. A value has only 16 bytes.
+/// A key, an argument or a result of an operation. It prints as JSON.
+///
+/// Keywords of EDN become texts, and sets become sorted lists. A value has only 16 bytes, and a
+/// clone allocates no memory.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub enum Value {
+    /// No value: `null` in JSON, and `nil` in EDN.
     #[default]
     Nil,
+    /// `true` or `false`.
     Bool(bool),
+    /// A whole number.
     Int(i64),
+    /// A string or a keyword. Create it with `Value::from("text")`.
     Text(Text),
+    /// A sequence of values. Create it from a `Vec<Value>`.
     List(List),
+    /// Pairs of a key and a value.
     Map(Map),
 }
 
@@ -27,16 +36,20 @@ pub enum Value {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct SharedSlice<T>(Arc<Box<[T]>>);
 
+/// An immutable list, which dereferences to `[Value]`.
 pub type List = SharedSlice<Value>;
 
-/// Entries are sorted by key. Map keys cannot contain maps, because JSON would need nested escapes.
+/// An immutable map, which dereferences to `[(Value, Value)]`. Entries are sorted by key. Map keys
+/// cannot contain maps, because JSON would need nested escapes.
 pub type Map = SharedSlice<(Value, Value)>;
 
 impl Value {
+    /// Creates the list `[old, new]`, which is the argument of a compare-and-set.
     pub fn new_pair(old: Value, new: Value) -> Value {
         vec![old, new].into()
     }
 
+    /// Returns both elements if the value is a list of exactly two elements.
     pub fn as_pair(&self) -> Option<(&Value, &Value)> {
         if let [first, second] = self.elements_of_list() {
             Some((first, second))
@@ -45,6 +58,7 @@ impl Value {
         }
     }
 
+    /// Returns true for [`Value::Nil`].
     pub fn is_nil(&self) -> bool {
         matches!(self, Value::Nil)
     }
@@ -62,6 +76,7 @@ impl Value {
     }
 
     /// The number 0 has the key `"0"`, but the text `0` has the key `"\"0\""`.
+    #[doc(hidden)]
     pub fn to_json_key(&self) -> String {
         match self {
             Value::Text(text) if parse_json_key(text) == *self => text.to_string(),
@@ -69,12 +84,14 @@ impl Value {
         }
     }
 
+    #[doc(hidden)]
     pub fn to_short_text(&self) -> String {
         shorten_text(self)
     }
 }
 
 impl Map {
+    /// Sorts the entries by key. Fails if a key occurs twice or contains a map.
     pub fn new(mut entries: Vec<(Value, Value)>) -> Result<Map, String> {
         if let Some((key, _)) = entries.iter().find(|(key, _)| key.contains_map()) {
             let key = excerpt(&key.to_string());
@@ -93,6 +110,7 @@ impl Map {
         }
     }
 
+    /// Returns the value of `key`, in logarithmic time.
     pub fn get_by_key(&self, key: &Value) -> Option<&Value> {
         self.binary_search_by(|(other, _)| other.cmp(key))
             .ok()
@@ -176,7 +194,8 @@ pub(super) fn write_quoted_string(text: &str, f: &mut impl fmt::Write) -> fmt::R
     f.write_char('"')
 }
 
-/// Short strings need no allocation, and the clones of a long string share one allocation.
+/// An immutable string, which dereferences to `str`. Short strings need no allocation, and the
+/// clones of a long string share one allocation.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Text(CompactStringStorage);
 
@@ -191,6 +210,7 @@ enum CompactStringStorage {
 }
 
 impl Text {
+    /// Returns the text as a string slice.
     pub fn as_str(&self) -> &str {
         if let CompactStringStorage::Long(text) = &self.0 {
             return text;
@@ -198,7 +218,8 @@ impl Text {
         str::from_utf8(self.as_bytes()).expect("a short text is valid UTF-8")
     }
 
-    /// Unlike `as_str`, `as_bytes` does not check for valid UTF-8.
+    /// Returns the text in UTF-8. This is faster than [`Text::as_str`], which validates short
+    /// texts.
     #[inline]
     pub fn as_bytes(&self) -> &[u8] {
         match &self.0 {
@@ -347,7 +368,9 @@ mod tests {
     fn compact_strings_compare_like_strings() {
         #[expect(clippy::needless_pass_by_value, reason = "quickcheck passes values")]
         fn property(a: String, b: String) -> bool {
-            let (x, y) = (Text::from(a.as_str()), Text::from(b.clone()));
+            let x = Text::from(a.as_str());
+            let y = Text::from(b.clone());
+
             *x == *a
                 && (x == y) == (a == b)
                 && x.cmp(&y) == a.cmp(&b)

@@ -3,6 +3,7 @@
 pub(super) const MAX_WIDTH: usize = 100;
 const MIN_LAST_WIDTH: usize = 30;
 
+#[doc(hidden)]
 pub fn align_columns(rows: &[Vec<impl AsRef<str>>], indent: usize, max_width: usize) -> String {
     let count = rows.iter().map(Vec::len).max().unwrap_or(0);
     let width = |column: usize| {

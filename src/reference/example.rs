@@ -129,6 +129,7 @@ impl Reference {
     }
 
     /// Returns `None` for names that occur in no scenario, such as models of `atropos check`.
+    #[doc(hidden)]
     pub fn create_example_scenario(&self, topic: &Topic) -> Option<String> {
         let fault =
             |kind, lines| format!("[[faults]]\nkind = \"{kind}\"\n{lines}every = \"10s\"\n");
@@ -325,7 +326,9 @@ impl Reference {
 
         let has_message =
             key.is_empty() && !self.list_valid_names(ScenarioItem::Message).is_empty();
-        names.extend(message.filter(|_| has_message).map(|key| key.name));
+        if has_message && let Some(message) = message {
+            names.push(message.name);
+        }
 
         if !kind.is_time_optional || matches!(key, "" | "until") {
             names.push(if ["at", "when"].contains(&key) {

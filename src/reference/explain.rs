@@ -39,6 +39,7 @@ pub(super) const DISTRIBUTIONS: [(&str, &str); 6] = [
 
 impl Reference {
     /// If several kinds of fault share a key, `atropos explain` describes the key only once.
+    #[doc(hidden)]
     pub fn explain_topics(&self, topics: &[Topic<'_>]) -> String {
         let mut blocks: Vec<String> = Vec::new();
         for (i, topic) in topics.iter().enumerate() {
@@ -67,6 +68,7 @@ impl Reference {
         blocks.join("\n")
     }
 
+    #[doc(hidden)]
     pub fn format_overview_of_keys(&self) -> String {
         let heading_line =
             |name: &str, doc: &str| shorten_text_to_line(&format!("{name}  {doc}")) + "\n";

@@ -13,6 +13,7 @@ const INTRODUCTION: &str = include_str!("introduction.md");
 pub(super) const CHAPTERS: &str = include_str!("chapters.txt");
 
 impl Reference {
+    /// Returns the description of all keys and faults in Markdown, as in `docs/scenario.md`.
     pub fn format_scenario_guide(&self) -> String {
         let targets = Target::DESCRIPTIONS.map(|(target, nodes)| (format!("{target:?}"), nodes));
         let mut text = INTRODUCTION

@@ -1,5 +1,7 @@
 //! Generates the documentation of the scenario format from the declarations of keys, faults and
 //! protocols.
+//!
+//! Use a [`Reference`] to publish a JSON Schema or a guide that includes your own protocols.
 
 mod columns;
 mod example;
@@ -27,6 +29,7 @@ use crate::scenario::{
 };
 use crate::workload::SECTION as CLIENTS;
 
+/// The declarations of all sections, keys and faults, for a given list of protocols.
 #[derive(Clone, Debug)]
 pub struct Reference {
     protocols: Vec<ProtocolSpec>,
@@ -34,6 +37,8 @@ pub struct Reference {
 }
 
 impl Reference {
+    /// Creates the reference for `protocols`, such as those of
+    /// [`Registry::specs`](crate::registry::Registry::specs).
     pub fn new(protocols: Vec<ProtocolSpec>) -> Self {
         Reference {
             sections: list_sections(&protocols),
@@ -41,6 +46,7 @@ impl Reference {
         }
     }
 
+    /// Returns the protocols in the order in which they were given.
     pub fn protocols(&self) -> &[ProtocolSpec] {
         &self.protocols
     }
@@ -55,6 +61,7 @@ impl Reference {
             .collect()
     }
 
+    /// Returns the protocol that has this name in scenarios.
     pub fn protocol(&self, name: &str) -> Option<&ProtocolSpec> {
         self.protocols.iter().find(|protocol| protocol.name == name)
     }
@@ -109,6 +116,7 @@ impl Reference {
             .collect()
     }
 
+    #[doc(hidden)]
     pub fn list_topics(&self) -> Vec<Topic<'_>> {
         let mut topics: Vec<Topic<'_>> = self.protocols.iter().map(Topic::Protocol).collect();
         for entry in &self.sections {
@@ -166,6 +174,7 @@ impl Reference {
     }
 
     /// Ignores list indices, so `faults.0.every` matches `faults.every`.
+    #[doc(hidden)]
     pub fn find_topics(&self, query: &str) -> Vec<Topic<'_>> {
         let query = query.trim().trim_matches(['[', ']', '"', '`']).trim();
         // The topic `role` explains all targets such as `role:server/leader`.
@@ -203,6 +212,7 @@ impl Reference {
             .collect()
     }
 
+    #[doc(hidden)]
     pub fn find_similar_name(&self, query: &str) -> Option<String> {
         let topics = self.list_all_topics();
         let names: Vec<String> = topics.iter().flat_map(Topic::list_search_terms).collect();
@@ -211,6 +221,7 @@ impl Reference {
     }
 
     /// Returns each name in the category, with its description.
+    #[doc(hidden)]
     pub fn list_names_in_category(&self, list: NameCategory) -> Vec<(String, String)> {
         let item = |(name, doc): (&str, &str)| (name.to_owned(), doc.to_owned());
         let list_names = |of| -> Vec<_> {
@@ -263,6 +274,7 @@ impl NameCategory {
     }
 }
 
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub enum Topic<'r> {
     Section(&'r ScenarioSection),
@@ -353,6 +365,7 @@ impl Topic<'_> {
 crate::base::keys::choices! {
     /// The categories of names that `atropos list` prints, with their field names in the JSON
     /// output.
+    #[doc(hidden)]
     pub enum NameCategory {
         /// Scenarios in the folder scenarios/ and those shipped with the program
         Scenarios = "scenarios",

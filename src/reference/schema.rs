@@ -22,6 +22,10 @@ use crate::scenario::{
 type SchemaProperties = Map<String, Value>;
 
 impl Reference {
+    /// Returns the JSON Schema (draft-07) of scenario files, for editors.
+    ///
+    /// The schema also accepts some invalid scenarios, because JSON Schema cannot compare two
+    /// values.
     pub fn create_json_schema(&self) -> Value {
         let mut properties = SchemaProperties::new();
         for entry in &self.sections {

@@ -23,6 +23,7 @@ const EASY_BUGS: [&str; 8] = [
 ];
 
 impl Reference {
+    #[doc(hidden)]
     pub fn format_starter_scenario(&self, protocol: &ProtocolSpec) -> String {
         let ProtocolSpec { name, section, .. } = protocol;
         let roles: Vec<&Key> = section
@@ -116,6 +117,7 @@ impl Reference {
         text
     }
 
+    #[doc(hidden)]
     pub fn format_scenario_with_all_keys(&self, protocol: &ProtocolSpec) -> String {
         let mut text = format!(
             "# A scenario of {}. {}\n\

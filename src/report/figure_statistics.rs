@@ -40,7 +40,9 @@ impl FigureStatistics {
             let unit = figure.field.unit();
             // The start of an outage has no statistics, and would fill the histogram with different
             // values.
-            if let Some(value) = value.filter(|_| unit != FigureUnit::Time) {
+            if unit != FigureUnit::Time
+                && let Some(value) = value
+            {
                 histogram.add(value, unit == FigureUnit::Duration);
             }
         }

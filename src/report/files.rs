@@ -17,6 +17,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use fs4::FileExt;
 
+#[doc(hidden)]
 #[derive(Debug)]
 pub struct FileBatch {
     folder: PathBuf,
@@ -31,8 +32,10 @@ struct PartialFile {
     file: Arc<File>,
 }
 
+#[doc(hidden)]
 pub type PartialFileWriter = BufWriter<Arc<File>>;
 
+#[doc(hidden)]
 #[derive(Debug)]
 pub struct FileError {
     pub path: PathBuf,
@@ -182,6 +185,7 @@ impl Drop for FileBatch {
 const PARTIAL_SUFFIX: &str = ".partial";
 
 /// Removes `.partial` files that no running process has locked.
+#[doc(hidden)]
 pub fn remove_abandoned_files(folder: &Path) {
     for entry in fs::read_dir(folder)
         .into_iter()
@@ -206,6 +210,7 @@ pub fn remove_abandoned_files(folder: &Path) {
 
 /// If a file cannot be removed, the error also lists `saved`, the new files that were already
 /// saved.
+#[doc(hidden)]
 pub fn remove_old_files(
     folder: &Path,
     names: &[impl AsRef<Path>],
@@ -229,6 +234,7 @@ pub fn remove_old_files(
 
 /// The lock lasts until the returned file is dropped.
 /// Windows and some network file systems cannot lock folders.
+#[doc(hidden)]
 pub fn lock_folder(folder: &Path) -> Option<File> {
     let file = File::open(folder).ok()?;
     FileExt::lock(&file).ok().map(|()| file)

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::base::nearest_rank;
 
+#[doc(hidden)]
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ValueHistogram {
     counts: BTreeMap<u64, u64>,

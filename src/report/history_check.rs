@@ -1,5 +1,7 @@
 //! Formats the results of `atropos check` as JSON and as text.
 
+#![doc(hidden)]
+
 use super::Json;
 use super::palette::{BAD, HEADING, WARNING, style_text};
 use super::summary_line::{

@@ -1,4 +1,12 @@
-//! Formats the results of runs, histories and comparisons as text, JSON, CSV, SVG and HTML.
+//! Turns the [`Outcome`](crate::run::Outcome) of a run into the text and files that `atropos run`
+//! produces.
+//!
+//! * [`RunResults`] serializes to `results.json`.
+//! * [`summary()`] formats the text for the terminal.
+//! * [`write_operations`] writes `ops.csv`.
+//! * [`Latencies`] computes percentiles of the latency.
+//!
+//! `docs/results.md` describes all fields and columns.
 
 pub(crate) mod accounts;
 pub mod charts;

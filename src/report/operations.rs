@@ -7,20 +7,28 @@ use serde::Serialize;
 use crate::base::find_quantile;
 use crate::history::{Completion, History, HistoryOperation, Value};
 
-/// Sorted latencies in nanoseconds.
+/// The latencies of the successful operations of a history.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Latencies(Vec<u64>);
 
+/// Statistics of [`Latencies`] in milliseconds. All fields are `None` without latencies.
 #[derive(Clone, Copy, PartialEq, Debug, Default, Serialize)]
 pub struct LatencySummary {
+    /// The arithmetic mean.
     pub mean: Option<f64>,
+    /// The median.
     pub p50: Option<f64>,
+    /// The 90th percentile.
     pub p90: Option<f64>,
+    /// The 99th percentile.
     pub p99: Option<f64>,
+    /// The longest latency.
     pub max: Option<f64>,
 }
 
 impl Latencies {
+    /// Collects the latencies of `operations`, which belong to `history`. Skips operations whose
+    /// events have no times.
     pub fn new(history: &History, operations: &[HistoryOperation]) -> Self {
         let ok = operations
             .iter()
@@ -32,17 +40,20 @@ impl Latencies {
         Latencies(sorted)
     }
 
-    /// A percentile is the value at the nearest rank, without interpolation.
+    /// Returns a percentile in nanoseconds, or `None` without latencies. A percentile is the value
+    /// at the nearest rank, without interpolation.
     pub fn percentile(&self, percent: usize) -> Option<u64> {
         find_quantile(&self.0, percent as u64 * 10)
     }
 
+    /// Returns the mean in nanoseconds, rounded down, or `None` without latencies.
     pub fn calculate_mean_ns(&self) -> Option<u64> {
         let sum: u128 = self.0.iter().map(|&ns| u128::from(ns)).sum();
         sum.checked_div(self.0.len() as u128)
             .map(|mean| mean as u64)
     }
 
+    /// Returns the statistics that `results.json` contains.
     pub fn summarize_latencies_in_ms(&self) -> LatencySummary {
         let ms = |ns: Option<u64>| ns.map(|ns| ns as f64 / 1e6);
         LatencySummary {
@@ -64,6 +75,7 @@ fn calculate_operation_latency(history: &History, operation: &HistoryOperation) 
     )
 }
 
+/// Writes `ops.csv`: a heading, and a row for each operation in `all`, which belong to `history`.
 pub fn write_operations(
     history: &History,
     all: &[HistoryOperation],
@@ -72,7 +84,8 @@ pub fn write_operations(
     write_operations_with_shards(history, all, &[], out)
 }
 
-/// `shards` has the shard of each operation. If the list is empty, the table has no column `shard`.
+/// Like [`write_operations`], with the column `shard`. `shards` has the shard of each operation. If
+/// the list is empty, the table has no column `shard`.
 pub fn write_operations_with_shards(
     history: &History,
     all: &[HistoryOperation],

@@ -1,5 +1,7 @@
 //! Reports always contain colour codes, which the output stream can remove.
 
+#![doc(hidden)]
+
 use std::fmt::Display;
 
 use anstyle::AnsiColor;

@@ -15,51 +15,79 @@ use crate::run::{CheckResult, NodeFault, Outcome};
 use crate::scenario::sections::VERDICTS;
 use crate::scenario::{ExpectedVerdict, LocatedError, RequiredEvent, Scenario};
 
+/// The figures of one run. Serializes to `results.json`, which `docs/results.md` describes.
 #[derive(Clone, PartialEq, Debug, Default, Serialize)]
 pub struct RunResults {
+    /// The name of the scenario.
     pub scenario: String,
+    /// The name of the protocol.
     pub protocol: String,
+    /// The seed with its forks, as the command line accepts it.
     pub seed: String,
+    /// The values of `--set`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub set: Vec<String>,
     /// The fingerprint of all settings that influence a run, except the seed.
     pub settings: String,
+    /// `valid`, `invalid` or `unknown`.
     pub verdict: String,
+    /// True if the run has the verdict that the scenario expects. `None` without an expected
+    /// verdict.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expected: Option<bool>,
+    /// The events that the scenario requires of at least one run.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub sometimes: Vec<RequiredEventResult>,
+    /// In a sweep, true if the seed comes from the file of regressions.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub regression: Option<bool>,
+    /// If the seed ran twice, true if both runs were equal.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deterministic: Option<bool>,
     /// In a guided sweep, the number of abstract states that no earlier run reached.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub new_states: Option<u64>,
+    /// The name, the verdict and the details of each check.
     pub checks: Vec<Json>,
+    /// The checks that were not possible in this run.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub not_judged: Vec<Json>,
+    /// The hash of all events, in hexadecimal.
     pub digest: String,
+    /// The number of simulated events.
     pub events: u64,
+    /// The simulated time at the end of the run.
     pub sim_seconds: f64,
+    /// The real time that the run took, if the caller has measured it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub wall_seconds: Option<f64>,
+    /// The number of client operations, by outcome.
     pub operations: OutcomeCounts,
+    /// The latencies of the successful operations.
     pub latency_ms: LatencySummary,
+    /// The number of terms, ballots or epochs that had a leader.
     pub leader_terms: u64,
+    /// Counts the events that many protocols have, such as elections.
     pub protocol_events: ProtocolEvents,
+    /// The counters that only this protocol has.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub protocol_counters: Option<Json>,
+    /// The figures of [`Outcome::election`].
     pub election: Option<Json>,
+    /// All counters of the engine, including those of messages and disks.
     pub faults: Counters,
+    /// The measurements that the scenario requests with the key `measure`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub measures: Option<Json>,
+    /// The figures of [`Outcome::losses`].
     pub losses: Json,
+    /// The figures of [`Outcome::outages`].
     pub outages: Json,
     /// Names the fields above that keep a number for old scripts, although the protocol does not
     /// report it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub not_reported: Vec<&'static str>,
+    /// The settings that cannot have an effect, each with its position and the reason.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<Value>,
     /// If the memory limit ended the run, the digest cannot be reproduced.
@@ -88,6 +116,7 @@ impl Serialize for ProtocolEvents {
 }
 
 /// Converts the name of a counter to readable text, such as `misses` to `faults skipped`.
+#[doc(hidden)]
 pub fn format_counter_name(name: &str) -> String {
     let liveness: &[&str] = &["liveness_demanded", "liveness_checked"];
     let names = COUNTERS
@@ -106,8 +135,11 @@ pub fn format_counter_name(name: &str) -> String {
 /// name.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Json {
+    /// Any value whose order of fields does not matter.
     Value(Value),
+    /// An array.
     List(Vec<Json>),
+    /// An object with its fields in order.
     Object(Vec<(&'static str, Json)>),
 }
 
@@ -135,16 +167,24 @@ impl<T: Into<Value>> From<T> for Json {
     }
 }
 
+/// Says whether a run showed a [`RequiredEvent`].
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct RequiredEventResult {
+    /// The name of the event, such as `crashes`.
     pub sight: String,
+    /// If the event is a verdict, the check that must have it.
     pub check: Option<String>,
+    /// The nodes on which the event must occur, as written in a scenario.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub target: Option<String>,
+    /// True if the event occurred in this run.
     pub seen: bool,
 }
 
 impl RunResults {
+    /// Collects the figures of a run. `operations` belong to the history of `outcome`.
+    ///
+    /// Fields that the outcome does not determine, such as `wall_seconds`, have their defaults.
     pub fn new(scenario: &Scenario, outcome: &Outcome, operations: &[HistoryOperation]) -> Self {
         let meets =
             |want: &ExpectedVerdict| has_verdict(outcome, want.check.as_deref(), &want.verdict);

@@ -18,6 +18,11 @@ use crate::run::{
 };
 use crate::scenario::Scenario;
 
+/// Formats the text that `atropos run` prints: the checks, operations, latencies and counters of a
+/// run.
+///
+/// `operations` belong to the history of `outcome`. If `verbose` is true, the text also has the
+/// settings and further counters.
 pub fn summary(
     scenario: &Scenario,
     outcome: &Outcome,
@@ -111,6 +116,7 @@ pub fn summary(
     text
 }
 
+#[doc(hidden)]
 pub fn format_panic_summary(
     scenario: &Scenario,
     outcome: &Outcome,
@@ -123,6 +129,7 @@ pub fn format_panic_summary(
         + "The history and the counters of this run are lost.\n"
 }
 
+#[doc(hidden)]
 pub fn format_failed_checks(outcome: &Outcome) -> String {
     let lines = outcome
         .checks

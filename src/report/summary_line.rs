@@ -1,5 +1,7 @@
 //! Formats the result of a run, a sweep or a check as one line.
 
+#![doc(hidden)]
+
 use super::accounts::describe_lost_writes;
 use super::figures::{FigureField, FigureGroup, RunFigures};
 use crate::base::SimTime;

@@ -5,6 +5,7 @@ use std::fmt;
 use super::palette::{FAINT, HEADING, style_text};
 use crate::history::shorten_text;
 
+#[doc(hidden)]
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Table {
     /// The label and the cells of each row, and whether the row is a heading.

@@ -14,6 +14,7 @@ use crate::process::{Client, Payload, Process, RequestId};
 use crate::scenario::Scenario;
 
 /// Texts are functions, because a watcher may keep only a part of a long run.
+#[doc(hidden)]
 #[derive(Clone, Copy)]
 #[non_exhaustive]
 pub enum RunDetail<'a> {
@@ -91,6 +92,7 @@ pub enum RunDetail<'a> {
     },
 }
 
+#[doc(hidden)]
 #[derive(Clone, Copy)]
 pub struct MessageDetail<'a> {
     pub link: LinkId,

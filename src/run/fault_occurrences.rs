@@ -7,9 +7,12 @@ use crate::engine::Happening;
 use crate::faults::{Action, ClockChange};
 use crate::process::Process;
 
+/// The period in which one fault of a run was active. Skipped faults have no occurrence.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct FaultOccurrence {
+    /// The kind of fault, such as `crash`.
     pub kind: &'static str,
+    /// The time at which the fault was injected.
     pub at: SimTime,
     /// For a fault without a duration, `until` is the start time. For a permanent fault, `until` is
     /// [`SimTime::MAX`].
@@ -17,14 +20,18 @@ pub struct FaultOccurrence {
 }
 
 impl FaultOccurrence {
+    /// The maximum number of occurrences that a run records.
     pub const MAX_RECORDED: usize = 10_000;
 }
 
+/// Says that a node crashed or paused at least once in a run.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct NodeFault {
     /// The name of the fault's counter, `crashes` or `pauses`.
     pub counter: &'static str,
+    /// The node that the fault hit.
     pub node: NodeId,
+    /// True if the node was a leader at the time of the fault.
     pub leads: bool,
 }
 

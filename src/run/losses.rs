@@ -13,11 +13,13 @@ use crate::engine::World;
 use crate::history::{Completion, Function, HistoryOperation, Value};
 use crate::process::{FinalState, Lineage, Process};
 
-/// An acknowledged write is lost if the surviving state does not descend from it.
+/// Counts the lost writes and dirty reads of a run. An acknowledged write is lost if the surviving
+/// state does not descend from it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct LossAccount {
-    /// Successful compare-and-sets count as writes.
+    /// The number of acknowledged writes. Successful compare-and-sets count as writes.
     pub acknowledged: u64,
+    /// The number of acknowledged writes from which the surviving state does not descend.
     pub lost: u64,
     /// Reads that returned the value of a write from which the surviving state does not descend.
     pub dirty_reads: u64,

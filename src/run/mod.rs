@@ -1,9 +1,13 @@
-//! Simulates runs. The outcome of a run depends only on the scenario and the seed.
+//! Simulates and checks single runs. The outcome of a run depends only on the scenario and the
+//! seed.
 //!
-//! * [`Simulation`] runs a scenario with any [`Protocol`], and checks the run.
+//! * [`Protocol`] declares a protocol, so that scenarios can select it.
+//! * [`Simulation`] connects the nodes, clients and monitors of a protocol, and runs a scenario.
+//! * [`Outcome`] has the verdict, the result of each check, the history and the figures of a run.
+//!   [`LossAccount`] counts its lost writes, and [`OutageAccount`] its outages.
 //! * [`Watcher`] receives the trace of a run, and can stop the run.
 //! * [`unfold`] replaces swarm testing in a scenario with the random faults and settings of one
-//!   seed.
+//!   seed. [`to_toml`] writes the result as a scenario file.
 
 mod accounts;
 mod cause;
@@ -48,6 +52,7 @@ pub use swarm::{create_scenario_for_seed, to_toml, unfold};
 pub use trace::{TraceLine, Watcher};
 
 #[allow(deprecated)]
+#[doc(hidden)]
 pub use crate::deprecated::Strike;
 #[allow(deprecated)]
 #[doc(hidden)]

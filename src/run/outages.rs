@@ -56,11 +56,14 @@ pub struct OutageSummary {
     pub affected_keys: u64,
 }
 
+/// A period in which the reads or the writes of a shard failed, timed out or stalled.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct OutagePeriod {
-    /// `None` for an outage of the whole cluster.
+    /// The affected part of the data, such as a shard. `None` for an outage of the whole cluster.
     pub part: Option<u32>,
+    /// The time at which clients began to wait.
     pub start: SimTime,
+    /// The length of the outage, as clients saw it.
     pub duration: SimDuration,
     /// True if clients stopped asking before they got an answer, so that the real outage may have
     /// been longer.

@@ -15,29 +15,41 @@ use crate::history::{History, OutcomeCounts};
 use crate::monitor::{Election, ProtocolEvents};
 use crate::scenario::Scenario;
 
+/// The result of one run: its verdict, its history and its figures.
+///
+/// Start with [`Outcome::verdict`]. If the run is invalid, [`Outcome::violation`] names the failed
+/// check.
 #[derive(Clone, Debug, Default)]
 pub struct Outcome {
+    /// The name of the scenario.
     pub scenario: String,
+    /// The name of the protocol.
     pub protocol: String,
+    /// The seed that reproduces the run, together with `forks`.
     pub seed: Seed,
+    /// The changes of the seed during the run. Usually empty.
     pub forks: Vec<Fork>,
     /// The verdict is `invalid` if any check found a violation, even if other checks were
     /// inconclusive.
     pub verdict: Verdict,
+    /// The result of each check: invariants, consistency levels and liveness.
     pub checks: Vec<CheckResult>,
     /// The checks that were not possible in the run, for example because no quorum was available.
     pub not_judged: Vec<CheckResult>,
     /// Each check that found a violation has one cause.
     pub causes: Vec<Cause>,
+    /// The hash of all events. The same scenario and seed give the same digest.
     pub digest: Digest,
+    /// The numbers of events, messages, disk writes and injected faults.
     pub counters: Counters,
     /// True if the messages between nodes declare no `Payload::size`, so that `bytes_sent` is not a
     /// real size.
     pub has_default_message_size: bool,
     /// Counts the terms, ballots or epochs that had a leader.
     pub leader_terms: u64,
-    /// The value is 0 if the protocol has no leader.
+    /// Counts the changes of the leader. The value is 0 if the protocol has no leader.
     pub leader_changes: u64,
+    /// Counts the events that many protocols have, such as elections.
     pub protocol_events: ProtocolEvents,
     /// The counters that only this protocol has.
     pub protocol_counters: Vec<(&'static str, u64)>,
@@ -46,37 +58,49 @@ pub struct Outcome {
     pub election: Option<Election>,
     /// The simulated time at the end of the run. A violation or a limit can end a run early.
     pub ended: SimTime,
-    /// The outcome lists at most [`FaultOccurrence::MAX_RECORDED`] faults.
+    /// The periods in which faults were active. The outcome lists at most
+    /// [`FaultOccurrence::MAX_RECORDED`] faults.
     pub strikes: Vec<FaultOccurrence>,
+    /// The nodes that crashed or paused.
     pub node_faults: BTreeSet<NodeFault>,
+    /// The number of client operations, by outcome.
     pub operations: OutcomeCounts,
+    /// All invocations and completions that clients recorded.
     pub history: History,
+    /// The details of the check of linearizability.
     pub report: Report,
+    /// The measurements that the scenario requests with the key `measure`.
     pub measures: Measures,
-    /// `None` if neither the protocol nor the history shows which writes survived.
+    /// The lost writes and dirty reads. `None` if neither the protocol nor the history shows which
+    /// writes survived.
     pub losses: Option<LossAccount>,
-    /// `None` if clients requested no operation.
+    /// The outages of reads and writes. `None` if clients requested no operation.
     pub outages: Option<OutageAccount>,
     /// The outages that `outages` counts: those of writes, and then those of reads.
     pub outage_periods: Vec<OutagePeriod>,
     /// The shard of each operation of the history. The list is empty if the protocol has no shards.
     pub shards: Vec<u32>,
     /// The list is empty unless [`Scenario::records_states`] is true.
+    #[doc(hidden)]
     pub states: Vec<ReachedState>,
     /// The log is empty unless [`Scenario::records_injections`] is true.
+    #[doc(hidden)]
     pub injections: InjectionLog,
 }
 
 impl Outcome {
+    /// Returns the seed together with its forks, as the command line accepts it.
     pub fn forked_seed(&self) -> ForkedSeed {
         ForkedSeed::new(self.seed, &self.forks)
     }
 
-    /// The liveness check needs enough time and enough available nodes after the faults.
+    /// Returns true if [`Outcome::checks`] contains the liveness check, which needs enough time and
+    /// enough available nodes after the faults.
     pub fn was_liveness_checked(&self) -> bool {
         self.checks.iter().any(|check| check.name == LIVENESS)
     }
 
+    /// Returns the first check in [`Outcome::checks`] with the verdict `invalid`.
     pub fn violation(&self) -> Option<&CheckResult> {
         self.checks
             .iter()
@@ -92,11 +116,16 @@ impl Outcome {
     }
 }
 
+/// The verdict of one check of a run.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CheckResult {
+    /// The name of the check, such as `election-safety`.
     pub name: &'static str,
+    /// Invalid if the check found a violation, and unknown if it was inconclusive.
     pub verdict: Verdict,
+    /// Describes the violation, or the reason for the verdict.
     pub detail: Option<String>,
+    /// The simulated time of the violation, if the check knows it.
     pub at: Option<SimTime>,
 }
 
@@ -111,6 +140,7 @@ impl CheckResult {
     }
 }
 
+/// The checks that apply to every protocol, besides its own invariants.
 pub const CHECKS: &[CheckSpec] = &[
     CheckSpec {
         name: LINEARIZABILITY,
@@ -134,35 +164,49 @@ pub const CHECKS: &[CheckSpec] = &[
     },
 ];
 
+/// The name of the check that the history is linearizable.
 pub const LINEARIZABILITY: &str = "linearizability";
+/// The name of the check that the cluster recovers after the faults end.
 pub const LIVENESS: &str = "liveness";
+/// The name of the check that no limit ended the run.
 pub const LIMITS: &str = "limits";
 pub(super) const EVIDENCE: &str = "evidence";
+/// The name of the check that the protocol's code did not panic.
 pub const PANIC: &str = "panic";
 
 /// Prefix of [`CheckResult::detail`] if the check was not possible.
+#[doc(hidden)]
 pub const NOT_JUDGED: &str = "not judged, because ";
 
+/// The measurements of a run. A field is `None` unless the scenario requests it with the key
+/// `measure`.
+///
 /// Measurements such as lost writes need a complete run, because later reads can change the result.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Measures {
+    /// Lost writes and dirty reads.
     pub durability: Option<MeasurementResult<WriteLosses>>,
+    /// Stale reads.
     pub staleness: Option<MeasurementResult<ReadStaleness>>,
+    /// The longest times without a successful operation.
     pub outage: Option<MeasurementResult<Outage>>,
 }
 
+/// The result of a requested measurement.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct MeasurementResult<T> {
+    /// `None` if the measurement was not possible, as in a run that ended early.
     pub found: Option<T>,
     /// Explains the result, or why there is no result.
     pub note: Option<String>,
 }
 
+/// The numbers of writes and reads that violate durability.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct WriteLosses {
-    /// Compare-and-sets count as writes.
+    /// The number of acknowledged writes. Compare-and-sets count as writes.
     pub acknowledged: u64,
-    /// See [`LossAccount`].
+    /// The number of acknowledged writes that were lost. See [`LossAccount`].
     pub lost: u64,
     /// An unread write was acknowledged, but clients did not read its key afterwards.
     pub unread: u64,
@@ -174,10 +218,12 @@ pub struct WriteLosses {
     pub failed_seen: u64,
 }
 
+/// Summarizes the [`Staleness`] of the reads of a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ReadStaleness {
-    /// A successful compare-and-set counts as a read.
+    /// The number of reads. A successful compare-and-set counts as a read.
     pub reads: u64,
+    /// The number of reads that missed a newer write.
     pub stale: u64,
     /// The longest time between the overwrite of a value and the start of a read that returns this
     /// value.
@@ -189,6 +235,7 @@ pub struct ReadStaleness {
 }
 
 impl Measures {
+    #[doc(hidden)]
     pub fn new(
         scenario: &Scenario,
         history: &History,
@@ -200,6 +247,7 @@ impl Measures {
 
     /// Takes the lost writes and the dirty reads from `losses`, because the last reads can hide or
     /// feign a loss.
+    #[doc(hidden)]
     pub fn with_losses(
         scenario: &Scenario,
         history: &History,
@@ -232,6 +280,7 @@ impl Measures {
         }
     }
 
+    #[doc(hidden)]
     pub fn not_measured(scenario: &Scenario, why: &str) -> Self {
         let is_requested = |measure| scenario.measures.contains(&measure);
         Measures {

@@ -12,6 +12,7 @@ use crate::engine::{Happening, World};
 use crate::process::{AbstractState, Client, Process};
 
 /// The first occurrence of an abstract state in a run.
+#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ReachedState {
     /// A hash of the abstract state.
@@ -95,7 +96,12 @@ impl StateRecorder {
 
         let now = world.now();
         let is_in_period = self.period.0 < now && now < self.period.1;
-        for (node, moment) in self.pending.drain(..).filter(|_| is_in_period) {
+        if !is_in_period {
+            self.pending.clear();
+            return;
+        }
+
+        for (node, moment) in self.pending.drain(..) {
             let mut common = Digest::new();
             moment.hash(&mut common);
             let is_other = |(other, _): &(NodeId, _)| *other != node || self.nodes.len() == 1;

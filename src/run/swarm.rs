@@ -236,7 +236,8 @@ fn remove_settings_without_effect(scenario: &mut Scenario) {
     }
 }
 
-/// The returned TOML omits keys that the scenario does not set.
+/// Writes a scenario as the text of a scenario file. The returned TOML omits keys that the scenario
+/// does not set.
 pub fn to_toml(scenario: &Scenario) -> String {
     let mut text = String::new();
     for table in &scenario.tables {

@@ -11,6 +11,7 @@ use crate::base::{Probability, SimDuration, SimTime};
 use crate::check::{ConsistencyPromise, Level, Measure};
 use crate::faults::{Fault, Healing};
 
+#[doc(hidden)]
 pub const CHECK: Section = Section {
     name: "check",
     doc: "Settings for the checks and measurements of a run.",
@@ -19,6 +20,7 @@ pub const CHECK: Section = Section {
 
 settings! {
     /// The keys of `[check]`.
+    #[doc(hidden)]
     #[derive(Clone, PartialEq, Debug)]
     #[non_exhaustive]
     pub struct CheckSettings {
@@ -43,6 +45,7 @@ settings! {
     pub fn from_settings(settings: &Settings) -> Self;
 }
 
+#[doc(hidden)]
 pub const LIVENESS: Section = Section {
     name: "liveness",
     doc: "After the last fault, every client must get a response before the time limit `within` expires. At \
@@ -54,6 +57,7 @@ pub const LIVENESS: Section = Section {
 
 settings! {
     /// The keys of `[liveness]`.
+    #[doc(hidden)]
     #[derive(Clone, PartialEq, Debug)]
     #[non_exhaustive]
     pub struct LivenessSettings {
@@ -92,6 +96,7 @@ pub struct Liveness {
     /// True if a preset set `within`. Such a limit is ignored if it is shorter than the estimated
     /// recovery time.
     pub has_preset_limit: bool,
+    /// The time at which all faults end, or `None` if they just follow their schedule.
     pub healing: Option<Healing>,
 }
 
@@ -312,7 +317,8 @@ impl Decoder<'_> {
             .unwrap_or(SimTime::ZERO)
             .since(SimTime::ZERO);
 
-        if let Some(duration) = duration.filter(|_| table.is_valid)
+        if table.is_valid
+            && let Some(duration) = duration
             && let Some(problem) = explain_too_short_run(&settings, last_end, duration)
         {
             self.report_conflict(&problem, &[&table]);
@@ -399,7 +405,9 @@ fn explain_too_short_run(
     }
 
     let key = if after.is_some() { "after" } else { "within" };
-    let [needed, last, end] = [needed, until, duration].map(format_exact_duration);
+    let needed = format_exact_duration(needed);
+    let last = format_exact_duration(until);
+    let end = format_exact_duration(duration);
     let has_faults = after.is_none() && !until.is_zero();
     let reason = if has_faults {
         format!(" (faults may last until {last})")

@@ -17,6 +17,7 @@ pub(super) const KEY: &str = sections::CONTESTANT.name;
 
 const MAX_NAME_LENGTH: usize = 32;
 
+/// One of the scenarios that a file describes for a comparison.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Contestant {
     /// `None` if the file contains a single scenario instead of `[[contestant]]` tables.
@@ -25,8 +26,10 @@ pub struct Contestant {
     pub scenario: Scenario,
 }
 
+/// Selects the contestants that [`Reader::read_all`] returns.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ContestantSelection<'a> {
+    /// All `[[contestant]]` tables, or the single scenario of a file without them.
     All,
     /// A list such as `raft,paxos` replaces the contestants of the file.
     Protocols(&'a str),
@@ -39,6 +42,11 @@ pub enum ContestantSelection<'a> {
 type ContestantTables<'a> = Vec<(String, DeTable<'a>)>;
 
 impl Reader<'_> {
+    /// Reads the selected contestants of a file.
+    ///
+    /// # Errors
+    /// Returns all errors of the selected contestants. An unknown name in `selection` is also an
+    /// error.
     #[expect(clippy::needless_pass_by_value, reason = "as in `Reader::read`")]
     pub fn read_all(
         &self,

@@ -925,6 +925,7 @@ pub(crate) fn is_name_protocol_specific(of: ScenarioItem) -> bool {
     matches!(of, Bug | Check | Message | Command | Moment)
 }
 
+#[doc(hidden)]
 pub fn list_protocol_checks(protocol: &ProtocolSpec) -> impl Iterator<Item = CheckSpec> + use<> {
     protocol
         .checks

@@ -13,17 +13,24 @@ pub(super) const MAX_RENDERED: usize = 50;
 /// A file of one megabyte can contain 250,000 errors.
 pub(super) const MAX_KEPT: usize = 1_000;
 
+/// One error in a scenario. [`Diagnostics::problems`] gives its file, line and column.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Diagnostic {
+    /// The bytes of the invalid text. The bytes of all files of a scenario are numbered
+    /// consecutively.
     pub span: Span,
+    /// The first line of the error message.
     pub title: String,
     /// Explanation below the invalid text, such as `expected one scenario`.
     pub label: String,
+    /// Another place that the error concerns, with its explanation.
     pub related: Option<Box<(Span, String)>>,
+    /// A suggestion for a correction.
     pub help: Option<String>,
 }
 
 impl Diagnostic {
+    #[doc(hidden)]
     pub fn new(span: Span, title: impl Into<String>, label: impl Into<String>) -> Self {
         Diagnostic {
             span,
@@ -45,6 +52,7 @@ impl Diagnostic {
         Diagnostic::new(span, title, label).with_help(suggest_valid_names(name, names))
     }
 
+    #[doc(hidden)]
     pub fn with_help(self, help: impl Into<Option<String>>) -> Self {
         Diagnostic {
             help: help.into(),
@@ -64,6 +72,7 @@ pub(super) fn point_to_related_key(key: &str, value: Option<&Span>) -> Option<Bo
     value.map(|span| Box::new((span.clone(), format!("`{key}` is set here"))))
 }
 
+/// The errors of an invalid scenario. It prints each error with an excerpt of its file.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Diagnostics {
     sources: ScenarioFiles,
@@ -71,13 +80,16 @@ pub struct Diagnostics {
     dropped_count: usize,
 }
 
+/// An error or a warning about a scenario, with its position.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LocatedError {
     /// The path of the file with the error, or a command-line option such as `--set`.
     pub path: String,
-    /// Lines and columns begin at 1.
+    /// The line, counted from 1.
     pub line: usize,
+    /// The position of the character in its line, counted from 1.
     pub column: usize,
+    /// Says what is wrong, without the position.
     pub message: String,
 }
 
@@ -98,6 +110,7 @@ impl Diagnostics {
         }
     }
 
+    /// Returns the errors, of which the reader keeps at most 1,000.
     pub fn as_slice(&self) -> &[Diagnostic] {
         &self.list
     }
@@ -115,6 +128,7 @@ impl Diagnostics {
         }
     }
 
+    /// Returns the errors with their files, lines and columns, for tools such as editors.
     pub fn problems(&self) -> Vec<LocatedError> {
         let problem = |problem: &Diagnostic| {
             let (file, number, start) = locate_line(&self.sources, problem.span.start);
@@ -138,6 +152,8 @@ impl Diagnostics {
         self.list.iter().map(problem).collect()
     }
 
+    /// Formats up to 50 errors with excerpts of their files. If `color` is true, the text has ANSI
+    /// colours.
     pub fn render(&self, color: bool) -> String {
         let renderer = if color {
             Renderer::styled()
@@ -287,6 +303,7 @@ const MAX_NAME_LENGTH: usize = 64;
 const MIN_PART_LENGTH: usize = 3;
 
 /// Finds the name most similar to `word`, or else the only name that begins or ends with `word`.
+#[doc(hidden)]
 pub fn find_similar_name<'a>(word: &str, names: &[&'a str]) -> Option<&'a str> {
     let max_distance = match word.chars().count() {
         0..=3 => 1,
@@ -308,6 +325,7 @@ pub fn find_similar_name<'a>(word: &str, names: &[&'a str]) -> Option<&'a str> {
 }
 
 /// In a long list of names, [`find_similar_name`] would find too many false matches.
+#[doc(hidden)]
 pub fn find_name_within_two_edits<'a>(word: &str, names: &[&'a str]) -> Option<&'a str> {
     find_nearest_name(if word.chars().count() > 5 { 2 } else { 1 }, word, names)
 }

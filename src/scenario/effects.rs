@@ -16,6 +16,7 @@ pub(super) const CRASHES: [&str; 5] = [
 ];
 
 /// The valid scenario for which the reader collects warnings.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct EffectScope<'a> {
     pub(super) scenario: &'a Scenario,
@@ -64,7 +65,8 @@ impl ValidationContext<'_> {
 }
 
 impl<'a> Effects<'a> {
-    /// Swarm testing can still change the keys that the scenario does not set.
+    /// Returns the scenario that the warnings are about. Swarm testing can still change the keys
+    /// that the scenario does not set.
     pub fn scenario(&self) -> &'a Scenario {
         self.scope.scenario
     }

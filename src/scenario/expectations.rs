@@ -13,8 +13,10 @@ use crate::base::keys::{KeyKind, ScenarioItem, Section, Target, settings};
 use crate::check::ConsistencyPromise;
 use crate::engine::COUNTERS;
 
+#[doc(hidden)]
 pub const VERDICTS: [&str; 3] = ["valid", "invalid", "unknown"];
 
+#[doc(hidden)]
 pub const EXPECT: Section = Section {
     name: "expect",
     doc: "Expected result of the scenario. The exit code is 0 if the result is as expected, and 1 otherwise. \
@@ -26,6 +28,7 @@ pub const EXPECT: Section = Section {
 
 settings! {
     /// The keys of one `[[expect]]` table.
+    #[doc(hidden)]
     #[derive(Clone, PartialEq, Debug)]
     #[non_exhaustive]
     pub struct ExpectationSettings {
@@ -48,17 +51,22 @@ settings! {
     pub fn from_settings(settings: &Settings) -> Self;
 }
 
+/// The verdict that every run of a scenario must have.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ExpectedVerdict {
+    /// `valid`, `invalid` or `unknown`.
     pub verdict: String,
-    /// `None` means that the verdict applies to the whole run.
+    /// The check that must have the verdict. `None` means that the verdict applies to the whole
+    /// run.
     pub check: Option<String>,
 }
 
+/// An event that at least one run of a sweep must show, from the key `sometimes`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct RequiredEvent {
-    /// The name of an observation in [`OBSERVATIONS`].
+    /// The name of the event, such as `crashes` or `invalid`.
     pub sight: String,
+    /// If the event is a verdict, the check that must have it. `None` means the whole run.
     pub check: Option<String>,
     /// The nodes on which the event must occur. `None` means any node.
     pub target: Option<Target>,
@@ -78,10 +86,12 @@ impl fmt::Debug for RequiredEvent {
 
 impl RequiredEvent {
     /// Events that a scenario can require on specific nodes.
+    #[doc(hidden)]
     pub const WITH_TARGET: [&'static str; 2] = ["crashes", "pauses"];
 }
 
 /// An event that the key `sometimes` can require, such as `crashes`.
+#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ExpectedEvent {
     pub name: &'static str,
@@ -89,6 +99,7 @@ pub struct ExpectedEvent {
     pub doc: &'static str,
 }
 
+#[doc(hidden)]
 pub static OBSERVATIONS: LazyLock<Vec<ExpectedEvent>> = LazyLock::new(|| {
     let mut observations = vec![
         ExpectedEvent {

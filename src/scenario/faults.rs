@@ -50,7 +50,7 @@ impl Decoder<'_> {
         }
 
         let swarm = self.decode_swarm(own.map(|own| &own.settings), node_settings);
-        if let Some(own) = own.filter(|_| has_nodes) {
+        if has_nodes && let Some(own) = own {
             self.report_ineffective_admin_commands(&faults, &tables, swarm.as_ref(), own);
         }
         (faults, triggers, swarm)
@@ -221,7 +221,8 @@ impl Decoder<'_> {
             return;
         }
 
-        let [first, end] = [first, duration].map(format_exact_duration);
+        let first = format_exact_duration(first);
+        let end = format_exact_duration(duration);
         let label =
             format!("the first occurrence is at {first}, but the run already ends at {end}");
         let key = if decoded.values.contains_key("at") {

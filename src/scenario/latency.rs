@@ -18,7 +18,9 @@ const DISTRIBUTIONS: [&str; 5] = ["uniform", "exponential", "lognormal", "pareto
 const EXPECTED_LATENCY: &str =
     "a duration such as \"1ms\", or a distribution such as { uniform = [\"1ms\", \"3ms\"] }";
 
+#[doc(hidden)]
 pub const MAX_LATENCY: SimDuration = SimDuration::from_secs(86_400);
+#[doc(hidden)]
 pub const MAX_LATENCY_SHAPE: f64 = 100.0;
 
 impl Decoder<'_> {
@@ -218,8 +220,11 @@ fn read_latency_samples(name: &str, file: &SourceFile) -> CsvResult<LatencySampl
     };
 
     let count = find_column_by_name(&csv.header, "count");
-    let mut problems =
-        Vec::from_iter(find_misnamed_count_column(&csv, value).filter(|_| count.is_none()));
+    let mut problems = Vec::new();
+    if count.is_none() {
+        problems.extend(find_misnamed_count_column(&csv, value));
+    }
+
     let value_commas = csv.infer_comma_meaning(value);
     let count_commas = count.map_or(value_commas, |column| csv.infer_comma_meaning(column));
     let mut samples = Vec::new();

@@ -1,12 +1,22 @@
 //! Reads scenario files, and returns a validated [`Scenario`] or a list of all errors.
 //!
-//! The modules process a scenario in this order:
+//! * [`read`] reads a single file, given as a [`Source`]. [`Diagnostics`] has its errors.
+//! * [`Reader`] also applies `--set` values, opens base files, and reads the [`Contestant`]s of a
+//!   comparison.
+//! * [`ProtocolSpec`] tells the reader what a protocol accepts. [`Protocol`](crate::run::Protocol)
+//!   builds one.
+//! * [`ValidationContext`] lets a protocol check its settings against the rest of the scenario.
+//!   With [`Effects`], it warns about settings that cannot have an effect.
 //!
-//! 1. The modules `sources` and `presets` load the files.
-//! 2. The module `syntax` parses and merges the files.
-//! 3. The modules `overrides` and `contestants` apply `--set` options and `[[contestant]]` tables.
-//! 4. The module `document` decodes all sections.
-//! 5. The module `warnings` finds the settings that cannot have an effect.
+//! `docs/scenario.md` describes all keys.
+
+// The modules process a scenario in this order:
+//
+// 1. `sources` and `presets` load the files.
+// 2. `syntax` parses and merges the files.
+// 3. `overrides` and `contestants` apply `--set` options and `[[contestant]]` tables.
+// 4. `document` decodes all sections.
+// 5. `warnings` finds the settings that cannot have an effect.
 
 mod checks;
 mod contestants;
@@ -25,6 +35,7 @@ mod protocol;
 mod reader;
 mod roles;
 mod section_effects;
+#[doc(hidden)]
 pub mod sections;
 mod sources;
 mod syntax;
@@ -64,6 +75,7 @@ use crate::base::{Digest, Fork, ForkedSeed, NodeId, Seed, SimDuration, SimTime};
 use crate::check::{ConsistencyPromise, Measure};
 use crate::clocks::ClockConfig;
 #[allow(deprecated)]
+#[doc(hidden)]
 pub use crate::deprecated::Entrants;
 use crate::faults::swarm::Swarm;
 use crate::faults::{Fault, FaultTrigger};
@@ -72,52 +84,86 @@ use crate::network::topology::Topology;
 use crate::storage::DiskConfig;
 use crate::workload::WorkloadConfig;
 
+/// Everything that determines a run, together with a seed. [`read`] creates and validates it.
+///
+/// Most fields have the value of the key or section with the same name. To change a value, prefer
+/// [`Reader::set`]: an assignment to a field is not validated, and does not change the
+/// [fingerprint](Scenario::fingerprint).
 #[derive(Clone, PartialEq, Debug)]
 pub struct Scenario {
+    /// The name in reports, from [`Source::name`].
     pub name: String,
+    /// Says what the scenario shows.
     pub description: Option<String>,
+    /// The name of the protocol that the nodes run.
     pub protocol: String,
+    /// The seed of a run for which the caller chooses no other.
     pub seed: Seed,
     /// The forks apply only to the run with the seed `seed`.
     pub forks: Vec<Fork>,
     /// If true, the outcome of a run lists the abstract states that the run reached.
+    #[doc(hidden)]
     pub records_states: bool,
     /// If true, the outcome of a run lists its faults and messages.
+    #[doc(hidden)]
     pub records_injections: bool,
+    /// The length of a run in simulated time.
     pub duration: SimDuration,
+    /// The number of nodes of all roles. Node ids start at 0.
     pub nodes: u32,
     /// The first node id of each role, or an empty list if all nodes have the same role.
     pub role_starts: Vec<NodeId>,
+    /// The names of the enabled planted bugs. See [`Scenario::has_bug`].
     pub bugs: Vec<String>,
+    /// The latency, bandwidth and random faults of the links.
     pub network: NetworkConfig,
+    /// The sync latency and random faults of the disks.
     pub disk: DiskConfig,
+    /// The offset and drift of the nodes' clocks.
     pub clock: ClockConfig,
+    /// The number of clients and their workload.
     pub clients: WorkloadConfig,
+    /// The time that a node takes to handle one event.
     pub service_time: SimDuration,
+    /// The fault schedule, without the faults that swarm testing adds for a seed.
     pub faults: Vec<Fault>,
+    /// The conditions of the faults that occur at critical moments.
     pub triggers: Vec<FaultTrigger>,
+    /// The settings of swarm testing, or `None` if all seeds have the same fault schedule.
     pub swarm: Option<Swarm>,
+    /// When the faults end, and how soon the cluster must recover.
     pub liveness: Liveness,
+    /// The values of the protocol's own section, including the defaults.
     pub protocol_settings: Settings,
+    /// Protocol settings that differ between nodes, or change at a restart.
     pub node_settings: Vec<NodeSettings>,
     /// Validates protocol settings that swarm testing generates.
+    #[doc(hidden)]
     pub settings_check: SettingsValidator,
+    /// The limits at which a run ends with the verdict `unknown`.
     pub limits: Limits,
     /// One or more consistency levels that the client history must satisfy, in sorted order.
     pub promises: Vec<ConsistencyPromise>,
+    /// If true, the run checks operations as they complete, and ends at the first violation.
     pub stops_at_violation: bool,
+    /// The measurements to collect in each run.
     pub measures: Vec<Measure>,
     /// Warm-up time at the start of each run, which comparisons ignore.
     pub warmup: SimDuration,
+    /// The verdict that `[expect]` demands of every run.
     pub expect: Option<ExpectedVerdict>,
+    /// The events that `[expect]` demands of at least one run of a sweep.
     pub sometimes: Vec<RequiredEvent>,
+    /// The values of `--set` that the reader has applied, such as `network.loss=0.05`.
     pub overrides: Vec<String>,
     /// The settings that cannot have an effect, each with the reason.
     pub warnings: Vec<LocatedError>,
     /// The values of all sections, for reports and for the fingerprint.
+    #[doc(hidden)]
     pub tables: Vec<SectionSettings>,
 }
 
+#[doc(hidden)]
 #[derive(Clone, PartialEq, Debug)]
 pub struct SectionSettings {
     /// Keys above the first section have an empty header.
@@ -156,16 +202,19 @@ impl Scenario {
         })
     }
 
+    /// Returns the forks of the run with `seed`. Only [`Scenario::seed`] can have forks.
     pub fn forks_of_seed(&self, seed: Seed) -> &[Fork] {
         if seed == self.seed { &self.forks } else { &[] }
     }
 
+    /// Returns the seed of the scenario together with its forks.
     pub fn forked_seed(&self) -> ForkedSeed {
         ForkedSeed::new(self.seed, &self.forks)
     }
 
     /// Returns the values of a section that occurs once, for example for
     /// [`CheckSettings::from_settings`].
+    #[doc(hidden)]
     pub fn section_settings(&self, section: &Section) -> Settings {
         let header = if section.name.is_empty() {
             String::new()
@@ -186,6 +235,7 @@ impl Scenario {
 
     /// Returns the current fingerprint and, if different, the fingerprint of early versions. Early
     /// versions hashed the text of a latency matrix.
+    #[doc(hidden)]
     pub fn list_fingerprints(&self) -> Vec<String> {
         let mut fingerprints = vec![
             self.fingerprint().to_string(),
@@ -248,6 +298,8 @@ impl Scenario {
         }
     }
 
+    /// Returns the time at which the workload ends: `clients.until`, or the end of the run if that
+    /// is earlier.
     pub fn end_of_workload(&self) -> SimTime {
         SimTime::ZERO
             + self

@@ -7,6 +7,7 @@ use super::{Scenario, ValidationContext};
 use crate::base::keys::{Key, KeyKind, Section, Settings, keys};
 use crate::base::{NodeId, SimDuration, SimTime};
 
+#[doc(hidden)]
 pub const NODE_SETTINGS: Section = Section {
     name: "node_settings",
     doc: "Settings of the protocol for some nodes. A node reads its settings when it starts, so a \
@@ -30,6 +31,7 @@ pub const NODE_SETTINGS: Section = Section {
 pub struct NodeSettings {
     /// An empty list selects all nodes.
     pub nodes: Vec<NodeId>,
+    /// A node uses the settings if it starts at this time or later.
     pub since: SimTime,
     pub(super) changes: Settings,
 }

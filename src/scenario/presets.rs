@@ -5,6 +5,7 @@ use super::sources::{ScenarioFiles, SourceFile};
 
 const KEY: &str = "preset";
 
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct Preset {
     pub name: &'static str,
@@ -15,6 +16,7 @@ pub struct Preset {
 pub(super) const NAMES: [&str; 6] = ["calm", "lan", "wan", "flaky", "hell", "hunt"];
 
 /// The presets are ordered by the severity of their faults.
+#[doc(hidden)]
 pub const PRESETS: [Preset; 6] = [
     Preset {
         name: "calm",

@@ -13,15 +13,21 @@ use crate::network::{LinkOverride, NetworkConfig};
 use crate::storage::DiskConfig;
 use crate::workload::WorkloadConfig;
 
+/// Everything that the scenario reader and `atropos explain` know about a protocol.
+///
+/// [`Protocol::new`](crate::run::Protocol::new) and its builder methods fill it in.
 #[derive(Clone, Copy, Debug)]
 pub struct ProtocolSpec {
-    /// The scenario section of a protocol has the name of the protocol.
+    /// The value of the key `protocol`. The protocol's section has the same name.
     pub name: &'static str,
+    /// The description in `atropos list` and `atropos explain`.
     pub doc: &'static str,
+    /// The keys of the protocol's own section.
     pub section: Section,
     /// Protocol settings that swarm testing varies, with values that are valid in every
     /// combination.
     pub varies: &'static [Variation],
+    /// The planted bugs that the key `bugs` can enable.
     pub bugs: &'static [BugSwitch],
     /// Kinds of fault that the protocol tolerates, and that a scenario can contain without
     /// `[expect]`.
@@ -29,6 +35,7 @@ pub struct ProtocolSpec {
     /// Returns all conflicts between settings of the protocol, and conflicts with other sections.
     /// The result also contains the problems of [`ValidationContext::declare_effects`].
     pub validate: fn(&Settings, &ValidationContext<'_>) -> Vec<KeyProblem>,
+    /// The commands that the fault `admin` can send.
     pub admin_commands: &'static [AdminCommand],
     /// Returns an error if an admin command can never have an effect.
     pub idle: fn(&AdminRequest<'_>) -> Option<KeyProblem>,
@@ -36,6 +43,7 @@ pub struct ProtocolSpec {
     pub promises: fn(&Settings) -> &'static [ConsistencyPromise],
     /// The protocol's own checks. The checks of consistency levels apply to every protocol.
     pub checks: &'static [CheckSpec],
+    /// The kinds of message that faults such as `drop` can select.
     pub message_kinds: &'static [&'static str],
     /// The kinds of message that a swarm test can delay. Late messages often reveal bugs.
     pub stragglers: &'static [&'static str],
@@ -52,11 +60,13 @@ impl ProtocolSpec {
     }
 }
 
+/// The promise of a protocol whose reads and writes are linearizable.
 pub const LINEARIZABLE: &[ConsistencyPromise] = &[ConsistencyPromise::Level(Level::Linearizable)];
 
 /// Reads can return old values, because any replica can answer a read.
 pub const LINEARIZABLE_WRITES: &[ConsistencyPromise] = &[ConsistencyPromise::LinearizableWrites];
 
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct SettingsValidator(pub fn(&Settings, &ValidationContext<'_>) -> Vec<KeyProblem>);
 
@@ -68,37 +78,52 @@ impl PartialEq for SettingsValidator {
     }
 }
 
-/// A field is `None` if its value in the scenario is invalid.
+/// The parts of a scenario against which a protocol validates its settings. A field is `None` if
+/// its value in the scenario is invalid.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct ValidationContext<'a> {
+    /// The number of nodes of all roles.
     pub nodes: Option<u32>,
+    /// The length of a run.
     pub duration: Option<SimDuration>,
+    /// The settings of the links.
     pub network: Option<&'a NetworkConfig>,
+    /// The settings of the disks.
     pub disk: Option<&'a DiskConfig>,
+    /// The time that a node takes to handle one event.
     pub service_time: Option<SimDuration>,
+    /// The value of `clients.timeout`. Set only together with `max_recovery_time`.
     pub client_timeout: Option<SimDuration>,
     /// Time in which the cluster must recover from faults. `None` disables the check of the
     /// recovery time.
     pub max_recovery_time: Option<SimDuration>,
     /// Set only while the reader collects warnings, see [`ValidationContext::declare_effects`].
+    #[doc(hidden)]
     pub effects: Option<EffectScope<'a>>,
 }
 
 /// A round trip consists of a message, a disk sync at the receiver, and the response.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct RoundTripTime {
+    /// The network latency of both directions together.
     pub latency: SimDuration,
+    /// The time to transmit the message and the response at the bandwidth of the link.
     pub transmission: SimDuration,
+    /// The time of the disk sync.
     pub sync: SimDuration,
+    /// The time that the receiver takes to handle the message.
     pub service: SimDuration,
+    /// The key that determines `latency`: `latency`, or `matrix` in a topology.
     pub latency_key: &'static str,
 }
 
 impl RoundTripTime {
+    /// Returns the sum of all delays.
     pub fn total(&self) -> SimDuration {
         self.latency + self.transmission + self.sync + self.service
     }
 
+    /// Returns the key of the longest delay, for [`KeyProblem::conflicting_with`].
     pub fn find_key_with_longest_delay(&self) -> &'static str {
         let RoundTripTime {
             latency,
@@ -125,8 +150,11 @@ impl RoundTripTime {
 const MATRIX: &str = "matrix";
 
 impl ValidationContext<'_> {
-    /// In a topology, `latency` is the minimum round trip to a majority. `bytes` covers request and
-    /// response.
+    /// Returns the fastest possible round trip, for example to reject a timeout that always
+    /// expires. `bytes` covers request and response. In a topology, `latency` is the minimum round
+    /// trip to a majority.
+    ///
+    /// Returns `None` if a setting that the result depends on is invalid.
     pub fn min_round_trip(&self, bytes: u64) -> Option<RoundTripTime> {
         let network = self.network?;
         let nodes = self.nodes?;
@@ -141,7 +169,7 @@ impl ValidationContext<'_> {
         let topology = network.topology.as_deref();
         let has_link_latency = network.overrides.iter().any(|link| link.latency.is_some());
 
-        if let Some(topology) = topology.filter(|_| !has_link_latency) {
+        if !has_link_latency && let Some(topology) = topology {
             let latency = topology.find_min_majority_round_trip(nodes);
             return Some(RoundTripTime {
                 latency,
@@ -201,7 +229,8 @@ impl ValidationContext<'_> {
             return None;
         }
 
-        let [min, timeout] = [latency + service, clients.timeout].map(format_exact_duration);
+        let min = format_exact_duration(latency + service);
+        let timeout = format_exact_duration(clients.timeout);
         let why = format!("a response takes at least {min}, but clients time out after {timeout}");
         let problem = KeyProblem::new("timeout", format!("no operation can complete: {why}"));
         Some(problem.conflicting_with(if service > latency {
@@ -219,6 +248,7 @@ impl ValidationContext<'_> {
             .then(|| KeyProblem::new("within", "the cluster recovers too slowly from faults"))
     }
 
+    /// Returns true if every link has a loss of 100 %.
     pub fn loses_all_messages(&self) -> bool {
         let (Some(network), Some(nodes)) = (self.network, self.nodes) else {
             return false;
@@ -280,6 +310,7 @@ pub(super) fn list_tables_for_all_links(
 impl Scenario {
     /// Finds a conflict in a scenario that swarm testing has changed. Ignores settings that have no
     /// effect.
+    #[doc(hidden)]
     pub fn find_setting_conflict(&self) -> Option<KeyProblem> {
         let context = ValidationContext {
             nodes: Some(self.nodes),
@@ -298,6 +329,7 @@ impl Scenario {
     }
 
     /// Returns false if clients may wait longer than `limit` after the end of faults.
+    #[doc(hidden)]
     pub fn can_recover_within(&self, limit: SimDuration) -> bool {
         // A client may first ask every node of an unavailable minority.
         let search = self.clients.retry.min(self.clients.timeout) * u64::from(self.nodes / 2);
@@ -317,6 +349,7 @@ impl Scenario {
         problems.all(|problem| problem.key != "within")
     }
 
+    #[doc(hidden)]
     pub fn find_keys_without_effect(&self) -> Vec<&'static str> {
         let context = ValidationContext {
             nodes: Some(self.nodes),

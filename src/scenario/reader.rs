@@ -10,10 +10,14 @@ use super::syntax::{SyntaxErrors, merge_tables};
 use super::warnings::Warnings;
 use super::{Diagnostic, Diagnostics, ProtocolSpec, Scenario, contestants, overrides, presets};
 
+/// The content of a scenario file. The reader does not access the file system.
 #[derive(Clone, Debug)]
 pub struct Source<'a> {
+    /// The path in error messages. A [`FileOpener`] also gets it, to resolve relative paths.
     pub path: &'a str,
+    /// The name of the scenario in reports.
     pub name: String,
+    /// The TOML text, in UTF-8 or UTF-16.
     pub text: &'a [u8],
 }
 
@@ -22,12 +26,14 @@ pub struct Source<'a> {
 pub struct Opened {
     /// The path identifies the file, and appears in error messages.
     pub path: String,
+    /// The content of the file.
     pub text: Vec<u8>,
 }
 
 /// Opens a file by its name, such as `base.toml`, and the path of the file that contains this name.
 pub type FileOpener<'a> = &'a dyn Fn(&str, &str) -> Result<Opened, String>;
 
+/// Reads scenarios that need more than [`read`]: `--set` values, other files, or contestants.
 #[derive(Clone, Copy)]
 pub struct Reader<'a> {
     pub(super) protocols: &'a [ProtocolSpec],
@@ -35,12 +41,17 @@ pub struct Reader<'a> {
     pub(super) open: FileOpener<'a>,
 }
 
+/// Reads a scenario that refers to no other file, and selects one of `protocols`.
+///
+/// # Errors
+/// Returns all syntax errors, unknown keys, invalid values and conflicts.
 pub fn read(source: Source<'_>, protocols: &[ProtocolSpec]) -> Result<Scenario, Diagnostics> {
     Reader::new(protocols).read(source)
 }
 
 impl<'a> Reader<'a> {
-    /// Without a [`FileOpener`], scenarios cannot refer to other files.
+    /// Creates a reader for scenarios of `protocols`. Without a [`FileOpener`], scenarios cannot
+    /// refer to other files.
     pub fn new(protocols: &'a [ProtocolSpec]) -> Self {
         Reader {
             protocols,
@@ -54,12 +65,16 @@ impl<'a> Reader<'a> {
         Reader { overrides, ..self }
     }
 
+    /// Lets scenarios refer to other files, such as a base file in `extends`.
     pub fn opener(self, open: FileOpener<'a>) -> Self {
         Reader { open, ..self }
     }
 
-    /// The reader reports an invalid value only once, even if the value conflicts with other
-    /// values.
+    /// Reads a single scenario. For a file with `[[contestant]]` tables, use [`Reader::read_all`].
+    ///
+    /// # Errors
+    /// Returns all errors of the scenario. An invalid value is reported only once, even if it
+    /// conflicts with other values.
     pub fn read(&self, source: Source<'_>) -> Result<Scenario, Diagnostics> {
         let mut sources = self.load_files(&source)?;
         let mut contestants_at = None;
@@ -78,12 +93,12 @@ impl<'a> Reader<'a> {
             return Err(Diagnostics::new(sources, vec![problem]));
         }
 
-        match scenario.filter(|_| problems.is_empty()) {
-            Some(scenario) => Ok(Scenario {
+        match scenario {
+            Some(scenario) if problems.is_empty() => Ok(Scenario {
                 warnings: warnings.locate(&sources, &[]),
                 ..scenario
             }),
-            None => Err(Diagnostics::new(sources, problems)),
+            _ => Err(Diagnostics::new(sources, problems)),
         }
     }
 
@@ -145,12 +160,12 @@ impl<'a> Reader<'a> {
             overrides: self.overrides.to_vec(),
             ..scenario
         });
-        let valid = scenario
-            .as_ref()
-            .filter(|_| decoder.problems.is_empty() && decoder.missing.is_empty());
-        let warnings = valid
-            .map(|scenario| decoder.find_warnings(scenario))
-            .unwrap_or_default();
+
+        let is_valid = decoder.problems.is_empty() && decoder.missing.is_empty();
+        let warnings = match &scenario {
+            Some(scenario) if is_valid => decoder.find_warnings(scenario),
+            _ => Warnings::default(),
+        };
 
         // If a base file is unreadable, the missing keys may be in that file.
         let missing = if sources.chain_error.is_none() {

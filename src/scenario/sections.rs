@@ -10,10 +10,12 @@ use crate::base::keys::{KeyKind, ScenarioItem, Section, keys, settings};
 pub use crate::faults::swarm::SECTION as SWARM;
 use crate::{clocks, faults, network, storage, workload};
 
+#[doc(hidden)]
 pub const MAX_NODES: u32 = 100_000;
 
 pub(super) const YEAR: SimDuration = SimDuration::from_secs(365 * 86_400);
 
+#[doc(hidden)]
 pub const TOP: Section = Section {
     name: "",
     doc: "The keys at the top of the file set the protocol, cluster size, duration and seed of a run.",
@@ -44,6 +46,7 @@ pub const TOP: Section = Section {
     },
 };
 
+#[doc(hidden)]
 pub const NODE: Section = Section {
     name: "node",
     doc: "Processing time of the nodes.",
@@ -54,6 +57,7 @@ pub const NODE: Section = Section {
     },
 };
 
+#[doc(hidden)]
 pub const LIMITS: Section = Section {
     name: "limits",
     doc: "Limits for the events, operations, messages and memory of a run. A run that exceeds a limit ends \
@@ -98,6 +102,7 @@ settings! {
 const EVENTS: KeyKind = KeyKind::count(1..=u64::MAX, "events");
 const BYTES: KeyKind = KeyKind::count(1..=u64::MAX, "bytes");
 
+#[doc(hidden)]
 pub const COMPARE: Section = Section {
     name: "compare",
     doc: "Settings of `atropos compare`.",
@@ -109,6 +114,7 @@ pub const COMPARE: Section = Section {
 };
 
 /// Keys and sections that all contestants share, so that their runs are comparable.
+#[doc(hidden)]
 pub const SHARED: [&str; 6] = [
     "seed",
     "duration",
@@ -118,6 +124,7 @@ pub const SHARED: [&str; 6] = [
     "contestant",
 ];
 
+#[doc(hidden)]
 pub const CONTESTANT: Section = Section {
     name: "contestant",
     doc: "`atropos compare` runs all contestants with the same seeds. A contestant contains only its \
@@ -130,12 +137,14 @@ pub const CONTESTANT: Section = Section {
     },
 };
 
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct ScenarioSection {
     pub section: Section,
     pub repeats: SectionRepetition,
 }
 
+#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum SectionRepetition {
     Never,
@@ -156,6 +165,7 @@ impl ScenarioSection {
 }
 
 /// Lists all sections in the order of the documentation.
+#[doc(hidden)]
 pub fn list_sections(protocols: &[ProtocolSpec]) -> Vec<ScenarioSection> {
     let once = |section| ScenarioSection {
         section,
@@ -199,6 +209,7 @@ pub fn list_sections(protocols: &[ProtocolSpec]) -> Vec<ScenarioSection> {
 }
 
 /// If a protocol had a reserved name, its section would conflict with a key or another section.
+#[doc(hidden)]
 pub fn is_reserved_name(name: &str, protocols: &[ProtocolSpec]) -> bool {
     [TOP, CONTESTANT]
         .iter()

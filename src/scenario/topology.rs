@@ -510,7 +510,9 @@ fn parse_latency_matrix(
         }
 
         match row[latency].parse_latency(unit, commas) {
-            Ok(latency) => drop(matrix.insert((pair.0.to_owned(), pair.1.to_owned()), latency)),
+            Ok(latency) => {
+                matrix.insert((pair.0.to_owned(), pair.1.to_owned()), latency);
+            }
             Err(problem) => problems.push(problem),
         }
     }

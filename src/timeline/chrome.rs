@@ -162,10 +162,9 @@ fn write_steps(recording: &Recording, events: &mut TraceEventWriter) -> io::Resu
     let durations = recording.steps.iter().rev().map(|step| {
         let (time, duration) = &mut next[step.lane];
         if step.time < *time {
-            (*time, *duration) = (
-                step.time,
-                MAX_SLICE_NS.min((time.as_ns() - step.time.as_ns()).div_ceil(2)),
-            );
+            let gap_ns = time.as_ns() - step.time.as_ns();
+            *duration = MAX_SLICE_NS.min(gap_ns.div_ceil(2));
+            *time = step.time;
         }
         *duration
     });

@@ -75,9 +75,13 @@ fn omit_nested_values(text: &str, max_depth: usize) -> String {
     let mut depth = 0_usize;
     for c in text.chars() {
         depth = depth.saturating_sub(usize::from(")]}".contains(c)));
-        short.extend((depth <= max_depth).then_some(c));
+        if depth <= max_depth {
+            short.push(c);
+        }
         if "([{".contains(c) {
-            short.extend((depth == max_depth).then_some('…'));
+            if depth == max_depth {
+                short.push('…');
+            }
             depth += 1;
         }
     }

@@ -134,17 +134,16 @@ impl<'a> Explanation<'a> {
             // Faults long before the first cause would take the room of the causes.
             Some(Subject::Fault(index)) => {
                 let period = &recording.faults[index].period;
-                let first = self
-                    .times
-                    .first()
-                    .copied()
-                    .filter(|_| recording.faults.len() > MAX_FAULTS);
-                let times = [period.start, period.end]
-                    .into_iter()
-                    .filter(|time| Some(*time) <= self.failed_at);
+                let has_many_faults = recording.faults.len() > MAX_FAULTS;
+                let has_ended_before = self.times.first().is_some_and(|first| period.end < *first);
 
-                self.times
-                    .extend(times.filter(|_| first.is_none_or(|first| period.end >= first)));
+                if !(has_many_faults && has_ended_before) {
+                    for time in [period.start, period.end] {
+                        if Some(time) <= self.failed_at {
+                            self.times.insert(time);
+                        }
+                    }
+                }
             }
             None => {}
         }
@@ -231,10 +230,8 @@ impl<'a> Explanation<'a> {
 
         // Three operations show an overwritten value. Fewer or many more need the reason of the
         // checker.
-        if let Some(reason) = reason
-            .as_ref()
-            .filter(|_| is_minimal.is_some() && !(3..=MAX_OPERATIONS).contains(&all.len()))
-        {
+        let needs_reason = is_minimal.is_some() && !(3..=MAX_OPERATIONS).contains(&all.len());
+        if needs_reason && let Some(reason) = &reason {
             self.add(
                 0,
                 format!("The result of the last operation below is impossible, because {reason}."),
@@ -564,12 +561,10 @@ impl<'a> Explanation<'a> {
         );
 
         // A panic without a time occurred while the history was checked.
-        let Some(last) = recording
-            .steps
-            .len()
-            .checked_sub(1)
-            .filter(|_| check.at.is_some())
-        else {
+        if check.at.is_none() {
+            return;
+        }
+        let Some(last) = recording.steps.len().checked_sub(1) else {
             return;
         };
 

@@ -3,6 +3,12 @@
 //! Runs are deterministic, so a [`Timeline`] repeats a finished run to record it. Other runs pay
 //! nothing for it.
 //!
+//! * [`Timeline::record`] records a run. If you have its outcome, [`Timeline::record_again`] saves
+//!   one run.
+//! * [`Timeline::explain_failure`] returns sentences, and [`Timeline::render_page`] a web page.
+//! * [`Timeline::write_chrome_trace`] and [`Timeline::write_shiviz_log`] export the run to other
+//!   viewers.
+//!
 //! ```
 //! use atropos::timeline::{PageNotes, Timeline};
 //! use atropos::{base::Seed, registry, scenario};
@@ -92,7 +98,9 @@ impl Timeline {
         let record = |window| RunRecorder::record(&runner, scenario, outcome, window, may_continue);
         let mut window = Window::FIRST_EVENTS;
         let events = outcome.counters.events + MAX_EMPTY_EVENTS;
-        if let Some(violation) = outcome.violation().filter(|_| events > MAX_EVENTS) {
+        if events > MAX_EVENTS
+            && let Some(violation) = outcome.violation()
+        {
             // The events are only counted, because the window begins after the last event.
             let count = |at| {
                 record(Window {
@@ -169,7 +177,8 @@ impl Timeline {
         let Range { start, end } = self.recording.period;
 
         if self.recording.is_truncated || start > SimTime::ZERO {
-            let [start, end] = [start, end].map(explanation::format_time);
+            let start = explanation::format_time(start);
+            let end = explanation::format_time(end);
             facts.push(format!(
                 "the page is limited to {MAX_EVENTS} events, from {start} to {end}"
             ));

@@ -265,10 +265,10 @@ impl<'a> RunRecorder<'a> {
         let index = self.add_message(message, Some(origin), arrival.unwrap_or(self.now));
         let to = self.recording.messages[index].to;
         match arrival {
-            Some(arrival) => drop(
+            Some(arrival) => {
                 self.in_transit
-                    .insert((to, from, arrival, index), message.payload_hash),
-            ),
+                    .insert((to, from, arrival, index), message.payload_hash);
+            }
             None => self.dropped = Some(index),
         }
     }
@@ -419,7 +419,9 @@ impl<'a> RunRecorder<'a> {
     fn on_node_state(&mut self, lane: usize, leads: Option<u64>, writes: u64, held_outputs: usize) {
         let is_recording = self.is_recording();
         let node = &mut self.nodes[lane];
-        let new_writes = writes.saturating_sub(std::mem::replace(&mut node.writes, writes));
+        let new_writes = writes.saturating_sub(node.writes);
+        node.writes = writes;
+
         if is_recording {
             node.unsynced_writes
                 .extend((0..new_writes).map(|_| node.last_step));
@@ -429,7 +431,10 @@ impl<'a> RunRecorder<'a> {
         }
 
         node.held_outputs.resize(held_outputs, node.last_step);
-        if std::mem::replace(&mut node.leads, leads) != leads && !node.reports_roles {
+
+        let has_leadership_changed = node.leads != leads;
+        node.leads = leads;
+        if has_leadership_changed && !node.reports_roles {
             self.change_role(
                 lane,
                 leads.map(|term| (Role::Leader, format!("term {term}"))),

@@ -75,7 +75,9 @@ pub(super) fn write_log(
                 message.kind, recording.lane_names[message.to]
             );
             match message.delivery {
-                Delivery::Handled { step } => drop(in_transit.insert(step, Rc::clone(&shared))),
+                Delivery::Handled { step } => {
+                    in_transit.insert(step, Rc::clone(&shared));
+                }
                 Delivery::Lost { .. } => text += " (lost)",
                 Delivery::Pending => {}
             }

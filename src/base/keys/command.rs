@@ -3,21 +3,29 @@
 use super::{Settings, Target};
 use crate::base::NodeId;
 
+/// Declares a command that the fault `admin` can send to a node, such as `transfer 2`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct AdminCommand {
+    /// The first word of the command.
     pub name: &'static str,
+    /// The description in `atropos explain` and in the generated documentation.
     pub doc: &'static str,
+    /// The arguments that may follow the name.
     pub nodes: AdminArguments,
+    /// True if the command can add members to the cluster or remove them.
     pub changes_members: bool,
     /// The protocol settings that the admin command requires, written as TOML.
     pub needs: &'static str,
 }
 
+/// The arguments of an [`AdminCommand`]. All arguments are optional whole numbers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum AdminArguments {
+    /// The command has no arguments.
     None,
     /// The names of the optional node ids, such as `NODE` in `transfer [NODE]`.
     UpTo(&'static [&'static str]),
+    /// Any number of node ids.
     Any,
     /// The names of optional numbers that are no node ids, such as `KEY` in `split [KEY]`.
     Numbers(&'static [&'static str]),
@@ -25,6 +33,7 @@ pub enum AdminArguments {
 
 impl AdminCommand {
     /// The syntax of the command, such as `replace [OUT [BY]]`. Brackets enclose optional parts.
+    #[doc(hidden)]
     pub fn usage_text(&self) -> String {
         let parts = match self.nodes {
             AdminArguments::None => return self.name.to_owned(),
@@ -35,6 +44,7 @@ impl AdminCommand {
         format!("{} [{parts}{}", self.name, "]".repeat(depth))
     }
 
+    #[doc(hidden)]
     pub fn command_regex(&self) -> String {
         match self.nodes {
             AdminArguments::None => self.name.to_owned(),
@@ -48,6 +58,7 @@ impl AdminCommand {
         }
     }
 
+    #[doc(hidden)]
     pub fn max_arguments(&self) -> usize {
         match self.nodes {
             AdminArguments::None => 0,
@@ -57,12 +68,17 @@ impl AdminCommand {
     }
 }
 
+/// An admin command in a scenario. The protocol can reject a command that would never have an
+/// effect.
 #[derive(Clone, Copy, Debug)]
 pub struct AdminRequest<'a> {
     /// An admin command with valid arguments, such as `transfer 2`.
     pub command: &'a str,
+    /// The nodes that receive the command.
     pub to: &'a Target,
+    /// The values of the protocol's section.
     pub settings: &'a Settings,
+    /// The number of nodes in the scenario.
     pub nodes: u32,
     /// True if no admin command of the scenario can change the members of the cluster.
     pub has_fixed_members: bool,

@@ -83,6 +83,8 @@ macro_rules! settings {
                 ),+]
             };
 
+            /// Reads each field from its key in `settings`. A missing key gives the default.
+            ///
             $(#[$read_attribute])*
             $read_visibility fn $read($settings: &$crate::base::keys::Settings $(, $argument: $of)*) -> Self {
                 use $crate::base::keys;
@@ -154,15 +156,20 @@ macro_rules! choices {
         #[derive(Clone, Copy, PartialEq, Eq, Debug)]
         $visibility enum $Choice { $($(#[$($variant_attribute)+])+ $Variant,)+ }
 
-        #[allow(dead_code, missing_docs, reason = "most enums need only some of these items")]
+        #[allow(dead_code, reason = "most enums need only some of these items")]
         impl $Choice {
+            /// All variants, in the order of their declaration.
             $visibility const ALL: [Self; [$($name),+].len()] = [$(Self::$Variant),+];
+
+            /// The name of each variant in `ALL`.
             $visibility const NAMES: [&'static str; Self::ALL.len()] = [$($name),+];
 
+            /// Returns the name of the variant in files and in the output.
             $visibility const fn name(self) -> &'static str {
                 Self::NAMES[self as usize]
             }
 
+            /// Returns the variant with exactly this name, if there is one.
             $visibility fn from_name(name: &str) -> Option<Self> {
                 Self::ALL.into_iter().find(|choice| choice.name() == name)
             }
@@ -209,8 +216,10 @@ pub trait SettingType: Sized {
     /// duration.
     type Literal;
 
+    /// Converts a default value. Panics if the literal is no valid value.
     fn from_literal(literal: Self::Literal) -> Self;
 
+    /// Returns the value of `key`, or `None` if the key is unset.
     fn get(settings: &Settings, key: &str) -> Option<Self>;
 }
 
@@ -221,6 +230,7 @@ pub trait SettingType: Sized {
          \"nodes\");`"
 )]
 pub trait HasDefaultRange: SettingType {
+    /// The kind of a key whose declaration names none.
     const KIND: KeyKind;
 }
 

@@ -5,62 +5,87 @@ use std::ops::RangeInclusive;
 use super::{Moment, Target, choices, format_duration_limit};
 use crate::base::SimDuration;
 
+/// The type of a scenario key, with its range of valid values. All ranges are inclusive.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum KeyKind {
+    /// A duration with a unit, such as `"150ms"`.
     Duration {
+        /// The shortest valid duration.
         min: SimDuration,
+        /// The longest valid duration.
         max: SimDuration,
     },
-    // The unit is a noun such as `nodes`. A plain number has an empty unit.
+    /// A whole number.
     Count {
+        /// The smallest valid number.
         min: u64,
+        /// The largest valid number.
         max: u64,
+        /// A noun such as `nodes`. A plain number has an empty unit.
         unit: &'static str,
     },
-    // The scenario key has the name of a role, and its value is the number of nodes with this role.
-    // If only one role has no number and no default, it gets the remaining `nodes`.
+    /// The number of nodes with the role that has the name of the key. If only one role has no
+    /// number and no default, it gets the remaining `nodes`.
     NodesOfRole,
-    // Like `NodesOfRole`, but the number of nodes can be 0.
+    /// Like [`KeyKind::NodesOfRole`], but the number of nodes can be 0.
     NodesOfOptionalRole,
+    /// A number from 0 to 1.
     Probability,
+    /// A number that can have a fraction.
     Float {
+        /// The smallest valid number.
         min: f64,
+        /// The largest valid number.
         max: f64,
     },
+    /// `true` or `false`.
     Bool,
+    /// Any string.
     Text,
-    // The path is relative to the folder of the scenario.
+    /// The path of a file, relative to the folder of the scenario.
     File,
+    /// A list of places in a topology, such as `["eu-west-1/a/r1"]`.
     Places,
+    /// A list of names of contestants.
     Contestants,
+    /// One of the given words. [`choices!`] declares an enum for them.
     Choice(&'static [&'static str]),
+    /// The name of one item, such as a check.
     Name(ScenarioItem),
+    /// A list of names of items.
     Names(ScenarioItem),
+    /// A seed, which can have forks.
     Seed,
-    // The latency is, for example, `"1ms"` or `{ uniform = ["1ms", "3ms"] }`.
+    /// A duration or a distribution, such as `"1ms"` or `{ uniform = ["1ms", "3ms"] }`.
     Latency,
-    // `max` limits a single duration. The samples of a distribution are at most one day long.
+    /// Like [`KeyKind::Latency`], but a single duration has a range.
     DurationOrLatency {
+        /// The shortest valid single duration.
         min: SimDuration,
+        /// The longest valid single duration. The samples of a distribution are at most one day
+        /// long.
         max: SimDuration,
     },
-    // The word `minority` means the largest number below half of the nodes.
+    /// A number of nodes, or the word `minority` for the largest number below half of the nodes.
     Quota,
+    /// The id of one node.
     Node,
+    /// A list of node ids.
     Nodes,
-    // The groups are disjoint, as in `[[0, 1], [2, 3, 4]]` or `["role:server", "role:front-end"]`.
+    /// Disjoint groups of nodes, as in `[[0, 1], [2, 3, 4]]` or
+    /// `["role:server", "role:front-end"]`.
     NodeGroups,
-    // A node can be in several groups, as in `[[0, 1, 2], [2, 3, 4]]`.
+    /// Groups that can share nodes, as in `[[0, 1, 2], [2, 3, 4]]`.
     OverlappingNodeGroups,
-    // The target is, for example, `leader`, `[0, 1]` or `zone:eu-west-1/a`.
+    /// A [`Target`], such as `"leader"`, `[0, 1]` or `"zone:eu-west-1/a"`.
     Target,
-    // A list of two targets, such as `["leader", "random"]`.
+    /// A list of two targets, such as `["leader", "random"]`.
     TargetPair,
-    // The condition is, for example, `{ moment = "elected", nth = 2 }`.
+    /// A condition such as `{ moment = "elected", nth = 2 }`.
     MomentCondition,
-    // The value is a table with keys of the protocol, such as `{ pre_vote = true }`.
+    /// A table with keys of the protocol, such as `{ pre_vote = true }`.
     ProtocolSettings,
-    // A list of critical moments, such as `["elected"]`.
+    /// A list of some of the given critical moments, such as `["elected"]`.
     Moments(&'static [Moment]),
 }
 
@@ -100,6 +125,7 @@ impl KeyKind {
         max: SimDuration::from_secs(3_600),
     };
 
+    /// A whole number in `range`. `unit` is a noun such as `nodes`, or empty.
     pub const fn count(range: RangeInclusive<u64>, unit: &'static str) -> Self {
         KeyKind::Count {
             min: *range.start(),
@@ -113,6 +139,7 @@ impl KeyKind {
     }
 
     /// The name of the type in the documentation, such as `duration`.
+    #[doc(hidden)]
     pub fn name(self) -> &'static str {
         match self {
             KeyKind::Duration { .. } => "duration",
@@ -142,6 +169,7 @@ impl KeyKind {
         }
     }
 
+    #[doc(hidden)]
     pub fn unit_name(self) -> Option<&'static str> {
         match self {
             KeyKind::Duration { .. } | KeyKind::Latency | KeyKind::DurationOrLatency { .. } => {
@@ -152,6 +180,7 @@ impl KeyKind {
         }
     }
 
+    #[doc(hidden)]
     pub fn describe_range(self) -> Option<String> {
         let range = |min, max| {
             format!(

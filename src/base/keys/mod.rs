@@ -1,7 +1,15 @@
-//! The names, types, defaults and documentation of scenario keys.
+//! Declares what a scenario can set in a protocol: keys, planted bugs, checks and admin commands.
 //!
-//! Each module declares its own keys. The scenario reader and the documentation use the
-//! declarations.
+//! The scenario reader, `atropos explain` and the JSON Schema all follow from these declarations.
+//!
+//! * [`settings!`] declares a struct of settings together with its [`Key`]s.
+//!   [`KeyKind`] gives the type and range of a key.
+//! * [`Settings`] has the values that a scenario gives to the keys. A protocol reports conflicts
+//!   between them as [`KeyProblem`]s.
+//! * [`BugSwitch`], [`CheckSpec`], [`AdminCommand`] and [`Moment`] declare names that a scenario
+//!   can use.
+//! * [`Variation`] lets swarm testing vary a key.
+//! * [`Target`] selects the nodes that a fault or an admin command hits.
 //!
 //! A new key with a literal default changes the fingerprint of every scenario that has the section
 //! of the key. atropos then reports that the settings of stored results have changed.
@@ -30,26 +38,35 @@ pub use text::{
 };
 pub use value::{KeyProblem, ReferencedFile, SettingValue, Settings};
 
+/// Declares a TOML table of a scenario file, with all keys that the table accepts.
 #[derive(Clone, Copy, Debug)]
 pub struct Section {
     /// The name of the TOML table, such as `network`. The top level of the scenario file has an
     /// empty name.
     pub name: &'static str,
+    /// The description in `atropos explain` and in the generated documentation.
     pub doc: &'static str,
+    /// The keys, in the order of the documentation.
     pub keys: &'static [Key],
 }
 
+/// Declares a key of a scenario file. [`settings!`] generates one for each field.
 #[derive(Clone, Copy, Debug)]
 pub struct Key {
+    /// The name within its section, such as `heartbeat`.
     pub name: &'static str,
+    /// The type and the range of valid values.
     pub kind: KeyKind,
     /// The default value of the key, written as TOML.
     pub default: Option<&'static str>,
+    /// The description in `atropos explain` and in the generated documentation.
     pub doc: &'static str,
+    /// The first version of atropos that had the key, such as `0.1`.
     pub since: &'static str,
 }
 
 impl Key {
+    /// Declares a key without a default.
     pub const fn new(name: &'static str, kind: KeyKind, doc: &'static str) -> Self {
         Key {
             name,
@@ -69,9 +86,12 @@ impl Key {
     }
 }
 
+/// Declares a check of a run, so that scenarios and `atropos explain` know its name.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct CheckSpec {
+    /// The name in results and in `[expect]`, such as `election-safety`.
     pub name: &'static str,
+    /// A sentence that states the property that must hold.
     pub doc: &'static str,
 }
 
@@ -80,12 +100,14 @@ pub struct CheckSpec {
 pub struct BugSwitch {
     /// The name of the planted bug, such as `raft/vote-not-persisted`.
     pub name: &'static str,
+    /// A sentence that says what the protocol does wrong with this bug.
     pub doc: &'static str,
 }
 
 /// A protocol setting that swarm testing varies.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Variation {
+    /// The name of a key in the protocol's section.
     pub key: &'static str,
     /// The values from which swarm testing selects, each with the same probability.
     pub values: &'static [VariedValue],
@@ -100,6 +122,7 @@ pub struct Variation {
 }
 
 impl Variation {
+    /// Varies `key` among `values`, whichever faults the run has.
     pub const fn new(key: &'static str, values: &'static [VariedValue]) -> Self {
         Variation {
             key,
@@ -114,11 +137,16 @@ impl Variation {
 /// The entry of [`Variation::unless`] for links that can reorder messages.
 pub const REORDERED_MESSAGES: &str = "overtaking";
 
+/// A value that swarm testing can give to the key of a [`Variation`].
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum VariedValue {
+    /// The value of a key of the kind [`KeyKind::Bool`].
     Flag(bool),
+    /// The value of a key of the kind [`KeyKind::Count`].
     Count(u64),
+    /// One of the words of a [`KeyKind::Choice`].
     Word(&'static str),
+    /// The value of a key of the kind [`KeyKind::Duration`].
     Duration(SimDuration),
     /// A value that is valid only together with certain values of other settings.
     With(&'static VariedValue, &'static [(&'static str, VariedValue)]),
@@ -128,11 +156,13 @@ pub enum VariedValue {
 }
 
 impl VariedValue {
+    /// Creates a [`VariedValue::Duration`] of `ms` milliseconds.
     pub const fn duration_from_ms(ms: u64) -> Self {
         VariedValue::Duration(SimDuration::from_ms(ms))
     }
 
     /// Sets `key` to this value, and sets all other keys that the value requires.
+    #[doc(hidden)]
     pub fn store_value_in_settings(self, key: &'static str, settings: &mut Settings) {
         let value = match self {
             VariedValue::Flag(flag) => SettingValue::Bool(flag),
@@ -144,9 +174,10 @@ impl VariedValue {
             }
             VariedValue::With(value, others) => {
                 value.store_value_in_settings(key, settings);
-                return others
-                    .iter()
-                    .for_each(|(key, value)| value.store_value_in_settings(key, settings));
+                for (other_key, other_value) in others {
+                    other_value.store_value_in_settings(other_key, settings);
+                }
+                return;
             }
         };
 

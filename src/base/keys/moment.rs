@@ -9,7 +9,9 @@ use crate::base::{Latency, Probability, SimTime};
 /// [`ctx.report_moment`](crate::process::ProcessHost::report_moment).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Moment {
+    /// The name in the key `when` of a fault, such as `elected`.
     pub name: &'static str,
+    /// The description in `atropos explain` and in the generated documentation.
     pub doc: &'static str,
 }
 
@@ -24,17 +26,22 @@ impl Moment {
 /// The value of the key `when`, such as `{ moment = "elected", nth = 2, after = "1ms" }`.
 #[derive(Clone, PartialEq, Debug)]
 pub struct MomentCondition {
+    /// The name of a [`Moment`] of the protocol.
     pub moment: String,
-    /// If `nth` is `None`, the fault can occur whenever a node reaches the moment. Repetitions by
-    /// the same node within a millisecond do not count.
+    /// Selects one occurrence of the moment, counted from 1. If `nth` is `None`, the fault can
+    /// occur whenever a node reaches the moment. Repetitions by the same node within a millisecond
+    /// do not count.
     pub nth: Option<u64>,
+    /// The delay from the moment to the fault.
     pub after: Latency,
+    /// The probability that a matching moment causes the fault.
     pub chance: Probability,
     /// Earlier moments do not count.
     pub since: SimTime,
 }
 
 impl MomentCondition {
+    /// Matches every occurrence of `moment`, without a delay.
     pub fn new(moment: impl Into<String>) -> Self {
         let after = Latency::ZERO;
         let chance = Probability::ALWAYS;

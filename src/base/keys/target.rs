@@ -2,36 +2,45 @@
 
 use crate::base::NodeId;
 
-/// The engine finds the nodes of a target such as `leader` when the fault occurs.
+/// The nodes that a fault hits. The engine finds the nodes of a target such as `leader` when the
+/// fault occurs.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Target {
+    /// The listed nodes.
     Nodes(Vec<NodeId>),
     /// The leader with the highest term. Without a leader, the fault hits no node.
     Leader,
+    /// One random node.
     Random,
+    /// The given number of random nodes.
     Some(u32),
     /// Random nodes, as many as can fail while a majority stays available.
     Minority,
     /// One node at each occurrence of the fault, in the order of the node ids.
     Next,
+    /// Every node.
     All,
     /// The node that reached the critical moment in the key `when`.
     Itself,
     /// The other node at the critical moment in the key `when`, such as the candidate that received
     /// a vote.
     Peer,
+    /// All nodes in a place of the topology, such as `zone:eu-west-1/a`.
     Place {
         /// The kind of place is `region`, `zone` or `rack`.
         sort: &'static str,
+        /// The path of the place, such as `eu-west-1/a`.
         name: String,
+        /// The nodes in the place.
         nodes: Vec<NodeId>,
     },
     /// The target `role:server/leader` selects the leader of the nodes with the role `server`.
     Role {
+        /// The name of the role.
         name: String,
+        /// All nodes with the role.
         nodes: Vec<NodeId>,
-        /// A target in [`Target::WORDS`] that selects among the nodes with the role, such as
-        /// `leader`.
+        /// Selects among `nodes`. It is a target without parameters, such as `leader`.
         target: Box<Target>,
     },
     /// A random available member that does not lead. Without a leader, the fault hits no node.
@@ -39,11 +48,13 @@ pub enum Target {
 }
 
 impl Target {
+    #[doc(hidden)]
     pub const WORDS: [&'static str; 8] = [
         "leader", "follower", "random", "minority", "next", "all", "itself", "peer",
     ];
 
     /// Describes each word in [`Target::WORDS`], and examples of targets with a place or a role.
+    #[doc(hidden)]
     pub const DESCRIPTIONS: [(&'static str, &'static str); 12] = [
         (
             "leader",
@@ -95,6 +106,7 @@ impl Target {
     };
 
     /// Returns true if only a fault at a critical moment can have this target.
+    #[doc(hidden)]
     pub fn depends_on_moment(&self) -> bool {
         match self {
             Target::Itself | Target::Peer => true,
@@ -103,15 +115,18 @@ impl Target {
         }
     }
 
+    #[doc(hidden)]
     pub fn parse_fault_target(word: &str) -> Option<Target> {
         Target::WORD_TARGETS
             .into_iter()
             .find(|target| target.fault_target_name() == Some(word))
     }
 
+    #[doc(hidden)]
     pub const PLACES: [&'static str; 3] = ["region", "zone", "rack"];
 
     /// Returns `None` for a target with parameters, such as a list of nodes.
+    #[doc(hidden)]
     pub fn fault_target_name(&self) -> Option<&'static str> {
         Target::WORD_TARGETS
             .iter()

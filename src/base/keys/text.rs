@@ -8,6 +8,7 @@ use crate::base::{Latency, NodeId, Probability, SimDuration, SimTime};
 const DAY_NS: u64 = 86_400_000_000_000;
 
 /// The units of durations, each with its length in nanoseconds.
+#[doc(hidden)]
 pub const DURATION_UNITS: [(&str, u64); 10] = [
     ("ns", 1),
     ("us", 1_000),
@@ -112,6 +113,7 @@ pub fn format_exact_duration(duration: SimDuration) -> String {
 }
 
 /// Formats a limit of a range, such as `365d` or `1.5ms`.
+#[doc(hidden)]
 pub fn format_duration_limit(duration: SimDuration) -> String {
     match duration.as_ns() {
         ns if ns >= DAY_NS && ns.is_multiple_of(DAY_NS) => format!("{}d", ns / DAY_NS),
@@ -244,6 +246,7 @@ fn node_ids_as_integers(nodes: &[NodeId]) -> Vec<u32> {
 }
 
 /// Returns the first 60 characters, and escapes control characters such as line feeds.
+#[doc(hidden)]
 pub fn shorten_text(text: impl fmt::Display) -> String {
     const MAX_LENGTH: usize = 60;
     let text = text.to_string();

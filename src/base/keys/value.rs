@@ -5,28 +5,48 @@ use std::collections::BTreeMap;
 use super::{MomentCondition, Target, format_exact_duration};
 use crate::base::{Digest, ForkedSeed, Latency, NodeId, Probability, Seed, SimDuration};
 
+/// The validated value of a key. The [`KeyKind`](super::KeyKind) of the key determines the variant.
+/// It prints as TOML.
 #[derive(Clone, PartialEq, Debug)]
 pub enum SettingValue {
+    /// A single duration.
     Duration(SimDuration),
+    /// A whole number, such as a number of nodes.
     Count(u64),
+    /// A number from 0 to 1.
     Probability(Probability),
+    /// A number that can have a fraction.
     Float(f64),
+    /// `true` or `false`.
     Bool(bool),
+    /// A free text, a name or one word of a choice.
     Text(String),
+    /// A list of names.
     Texts(Vec<String>),
+    /// A file that the key refers to.
     File(ReferencedFile),
+    /// A distribution of durations, which can be constant.
     Latency(Latency),
+    /// A list of node ids.
     Nodes(Vec<NodeId>),
+    /// Groups of nodes, such as the sides of a partition.
     NodeGroups(Vec<Vec<NodeId>>),
+    /// The nodes that a fault hits.
     Target(Target),
+    /// Two targets, such as the ends of a link.
     TargetPair([Target; 2]),
+    /// The critical moment at which a fault occurs.
     Moment(MomentCondition),
+    /// A nested table, such as `set` in `[[node_settings]]`.
     Table(Settings),
 }
 
+/// A file that a scenario refers to, such as a latency matrix.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ReferencedFile {
+    /// The path as written in the scenario.
     pub name: String,
+    /// A hash of the content, for the fingerprint of the scenario.
     pub content: Digest,
 }
 
@@ -41,6 +61,7 @@ impl From<&ForkedSeed> for SettingValue {
 }
 
 impl SettingValue {
+    #[doc(hidden)]
     pub fn file_digest(&self) -> Option<Digest> {
         match self {
             SettingValue::Latency(Latency::Empirical(samples)) => Some(samples.hash_samples()),
@@ -50,6 +71,10 @@ impl SettingValue {
     }
 }
 
+/// The values of the keys in one section of a scenario, including the defaults.
+///
+/// A struct from [`settings!`](crate::settings!) reads all its fields at once. Getters such as
+/// [`Settings::duration`] read a single key.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Settings {
     /// Contains the value of each key, and true if the value is a default.
@@ -59,8 +84,11 @@ pub struct Settings {
 /// Describes a conflict between values that are valid on their own.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct KeyProblem {
+    /// The key that the error points to.
     pub key: &'static str,
+    /// The other key of the conflict, which the error also shows.
     pub against: Option<&'static str>,
+    /// Says what is wrong, and which values would be valid.
     pub message: String,
     /// True if the setting does not change the run. In base files and presets, unused settings are
     /// valid.
@@ -68,6 +96,7 @@ pub struct KeyProblem {
 }
 
 impl KeyProblem {
+    /// Reports an error in the value of `key`.
     pub fn new(key: &'static str, message: impl Into<String>) -> Self {
         KeyProblem {
             key,
@@ -77,6 +106,7 @@ impl KeyProblem {
         }
     }
 
+    /// Names the other key of the conflict.
     pub fn conflicting_with(self, key: &'static str) -> Self {
         KeyProblem {
             against: Some(key),
@@ -89,11 +119,17 @@ impl KeyProblem {
         (key, duration): (&'static str, SimDuration),
         (limit, min): (&'static str, SimDuration),
     ) -> Option<Self> {
-        let [found, expected] = [duration, min].map(format_exact_duration);
+        if duration >= min {
+            return None;
+        }
+
+        let found = format_exact_duration(duration);
+        let expected = format_exact_duration(min);
         let message = format!("`{key}` ({found}) is below `{limit}` ({expected})");
-        (duration < min).then(|| KeyProblem::new(key, message).conflicting_with(limit))
+        Some(KeyProblem::new(key, message).conflicting_with(limit))
     }
 
+    #[doc(hidden)]
     pub fn mark_unused_setting(self) -> Self {
         KeyProblem {
             has_no_effect: true,
@@ -102,10 +138,13 @@ impl KeyProblem {
     }
 }
 
-/// A getter returns `None` if the key is unset. A getter panics if the value of the key has the
-/// wrong type.
+/// Declares a getter of [`Settings`] for each type of value.
 macro_rules! getters {
     ($($name:ident: $variant:ident -> $type:ty;)*) => {$(
+        /// Returns the value or the default of `key`, or `None` if the key is unset.
+        ///
+        /// # Panics
+        /// Panics if the value has another type.
         pub fn $name(&self, key: &str) -> Option<$type> {
             match &self.values.get(key)?.0 {
                 SettingValue::$variant(value) => Some(value.clone()),
@@ -116,18 +155,22 @@ macro_rules! getters {
 }
 
 impl Settings {
+    /// Sets `key` as if the scenario contained it. The value is not validated.
     pub fn insert_setting(&mut self, key: &'static str, value: SettingValue) {
         self.values.insert(key, (value, false));
     }
 
+    #[doc(hidden)]
     pub fn set_default_value(&mut self, key: &'static str, value: SettingValue) {
         self.values.insert(key, (value, true));
     }
 
+    #[doc(hidden)]
     pub fn remove_setting(&mut self, key: &str) {
         self.values.remove(key);
     }
 
+    /// Returns false if the key is unset or has its value only by default.
     pub fn is_set_by_scenario(&self, key: &str) -> bool {
         self.values
             .get(key)
@@ -139,10 +182,12 @@ impl Settings {
         self.values.contains_key(key)
     }
 
+    /// Lists all keys that have a value or a default, in alphabetical order.
     pub fn iter(&self) -> impl Iterator<Item = (&'static str, &SettingValue)> {
         self.values.iter().map(|(key, (value, _))| (*key, value))
     }
 
+    /// Returns the value of a key of the kind [`KeyKind::Seed`](super::KeyKind::Seed).
     pub fn seed(&self, key: &str) -> Option<ForkedSeed> {
         match &self.values.get(key)?.0 {
             SettingValue::Text(text) => text.parse().ok(),

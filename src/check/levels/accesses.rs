@@ -268,9 +268,9 @@ impl<'o> RegisterAccessesBuilder<'o> {
             if operation.outcome == Completion::Ok || is_read.get(version as usize) == Some(&true) {
                 let next = self.accesses.sessions.len() as u32;
                 let session = *open_sessions.get_or_insert_with(operation.process, || next);
-                self.accesses
-                    .sessions
-                    .extend((session == next).then(Vec::new));
+                if session == next {
+                    self.accesses.sessions.push(Vec::new());
+                }
 
                 match sources[index as usize] {
                     Some(WriterOfValue::Version(version)) => {

@@ -30,6 +30,7 @@ use crate::history::{Completion, Function, HistoryOperation};
 /// [`Level::CausalConvergent`].
 const MANY_SESSIONS: usize = 200;
 
+#[doc(hidden)]
 #[derive(Debug)]
 pub struct WeakLevelChecker<'o>(Result<PreparedHistory<'o>, String>);
 

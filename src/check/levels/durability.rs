@@ -24,12 +24,17 @@ use crate::base::HashTable;
 use crate::check::{CheckInput, ModelName, Specification, Verdict};
 use crate::history::{Completion, Function, HistoryOperation, SourceMap, Value};
 
-/// Each list contains indexes of operations.
+/// The lost writes and dirty reads of a history. Each list contains indexes of operations.
+///
+/// The last read of a key counts as its final state, so a stale last read looks like a lost write.
+/// Clients must read all keys after the last fault.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durability {
     /// The verdict is unknown if the history has no reads.
     pub verdict: Verdict,
+    /// The number of acknowledged writes.
     pub acknowledged: u64,
+    /// The number of successful reads.
     pub reads: u64,
     /// A lost write was acknowledged and then rolled back.
     pub lost: Vec<usize>,
@@ -47,13 +52,18 @@ pub struct Durability {
     pub dirty: Vec<usize>,
     /// An unexpected read returned a value that no client had written.
     pub unexpected: Vec<usize>,
+    /// Some of the violations, with explanations.
     pub examples: Vec<LevelViolation>,
+    /// A remark on the verdict, such as the reason why it is unknown.
     pub note: Option<String>,
 }
 
 impl Durability {
-    /// The model must be a register, a set or a counter. Each value that a register returns must be
-    /// written only once.
+    /// Finds the lost writes and dirty reads among `operations`.
+    ///
+    /// # Errors
+    /// Fails unless the model is a register, a set or a counter. Each value that a register returns
+    /// must be written only once.
     pub fn of(operations: &[HistoryOperation], spec: &Specification) -> Result<Self, String> {
         DurabilityCheck::check_writes(
             HistoryOperations {
@@ -64,6 +74,7 @@ impl Durability {
         )
     }
 
+    #[doc(hidden)]
     pub fn measure_durability(case: &CheckInput, spec: &Specification) -> Result<Self, String> {
         let operations = HistoryOperations {
             all: &case.operations,
@@ -146,9 +157,9 @@ impl DurabilityCheck<'_> {
 
         for version in acknowledged() {
             if version.acknowledged > last.invoked {
-                self.found
-                    .unread
-                    .extend((version.last_read == 0).then_some(version.operation as usize));
+                if version.last_read == 0 {
+                    self.found.unread.push(version.operation as usize);
+                }
             } else if is_rolled_back(version) {
                 self.report_lost_write(
                     version.operation,
@@ -315,10 +326,8 @@ impl DurabilityCheck<'_> {
                     {
                         self.report_lost_write(index, last, "did not return it");
                     }
-                    _ => self
-                        .found
-                        .unread
-                        .extend((!element.is_read).then_some(index as usize)),
+                    _ if !element.is_read => self.found.unread.push(index as usize),
+                    _ => {}
                 },
                 Completion::Info if element.is_read && !element.is_acknowledged => {
                     self.found.recovered.push(index as usize);
@@ -355,9 +364,9 @@ impl DurabilityCheck<'_> {
             }
         }
 
-        self.found
-            .unexpected
-            .extend(is_unexpected.then_some(read as usize));
+        if is_unexpected {
+            self.found.unexpected.push(read as usize);
+        }
 
         if let Some((element, later)) = rolled_back {
             self.found.dirty.push(read as usize);

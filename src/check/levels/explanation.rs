@@ -152,7 +152,8 @@ impl KeyAccesses<'_> {
             }
         };
 
-        let [first_verb, last_verb] = [edge.from, edge.proof].map(verb);
+        let first_verb = verb(edge.from);
+        let last_verb = verb(edge.proof);
         let had_seen = format!("{process} {last_verb} {to} after it had seen a write that");
         let of = |session: u32| self.describe_process_of_access(self.sessions[session as usize][0]);
         match edge.reason {

@@ -315,7 +315,11 @@ pub(super) fn find_shortest_path<E: Copy, I: Iterator<Item = (u32, E)>>(
 ) -> Vec<E> {
     let mut reached_by: HashTable<u32, (u32, E)> = HashTable::new();
     let mut queue = VecDeque::from([from]);
-    while let Some(node) = queue.pop_front().filter(|_| !reached_by.contains(&to)) {
+    while let Some(node) = queue.pop_front() {
+        if reached_by.contains(&to) {
+            break;
+        }
+
         for (next, edge) in list_edges_from(node) {
             reached_by.get_or_insert_with(next, || {
                 queue.push_back(next);
@@ -326,12 +330,12 @@ pub(super) fn find_shortest_path<E: Copy, I: Iterator<Item = (u32, E)>>(
 
     let mut path = Vec::new();
     let mut node = to;
-    while let Some(&(previous, edge)) = reached_by
-        .get(&node)
-        .filter(|_| path.is_empty() || node != from)
-    {
+    while let Some(&(previous, edge)) = reached_by.get(&node) {
         path.push(edge);
         node = previous;
+        if node == from {
+            break;
+        }
     }
 
     path.reverse();

@@ -40,6 +40,7 @@ choices! {
 }
 
 impl Level {
+    /// The four session guarantees, which together form [`Level::Session`].
     pub const GUARANTEES: [Level; 4] = [
         Level::ReadYourWrites,
         Level::MonotonicReads,
@@ -47,6 +48,7 @@ impl Level {
         Level::WritesFollowReads,
     ];
 
+    /// Returns the level with this name. The error suggests valid names.
     pub fn parse(name: &str) -> Result<Level, String> {
         let key = format!("set `levels = [\"{name}\"]` in the `[check]` section");
         Level::from_name(name).ok_or_else(|| match name {
@@ -92,12 +94,16 @@ impl Level {
     }
 }
 
-/// A scenario lists its consistency promises in the key `levels`.
+/// A property that a protocol guarantees to its clients. A scenario lists them in the key `levels`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum ConsistencyPromise {
+    /// The history satisfies the level.
     Level(Level),
+    /// Writes are linearizable, but reads may be stale.
     LinearizableWrites,
+    /// No acknowledged write is lost, and no read returns a failed or rolled-back write.
     Durability,
+    /// The replicas agree on the data after the faults have ended.
     Convergence,
 }
 
@@ -114,12 +120,14 @@ impl ConsistencyPromise {
             .chain(others)
     }
 
+    #[doc(hidden)]
     pub fn names() -> Vec<&'static str> {
         ConsistencyPromise::all()
             .map(ConsistencyPromise::name)
             .collect()
     }
 
+    /// Returns the promise that has this name in the key `levels`.
     pub fn from_name(name: &str) -> Option<ConsistencyPromise> {
         ConsistencyPromise::all().find(|promise| promise.name() == name)
     }
@@ -142,6 +150,7 @@ impl ConsistencyPromise {
         }
     }
 
+    #[doc(hidden)]
     pub const fn find_check_name(self) -> &'static str {
         if let Self::Level(Level::Linearizable) = self {
             "linearizability"
@@ -150,6 +159,7 @@ impl ConsistencyPromise {
         }
     }
 
+    #[doc(hidden)]
     pub const fn doc(self) -> &'static str {
         match self {
             ConsistencyPromise::Level(level) => level.doc(),
@@ -170,6 +180,7 @@ impl ConsistencyPromise {
     }
 
     /// The list omits the linearizability check, because `run::CHECKS` already contains this check.
+    #[doc(hidden)]
     pub fn list_checks() -> impl Iterator<Item = CheckSpec> {
         let others = Self::all().filter(|promise| *promise != Self::Level(Level::Linearizable));
         others.map(|promise| CheckSpec {

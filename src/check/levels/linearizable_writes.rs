@@ -13,6 +13,7 @@
 use crate::check::{CheckInput, ReportedOperation, Specification};
 use crate::history::{Completion, Event, History, HistoryError, HistoryOperation, Kind};
 
+#[doc(hidden)]
 #[derive(Debug)]
 pub struct LinearizableWritesCheck {
     /// `case` is linearizable if and only if the writes of the history are linearizable.

@@ -41,21 +41,29 @@ use super::{Report, Verdict};
 use crate::base::SimTime;
 use crate::history::History;
 
+/// The verdict on one consistency level.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LevelResult {
+    /// The level that the verdict is about.
     pub level: Level,
+    /// Valid if the history satisfies the level.
     pub verdict: Verdict,
+    /// The name of the algorithm, or `implied` if the verdict follows from another level.
     pub algorithm: &'static str,
-    /// `violations` is 1 if the check stops at the first violation.
+    /// The number of violations. It is 1 if the check stops at the first violation.
     pub violations: u64,
+    /// Some of the violations, with explanations.
     pub examples: Vec<LevelViolation>,
+    /// A remark on the verdict, such as the reason why it is unknown.
     pub note: Option<String>,
 }
 
+/// An example of a violation of a consistency level or of durability.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LevelViolation {
+    /// Explains the violation in words.
     pub story: String,
-    /// The last operation in the list violates the consistency level.
+    /// The indexes of the operations involved, if known. The last one violates the level.
     pub operations: Vec<usize>,
 }
 
@@ -91,6 +99,7 @@ impl LevelResult {
         }
     }
 
+    #[doc(hidden)]
     pub fn from_linearizability_report(report: &Report) -> LevelResult {
         let level = Level::Linearizable;
         let note = report.note.as_deref();
@@ -133,6 +142,8 @@ fn require_ascending_event_times(history: &History, hint: &str) -> Result<(), St
     Ok(())
 }
 
+/// The verdicts on all consistency levels, from
+/// [`check_consistency`](crate::sweep::check_consistency).
 #[derive(Clone, Debug)]
 pub struct ConsistencyReport {
     /// The results have the same order as [`Level::ALL`].
@@ -140,6 +151,7 @@ pub struct ConsistencyReport {
 }
 
 impl ConsistencyReport {
+    #[doc(hidden)]
     pub fn new_with_unknown_verdicts(why: &str) -> Self {
         let result = |level| LevelResult {
             algorithm: "none",
@@ -150,16 +162,20 @@ impl ConsistencyReport {
         }
     }
 
+    /// Returns the result of `level`. A level that is neither checked nor implied has an unknown
+    /// verdict.
     pub fn level_result(&self, level: Level) -> &LevelResult {
         &self.results[level as usize]
     }
 
+    /// Returns the results of all levels, in the order of [`Level::ALL`].
     pub fn level_results(&self) -> &[LevelResult] {
         &self.results
     }
 
     /// If a level is satisfied, so are all weaker levels. If a level is violated, so are all
     /// stronger levels.
+    #[doc(hidden)]
     pub fn add_level_result(&mut self, result: LevelResult) {
         let level = result.level;
         let verdict = result.verdict;
@@ -175,11 +191,10 @@ impl ConsistencyReport {
             };
 
             if follows && other.level != level {
-                let (level, note) = (other.level, Some(format!("implied by {cause}{level}")));
                 *other = LevelResult {
-                    level,
+                    level: other.level,
                     algorithm: "implied",
-                    note,
+                    note: Some(format!("implied by {cause}{level}")),
                     ..result.clone()
                 };
             }

@@ -8,25 +8,34 @@ use super::require_ascending_event_times;
 use crate::base::{SimDuration, SimTime};
 use crate::history::{Event, History, Kind};
 
+/// The longest times in which no operation of any client succeeded, after the first success.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Outage {
+    /// The longest time without any successful operation.
     pub total: SimDuration,
-    /// `writes` is `None` if clients request no writes, and `reads` is `None` if clients request no
-    /// reads.
+    /// The longest time without a successful write, or `None` if clients requested no writes.
     pub writes: Option<SimDuration>,
+    /// The longest time without a successful read, or `None` if clients requested no reads.
     pub reads: Option<SimDuration>,
 }
 
 impl Outage {
-    /// The clients stop sending requests at `end`. Returns an error if no operation succeeded
-    /// before `end`.
+    /// Measures a history whose clients stop sending requests at `end`.
+    ///
+    /// # Errors
+    /// Fails if the events lack ascending times, or if no operation succeeded before `end`.
     pub fn of(history: &History, end: SimTime) -> Result<Self, String> {
         require_ascending_event_times(history, "")?;
         let is_success = |event: &&Event| event.kind == Kind::Ok && event.time <= Some(end);
         let successes = || history.events.iter().filter(is_success);
         let first = successes().next().ok_or("no operation completed")?.time;
+
         let longest_span = |is_selected: fn(&Event) -> bool| {
             let is_requested = |event: &Event| event.kind == Kind::Invoke && is_selected(event);
+            if !history.events.iter().any(is_requested) {
+                return None;
+            }
+
             let selected = successes()
                 .filter(|event| is_selected(event))
                 .map(|event| event.time);
@@ -36,19 +45,14 @@ impl Outage {
                 .flatten()
                 .chain([end])
                 .collect();
-            let longest = times.windows(2).map(|span| span[1].since(span[0])).max();
 
-            longest.filter(|_| history.events.iter().any(is_requested))
+            times.windows(2).map(|span| span[1].since(span[0])).max()
         };
 
-        let [writes, reads] = [
-            longest_span(|e| !e.f.is_read()),
-            longest_span(|e| e.f.is_read()),
-        ];
         Ok(Outage {
             total: longest_span(|_| true).unwrap_or_default(),
-            writes,
-            reads,
+            writes: longest_span(|event| !event.f.is_read()),
+            reads: longest_span(|event| event.f.is_read()),
         })
     }
 }

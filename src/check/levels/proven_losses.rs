@@ -39,6 +39,7 @@ use crate::check::{CheckInput, ModelName, Specification, Verdict};
 use crate::history::{Completion, Function, HistoryOperation, SourceMap, Value};
 
 /// Lower bounds of the losses in a history. Each list contains ascending indexes of operations.
+#[doc(hidden)]
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ProvenLosses {
     /// Number of acknowledged writes.
@@ -81,6 +82,7 @@ impl ProvenLosses {
 impl Durability {
     /// Like [`Durability::measure_durability`], but `lost`, `dirty` and the verdict follow
     /// [`ProvenLosses`].
+    #[doc(hidden)]
     pub fn from_proven_losses(
         case: &CheckInput,
         spec: &Specification,

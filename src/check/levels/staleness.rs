@@ -32,46 +32,70 @@ use crate::base::{SimDuration, find_quantile};
 use crate::check::Specification;
 use crate::history::{Event, History, HistoryOperation};
 
+/// Measures how far the reads of a history lag behind its writes.
+///
+/// A read *misses* every version that is newer than the returned one and was confirmed before the
+/// read started. Versions with an uncertain order do not count, so the figures are lower bounds.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Staleness {
-    /// A successful compare-and-set counts as a read.
+    /// The number of reads. A successful compare-and-set counts as a read.
     pub reads: u64,
+    /// The number of reads that missed at least one version.
     pub stale: u64,
     /// The pair `(2, 5)` means that five reads missed two versions each.
     pub versions_behind: Vec<(u64, u64)>,
+    /// For all reads, the time from the confirmation of the first missed version to the start of
+    /// the read. `None` without event times.
     pub time_behind: Option<Quantiles>,
+    /// The read that missed the most versions, or `None` if no read was stale.
     pub worst: Option<StaleRead>,
-    /// An impossible read returned a value that no client had written.
+    /// The number of reads that returned a value that no client had written.
     pub impossible: u64,
-    /// `k` and `delta` are `None` if the history has an impossible read.
+    /// Bounds of the smallest `k` for which each read returns one of the `k` newest versions.
+    /// `None` if the history has an impossible read.
     pub k: Option<StalenessBounds>,
-    /// Without event times, `delta` is `None`.
+    /// The smallest Δ for which the history is Δ-atomic: linearizable if every read starts Δ
+    /// earlier. `None` without event times, or if the history has an impossible read.
     pub delta: Option<SimDuration>,
+    /// Explains why the times of the events cannot be used.
     pub note: Option<String>,
 }
 
+/// Percentiles of durations. Each is the measured value at the nearest rank.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Quantiles {
+    /// The median.
     pub p50: SimDuration,
+    /// The 90th percentile.
     pub p90: SimDuration,
+    /// The 99th percentile.
     pub p99: SimDuration,
+    /// The longest duration.
     pub max: SimDuration,
 }
 
+/// A read that missed newer versions of its key.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct StaleRead {
-    /// `operation` and `overwritten_by` are indexes into the operations of the history.
+    /// The index of the read in the operations of the history.
     pub operation: usize,
+    /// The number of missed versions.
     pub versions: u64,
+    /// The time from the confirmation of the first missed version to the start of the read. `None`
+    /// without event times.
     pub time: Option<SimDuration>,
+    /// The index of the operation that wrote the first missed version.
     pub overwritten_by: usize,
+    /// Explains the stale read in words.
     pub story: String,
 }
 
-/// The bounds are inclusive.
+/// Inclusive bounds of [`Staleness::k`], for which no fast exact algorithm is known.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct StalenessBounds {
+    /// The lower bound.
     pub least: u64,
+    /// The upper bound.
     pub most: u64,
 }
 
@@ -87,7 +111,10 @@ impl fmt::Display for StalenessBounds {
 }
 
 impl Staleness {
-    /// The objects must be registers. Each returned value must have only one writer.
+    /// Measures `history`, whose operations are `operations`.
+    ///
+    /// # Errors
+    /// Fails unless the objects are registers, and each returned value has only one writer.
     pub fn of(
         history: &History,
         operations: &[HistoryOperation],

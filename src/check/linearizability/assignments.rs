@@ -106,7 +106,9 @@ impl RegisterSearchRules {
         let (done, later) = chronology.done.split_at(length);
         let mut completed: Vec<RegisterChange> = done.iter().map(effect).collect();
 
-        if let Some(last) = completed.last_mut().filter(|_| guard != NONE) {
+        if guard != NONE
+            && let Some(last) = completed.last_mut()
+        {
             last.guard = guard;
         }
 

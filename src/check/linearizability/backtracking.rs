@@ -43,7 +43,10 @@ impl<S, M, C: Copy> SearchPath<S, M, C> {
     /// Undoes all steps since the last branch with an untried search move, and returns the move.
     pub(crate) fn backtrack(&mut self, mut undo: impl FnMut(S)) -> Option<(C, M)> {
         while let Some(&(configuration, steps, moves)) = self.branches.last() {
-            self.steps.drain(steps..).rev().for_each(&mut undo);
+            for step in self.steps.drain(steps..).rev() {
+                undo(step);
+            }
+
             if self.moves.len() > moves {
                 return self.moves.pop().map(|next| (configuration, next));
             }

@@ -217,7 +217,10 @@ impl LinearizationSearch {
             FindStates {
                 candidates, states, ..
             } => {
-                states.extend(Some(candidates.remove(0)).filter(|_| is_possible));
+                let candidate = candidates.remove(0);
+                if is_possible {
+                    states.push(candidate);
+                }
             }
         }
 

@@ -12,6 +12,8 @@ use super::registers::{create_cas_effect, create_read_effect};
 use super::{DataType, Effect, Model, ModelName, NilReads, estimate_value_bytes};
 use crate::history::{Completion, Function, HistoryOperation, Value};
 
+/// A string for each key, with `get`, `put`, `append` and the operations of a register. Nil is
+/// equal to the empty string.
 #[derive(Clone, Debug)]
 pub struct Kv {
     pub(crate) initial: Value,
@@ -21,6 +23,7 @@ pub struct Kv {
 }
 
 /// Each state has only one representation, so `==` detects equal states.
+#[doc(hidden)]
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum KvState {
     /// If all operations are known in advance, strings are stored as [`KvState::ReturnedPrefix`].
@@ -30,6 +33,7 @@ pub enum KvState {
 }
 
 impl Kv {
+    /// Creates a store in which each key starts with the value `initial`.
     pub fn new(initial: &Value, nil_reads: NilReads) -> Self {
         Kv {
             initial: initial.clone(),
@@ -310,7 +314,9 @@ mod tests {
             let read: Vec<String> = read.iter().map(string).collect();
             let strings =
                 StringPrefixIndex::new(read.iter().map(|text| text.as_str().into()).collect());
-            let (mut prefix, mut whole) = (strings.find_prefix(b""), String::new());
+            let mut prefix = strings.find_prefix(b"");
+            let mut whole = String::new();
+
             added.iter().map(string).all(|added: String| {
                 let added = &added[..added.len().min(2)];
                 whole += added;

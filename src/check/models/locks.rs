@@ -5,14 +5,15 @@ use std::fmt;
 use super::{Effect, Model, ModelName};
 use crate::history::{Completion, HistoryOperation, Value};
 
-/// Only the owner may release a [`ModelName::OwnedMutex`]. If the owner crashes, the lock stays
-/// held.
+/// A lock with `acquire` and `release`, which is initially free. Only the owner may release a
+/// [`ModelName::OwnedMutex`]. If the owner crashes, the lock stays held.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Mutex {
     /// [`ModelName::Mutex`] or [`ModelName::OwnedMutex`].
     pub name: ModelName,
 }
 
+#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum MutexState {
     Free,
@@ -59,11 +60,12 @@ impl Model for Mutex {
     }
 }
 
-/// The fencing token increases with each `acquire` (Kleppmann, *How to do distributed locking*,
-/// 2016).
+/// A lock whose `acquire` returns a fencing token. The fencing token increases with each `acquire`
+/// (Kleppmann, *How to do distributed locking*, 2016).
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct FencedLock;
 
+#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct FencedLockState {
     is_held: bool,

@@ -31,9 +31,12 @@ use crate::history::{
     Completion, History, HistoryError, HistoryOperation, Value, shorten_text, suggest_valid_names,
 };
 
+/// Says in which states of an object an operation is legal, and which state follows. `S` is
+/// [`Model::State`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Effect<S> {
-    /// The effect of a write must not depend on its output. A read without an output has
+    /// The operation determines the required state and the new state. This is the fastest kind to
+    /// check. The effect of a write must not depend on its output. A read without an output has
     /// [`Effect::NOTHING`].
     Assign {
         /// The required state, or `None` if the operation is legal in every state.
@@ -49,11 +52,13 @@ pub enum Effect<S> {
 }
 
 impl<S> Effect<S> {
+    /// The effect of an operation that is legal in every state, and changes none.
     pub const NOTHING: Effect<S> = Effect::Assign {
         guard: None,
         leaves: None,
     };
 
+    /// Converts the required state and the new state, as for a model that wraps another.
     pub fn map_states<T>(self, mut convert: impl FnMut(S) -> T) -> Effect<T> {
         match self {
             Effect::Assign { guard, leaves } => Effect::Assign {
@@ -69,6 +74,7 @@ impl<S> Effect<S> {
         !matches!(self, Effect::Inspect | Effect::Assign { leaves: None, .. })
     }
 
+    /// The effect of a read: legal only in `state`, which it does not change.
     pub const fn require(state: S) -> Self {
         Effect::Assign {
             guard: Some(state),
@@ -76,6 +82,7 @@ impl<S> Effect<S> {
         }
     }
 
+    /// The effect of a write: legal in every state, and followed by `state`.
     pub const fn effect_of_write(state: S) -> Self {
         Effect::Assign {
             guard: None,
@@ -87,6 +94,7 @@ impl<S> Effect<S> {
 /// Each data type except `Other` has a fast checker, which assumes the behaviour of that data type.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum DataType {
+    /// No assumptions: the general search checks the history.
     Other,
     /// Each key has its own register. A `read` returns the stored integer, and a `write` stores its
     /// input.
@@ -144,12 +152,14 @@ pub enum DataType {
 /// # Ok::<(), atropos::history::HistoryError>(())
 /// ```
 pub trait Model: Clone + Send + Sync + 'static {
+    /// The state of one object. Reports print it, and the search merges equal states.
     type State: Clone + Eq + Hash + fmt::Display + Send + Sync;
 
+    /// Returns the state of an object before its first operation.
     fn initial(&self) -> Self::State;
 
-    /// The effect may depend on the output only if the outcome is
-    /// [`Ok`](crate::history::Completion::Ok). The error explains why the model does not support
+    /// Returns the effect of `operation`. The effect may depend on the output only if the outcome
+    /// is [`Ok`](crate::history::Completion::Ok). The error explains why the model does not support
     /// the operation.
     fn effect(&self, operation: &HistoryOperation) -> Result<Effect<Self::State>, String>;
 
@@ -164,6 +174,8 @@ pub trait Model: Clone + Send + Sync + 'static {
         None
     }
 
+    /// Returns the object on which `operation` acts, by default its key. Each object has its own
+    /// state and its own check.
     fn find_object<'o>(&self, operation: &'o HistoryOperation) -> Option<&'o Value> {
         operation.key.as_ref()
     }
@@ -176,6 +188,8 @@ pub trait Model: Clone + Send + Sync + 'static {
         self.clone()
     }
 
+    /// Selects a fast checker, by default none. The verdict can be wrong unless the model behaves
+    /// as the [`DataType`] says.
     fn data_type(&self) -> DataType {
         DataType::Other
     }
@@ -195,6 +209,7 @@ pub trait Model: Clone + Send + Sync + 'static {
 }
 
 choices! {
+    /// The built-in models, by their names in `atropos check --model`.
     #[derive(Hash, Default)]
     pub enum ModelName {
         /// A register, or one register for each key. A read returns the last written value.
@@ -247,6 +262,7 @@ impl ModelName {
         ("owner-aware-mutex", ModelName::OwnedMutex),
     ];
 
+    #[doc(hidden)]
     pub fn list_aliases(self) -> Vec<&'static str> {
         Self::ALIASES
             .into_iter()
@@ -255,6 +271,7 @@ impl ModelName {
             .collect()
     }
 
+    /// Returns the model with this name or alias. The error suggests valid names.
     pub fn parse(name: &str) -> Result<ModelName, String> {
         if TRANSACTIONAL.contains(&name) {
             let why = "needs transactions, which are not supported yet";
@@ -276,6 +293,7 @@ impl ModelName {
         ModelName::ALL.into_iter().find(named).ok_or_else(unknown)
     }
 
+    #[doc(hidden)]
     pub const fn list_operation_names(self) -> &'static [&'static str] {
         match self {
             ModelName::Register => &["read", "write"],
@@ -313,6 +331,7 @@ choices! {
 }
 
 impl NilReads {
+    /// Returns the meaning with this name. The error lists the valid names.
     pub fn parse(name: &str) -> Result<NilReads, String> {
         NilReads::from_name(name).ok_or_else(|| {
             format!(
@@ -323,16 +342,21 @@ impl NilReads {
     }
 }
 
+/// A built-in model with its parameters.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Specification {
+    /// The data type of each object.
     pub model: ModelName,
-    /// If `initial` is nil, the object has the default initial value of the model.
+    /// The value of each object before its first operation. If `initial` is nil, the object has the
+    /// default initial value of the model.
     pub initial: Value,
+    /// The meaning of a read that returned nil.
     pub nil_reads: NilReads,
 }
 
 impl Specification {
-    /// If the initial value is not nil, a read that returned nil is legal in every state.
+    /// Selects a model and its initial value. If the initial value is not nil, a read that returned
+    /// nil is legal in every state.
     pub fn new(model: ModelName, initial: Value) -> Self {
         let nil_reads = if initial.is_nil() {
             NilReads::Absent
@@ -347,6 +371,10 @@ impl Specification {
         }
     }
 
+    /// Prepares `history`, whose operations are `operations`, for [`judge`](super::judge).
+    ///
+    /// # Errors
+    /// Fails if the model does not support the initial value or one of the operations.
     pub fn case(
         &self,
         history: &History,
@@ -361,6 +389,7 @@ impl Specification {
     }
 
     /// Counts the successful reads that returned nil and are therefore legal in every state.
+    #[doc(hidden)]
     pub fn count_unchecked_nil_reads(&self, operations: &[HistoryOperation]) -> u64 {
         let successful = operations
             .iter()
@@ -475,6 +504,7 @@ pub struct SelectedModel {
 }
 
 impl SelectedModel {
+    /// Selects your own model. Only linearizability can be checked with it.
     pub fn new(model: impl Model) -> Self {
         let why = "only linearizability can be checked with a model of your own";
         SelectedModel {
@@ -524,8 +554,11 @@ impl From<ModelName> for SelectedModel {
 /// One of the models in [`ModelName`], or a user-defined model.
 #[derive(Clone, Debug)]
 pub struct NamedModel {
+    /// The name in `atropos check --model`.
     pub name: &'static str,
+    /// The description in `atropos list`.
     pub doc: &'static str,
+    /// Decides which results of operations are legal.
     pub model: SelectedModel,
 }
 

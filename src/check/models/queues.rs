@@ -84,6 +84,7 @@ impl<const IS_STACK: bool> Model for QueueOrStack<IS_STACK> {
 /// The hash of the elements `x₀`, `x₁`, … is `x₀ + x₁ B + x₂ B² + …` modulo 2⁶⁴. The odd factor `B`
 /// has an inverse modulo 2⁶⁴. A change at either end updates the hash without a pass over the
 /// elements.
+#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct ElementList {
     last: Option<Arc<ListNode>>,

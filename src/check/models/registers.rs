@@ -12,6 +12,8 @@ use crate::history::{Completion, Function, HistoryOperation, Value, suggest_vali
 pub struct Register(pub Specification);
 
 impl Register {
+    /// Creates a register with the value `initial`. `model` is [`ModelName::Register`] or
+    /// [`ModelName::CasRegister`].
     pub fn new(model: ModelName, initial: Value) -> Self {
         Register(Specification::new(model, initial))
     }
@@ -79,15 +81,19 @@ pub(super) fn create_cas_effect(operation: &HistoryOperation) -> Result<Effect<V
     })
 }
 
-/// A transaction is a list of operations `[f, register, value]`, and takes effect atomically.
+/// Several registers that transactions read and write. A transaction is a list of operations
+/// `[f, register, value]`, and takes effect atomically.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct MultiRegister {
-    /// If `initial` is a map, each register has its own initial value.
+    /// The initial value of all registers. If `initial` is a map, each register has its own initial
+    /// value.
     pub initial: Value,
+    /// The meaning of a read that returned nil.
     pub nil_reads: NilReads,
 }
 
 /// Maps register names to values, sorted by name. Omits registers that have their initial value.
+#[doc(hidden)]
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct RegisterValues(Vec<(Value, Value)>);
 
@@ -243,9 +249,10 @@ pub(crate) fn parse_transaction<'a>(
     all.iter().map(access).collect()
 }
 
-/// A read returns the sum of all added numbers.
+/// A counter with `add` and `read`. A read returns the sum of all added numbers.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Counter {
+    /// The value before the first `add`.
     pub initial: i64,
 }
 
@@ -331,7 +338,7 @@ impl Model for ConsensusObject {
     }
 }
 
-/// A read returns all added elements in any order.
+/// A grow-only set with `add` and `read`. A read returns all added elements in any order.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Set {
     pub(crate) initial: Value,

@@ -16,6 +16,7 @@ use std::sync::Arc;
 use super::{Effect, Model, ModelName, NIL_ENQUEUED, hash_value, parse_element_list};
 use crate::history::{Completion, Function, HistoryOperation, Value};
 
+/// A queue whose `dequeue` may return any element, and whose `drain` returns all elements.
 #[derive(Clone, Debug)]
 pub struct UnorderedQueue {
     pub(crate) initial: Value,
@@ -24,6 +25,7 @@ pub struct UnorderedQueue {
     returned: Option<Arc<BTreeMap<Value, usize>>>,
 }
 
+#[doc(hidden)]
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct UnorderedQueueState {
     elements: Multiset,
@@ -546,7 +548,9 @@ mod tests {
                     list.push(element.clone());
                     Some(multiset.copy_with_element(&element))
                 } else {
-                    place.map(|place| list.remove(place));
+                    if let Some(place) = place {
+                        list.remove(place);
+                    }
                     multiset.copy_without_element(&element)
                 };
 

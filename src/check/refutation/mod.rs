@@ -380,7 +380,8 @@ fn refute_set_read(
                     return Some((operation, RefutationReason::NoSource(value.clone())));
                 };
                 // A read may return an element twice.
-                let is_repeated = std::mem::replace(last_read, operation) == operation;
+                let is_repeated = *last_read == operation;
+                *last_read = operation;
                 found += usize::from(!is_repeated && *index < required);
             }
 

@@ -51,7 +51,8 @@ impl<'a> GrowingSetHistory<'a> {
             let number = *numbers.get_or_insert_with(element, || adds.len() as u32) as usize;
             match adds.get_mut(number) {
                 Some(add) => {
-                    (add.call, add.ret) = (add.call.min(entry.call), add.ret.min(entry.ret));
+                    add.call = add.call.min(entry.call);
+                    add.ret = add.ret.min(entry.ret);
                 }
                 None => adds.push(*entry),
             }

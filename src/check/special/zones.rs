@@ -177,10 +177,15 @@ impl<'a> CasChains<'a> {
             let parent = clusters[value as usize].replaced;
             let since = needed[value as usize];
             if let Some([first, second]) = replaced.get_mut(parent as usize) {
-                (*first, *second) = (since.min(*first), since.max(*first).min(*second));
+                // `first` and `second` remain the two earliest times.
+                *second = since.max(*first).min(*second);
+                *first = since.min(*first);
+
                 needed[parent as usize] = needed[parent as usize].min(since);
                 children_left[parent as usize] -= 1;
-                order.extend(Some(parent).filter(|_| children_left[parent as usize] == 0));
+                if children_left[parent as usize] == 0 {
+                    order.push(parent);
+                }
             }
         }
 

@@ -148,7 +148,9 @@ fn apply_transaction(first: &Value, state: &Value, parts: &Value) -> Option<(Val
 
         let at = state.iter().position(|pair| items(pair)[0] == *register);
         if *f == Value::from("w") {
-            at.map(|at| state.remove(at));
+            if let Some(at) = at {
+                state.remove(at);
+            }
             state.push(Value::new_pair(register.clone(), value.clone()));
             answers.push(part);
         } else {

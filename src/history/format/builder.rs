@@ -235,7 +235,9 @@ impl HistoryBuilder {
 
         for (process, number) in self.named.drain(..).zip(numbers) {
             match number {
-                Some(number) => drop(history.origin.process_names.insert(number, process.name)),
+                Some(number) => {
+                    history.origin.process_names.insert(number, process.name);
+                }
                 None => history.remarks.ignored.push((process.name, process.events)),
             }
         }
@@ -479,6 +481,7 @@ fn sort_invocations_before_completions(events: &[Event], group: &mut [u32]) {
     }
 }
 
+#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct DecreasingTimeStats {
     pub count: usize,
@@ -488,6 +491,7 @@ pub struct DecreasingTimeStats {
 
 impl History {
     /// Times may decrease in a file that contains the logs of several clients.
+    #[doc(hidden)]
     pub fn find_decreasing_times(&self) -> Option<DecreasingTimeStats> {
         let mut found: Option<DecreasingTimeStats> = None;
         let mut before = SimTime::ZERO;

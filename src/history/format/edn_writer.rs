@@ -21,6 +21,7 @@ use crate::base::HashTable;
 use crate::history::value::{write_items, write_quoted_string};
 use crate::history::{Event, Function, History, Kind, Value};
 
+/// Writes one EDN map for each event, in Jepsen's format.
 pub fn write_edn(history: &History, out: &mut impl io::Write) -> io::Result<()> {
     let writer = EventWriter {
         notation: &history.notation,

@@ -19,6 +19,8 @@ use crate::history::place::{FilePosition, HistoryError, ParseError, ParseResult}
 use crate::history::value::write_quoted_string;
 use crate::history::{Event, History};
 
+/// Reads a history in JSON Lines, with one event on each line. Ignores empty lines and unknown
+/// fields.
 pub fn read_jsonl(bytes: &[u8]) -> Result<History, HistoryError> {
     read(bytes, ReadOptions::default().into())
 }
@@ -30,7 +32,7 @@ pub(super) fn read(bytes: &[u8], config: ReaderConfig) -> Result<History, Histor
     lines.finish()
 }
 
-/// Reads a file block by block, so that a large file need not fit into memory.
+/// Reads JSON Lines block by block, so that a large file need not fit into memory.
 #[derive(Clone, Debug)]
 pub struct JsonLines {
     config: ReaderConfig,
@@ -41,10 +43,12 @@ pub struct JsonLines {
 }
 
 impl JsonLines {
+    /// Creates a reader at the start of a file.
     pub fn new(options: ReadOptions) -> Self {
         JsonLines::with_reader_config(options.into())
     }
 
+    /// Like [`JsonLines::new`], with further options.
     pub fn with_reader_config(config: ReaderConfig) -> Self {
         JsonLines {
             config,
@@ -54,7 +58,8 @@ impl JsonLines {
         }
     }
 
-    /// A block of the file may end at any byte.
+    /// Reads the next block of the file, which may end at any byte. Fails at the first malformed
+    /// line.
     pub fn push(&mut self, mut bytes: &[u8]) -> Result<(), HistoryError> {
         if !self.rest.is_empty()
             && let Some(newline) = bytes.iter().position(|&byte| byte == b'\n')
@@ -79,6 +84,7 @@ impl JsonLines {
         Ok(())
     }
 
+    /// Reads the last line, and returns the history.
     pub fn finish(mut self) -> Result<History, HistoryError> {
         let last = std::mem::take(&mut self.rest);
         self.read_lines(&last)?;
@@ -150,6 +156,7 @@ fn parse_event_line(parser: &mut JsonParser<'_>) -> ParseResult<Option<ParsedEve
     }
 }
 
+/// Writes one JSON object for each event. The same events always give the same bytes.
 pub fn write_jsonl(history: &History, out: &mut impl io::Write) -> io::Result<()> {
     write_event_lines(&history.events, out, write_event)
 }

@@ -27,6 +27,7 @@ use super::{Event, History, suggest_valid_names};
 use crate::base::keys::choices;
 
 choices! {
+    /// The format of a history file. `docs/histories.md` has an example of each.
     #[derive(Hash, Default)]
     pub enum Format {
         /// Each line contains an event as JSON.
@@ -45,25 +46,32 @@ choices! {
     }
 }
 
+/// Options of [`read`]. [`ReaderConfig`] has further options.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct ReadOptions {
-    /// Jepsen's independent tests have values of the form `[key value]`.
+    /// If true, each value has the form `[key value]`, as in Jepsen's independent tests.
     pub independent: bool,
 }
 
+/// Decides whether the reader takes the key of an event from its value.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum KeyDetection {
     /// Treats each value as a pair `[key value]` if every read is invoked with `[key nil]`.
     #[default]
     Recognised,
+    /// Each value is a pair `[key value]`, as in Jepsen's independent tests.
     Independent,
+    /// Values contain no keys.
     Plain,
 }
 
+/// Options of [`read_history_with_config`]. Start with the default, and then set fields.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct ReaderConfig {
+    /// Decides whether values contain keys.
     pub keys: KeyDetection,
+    /// If true, sorts the events by time, as for a file that joins the logs of several clients.
     pub by_time: bool,
 }
 
@@ -81,7 +89,11 @@ impl From<ReadOptions> for ReaderConfig {
     }
 }
 
-/// [`Format::detect`] selects the format if `format` is `None`.
+/// Reads the content of a history file. [`Format::detect`] selects the format if `format` is
+/// `None`.
+///
+/// # Errors
+/// Returns the position of the first syntax error or malformed event.
 pub fn read(
     bytes: &[u8],
     format: Option<Format>,
@@ -90,6 +102,7 @@ pub fn read(
     read_history_with_config(bytes, format, options.into())
 }
 
+/// Like [`read`], with the options of `atropos check`.
 pub fn read_history_with_config(
     file: &[u8],
     format: Option<Format>,
@@ -111,6 +124,7 @@ pub fn read_history_with_config(
 }
 
 impl Format {
+    /// Returns the format with this name. The error suggests valid names.
     pub fn parse(name: &str) -> Result<Format, String> {
         Format::from_name(name).ok_or_else(|| {
             format!(
@@ -120,7 +134,8 @@ impl Format {
         })
     }
 
-    /// Returns `None` if the beginning of the file does not reveal its format.
+    /// Guesses the format from the content of a file. Returns `None` if the beginning of the file
+    /// does not reveal its format.
     pub fn detect(bytes: &[u8]) -> Option<Format> {
         const EXAMINED_MAX: usize = 1 << 16;
         let text = String::from_utf8_lossy(&bytes[..bytes.len().min(EXAMINED_MAX)]);
@@ -178,6 +193,7 @@ impl Format {
         }
     }
 
+    #[doc(hidden)]
     pub fn from_file_extension(extension: &str) -> Option<Format> {
         match extension {
             "jsonl" | "ndjson" => Some(Format::Jsonl),

@@ -3,6 +3,8 @@
 //!
 //! The charts do not use the crate `plotters`, because it rounds points to whole pixels.
 
+#![doc(hidden)]
+
 mod page;
 mod picture;
 mod scale;
@@ -189,7 +191,8 @@ fn describe_active_faults(faults: &[FaultBand]) -> String {
 
 fn describe_active_fault(fault: &FaultBand) -> String {
     let kind = &fault.kind;
-    let [from, until] = [fault.from, fault.until].map(format_short_number);
+    let from = format_short_number(fault.from);
+    let until = format_short_number(fault.until);
     let end = if fault.until.is_finite() {
         format!("to {until} s")
     } else {
@@ -475,7 +478,9 @@ impl OutageBar {
     }
 
     fn describe_outage_length(&self) -> String {
-        let [value, low, high] = [self.value, self.low, self.high].map(format_rounded_number);
+        let value = format_rounded_number(self.value);
+        let low = format_rounded_number(self.low);
+        let high = format_rounded_number(self.high);
         match (self.value.is_finite(), self.has_confidence_interval()) {
             (false, _) => "no data".to_owned(),
             (true, false) => format!("{value} s"),

@@ -98,7 +98,9 @@ impl OpsBySession {
             if let Some((object, entry)) = entry {
                 let next = operations.sessions.len() as u32;
                 let session = *current_sessions.get_or_insert_with(operation.process, || next);
-                operations.sessions.extend((session == next).then(Vec::new));
+                if session == next {
+                    operations.sessions.push(Vec::new());
+                }
                 operations.add_op(case, index, session, object, entry);
             }
             if operation.outcome == Completion::Info {
@@ -141,7 +143,9 @@ impl OpsBySession {
         let number = self.all.len() as u32;
         let place = self.sessions[session as usize].len() as u32;
         self.sessions[session as usize].push(number);
-        self.completed.extend(is_completed.then_some(number));
+        if is_completed {
+            self.completed.push(number);
+        }
 
         let event = operation
             .returned

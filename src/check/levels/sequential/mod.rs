@@ -30,6 +30,7 @@ const LEVEL: Level = Level::Sequential;
 /// The description of a violation contains at most `EDGES_MAX` constraints.
 const EDGES_MAX: usize = 8;
 
+#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct SequentialConsistencyCheck<'c> {
     case: &'c CheckInput,

@@ -258,7 +258,9 @@ impl OrderSearch {
             if !budget.consume_step() {
                 return SearchResult::OutOfSteps;
             }
-            if std::mem::replace(&mut self.has_started, true) && !self.try_next_alternative(input) {
+            if !self.has_started {
+                self.has_started = true;
+            } else if !self.try_next_alternative(input) {
                 return SearchResult::NotFound;
             }
 

@@ -518,7 +518,8 @@ fn all_lost_writes_of_a_single_client_are_found() {
                 .collect()
         };
 
-        let (lost, dirty) = (lost(Function::Write), lost(Function::Read));
+        let dirty = lost(Function::Read);
+        let lost = lost(Function::Write);
         let seen = SEEN.get();
         SEEN.set([
             seen[0] + u64::from(!lost.is_empty()),
