@@ -48,7 +48,12 @@ impl<S: StateMachine + 'static> GroupProtocol<S> for Raft<S> {
     type Monitor = LogMonitors;
 
     fn create_config(config: &Config) -> RaftConfig {
-        let reads_early = config.bugs.has_bug(Bug::ReadsBeforeNoop);
+        let bugs = if config.bugs.has_bug(Bug::ReadsBeforeNoop) {
+            RaftBugs::from_bug(raft::Bug::ReadsBeforeNoop)
+        } else {
+            RaftBugs::default()
+        };
+
         RaftConfig {
             election_timeout_min: config.election_timeout_min,
             election_timeout_max: config.election_timeout_max,
@@ -62,11 +67,7 @@ impl<S: StateMachine + 'static> GroupProtocol<S> for Raft<S> {
             },
             snapshot_after: config.snapshot_after,
             snapshot_keep: config.snapshot_after / 10,
-            bugs: if reads_early {
-                RaftBugs::from_bug(raft::Bug::ReadsBeforeNoop)
-            } else {
-                RaftBugs::default()
-            },
+            bugs,
             ..RaftConfig::with_node_count(config.replicas)
         }
     }
@@ -102,16 +103,16 @@ impl<S: StateMachine + 'static> GroupProtocol<S> for MultiPaxos<S> {
     type Monitor = SlotMonitors;
 
     fn create_config(config: &Config) -> MultiPaxosConfig {
-        let is_stale = config.reads == ReadMode::Stale;
+        let reads = match config.reads {
+            ReadMode::Stale => multi_paxos::ReadMode::Stale,
+            ReadMode::Leader | ReadMode::Follower => multi_paxos::ReadMode::Confirm,
+        };
+
         MultiPaxosConfig {
             election_timeout_min: config.election_timeout_min,
             election_timeout_max: config.election_timeout_max,
             heartbeat_interval: config.heartbeat_interval,
-            reads: if is_stale {
-                multi_paxos::ReadMode::Stale
-            } else {
-                multi_paxos::ReadMode::Confirm
-            },
+            reads,
             snapshot_after: config.snapshot_after,
             snapshot_keep: config.snapshot_after / 10,
             ..MultiPaxosConfig::with_node_count(config.replicas)
@@ -140,15 +141,13 @@ impl<S: StateMachine + 'static> GroupProtocol<S> for MultiPaxos<S> {
     }
 
     fn estimate_recovery_time(config: &Config, hop: SimDuration, vote: SimDuration) -> SimDuration {
-        let max =
-            <Self as GroupProtocol<S>>::create_config(config).max_election_timeout_after_back_off();
-        estimate_election_time(
-            4,
-            config.replicas,
-            (config.election_timeout_min, max),
-            hop,
-            vote,
-        )
+        let own = <Self as GroupProtocol<S>>::create_config(config);
+        let timeouts = (
+            config.election_timeout_min,
+            own.max_election_timeout_after_back_off(),
+        );
+
+        estimate_election_time(4, config.replicas, timeouts, hop, vote)
     }
 }
 
@@ -165,16 +164,16 @@ impl<S: StateMachine + 'static> GroupProtocol<S> for PrimarySecondary<Replica<S>
     fn create_config(config: &Config) -> ClusterConfig<RaftConfig> {
         let min = config.election_timeout_min;
         let max = config.election_timeout_max;
-        let is_stale = config.reads == ReadMode::Stale;
+        let reads = match config.reads {
+            ReadMode::Stale => primary_secondary::ReadMode::Any,
+            ReadMode::Leader | ReadMode::Follower => primary_secondary::ReadMode::Fenced,
+        };
+
         let replicas = primary_secondary::Config {
             supervisors: config.replicas,
             replicas: config.replicas,
             min_in_sync: majority_size(config.replicas as usize) as u32,
-            reads: if is_stale {
-                primary_secondary::ReadMode::Any
-            } else {
-                primary_secondary::ReadMode::Fenced
-            },
+            reads,
             push_interval: config.heartbeat_interval,
             heartbeat_interval: config.heartbeat_interval,
             supervision_interval: config.heartbeat_interval,
@@ -190,15 +189,13 @@ impl<S: StateMachine + 'static> GroupProtocol<S> for PrimarySecondary<Replica<S>
             log_keep: config.snapshot_after / 10,
             ..primary_secondary::Config::from_settings(&Settings::default(), 0, &[])
         };
-        let supervisors = Raft::create_supervisor_protocol_config(&replicas);
 
-        ClusterConfig {
-            replicas,
-            group: RaftConfig {
-                heartbeat_interval: config.heartbeat_interval,
-                ..supervisors
-            },
-        }
+        let group = RaftConfig {
+            heartbeat_interval: config.heartbeat_interval,
+            ..Raft::create_supervisor_protocol_config(&replicas)
+        };
+
+        ClusterConfig { replicas, group }
     }
 
     fn create_monitor(config: &Config) -> PrimarySecondaryMonitors {

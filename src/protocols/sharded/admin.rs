@@ -44,6 +44,7 @@ impl Admin {
         let name = words.next()?;
         let numbers: Vec<u32> = words.map(|word| word.parse().ok()).collect::<Option<_>>()?;
         let first = numbers.first().copied();
+
         Some(match (name, numbers.len()) {
             ("move", ..=2) => Admin::Move {
                 key: first,
@@ -65,115 +66,126 @@ impl Admin {
         draws: &mut impl Draw,
     ) -> Option<MapCommand> {
         let shards = &map.current.shards;
-        Some(match self {
-            Admin::Move { key, to } => {
-                let key = key.or_else(|| Some(choose(shards.iter(), draws)?.range.start))?;
-                let others = map
-                    .members
-                    .iter()
-                    .copied()
-                    .filter(|group| *group != map.current.find_shard(key).group);
 
-                MapCommand::Move {
-                    key,
-                    to: to.or_else(|| choose(others, draws))?,
-                }
+        let command = match self {
+            Admin::Move { key, to } => {
+                let key = match key {
+                    Some(key) => key,
+                    None => choose(shards, draws)?.range.start,
+                };
+
+                let owner = map.current.find_shard(key).group;
+                let mut others = map.members.clone();
+                others.retain(|group| *group != owner);
+                let to = to.or_else(|| choose(&others, draws))?;
+
+                MapCommand::Move { key, to }
             }
-            Admin::Split(key) => MapCommand::Split {
-                key: key.unwrap_or_else(|| draws.below(layout.count_keys().into()) as u32),
-            },
-            Admin::Merge(key) => {
-                let all_but_last = shards[..shards.len() - 1].iter();
-                MapCommand::Merge {
-                    key: key.or_else(|| Some(choose(all_but_last, draws)?.range.start))?,
-                }
+            Admin::Split(Some(key)) => MapCommand::Split { key },
+            Admin::Split(None) => {
+                let key = draws.below(layout.count_keys().into()) as u32;
+                MapCommand::Split { key }
             }
-            Admin::AddGroup(group) => {
-                let spare = layout
+            Admin::Merge(Some(key)) => MapCommand::Merge { key },
+            Admin::Merge(None) => {
+                let all_but_last = &shards[..shards.len() - 1];
+                let key = choose(all_but_last, draws)?.range.start;
+                MapCommand::Merge { key }
+            }
+            Admin::AddGroup(Some(group)) => MapCommand::AddGroup(group),
+            Admin::AddGroup(None) => {
+                let spare: Vec<GroupId> = layout
                     .list_data_groups()
-                    .filter(|group| map.members.binary_search(group).is_err());
-                MapCommand::AddGroup(group.or_else(|| choose(spare, draws))?)
+                    .filter(|group| map.members.binary_search(group).is_err())
+                    .collect();
+                MapCommand::AddGroup(choose(&spare, draws)?)
             }
-            Admin::RemoveGroup(group) => MapCommand::RemoveGroup(
-                group.or_else(|| choose(map.members.iter().copied(), draws))?,
-            ),
-        })
+            Admin::RemoveGroup(Some(group)) => MapCommand::RemoveGroup(group),
+            Admin::RemoveGroup(None) => MapCommand::RemoveGroup(choose(&map.members, draws)?),
+        };
+
+        Some(command)
     }
 
+    /// Returns the reason why a command of a scenario can have no effect.
     pub(super) fn find_command_problem(request: &AdminRequest<'_>) -> Option<KeyProblem> {
-        let Config {
-            groups,
-            spare_groups,
-            front_ends,
-            ..
-        } = Config::from_settings(request.settings, request.nodes, &[]);
-        let problem =
-            |message: String, key| Some(KeyProblem::new("command", message).conflicting_with(key));
-        let is_fixed = request.has_fixed_members;
-        let members = groups.saturating_sub(spare_groups);
+        let config = Config::from_settings(request.settings, request.nodes, &[]);
 
-        if request
-            .target_nodes()
-            .is_some_and(|nodes| nodes.iter().all(|node| node.0 < front_ends))
+        if let Some(nodes) = request.target_nodes()
+            && nodes.iter().all(|node| node.0 < config.front_ends)
         {
-            return Some(KeyProblem::new(
-                "target",
-                "front ends ignore commands: set `target = \"leader\"`",
-            ));
+            let message = "front ends ignore commands: set `target = \"leader\"`";
+            return Some(KeyProblem::new("target", message));
         }
 
-        match Admin::parse(request.command)? {
-            Admin::Move {
-                to: Some(GroupId(id)),
-                ..
+        let command = Admin::parse(request.command)?;
+        match command {
+            Admin::Split(Some(0)) => {
+                let message = "the first shard already starts at key 0";
+                Some(KeyProblem::new("command", message))
             }
-            | Admin::AddGroup(Some(GroupId(id)))
-            | Admin::RemoveGroup(Some(GroupId(id)))
-                if id >= groups =>
-            {
-                problem(
-                    format!(
-                        "there is no group {id}: the groups are numbered 0 to {}",
-                        groups - 1
-                    ),
-                    "groups",
-                )
+            Admin::Split(_) | Admin::Merge(_) => None,
+            Admin::Move { to: group, .. } | Admin::AddGroup(group) | Admin::RemoveGroup(group) => {
+                if let Some(message) = find_missing_group(group, &config) {
+                    return Some(KeyProblem::new("command", message).conflicting_with("groups"));
+                }
+
+                // Other commands can change which groups are spare.
+                if !request.has_fixed_members {
+                    return None;
+                }
+
+                let is_added = matches!(command, Admin::AddGroup(_));
+                let message = find_spare_group_problem(group, is_added, &config)?;
+                Some(KeyProblem::new("command", message).conflicting_with("spare_groups"))
             }
-            Admin::Move { .. } | Admin::AddGroup(_) | Admin::RemoveGroup(_) if groups == 1 => {
-                problem(
-                    "there is only one group, so no shard can move".to_owned(),
-                    "groups",
-                )
-            }
-            Admin::Split(Some(0)) => Some(KeyProblem::new(
-                "command",
-                "the first shard already starts at key 0",
-            )),
-            Admin::Move {
-                to: Some(GroupId(id)),
-                ..
-            }
-            | Admin::RemoveGroup(Some(GroupId(id)))
-                if is_fixed && id >= members =>
-            {
-                problem(
-                    format!("group {id} is spare: add it with `add-group {id}` first"),
-                    "spare_groups",
-                )
-            }
-            Admin::AddGroup(Some(GroupId(id))) if is_fixed && id < members => {
-                problem(format!("group {id} is not spare"), "spare_groups")
-            }
-            Admin::AddGroup(None) if is_fixed && spare_groups == 0 => problem(
-                "no group is spare: set `spare_groups`".to_owned(),
-                "spare_groups",
-            ),
-            _ => None,
         }
     }
 }
 
-fn choose<T>(candidates: impl Iterator<Item = T>, draws: &mut impl Draw) -> Option<T> {
-    let mut all: Vec<T> = candidates.collect();
-    (!all.is_empty()).then(|| all.swap_remove(draws.below(all.len() as u64) as usize))
+fn find_missing_group(group: Option<GroupId>, config: &Config) -> Option<String> {
+    if let Some(GroupId(id)) = group
+        && id >= config.groups
+    {
+        let last = config.groups - 1;
+        Some(format!(
+            "there is no group {id}: the groups are numbered 0 to {last}"
+        ))
+    } else if config.groups == 1 {
+        Some("there is only one group, so no shard can move".to_owned())
+    } else {
+        None
+    }
+}
+
+/// `add-group` needs a spare group. The other commands need a group that is not spare.
+fn find_spare_group_problem(
+    group: Option<GroupId>,
+    is_added: bool,
+    config: &Config,
+) -> Option<String> {
+    let first_spare = config.groups.saturating_sub(config.spare_groups);
+
+    match group {
+        Some(GroupId(id)) if !is_added && id >= first_spare => Some(format!(
+            "group {id} is spare: add it with `add-group {id}` first"
+        )),
+        Some(GroupId(id)) if is_added && id < first_spare => {
+            Some(format!("group {id} is not spare"))
+        }
+        None if is_added && config.spare_groups == 0 => {
+            Some("no group is spare: set `spare_groups`".to_owned())
+        }
+        _ => None,
+    }
+}
+
+/// Draws no random number if there is no candidate.
+fn choose<T: Copy>(candidates: &[T], draws: &mut impl Draw) -> Option<T> {
+    if candidates.is_empty() {
+        return None;
+    }
+
+    let at = draws.below(candidates.len() as u64) as usize;
+    Some(candidates[at])
 }

@@ -37,7 +37,9 @@ impl<P: Process<Request = Request, Response = Response>> Service<P> for RoutedSe
 /// router.
 #[derive(Clone, Debug)]
 pub(super) struct ShardedClient {
+    /// Creates the operations, retries them, and records the history.
     pub(super) client: ServiceClient<RoutedService>,
+    /// Exists exactly if the cluster has no front ends. Its outbox is empty between two handlers.
     pub(super) router: Option<Router>,
 }
 
@@ -123,10 +125,12 @@ impl<P: Process<Request = Request>> ClientHost<P> for RoutingContext<'_, '_, P> 
         let Request::Route(operation) = request else {
             unreachable!("clients send only operations")
         };
+
         let client = self.outer.id();
         let now = self.outer.now();
         self.router
             .on_operation((client, id), operation, now, &mut self.outer.random());
+
         let reply = send_requests(self.router, id, self.outer);
         assert!(reply.is_none(), "a router replies only after a response");
     }

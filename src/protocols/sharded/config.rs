@@ -175,6 +175,14 @@ impl Config {
         (self.servers - self.spare_servers).min(3)
     }
 
+    /// Returns these settings with the number of replicas of the map group.
+    pub(super) fn for_map_group(&self) -> Config {
+        Config {
+            replicas: self.count_map_replicas(),
+            ..self.clone()
+        }
+    }
+
     /// Returns the servers that may host `group`. `all` is sorted by id.
     pub(super) fn select_servers<'a, T>(&self, group: GroupId, all: &'a [T]) -> &'a [T] {
         let (regular, spare) = all.split_at(all.len() - self.spare_servers as usize);
@@ -195,58 +203,60 @@ impl Config {
             ..
         } = *self;
         let servers = self.servers.saturating_sub(spare_servers);
-        let problem = |is_wrong: bool, key, other, message: String| {
-            is_wrong.then(|| KeyProblem::new(key, message).conflicting_with(other))
-        };
+        let nodes = self.front_ends + self.servers;
 
-        let too_few_spare =
-            format!("{spare_servers} spare servers cannot host {replicas} replicas of a group");
-        let no_spare_group = "spare servers need a spare group: set `spare_groups`".to_owned();
-        let no_queue = "requests wait in a queue only if `request_time` is set".to_owned();
-        let regular = if spare_servers > 0 {
-            " that are not spare"
-        } else {
-            ""
-        };
-        let too_few_servers =
-            format!("{servers} servers{regular} cannot host {replicas} replicas of a group");
+        let mut problems = Vec::new();
+        problems.extend(setting_problems::check_node_count(nodes, MAX_NODES));
 
-        let all_spare =
-            format!("all {groups} groups would be spare, but one group must store the shards");
-        let needs_raft = self.reads == ReadMode::Follower && self.group != GroupKind::Raft;
-        let no_follower_reads = format!("{} has no linearizable reads from followers", self.group);
+        if replicas > servers {
+            let regular = if spare_servers > 0 {
+                " that are not spare"
+            } else {
+                ""
+            };
+            let message =
+                format!("{servers} servers{regular} cannot host {replicas} replicas of a group");
+            problems.push(KeyProblem::new("replicas", message).conflicting_with("nodes"));
+        }
+
+        if spare_groups >= groups {
+            let message =
+                format!("all {groups} groups would be spare, but one group must store the shards");
+            problems.push(KeyProblem::new("spare_groups", message).conflicting_with("groups"));
+        }
+
+        if (1..replicas).contains(&spare_servers) {
+            let message =
+                format!("{spare_servers} spare servers cannot host {replicas} replicas of a group");
+            problems.push(KeyProblem::new("spare_servers", message).conflicting_with("replicas"));
+        }
+
+        if spare_servers > 0 && spare_groups == 0 {
+            let message = "spare servers need a spare group: set `spare_groups`";
+            problems
+                .push(KeyProblem::new("spare_servers", message).conflicting_with("spare_groups"));
+        }
+
+        if self.max_queue.is_some() && self.request_time.is_zero() {
+            let message = "requests wait in a queue only if `request_time` is set";
+            problems.push(KeyProblem::new("max_queue", message).conflicting_with("request_time"));
+        }
+
+        if self.reads == ReadMode::Follower && self.group != GroupKind::Raft {
+            let message = format!("{} has no linearizable reads from followers", self.group);
+            problems.push(KeyProblem::new("reads", message).conflicting_with("group"));
+        }
+
         let min = ("election_timeout_min", self.election_timeout_min);
-        let problems = [
-            setting_problems::check_node_count(self.front_ends + self.servers, MAX_NODES),
-            problem(replicas > servers, "replicas", "nodes", too_few_servers),
-            problem(spare_groups >= groups, "spare_groups", "groups", all_spare),
-            problem(
-                (1..replicas).contains(&spare_servers),
-                "spare_servers",
-                "replicas",
-                too_few_spare,
-            ),
-            problem(
-                spare_servers > 0 && spare_groups == 0,
-                "spare_servers",
-                "spare_groups",
-                no_spare_group,
-            ),
-            problem(
-                self.max_queue.is_some() && self.request_time.is_zero(),
-                "max_queue",
-                "request_time",
-                no_queue,
-            ),
-            problem(needs_raft, "reads", "group", no_follower_reads),
-            KeyProblem::check_min_duration(
-                ("election_timeout_max", self.election_timeout_max),
-                min,
-            ),
-            setting_problems::check_heartbeat_interval(self.heartbeat_interval, min, "followers"),
-        ];
+        let max = ("election_timeout_max", self.election_timeout_max);
+        problems.extend(KeyProblem::check_min_duration(max, min));
+        problems.extend(setting_problems::check_heartbeat_interval(
+            self.heartbeat_interval,
+            min,
+            "followers",
+        ));
 
-        problems.into_iter().flatten().collect()
+        problems
     }
 
     /// A step of a move needs a round trip to the leader of a group, and another one inside the
@@ -260,51 +270,45 @@ impl Config {
 
         // The controller checks the timeout when it repeats a request.
         let timeout = retry * self.move_timeout.as_ns().div_ceil(retry.as_ns());
-        let [needed, limit] = [step, timeout].map(format_exact_duration);
+        if self.groups <= 1 || step < timeout {
+            return None;
+        }
+
+        let needed = format_exact_duration(step);
+        let limit = format_exact_duration(timeout);
         let message = format!(
             "no shard can move: a step takes about {needed}, and the controller waits {limit}"
         );
 
-        (self.groups > 1 && step >= timeout)
-            .then(|| KeyProblem::new("move_timeout", message).conflicting_with(slowest_key))
+        Some(KeyProblem::new("move_timeout", message).conflicting_with(slowest_key))
     }
 
     /// A scenario may state the default of such a key.
     pub(super) fn find_keys_without_effect(&self) -> Vec<KeyProblem> {
         let default = Config::from_settings(&Settings::default(), 1, &[]);
-        let has_ring = self.placement == PlacementMethod::ConsistentHashing;
-        let has_choice = self.reads != ReadMode::Leader;
-        let has_decay = self.balance == BalancingPolicy::PeakEwma;
-        let needs = [
-            (
-                "virtual_nodes",
-                has_ring || self.virtual_nodes == default.virtual_nodes,
-                "placement",
-                "\"consistent-hashing\"",
-            ),
-            (
-                "balance",
-                has_choice || self.balance == default.balance,
-                "reads",
-                "\"follower\" or \"stale\"",
-            ),
-            (
-                "balance_decay",
-                has_decay || self.balance_decay == default.balance_decay,
-                "balance",
-                "\"peak-ewma\"",
-            ),
-        ];
-        let unused = needs.into_iter().filter(|(_, is_valid, ..)| !is_valid);
 
-        let describe = |(key, _, other, value)| {
+        let mut problems = Vec::new();
+        let mut report = |key, other, value: &str| {
             let message = format!("this key has no effect unless `{other}` is {value}");
-            KeyProblem::new(key, message)
-                .conflicting_with(other)
-                .mark_unused_setting()
+            let problem = KeyProblem::new(key, message).conflicting_with(other);
+            problems.push(problem.mark_unused_setting());
         };
 
-        unused.map(describe).collect()
+        let has_ring = self.placement == PlacementMethod::ConsistentHashing;
+        if self.virtual_nodes != default.virtual_nodes && !has_ring {
+            report("virtual_nodes", "placement", "\"consistent-hashing\"");
+        }
+
+        if self.balance != default.balance && self.reads == ReadMode::Leader {
+            report("balance", "reads", "\"follower\" or \"stale\"");
+        }
+
+        let has_decay = self.balance == BalancingPolicy::PeakEwma;
+        if self.balance_decay != default.balance_decay && !has_decay {
+            report("balance_decay", "balance", "\"peak-ewma\"");
+        }
+
+        problems
     }
 }
 

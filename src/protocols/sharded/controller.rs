@@ -31,13 +31,20 @@ use crate::process::{Payload, RequestId};
 
 #[derive(Clone, Debug)]
 pub(super) struct Controller {
+    /// The settings of the server on which the controller runs.
     config: Arc<Config>,
+    /// Translates replicas to servers.
     layout: Arc<Layout>,
+    /// The term in which this server leads the map. It never changes: each term has a new
+    /// controller.
     pub(super) term: u64,
-    /// The latest move when this controller took over.
+    /// The latest move when this controller took over. Only [`Bug::AbandonsMove`] reads it.
     last_inherited: MoveId,
+    /// One task for each move in the latest map that the controller has seen. The key is
+    /// `task.moving.id`.
     tasks: BTreeMap<MoveId, MoveTask>,
-    /// By default, member 0 is assumed to lead.
+    /// The member that is assumed to lead each group: the latest one that answered, or the next one
+    /// after a timeout. Without an entry, it is member 0.
     leaders: BTreeMap<GroupId, u32>,
     /// The caller must execute and remove these outputs after each call.
     pub(super) outbox: Vec<ControllerOutput>,
@@ -55,30 +62,46 @@ pub(super) enum ControllerOutput {
     Report(&'static Moment),
 }
 
+/// The progress of one move within its current phase. A new phase gets a new task.
 #[derive(Clone, Debug)]
 struct MoveTask {
+    /// The move as the map lists it.
     moving: Move,
+    /// The keys of the shard at the start of the phase.
     range: KeyRange,
+    /// The event that continues the move. A move has at most one unanswered command.
     step: MoveStep,
-    /// Counts the commands. A retry has the number of the first attempt.
+    /// Counts the commands of this controller for the move, across its phases. The count is part of
+    /// the request id, so a response to an earlier command matches no task. A retry has the number
+    /// of the first attempt.
     commands: u64,
     /// The position in the old group at which the copy began. Later changes are copied after the
-    /// freeze.
+    /// freeze. The first export sets it, and it does not change afterwards.
     copied_since: Option<u64>,
+    /// True after the old group has confirmed the freeze, which starts the second pass of the copy.
+    /// It is true only in the phase `Copying`, and only if `copied_since` is set.
     is_frozen: bool,
-    /// The first key that the current pass has not exported.
+    /// The first key that the current pass has not exported. It lies in `range`. After an export,
+    /// `None` means that the pass is complete.
     next_key: Option<u32>,
 }
 
 #[derive(Clone, Debug)]
 enum MoveStep {
+    /// A command is on its way to a group, and [`Timer::Move`](super::message::Timer::Move) is set.
     AwaitsGroup {
+        /// The receiver of the latest attempt.
         replica: ReplicaId,
+        /// Each attempt sends the same command.
         command: StoreCommand,
+        /// The sum of the timeouts that have expired since the first attempt.
         waited: SimDuration,
+        /// The redirects since the latest timeout. Invariant: `redirects <= MAX_REDIRECTS`.
         redirects: u32,
     },
+    /// Only a change of the map continues the move.
     AwaitsMap,
+    /// The new group serves the shard. The old group gets `Release` after `cleanup_delay`.
     DelaysCleanup,
 }
 
@@ -87,17 +110,14 @@ const MAX_REDIRECTS: u32 = 3;
 
 impl Controller {
     pub(super) fn new(config: Arc<Config>, layout: Arc<Layout>, term: u64, map: &ShardMap) -> Self {
-        let tasks = BTreeMap::new();
-        let leaders = BTreeMap::new();
-        let outbox = Vec::new();
         let mut controller = Controller {
             config,
             layout,
             term,
             last_inherited: map.last_move,
-            tasks,
-            leaders,
-            outbox,
+            tasks: BTreeMap::new(),
+            leaders: BTreeMap::new(),
+            outbox: Vec::new(),
         };
 
         controller.on_map_changed(map);
@@ -108,47 +128,44 @@ impl Controller {
     /// moves.
     pub(super) fn on_map_changed(&mut self, map: &ShardMap) {
         let mut previous = std::mem::take(&mut self.tasks);
-        for (range, moving) in map
-            .current
-            .shards
-            .iter()
-            .filter_map(|shard| Some((shard.range, shard.moving?)))
-        {
+        let abandons_inherited = self.config.bugs.has_bug(Bug::AbandonsMove);
+
+        for shard in map.current.shards.iter() {
+            let Some(moving) = shard.moving else {
+                continue;
+            };
+
             match previous.remove(&moving.id) {
-                Some(task) if task.moving == moving => drop(self.tasks.insert(moving.id, task)),
-                _ if moving.id <= self.last_inherited
-                    && self.config.bugs.has_bug(Bug::AbandonsMove) => {}
-                earlier => self.start_phase(range, moving, earlier.as_ref()),
+                Some(task) if task.moving == moving => {
+                    self.tasks.insert(moving.id, task);
+                }
+                _ if abandons_inherited && moving.id <= self.last_inherited => {}
+                earlier => self.start_phase(shard.range, moving, earlier.as_ref()),
             }
         }
     }
 
     fn start_phase(&mut self, range: KeyRange, moving: Move, earlier: Option<&MoveTask>) {
         let id = moving.id;
-        let commands = earlier.map_or(0, |task| task.commands);
-        let step = MoveStep::AwaitsMap;
         let task = MoveTask {
             moving,
             range,
-            step,
-            commands,
+            step: MoveStep::AwaitsMap,
+            commands: earlier.map_or(0, |task| task.commands),
             copied_since: None,
             is_frozen: false,
             next_key: None,
         };
-
         self.tasks.insert(id, task);
+
         match moving.phase {
             MovePhase::Copying => {
-                self.send_command(
-                    id,
-                    moving.from,
-                    StoreCommand::Export {
-                        range,
-                        since: 0,
-                        max: self.config.copy_batch,
-                    },
-                );
+                let export = StoreCommand::Export {
+                    range,
+                    since: 0,
+                    max: self.config.copy_batch,
+                };
+                self.send_command(id, moving.from, export);
             }
             MovePhase::Committed
                 if earlier.is_none() && self.config.bugs.has_bug(Bug::SkipsActivation) =>
@@ -197,84 +214,60 @@ impl Controller {
         }
     }
 
+    /// Takes the step that follows the answer to the current command.
     fn continue_move(&mut self, id: MoveId, answer: StoreAnswer) {
         let Some(task) = self.tasks.get_mut(&id) else {
             return;
         };
 
+        let answered = std::mem::replace(&mut task.step, MoveStep::AwaitsMap);
         let MoveStep::AwaitsGroup {
             replica, command, ..
-        } = std::mem::replace(&mut task.step, MoveStep::AwaitsMap)
+        } = answered
         else {
             return;
         };
-
         self.leaders.insert(replica.group, replica.member);
+
         let Move { from, to, .. } = task.moving;
         let range = task.range;
-        let max = self.config.copy_batch;
-        let (group, command) = match answer {
+
+        match answer {
             StoreAnswer::Exported {
                 rows,
                 next,
                 position,
             } => {
-                task.copied_since = task.copied_since.or(Some(position));
+                if task.copied_since.is_none() {
+                    task.copied_since = Some(position);
+                }
                 task.next_key = next;
-                (to, StoreCommand::Import { id, range, rows })
+                self.send_command(id, to, StoreCommand::Import { id, range, rows });
             }
             StoreAnswer::Frozen { rows, next } => {
                 task.is_frozen = true;
                 task.next_key = next;
-                (to, StoreCommand::Import { id, range, rows })
+                self.send_command(id, to, StoreCommand::Import { id, range, rows });
             }
-            StoreAnswer::Imported => {
-                let since = task.copied_since.expect("an export precedes each import");
-                match (task.next_key, task.is_frozen) {
-                    (Some(start), is_frozen) => {
-                        let range = KeyRange { start, ..range };
-                        let since = if is_frozen { since } else { 0 };
-                        (from, StoreCommand::Export { range, since, max })
-                    }
-                    (None, false) => (
-                        from,
-                        StoreCommand::Freeze {
-                            id,
-                            range,
-                            since,
-                            max,
-                        },
-                    ),
-                    (None, true) => {
-                        return self
-                            .outbox
-                            .push(ControllerOutput::Propose(MapCommand::Commit(id)));
-                    }
-                }
-            }
+            StoreAnswer::Imported => match task.find_next_copy_command(self.config.copy_batch) {
+                Some(command) => self.send_command(id, from, command),
+                None => self.propose(MapCommand::Commit(id)),
+            },
             StoreAnswer::Activated => {
                 task.step = MoveStep::DelaysCleanup;
-                return self
-                    .outbox
-                    .push(ControllerOutput::SetTimer(id, self.config.cleanup_delay));
+                self.set_timer(id, self.config.cleanup_delay);
             }
             StoreAnswer::Ended if matches!(command, StoreCommand::Unfreeze { .. }) => {
-                (to, StoreCommand::Discard { id, range })
+                self.send_command(id, to, StoreCommand::Discard { id, range });
             }
-            StoreAnswer::Ended => {
-                return self
-                    .outbox
-                    .push(ControllerOutput::Propose(MapCommand::Finish(id)));
-            }
+            StoreAnswer::Ended => self.propose(MapCommand::Finish(id)),
             // Another controller has continued the move. The map will show this, or this node will
             // lose its leadership.
-            StoreAnswer::Outdated => return,
+            StoreAnswer::Outdated => {}
             StoreAnswer::Done(_) | StoreAnswer::WrongGroup => {
                 unreachable!("the controller sends no operations")
             }
-        };
-
-        self.send_command(id, group, command);
+        }
     }
 
     pub(super) fn on_timer(&mut self, id: MoveId) {
@@ -284,6 +277,7 @@ impl Controller {
 
         let Move { from, phase, .. } = task.moving;
         let range = task.range;
+
         match &mut task.step {
             MoveStep::AwaitsMap => {}
             MoveStep::DelaysCleanup => {
@@ -302,16 +296,11 @@ impl Controller {
 
                 if phase == MovePhase::Copying && *waited >= self.config.move_timeout {
                     task.step = MoveStep::AwaitsMap;
-                    return self
-                        .outbox
-                        .push(ControllerOutput::Propose(MapCommand::Abort(id)));
+                    self.propose(MapCommand::Abort(id));
+                } else {
+                    self.send_current_command(id);
+                    self.set_timer(id, self.config.election_timeout_min);
                 }
-
-                self.send_current_command(id);
-                self.outbox.push(ControllerOutput::SetTimer(
-                    id,
-                    self.config.election_timeout_min,
-                ));
             }
         }
     }
@@ -332,11 +321,9 @@ impl Controller {
             waited: SimDuration::ZERO,
             redirects: 0,
         };
+
         self.send_current_command(id);
-        self.outbox.push(ControllerOutput::SetTimer(
-            id,
-            self.config.election_timeout_min,
-        ));
+        self.set_timer(id, self.config.election_timeout_min);
     }
 
     fn send_current_command(&mut self, id: MoveId) {
@@ -359,6 +346,14 @@ impl Controller {
             id,
             request,
         });
+    }
+
+    fn propose(&mut self, command: MapCommand) {
+        self.outbox.push(ControllerOutput::Propose(command));
+    }
+
+    fn set_timer(&mut self, id: MoveId, after: SimDuration) {
+        self.outbox.push(ControllerOutput::SetTimer(id, after));
     }
 
     /// Describes the oldest move, as in `move 3 of the keys 0..4 waits for g1/r0 to apply Freeze`.
@@ -389,14 +384,39 @@ impl Controller {
 }
 
 impl MoveTask {
+    /// Returns the command for the old group after an import, or `None` if the copy is complete.
+    /// The first pass copies all rows. The second pass copies the rows that changed in the meantime.
+    fn find_next_copy_command(&self, max: u32) -> Option<StoreCommand> {
+        let id = self.moving.id;
+        let range = self.range;
+        let since = self.copied_since.expect("an export precedes each import");
+
+        match self.next_key {
+            Some(start) => Some(StoreCommand::Export {
+                range: KeyRange { start, ..range },
+                since: if self.is_frozen { since } else { 0 },
+                max,
+            }),
+            None if self.is_frozen => None,
+            None => Some(StoreCommand::Freeze {
+                id,
+                range,
+                since,
+                max,
+            }),
+        }
+    }
+
     /// The id contains the term, so that a controller never takes a response to an earlier
     /// controller as its own. Each move has its own lane, because a group may keep only the latest
     /// request of a lane.
     fn create_request_id(&self, term: u64) -> RequestId {
         const COMMAND_BITS: u32 = 22;
         const TERM_BITS: u32 = 18;
-        let number =
-            (term % (1 << TERM_BITS)) << COMMAND_BITS | (self.commands % (1 << COMMAND_BITS));
-        RequestId::from_lane_and_number(self.moving.id.0, number)
+
+        let term = term % (1 << TERM_BITS);
+        let command = self.commands % (1 << COMMAND_BITS);
+
+        RequestId::from_lane_and_number(self.moving.id.0, term << COMMAND_BITS | command)
     }
 }

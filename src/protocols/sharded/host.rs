@@ -28,20 +28,38 @@ type Batches<M, G> = BTreeMap<NodeId, Vec<GroupMessage<AnyMessage<M, G>>>>;
 /// The state that all members on a server share. `M` is the protocol of the map, and `G` that of
 /// the groups.
 pub(super) struct MemberHost<M: Process, G: Process> {
+    /// Translates the members of a group to servers.
     pub(super) layout: Arc<Layout>,
+    /// If false, each member has its own heartbeat timer, and `MemberSlot::heartbeat_timers` stays
+    /// empty.
     shares_heartbeats: bool,
-    /// The member that waits for each disk write.
+    /// The member that waits for each disk write. An entry exists from the start of the write until
+    /// the write is durable.
     pub(super) writes: HashTable<Ticket, ReplicaId>,
     /// While the server handles heartbeats, it collects the messages for each other server here.
+    /// Between two handlers, this is `None`.
     batches: Option<Batches<M, G>>,
 }
 
 /// The state that the server keeps for each member, beside the process.
 pub(super) struct MemberSlot<Q: Process> {
+    /// The protocol of the group sees `id.member` as its node id.
     pub(super) id: ReplicaId,
+    /// The journal of the server that stands for the default journal of the member. No other
+    /// member writes to it.
     pub(super) journal: JournalId,
-    /// The timers that fire with the next heartbeat of the server.
+    /// The timers that fire with the next heartbeat of the server. No timer is listed twice.
     pub(super) heartbeat_timers: Vec<Q::Timer>,
+}
+
+impl<Q: Process> MemberSlot<Q> {
+    pub(super) fn new(id: ReplicaId, journal: JournalId) -> Self {
+        MemberSlot {
+            id,
+            journal,
+            heartbeat_timers: Vec::new(),
+        }
+    }
 }
 
 /// Converts the outputs of a member with the protocol `Q`, which is either `M` or `G`.
@@ -97,7 +115,9 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> MemberHost<M, G> 
             wrappers,
             responses: Vec::new(),
         };
-        (handler(&mut inner), inner.responses)
+        let result = handler(&mut inner);
+
+        (result, inner.responses)
     }
 
     pub(super) fn start_batches(&mut self) {
@@ -110,11 +130,14 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> MemberHost<M, G> 
     }
 }
 
+/// The context of one member during one handler. It translates each output for the server.
 struct MemberContext<'a, 'b, M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process> {
     outer: &'a mut Context<'b, ShardedNode<M, G>>,
     host: &'a mut MemberHost<M, G>,
     slot: &'a mut MemberSlot<Q>,
     wrappers: &'a Wrappers<M, G, Q>,
+    /// Responses wait here until the handler ends, so that the server can first report the events
+    /// of the store.
     responses: Responses<Q>,
 }
 
@@ -176,14 +199,15 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process> Proce
 
     fn write_record(&mut self, journal: JournalId, record: Q::Record, barrier: bool) -> Ticket {
         assert_eq!(journal, JournalId::default(), "a member has one journal");
-        let write =
-            self.outer
-                .write_record(self.slot.journal, (self.wrappers.record)(record), barrier);
+
+        let record = (self.wrappers.record)(record);
+        let write = self.outer.write_record(self.slot.journal, record, barrier);
         self.remember_write(write)
     }
 
     fn compact_journal(&mut self, journal: JournalId, records: Vec<Q::Record>) -> Ticket {
         assert_eq!(journal, JournalId::default(), "a member has one journal");
+
         let records = records.into_iter().map(self.wrappers.record).collect();
         let write = self.outer.compact_journal(self.slot.journal, records);
         self.remember_write(write)
@@ -191,10 +215,8 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process> Proce
 
     fn set_timer(&mut self, timer: Q::Timer, after: SimDuration) {
         if !self.is_shared(timer) {
-            self.outer.set_timer(
-                Timer::Replica(self.slot.id, (self.wrappers.timer)(timer)),
-                after,
-            );
+            let timer = Timer::Replica(self.slot.id, (self.wrappers.timer)(timer));
+            self.outer.set_timer(timer, after);
         } else if !self.slot.heartbeat_timers.contains(&timer) {
             self.slot.heartbeat_timers.push(timer);
         }
@@ -202,8 +224,9 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process> Proce
 
     fn cancel_timer(&mut self, timer: Q::Timer) {
         self.slot.heartbeat_timers.retain(|other| *other != timer);
-        self.outer
-            .cancel_timer(Timer::Replica(self.slot.id, (self.wrappers.timer)(timer)));
+
+        let timer = Timer::Replica(self.slot.id, (self.wrappers.timer)(timer));
+        self.outer.cancel_timer(timer);
     }
 
     fn draw_random_number(&mut self) -> u64 {
@@ -215,19 +238,18 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process> Proce
     }
 
     fn observe(&mut self, observation: Q::Observation) {
-        self.outer.observe(Observation::Replica(
-            self.slot.id,
-            (self.wrappers.observation)(observation),
-        ));
+        let observation = (self.wrappers.observation)(observation);
+        self.outer
+            .observe(Observation::Replica(self.slot.id, observation));
     }
 
     fn report_moment(&mut self, moment: &'static Moment, peer: Option<NodeId>) {
-        if GROUP_MOMENTS
+        let is_declared = GROUP_MOMENTS
             .iter()
-            .any(|declared| declared.name == moment.name)
-        {
-            self.outer
-                .report_moment(moment, peer.map(|peer| self.find_server(peer)));
+            .any(|declared| declared.name == moment.name);
+        if is_declared {
+            let peer = peer.map(|member| self.find_server(member));
+            self.outer.report_moment(moment, peer);
         }
     }
 }

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use super::shard_map::{MapVersion, MoveId, MovePhase, Shard};
+use super::shard_map::{MapVersion, Move, MoveId, MovePhase, Shard};
 use super::store::{RangeState, StoreEvent};
 use super::{GroupId, KeyRange, Layout};
 use crate::base::keys::CheckSpec;
@@ -30,22 +30,35 @@ pub(super) const MAP_CONSISTENCY: CheckSpec = CheckSpec {
 
 #[derive(Debug)]
 pub(super) struct ShardInvariants {
+    /// The shards of each map must cover exactly the keys `0..keys`.
     keys: u32,
-    /// The latest position and the served ranges of each group.
-    groups: Vec<(u64, Vec<KeyRange>)>,
-    /// Maps the start of each served range to its end and its group.
+    /// The reported state of each data group, by its id.
+    groups: Vec<ReportedGroup>,
+    /// Maps the start of each served range to its end and its group. Until a violation of
+    /// `single-owner`, these are the ranges of `groups`, and they do not overlap.
     owners: BTreeMap<u32, (u32, GroupId)>,
     /// The latest revision and digest of each key, and the group that wrote them.
     rows: BTreeMap<u32, (u64, u64, GroupId)>,
+    /// The newest map that any replica has reported.
     pub(super) map: MapVersion,
-    /// The time of the latest step of each unfinished move.
+    /// The time of the latest step or change of phase of each move. It has exactly the moves of
+    /// `map`.
     progress: BTreeMap<MoveId, SimTime>,
     /// The times of the rollbacks of each shard that still has a destination, by the first key of
     /// the shard.
     rollbacks: BTreeMap<u32, Vec<SimTime>>,
-    /// The servers of each group.
+    /// The servers of each data group, which a violation names.
     servers: Vec<Vec<NodeId>>,
+    /// The reports so far, in which a violation finds the observation that it clashes with.
     pub(super) earlier: Observations<Report>,
+}
+
+#[derive(Clone, Default, Debug)]
+struct ReportedGroup {
+    /// The highest position that a replica has reported. Reports up to it are repetitions.
+    position: u64,
+    /// The ranges that the group serves at `position`.
+    served: Vec<KeyRange>,
 }
 
 /// The part of an observation by which an invariant finds it again.
@@ -63,9 +76,9 @@ const MAX_ROLLBACKS: usize = 5;
 
 impl ShardInvariants {
     pub(super) fn new(layout: &Layout, map: MapVersion) -> Self {
-        let mut groups = vec![(0, Vec::new()); layout.list_data_groups().len()];
+        let mut groups = vec![ReportedGroup::default(); layout.list_data_groups().len()];
         for (range, group) in &layout.shards {
-            groups[group.0 as usize].1.push(*range);
+            groups[group.0 as usize].served.push(*range);
         }
 
         let owners = layout
@@ -73,21 +86,18 @@ impl ShardInvariants {
             .iter()
             .map(|(range, group)| (range.start, (range.end, *group)))
             .collect();
-        let keys = layout.count_keys();
-        let rows = BTreeMap::new();
-        let progress = BTreeMap::new();
         let servers = layout
             .list_data_groups()
             .map(|group| layout.servers_of(group).to_vec())
             .collect();
 
         ShardInvariants {
-            keys,
+            keys: layout.count_keys(),
             groups,
             owners,
-            rows,
+            rows: BTreeMap::new(),
             map,
-            progress,
+            progress: BTreeMap::new(),
             rollbacks: BTreeMap::new(),
             servers,
             earlier: Observations::default(),
@@ -102,12 +112,12 @@ impl ShardInvariants {
         found: &mut Violations,
     ) {
         let (StoreEvent::Wrote { position, .. } | StoreEvent::Stepped { position, .. }) = *event;
-        let latest = &mut self.groups[group.0 as usize].0;
-        if position <= *latest {
+        let reported = &mut self.groups[group.0 as usize];
+        if position <= reported.position {
             return;
         }
+        reported.position = position;
 
-        *latest = position;
         match *event {
             StoreEvent::Wrote {
                 key,
@@ -115,7 +125,8 @@ impl ShardInvariants {
                 digest,
                 ..
             } => {
-                if let Some((_, owner)) = self.find_owner(key).filter(|(_, owner)| *owner != group)
+                if let Some((_, owner)) = self.find_owner(key)
+                    && owner != group
                 {
                     let message = format!("{group:?} wrote key {key}, which {owner:?} serves");
                     let evidence = Evidence::new("foreign-write", message)
@@ -123,6 +134,7 @@ impl ShardInvariants {
                         .with_clash(self.find_last_step(&[owner]));
                     found.record(at, SINGLE_OWNER, Err(evidence));
                 }
+
                 self.rows.insert(key, (revision, digest, group));
             }
             StoreEvent::Stepped {
@@ -133,19 +145,17 @@ impl ShardInvariants {
                 ref rows,
                 ..
             } => {
-                self.progress.entry(id).and_modify(|latest| *latest = at);
+                if let Some(latest) = self.progress.get_mut(&id) {
+                    *latest = at;
+                }
+
                 found.record(at, SINGLE_OWNER, self.replace_served_ranges(group, served));
 
                 if state == RangeState::Serving {
                     found.record(at, COMPLETE_HANDOVER, self.check_rows(group, range, rows));
                 }
 
-                let shards = &self.map.shards
-                    [self.map.find_position(range.start)..=self.map.find_position(range.end - 1)];
-                let result = shards
-                    .iter()
-                    .try_for_each(|one| self.check_shard(one, |_| self.find_last_map()));
-                found.record(at, MAP_CONSISTENCY, result);
+                found.record(at, MAP_CONSISTENCY, self.check_shards_in(range));
             }
         }
     }
@@ -156,55 +166,54 @@ impl ShardInvariants {
         }
 
         let previous = std::mem::replace(&mut self.map, map.clone());
-        let is_changed = |shard: &&Shard| previous.find_shard(shard.range.start) != *shard;
-        let check_shard = |shard| self.check_shard(shard, |groups| self.find_last_step(groups));
-        let check_changed = || {
-            map.shards
-                .iter()
-                .filter(is_changed)
-                .try_for_each(check_shard)
-        };
+        found.record(at, MAP_CONSISTENCY, self.check_map(&previous));
 
-        found.record(
-            at,
-            MAP_CONSISTENCY,
-            self.check_coverage().and_then(|()| check_changed()),
-        );
+        self.update_progress(at, &previous);
+        self.update_rollbacks(at, &previous);
+    }
 
-        let find_progress = |shard: &Shard| {
-            let id = shard.moving?.id;
-            Some((
-                id,
-                self.progress
-                    .get(&id)
-                    .copied()
-                    .filter(|_| !is_changed(&shard))
-                    .unwrap_or(at),
-            ))
-        };
+    fn update_progress(&mut self, at: SimTime, previous: &MapVersion) {
+        let earlier = std::mem::take(&mut self.progress);
 
-        self.progress = map.shards.iter().filter_map(find_progress).collect();
+        for shard in self.map.shards.iter() {
+            let Some(moving) = shard.moving else {
+                continue;
+            };
+
+            let latest = match earlier.get(&moving.id) {
+                Some(latest) if !has_changed(shard, previous) => *latest,
+                _ => at,
+            };
+            self.progress.insert(moving.id, latest);
+        }
+    }
+
+    fn update_rollbacks(&mut self, at: SimTime, previous: &MapVersion) {
         self.rollbacks
-            .retain(|start, _| map.find_shard(*start).destination.is_some());
+            .retain(|start, _| self.map.find_shard(*start).destination.is_some());
 
-        for shard in map
-            .shards
-            .iter()
-            .filter(is_changed)
-            .filter(|shard| shard.destination.is_some())
-        {
-            let phase_of = |shard: &Shard| shard.moving.map(|moving| (moving.id, moving.phase));
-            match phase_of(shard)
-                .filter(|new| Some(*new) != phase_of(previous.find_shard(shard.range.start)))
+        for shard in self.map.shards.iter() {
+            let Some(moving) = shard.moving else {
+                continue;
+            };
+            if shard.destination.is_none() {
+                continue;
+            }
+
+            let start = shard.range.start;
+            if let Some(before) = previous.find_shard(start).moving
+                && before.id == moving.id
+                && before.phase == moving.phase
             {
-                Some((_, MovePhase::Aborted)) => {
-                    self.rollbacks
-                        .entry(shard.range.start)
-                        .or_default()
-                        .push(at);
+                continue;
+            }
+
+            match moving.phase {
+                MovePhase::Copying => {}
+                MovePhase::Committed => {
+                    self.rollbacks.remove(&start);
                 }
-                Some((_, MovePhase::Committed)) => drop(self.rollbacks.remove(&shard.range.start)),
-                _ => {}
+                MovePhase::Aborted => self.rollbacks.entry(start).or_default().push(at),
             }
         }
     }
@@ -214,8 +223,8 @@ impl ShardInvariants {
     pub(super) fn check_progress(&self, since: SimTime, pause: SimDuration) -> Result<(), String> {
         for (start, times) in &self.rollbacks {
             let count = times.iter().filter(|at| **at >= since).count();
-            let range = self.map.find_shard(*start).range;
             if count >= MAX_ROLLBACKS {
+                let range = self.map.find_shard(*start).range;
                 let problem = format!(
                     "the move of the keys {range:?} was rolled back {count} times since {since}"
                 );
@@ -223,23 +232,21 @@ impl ShardInvariants {
             }
         }
 
-        self.map
-            .shards
-            .iter()
-            .filter_map(|shard| Some((shard.range, shard.moving?)))
-            .try_for_each(|(range, moving)| {
-                let id = moving.id;
-                let latest = self.progress[&moving.id];
-                let describe = || {
-                    format!("move {id:?} of the keys {range:?} has made no progress since {latest}")
-                };
+        for shard in self.map.shards.iter() {
+            let Some(Move { id, .. }) = shard.moving else {
+                continue;
+            };
 
-                if latest + pause >= since {
-                    Ok(())
-                } else {
-                    Err(describe())
-                }
-            })
+            let latest = self.progress[&id];
+            if latest + pause < since {
+                let range = shard.range;
+                return Err(format!(
+                    "move {id:?} of the keys {range:?} has made no progress since {latest}"
+                ));
+            }
+        }
+
+        Ok(())
     }
 
     /// Returns the end and the group of the served range that contains `key`.
@@ -256,9 +263,11 @@ impl ShardInvariants {
         group: GroupId,
         served: &[KeyRange],
     ) -> Result<(), Evidence> {
-        for range in std::mem::replace(&mut self.groups[group.0 as usize].1, served.to_vec()) {
+        let reported = &mut self.groups[group.0 as usize];
+        for range in &reported.served {
             self.owners.remove(&range.start);
         }
+        reported.served = served.to_vec();
 
         for range in served {
             if let Some((start, (end, other))) = self.owners.range(..range.end).next_back()
@@ -288,53 +297,73 @@ impl ShardInvariants {
         range: KeyRange,
         rows: &[(u32, u64, u64)],
     ) -> Result<(), Evidence> {
-        self.rows
-            .range(range.keys())
-            .try_for_each(|(key, &(revision, digest, writer))| {
-                let row = rows
-                    .binary_search_by_key(key, |(key, ..)| *key)
-                    .map(|at| rows[at]);
-                let (_, own_revision, own_digest) = row.unwrap_or((*key, 0, 0));
-                let (kind, problem) = if own_revision < revision {
-                    (
-                        "missing-write",
-                        format!("{writer:?} has committed revision {revision}"),
-                    )
-                } else if own_revision == revision && own_digest != digest {
-                    (
-                        "rows-differ",
-                        format!("the value or the client sessions differ from those in {writer:?}"),
-                    )
-                } else {
-                    return Ok(());
-                };
+        for (&key, &(revision, digest, writer)) in self.rows.range(range.keys()) {
+            let (_, own_revision, own_digest) = match rows.binary_search_by_key(&key, |row| row.0) {
+                Ok(at) => rows[at],
+                Err(_) => (key, 0, 0),
+            };
 
-                let start =
-                    format!("{group:?} starts to serve key {key} with revision {own_revision}");
-                let write = Report::Wrote {
-                    key: *key,
-                    revision,
-                };
+            let (kind, problem) = if own_revision < revision {
+                let problem = format!("{writer:?} has committed revision {revision}");
+                ("missing-write", problem)
+            } else if own_revision == revision && own_digest != digest {
+                let problem =
+                    format!("the value or the client sessions differ from those in {writer:?}");
+                ("rows-differ", problem)
+            } else {
+                continue;
+            };
 
-                Err(Evidence::new(kind, format!("{start}, but {problem}"))
-                    .with_nodes(self.list_servers(&[group, writer]))
-                    .with_clash(self.earlier.find_first(|_, report| *report == write)))
-            })
+            let start = format!("{group:?} starts to serve key {key} with revision {own_revision}");
+            let write = Report::Wrote { key, revision };
+
+            return Err(Evidence::new(kind, format!("{start}, but {problem}"))
+                .with_nodes(self.list_servers(&[group, writer]))
+                .with_clash(self.earlier.find_first(|_, report| *report == write)));
+        }
+
+        Ok(())
+    }
+
+    /// Checks a new map against the served ranges.
+    fn check_map(&self, previous: &MapVersion) -> Result<(), Evidence> {
+        self.check_coverage()?;
+
+        for shard in self.map.shards.iter() {
+            if has_changed(shard, previous) {
+                self.check_shard(shard, |groups| self.find_last_step(groups))?;
+            }
+        }
+
+        Ok(())
+    }
+
+    /// Checks the shards that overlap `range`, after a group has changed the state of this range.
+    fn check_shards_in(&self, range: KeyRange) -> Result<(), Evidence> {
+        let first = self.map.find_position(range.start);
+        let last = self.map.find_position(range.end - 1);
+
+        for shard in &self.map.shards[first..=last] {
+            self.check_shard(shard, |_| self.find_last_map())?;
+        }
+
+        Ok(())
     }
 
     fn check_coverage(&self) -> Result<(), Evidence> {
-        let ends = [0]
-            .into_iter()
-            .chain(self.map.shards.iter().map(|shard| shard.range.end));
-        let starts = self
-            .map
-            .shards
-            .iter()
-            .map(|shard| shard.range.start)
-            .chain([self.keys]);
-        let Some((end, start)) = ends.zip(starts).find(|(end, start)| end != start) else {
+        let mut end = 0;
+        for shard in self.map.shards.iter() {
+            self.check_boundary(end, shard.range.start)?;
+            end = shard.range.end;
+        }
+
+        self.check_boundary(end, self.keys)
+    }
+
+    fn check_boundary(&self, end: u32, start: u32) -> Result<(), Evidence> {
+        if end == start {
             return Ok(());
-        };
+        }
 
         let message = format!("a shard ends before key {end}, but the next starts at key {start}");
         Err(Evidence::new("gap-or-overlap", message).with_clash(self.find_last_map()))
@@ -343,23 +372,23 @@ impl ShardInvariants {
     /// `find_clash` receives the groups that disagree with the map.
     fn check_shard(
         &self,
-        Shard {
-            range,
-            group,
-            moving,
-            ..
-        }: &Shard,
+        shard: &Shard,
         find_clash: impl Fn(&[GroupId]) -> Option<ObservationId>,
     ) -> Result<(), Evidence> {
+        if shard.moving.is_some() {
+            return Ok(());
+        }
+
+        let Shard { range, group, .. } = *shard;
         let mut key = range.start;
-        while key < range.end && moving.is_none() {
+        while key < range.end {
             let (kind, server, groups) = match self.find_owner(key) {
-                Some((end, owner)) if owner == *group => {
+                Some((end, owner)) if owner == group => {
                     key = end;
                     continue;
                 }
-                Some((_, owner)) => ("other-owner", format!("{owner:?}"), vec![*group, owner]),
-                None => ("no-owner", "no group".to_owned(), vec![*group]),
+                Some((_, owner)) => ("other-owner", format!("{owner:?}"), vec![group, owner]),
+                None => ("no-owner", "no group".to_owned(), vec![group]),
             };
 
             let message = format!(
@@ -392,4 +421,8 @@ impl ShardInvariants {
         self.earlier
             .find_last(|_, report| *report == Report::MapChanged)
     }
+}
+
+fn has_changed(shard: &Shard, previous: &MapVersion) -> bool {
+    previous.find_shard(shard.range.start) != shard
 }

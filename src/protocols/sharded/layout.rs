@@ -25,10 +25,11 @@ impl fmt::Debug for GroupId {
     }
 }
 
-/// `member` is the node id that the protocol of the group uses.
+/// One member of one group.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct ReplicaId {
     pub(super) group: GroupId,
+    /// The node id that the protocol of the group uses. [`Layout::find_server`] finds its server.
     pub(super) member: u32,
 }
 
@@ -59,75 +60,37 @@ impl fmt::Debug for KeyRange {
 
 #[derive(Debug)]
 pub(super) struct Layout {
-    /// The servers of each group. The last entry belongs to the map.
+    /// The servers of each group, in the order of its members. The last entry belongs to the map.
+    /// No entry is empty.
     servers: Vec<Vec<NodeId>>,
+    /// The nodes `0..front_ends` are front ends. All other nodes are servers.
     pub(super) front_ends: u32,
-    /// Sorted ranges that cover all keys.
+    /// The shards at the start of the run, and their groups. There is at least one shard. The
+    /// ranges are sorted, and cover all keys without a gap.
     pub(super) shards: Vec<(KeyRange, GroupId)>,
-    /// Assigns the positions in `shards` to groups.
+    /// Assigns the positions in `shards` to groups. Its "servers" are the groups that are not spare
+    /// at the start.
     pub(super) shard_placement: Placement,
 }
 
 impl Layout {
     pub(super) fn new(config: &Config, mut servers: Vec<Server>, keys: u32) -> Self {
         if config.bugs.has_bug(Bug::IgnoresZones) {
-            for server in servers.iter_mut() {
+            for server in &mut servers {
                 *server = Server::new(server.id).with_weight(server.weight);
             }
         }
 
-        let create_placement = |keys: u32, servers| {
-            let mut settings = PlacementSettings::new(config.placement, u64::from(keys));
-            settings.virtual_nodes = config.virtual_nodes;
-            Placement::new(settings, servers)
-        };
+        let servers = place_groups(config, &servers);
 
-        let regular = config.select_servers(GroupId::MAP, &servers);
-        let of_map = choose_separate_servers(regular, config.count_map_replicas() as usize);
-        let first_spare = config.groups
-            - if config.spare_servers > 0 {
-                config.spare_groups
-            } else {
-                0
-            };
+        let regular_groups = config.groups - config.spare_groups;
+        let members = (0..regular_groups).map(Server::new).collect();
+        let shard_placement = create_placement(config, config.shards, members);
 
-        let place_groups = |groups: Range<u32>| {
-            let count = groups.len() as u32;
-            let hosts = config.select_servers(GroupId(groups.start), &servers);
-            let placement = create_placement(count, hosts.to_vec());
-            (0..count).map(move |nth| placement.find_replicas(nth.into(), config.replicas as usize))
-        };
-
-        let parts = [0..first_spare, first_spare..config.groups];
-        let of_groups = parts
-            .into_iter()
-            .filter(|groups| !groups.is_empty())
-            .flat_map(place_groups);
-        let servers = of_groups
-            .chain([of_map])
-            .map(|ids| ids.into_iter().map(NodeId).collect())
-            .collect();
-
-        let members = (0..config.groups - config.spare_groups)
-            .map(Server::new)
-            .collect();
-        let shard_placement = create_placement(config.shards, members);
-        let keys = u64::from(keys.max(config.shards));
-        let count = u64::from(config.shards);
-
-        let create_shard = |shard: u64| {
-            let [start, end] = [shard, shard + 1].map(|boundary| (boundary * keys / count) as u32);
-            (
-                KeyRange { start, end },
-                GroupId(shard_placement.find_server(shard)),
-            )
-        };
-
-        let shards = (0..count).map(create_shard).collect();
         Layout {
             servers,
             front_ends: config.front_ends,
-            shards,
+            shards: divide_keys(keys, config.shards, &shard_placement),
             shard_placement,
         }
     }
@@ -150,6 +113,12 @@ impl Layout {
         &self.servers[self.find_position(group)]
     }
 
+    /// Returns the first member of `group` that `server` hosts.
+    pub(super) fn find_member(&self, group: GroupId, server: NodeId) -> Option<u32> {
+        let position = self.servers_of(group).iter().position(|id| *id == server)?;
+        Some(position as u32)
+    }
+
     /// If a protocol has more members than the group has servers, each server hosts several
     /// members.
     pub(super) fn find_server(&self, replica: ReplicaId) -> NodeId {
@@ -168,11 +137,65 @@ impl Layout {
     /// Lists each set of servers that hosts a group once.
     pub(super) fn list_server_sets(&self) -> Vec<Vec<NodeId>> {
         let mut sets = self.servers.clone();
-        for set in sets.iter_mut() {
+        for set in &mut sets {
             set.sort_unstable();
         }
+
         sets.sort_unstable();
         sets.dedup();
         sets
     }
+}
+
+/// Returns the servers of each data group, followed by the servers of the map.
+fn place_groups(config: &Config, servers: &[Server]) -> Vec<Vec<NodeId>> {
+    // Spare groups have a placement of their own only if they have their own servers.
+    let first_spare = if config.spare_servers > 0 {
+        config.groups - config.spare_groups
+    } else {
+        config.groups
+    };
+
+    let mut placed = Vec::new();
+    for groups in [0..first_spare, first_spare..config.groups] {
+        if groups.is_empty() {
+            continue;
+        }
+
+        let count = groups.len() as u32;
+        let hosts = config.select_servers(GroupId(groups.start), servers);
+        let placement = create_placement(config, count, hosts.to_vec());
+        for nth in 0..count {
+            let ids = placement.find_replicas(nth.into(), config.replicas as usize);
+            placed.push(ids.into_iter().map(NodeId).collect());
+        }
+    }
+
+    let regular = config.select_servers(GroupId::MAP, servers);
+    let ids = choose_separate_servers(regular, config.count_map_replicas() as usize);
+    placed.push(ids.into_iter().map(NodeId).collect());
+
+    placed
+}
+
+fn create_placement(config: &Config, keys: u32, servers: Vec<Server>) -> Placement {
+    let mut settings = PlacementSettings::new(config.placement, u64::from(keys));
+    settings.virtual_nodes = config.virtual_nodes;
+    Placement::new(settings, servers)
+}
+
+/// Divides the keys into shards of almost equal size. Each shard gets at least one key.
+fn divide_keys(keys: u32, shards: u32, placement: &Placement) -> Vec<(KeyRange, GroupId)> {
+    let keys = u64::from(keys.max(shards));
+    let shards = u64::from(shards);
+
+    let create_shard = |shard: u64| {
+        let range = KeyRange {
+            start: (shard * keys / shards) as u32,
+            end: ((shard + 1) * keys / shards) as u32,
+        };
+        (range, GroupId(placement.find_server(shard)))
+    };
+
+    (0..shards).map(create_shard).collect()
 }

@@ -121,8 +121,9 @@ pub(super) enum Observation<M, G> {
 /// encodes in this id where the response must go, so servers keep no table of requests.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Origin {
+    /// The client whose operation this is, or [`Origin::CONTROLLER`].
     pub(super) client: ClientId,
-    /// The front end or controller that sent the request.
+    /// The front end or controller that sent the request, or `None` if the client sent it itself.
     pub(super) node: Option<NodeId>,
 }
 
@@ -138,7 +139,9 @@ impl Origin {
             self.client <= Origin::CONTROLLER,
             "a client id fits into {CLIENT_BITS} bits"
         );
-        ClientId(self.node.map_or(0, |node| node.0 + 1) << CLIENT_BITS | self.client.0)
+
+        let node = self.node.map_or(0, |node| node.0 + 1);
+        ClientId(node << CLIENT_BITS | self.client.0)
     }
 
     pub(super) fn decode(ClientId(id): ClientId) -> Self {
@@ -229,14 +232,21 @@ impl Payload for Response {
 /// node.
 fn format_for_group(value: &dyn Debug) -> String {
     let text = name_nodes_of_group(GroupNames::Members, || format!("{value:?}"));
+
     let mut inner = text.as_str();
-    while let Some(rest) = ["First(", "Second("]
-        .iter()
-        .find_map(|one| inner.strip_prefix(one)?.strip_suffix(')'))
-    {
+    while let Some(rest) = strip_either(inner) {
         inner = rest;
     }
+
     inner.to_owned()
+}
+
+/// Removes one [`Either`] from the text of a value.
+fn strip_either(text: &str) -> Option<&str> {
+    let rest = text
+        .strip_prefix("First(")
+        .or_else(|| text.strip_prefix("Second("))?;
+    rest.strip_suffix(')')
 }
 
 impl<T: Debug> Debug for Message<T> {

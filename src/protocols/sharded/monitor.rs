@@ -15,7 +15,9 @@ use super::store::StoreEvent;
 use super::{Config, GroupId, GroupProtocol, Layout, ReplicaId, ShardMap, ShardStore};
 use crate::base::keys::CheckSpec;
 use crate::base::{GroupNames, NodeId, SimTime, name_nodes_of_group};
-use crate::monitor::{Evidence, Monitor, ObservationSummary, ProtocolEvents, Violations};
+use crate::monitor::{
+    Evidence, Monitor, ObservationId, ObservationSummary, ProtocolEvents, Violations,
+};
 use crate::placement::Server;
 use crate::process::Either;
 
@@ -29,7 +31,7 @@ const QUEUE_LIMIT: CheckSpec = CheckSpec {
     doc: "No server has more than `sharded.max_queue` requests in its queue.",
 };
 
-/// `QUEUE_LIMIT` is last, because most scenarios do not use it.
+/// A run uses `QUEUE_LIMIT` only if the scenario sets `max_queue`.
 pub(in crate::protocols) const CHECKS: &[CheckSpec] = &[
     SINGLE_OWNER,
     COMPLETE_HANDOVER,
@@ -42,25 +44,56 @@ pub(in crate::protocols) const CHECKS: &[CheckSpec] = &[
 /// them have always been in the same shard.
 pub(super) type ShardStarts = Rc<RefCell<BTreeSet<u32>>>;
 
-type FindPlace = fn(&Server) -> u32;
+/// A level of the topology, across which the replicas of a group must be spread.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SpreadLevel {
+    Region,
+    Zone,
+}
+
+impl SpreadLevel {
+    fn name(self) -> &'static str {
+        match self {
+            SpreadLevel::Region => "region",
+            SpreadLevel::Zone => "zone",
+        }
+    }
+
+    fn is_same_place(self, one: &Server, other: &Server) -> bool {
+        match self {
+            SpreadLevel::Region => one.region == other.region,
+            SpreadLevel::Zone => one.zone == other.zone,
+        }
+    }
+}
 
 pub(super) struct ShardedMonitor<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> {
+    /// The settings of `[sharded]`, without any `[[node_settings]]`.
     config: Arc<Config>,
+    /// Translates between members and servers.
     layout: Arc<Layout>,
+    /// Checks the log of the map group. It sees members as nodes.
     map: M::Monitor,
+    /// Checks the log of each data group, by its id.
     groups: Vec<G::Monitor>,
     /// The violations of a group name its servers instead of its members.
     map_names: GroupNames,
+    /// Like `map_names`, for each entry of `groups`.
     group_names: Vec<GroupNames>,
+    /// Checks the invariants that span several groups.
     shards: ShardInvariants,
     /// The true locations of all servers, in the order of their ids.
     servers: Vec<Server>,
-    /// The servers that have reported each group.
+    /// The servers that have reported each group, by [`Layout::find_position`]. `zone-spread`
+    /// checks a group when all its servers have reported it.
     hosts: Vec<Vec<Server>>,
+    /// Shared with the simulation, which groups keys by shard. The set only grows.
     pub(super) shard_starts: ShardStarts,
     /// The number of splits that `shard_starts` includes.
     splits: u64,
+    /// The number of admin commands that a server has reported as ignored.
     ignored_commands: u64,
+    /// The violations of this monitor, and copies of those of `map` and `groups`.
     violations: Violations,
 }
 
@@ -72,32 +105,31 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedMonitor<M,
             layout,
             initial_map,
         } = node.clone();
-        let map = M::create_monitor(&Config {
-            replicas: config.count_map_replicas(),
-            ..Config::clone(&config)
-        });
+
+        let map = M::create_monitor(&config.for_map_group());
 
         let groups: Vec<G::Monitor> = layout
             .list_data_groups()
             .map(|_| G::create_monitor(&config))
             .collect();
-        let own = &CHECKS[..CHECKS.len() - usize::from(config.max_queue.is_none())];
-        let is_used = |check: &&CheckSpec| {
-            map.names().contains(&check.name) || groups[0].names().contains(&check.name)
-        };
-        let checks: Vec<CheckSpec> = own
-            .iter()
-            .chain(all_checks.iter().filter(is_used))
-            .copied()
-            .collect();
+
+        let mut checks = CHECKS.to_vec();
+        if config.max_queue.is_none() {
+            checks.retain(|check| check.name != QUEUE_LIMIT.name);
+        }
+        for check in all_checks {
+            if map.names().contains(&check.name) || groups[0].names().contains(&check.name) {
+                checks.push(*check);
+            }
+        }
 
         let shards = ShardInvariants::new(&layout, initial_map);
+        let shard_starts = layout.shards.iter().map(|(range, _)| range.start).collect();
         let hosts = vec![Vec::new(); groups.len() + 1];
         let name_servers = |group| GroupNames::Servers(layout.servers_of(group).into());
+
         ShardedMonitor {
-            shard_starts: Rc::new(RefCell::new(
-                layout.shards.iter().map(|(range, _)| range.start).collect(),
-            )),
+            shard_starts: Rc::new(RefCell::new(shard_starts)),
             map_names: name_servers(GroupId::MAP),
             group_names: layout.list_data_groups().map(name_servers).collect(),
             config,
@@ -129,45 +161,56 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedMonitor<M,
             return Ok(());
         }
 
-        let levels: [(&str, FindPlace); 2] =
-            [("region", |one| one.region), ("zone", |one| one.zone)];
-        for ((level, place), (at, one)) in levels
-            .into_iter()
-            .flat_map(|level| hosts.iter().enumerate().map(move |host| (level, host)))
-        {
-            let is_unused = |server: &&Server| {
-                let is_near = level == "region" || server.region == one.region;
-                is_near && hosts.iter().all(|host| place(host) != place(server))
-            };
-            if let Some(other) = hosts[..at].iter().find(|other| place(other) == place(one))
-                && let Some(unused) = self
-                    .config
-                    .select_servers(group, &self.servers)
-                    .iter()
-                    .find(is_unused)
-            {
-                let [one, other, unused] = [one, other, unused].map(|server| NodeId(server.id));
-                let shared = format!("{other} and {one} host {group:?} in one {level}");
-                let message = format!("{shared}, but the {level} of {unused} has no replica");
-                let find_report = |server| {
-                    self.shards.earlier.find_first(|host, report| {
-                        host == server && *report == Report::Hosted(group)
-                    })
-                };
+        self.check_spread(group, SpreadLevel::Region)?;
+        self.check_spread(group, SpreadLevel::Zone)
+    }
 
-                return Err(Evidence::new(level, message)
-                    .with_nodes([other, one, unused])
-                    .with_clash(find_report(other))
-                    .with_clash(find_report(one)));
-            }
+    /// Fails if two replicas of `group` share a place while another place has no replica.
+    fn check_spread(&self, group: GroupId, level: SpreadLevel) -> Result<(), Evidence> {
+        let hosts = &self.hosts[self.layout.find_position(group)];
+        let candidates = self.config.select_servers(group, &self.servers);
+
+        for (at, one) in hosts.iter().enumerate() {
+            let earlier = &hosts[..at];
+            let Some(other) = earlier.iter().find(|other| level.is_same_place(other, one)) else {
+                continue;
+            };
+
+            // An unused zone counts only within the same region.
+            let unused = candidates.iter().find(|server| {
+                let is_near = level == SpreadLevel::Region || server.region == one.region;
+                is_near && !hosts.iter().any(|host| level.is_same_place(host, server))
+            });
+            let Some(unused) = unused else {
+                continue;
+            };
+
+            let one = NodeId(one.id);
+            let other = NodeId(other.id);
+            let unused = NodeId(unused.id);
+            let level = level.name();
+            let shared = format!("{other} and {one} host {group:?} in one {level}");
+            let message = format!("{shared}, but the {level} of {unused} has no replica");
+
+            return Err(Evidence::new(level, message)
+                .with_nodes([other, one, unused])
+                .with_clash(self.find_hosted_report(other, group))
+                .with_clash(self.find_hosted_report(one, group)));
         }
 
         Ok(())
     }
 
+    fn find_hosted_report(&self, server: NodeId, group: GroupId) -> Option<ObservationId> {
+        self.shards
+            .earlier
+            .find_first(|host, report| host == server && *report == Report::Hosted(group))
+    }
+
     fn check_queue(&self, node: NodeId, requests: usize) -> Result<(), Evidence> {
-        let Some(max) = self.config.max_queue.filter(|max| requests > *max as usize) else {
-            return Ok(());
+        let max = match self.config.max_queue {
+            Some(max) if requests > max as usize => max,
+            _ => return Ok(()),
         };
 
         let message =
@@ -253,25 +296,17 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>
     }
 
     fn on_crash(&mut self, at: SimTime, node: NodeId) {
-        let find_member = |group| {
-            self.layout
-                .servers_of(group)
-                .iter()
-                .position(|server| *server == node)
-        };
-
-        if let Some(member) = find_member(GroupId::MAP) {
-            self.map.on_crash(at, NodeId(member as u32));
+        if let Some(member) = self.layout.find_member(GroupId::MAP, node) {
+            self.map.on_crash(at, NodeId(member));
         }
 
         for (group, monitor) in self.layout.list_data_groups().zip(&mut self.groups) {
-            let Some(first) = find_member(group) else {
+            let Some(first) = self.layout.find_member(group, node) else {
                 continue;
             };
-            let members = (0..G::MEMBERS_PER_SERVER)
-                .map(|nth| NodeId(first as u32 + nth * self.config.replicas));
-            for member in members {
-                monitor.on_crash(at, member);
+
+            for nth in 0..G::MEMBERS_PER_SERVER {
+                monitor.on_crash(at, NodeId(first + nth * self.config.replicas));
             }
         }
     }
@@ -307,11 +342,9 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>
 
     fn protocol_events(&self) -> ProtocolEvents {
         let mut sum = self.map.protocol_events();
-        for counters in self
-            .groups
-            .iter()
-            .map(|monitor| monitor.protocol_events().list_counters())
-        {
+
+        for monitor in &self.groups {
+            let counters = monitor.protocol_events().list_counters();
             for (total, (_, count)) in sum.values_mut().into_iter().zip(counters) {
                 *total += count;
             }

@@ -16,7 +16,9 @@ use crate::process::{AbstractState, Boot, BootKind, Context, Either, Process, Qu
 
 #[derive(Clone, Debug)]
 pub(super) struct NodeConfig {
+    /// The settings of this node, with its `[[node_settings]]`.
     pub(super) config: Arc<Config>,
+    /// The same on all nodes, for the whole run.
     pub(super) layout: Arc<Layout>,
     /// A router starts with this map, also after a restart.
     pub(super) initial_map: MapVersion,
@@ -24,7 +26,9 @@ pub(super) struct NodeConfig {
 
 /// `M` is the protocol of the map, and `G` is the protocol of the groups.
 pub(super) struct ShardedNode<M: Process, G: Process> {
+    /// Every role needs the layout to name the electorates and the quorums.
     layout: Arc<Layout>,
+    /// Within an incarnation, the only change is to [`Role::Stopped`].
     role: Role<M, G>,
 }
 
@@ -53,19 +57,23 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Process for Shard
             layout,
             initial_map,
         } = node;
+
         let role = if ctx.id().0 < layout.front_ends {
-            let balancer = (config.reads != ReadMode::Leader)
-                .then(|| Balancer::new(config.create_balancing_settings()));
-            Role::FrontEnd(Box::new(Router::new(
-                layout.clone(),
-                initial_map.clone(),
-                balancer,
-            )))
+            let balancer = match config.reads {
+                ReadMode::Leader => None,
+                ReadMode::Follower | ReadMode::Stale => {
+                    Some(Balancer::new(config.create_balancing_settings()))
+                }
+            };
+            let router = Router::new(layout.clone(), initial_map.clone(), balancer);
+            Role::FrontEnd(Box::new(router))
         } else if boot.kind == BootKind::Replacement {
             Role::Stopped
         } else {
-            Server::start(node, boot, ctx)
-                .map_or(Role::Stopped, |server| Role::Server(Box::new(server)))
+            match Server::start(node, boot, ctx) {
+                Some(server) => Role::Server(Box::new(server)),
+                None => Role::Stopped,
+            }
         };
 
         ShardedNode {
@@ -147,18 +155,13 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Process for Shard
     }
 
     fn abstract_state(&self, _: SimTime) -> AbstractState {
-        let controller = self
-            .as_server()
-            .and_then(|server| server.controller.as_ref());
-        let leads_group = self
-            .as_server()
-            .is_some_and(|server| server.count_groups()[0] > 0);
+        let server = self.as_server();
+        let controller = server.and_then(|server| server.controller.as_ref());
+        let leads_group = server.is_some_and(|server| server.count_led_groups() > 0);
+        let oldest_move = controller.and_then(Controller::summarize_oldest_move);
 
         AbstractState::new((std::mem::discriminant(&self.role), controller.is_some()))
-            .with_flags((
-                leads_group,
-                controller.and_then(Controller::summarize_oldest_move),
-            ))
+            .with_flags((leads_group, oldest_move))
             .with_terms([self.leads().unwrap_or(0)])
     }
 
@@ -169,46 +172,22 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Process for Shard
     /// Any group may own a shard, or may be needed to end a move.
     fn quorums(available: &[(NodeId, &Self)]) -> Option<Vec<Quorum>> {
         let layout = &available.first()?.1.layout;
-        let members: Vec<NodeId> = (0..layout.front_ends).map(NodeId).collect();
-        let front_ends = (!members.is_empty()).then_some(Quorum {
-            role: "front ends",
-            members,
-            needed: 1,
-        });
-        let majorities = layout
-            .list_server_sets()
-            .into_iter()
-            .map(|set| Quorum::majority("servers", set));
-        let mut quorums: Vec<Quorum> = front_ends.into_iter().chain(majorities).collect();
-        let mut groups: BTreeMap<GroupId, Vec<(NodeId, &G)>> = BTreeMap::new();
-        let servers = available.iter().filter_map(|(_, node)| node.as_server());
+        let mut quorums = Vec::new();
 
-        for (id, member) in servers
-            .flat_map(Server::list_members)
-            .filter(|_| G::HAS_OWN_QUORUMS)
-        {
-            groups
-                .entry(id.group)
-                .or_default()
-                .push((NodeId(id.member), member));
+        if layout.front_ends > 0 {
+            quorums.push(Quorum {
+                role: "front ends",
+                members: (0..layout.front_ends).map(NodeId).collect(),
+                needed: 1,
+            });
         }
 
-        for (group, members) in groups {
-            for mut quorum in G::quorums(&members).unwrap_or_default() {
-                let find_server = |member: &NodeId| {
-                    layout.find_server(ReplicaId {
-                        group,
-                        member: member.0,
-                    })
-                };
+        for servers in layout.list_server_sets() {
+            quorums.push(Quorum::majority("servers", servers));
+        }
 
-                quorum.members = quorum.members.iter().map(find_server).collect();
-                quorum.members.sort_unstable();
-
-                if !quorums.contains(&quorum) {
-                    quorums.push(quorum);
-                }
-            }
+        if G::HAS_OWN_QUORUMS {
+            Self::add_quorums_of_groups(available, layout, &mut quorums);
         }
 
         Some(quorums)
@@ -216,19 +195,18 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Process for Shard
 
     fn waits_for(&self) -> Option<String> {
         let server = self.as_server()?;
-        let [led, hosted] = server.count_groups();
-        let map = server
-            .controller
-            .as_ref()
-            .map_or(String::new(), |controller| {
-                controller
-                    .describe_oldest_move()
-                    .map_or(" and the map".to_owned(), |text| {
-                        format!(" and the map, and {text}")
-                    })
-            });
+        let led = server.count_led_groups();
+        let hosted = server.count_hosted_groups();
+        let groups = format!("leads {led} of its {hosted} groups");
 
-        Some(format!("leads {led} of its {hosted} groups{map}"))
+        let Some(controller) = &server.controller else {
+            return Some(groups);
+        };
+
+        Some(match controller.describe_oldest_move() {
+            Some(oldest_move) => format!("{groups} and the map, and {oldest_move}"),
+            None => format!("{groups} and the map"),
+        })
     }
 }
 
@@ -241,6 +219,35 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedNode<M, G>
         }
     }
 
+    /// Adds the quorums that the protocol of each group declares, with servers in place of members.
+    fn add_quorums_of_groups(
+        available: &[(NodeId, &Self)],
+        layout: &Layout,
+        quorums: &mut Vec<Quorum>,
+    ) {
+        let mut groups: BTreeMap<GroupId, Vec<(NodeId, &G)>> = BTreeMap::new();
+        for server in available.iter().filter_map(|(_, node)| node.as_server()) {
+            for (id, member) in server.list_members() {
+                let members = groups.entry(id.group).or_default();
+                members.push((NodeId(id.member), member));
+            }
+        }
+
+        for (group, members) in groups {
+            for mut quorum in G::quorums(&members).unwrap_or_default() {
+                for node in &mut quorum.members {
+                    let member = node.0;
+                    *node = layout.find_server(ReplicaId { group, member });
+                }
+                quorum.members.sort_unstable();
+
+                if !quorums.contains(&quorum) {
+                    quorums.push(quorum);
+                }
+            }
+        }
+    }
+
     fn send_router_outputs(
         router: &mut Router,
         client: ClientId,
@@ -250,14 +257,12 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedNode<M, G>
         for output in router.outbox.drain(..) {
             match output {
                 RouterOutput::Send { server, request } => {
-                    ctx.send(
-                        server,
-                        Message::Request {
-                            client,
-                            id,
-                            request,
-                        },
-                    );
+                    let message = Message::Request {
+                        client,
+                        id,
+                        request,
+                    };
+                    ctx.send(server, message);
                 }
                 RouterOutput::Reply(reply) => ctx.reply(client, id, Response::Routed(reply)),
             }

@@ -13,7 +13,7 @@ use super::survivors::list_surviving_writes;
 use super::{Config, GroupProtocol, GroupProtocols, Layout, ReadMode, ShardStore};
 use crate::balancing::Balancer;
 use crate::base::keys::{CheckSpec, KeyProblem, Settings};
-use crate::base::{NodeId, Seed, SimTime};
+use crate::base::{NodeId, Seed, SimDuration, SimTime};
 use crate::faults::ToleratedFaults;
 use crate::placement::PlacementMethod;
 use crate::placement::Server;
@@ -61,34 +61,26 @@ fn validate<P: GroupProtocols>(
 ) -> Vec<KeyProblem> {
     // Without a valid number of nodes, the validation assumes that there are enough servers.
     let known = Config::from_settings(settings, u32::MAX, &[]);
-    let config = Config::from_settings(
-        settings,
-        around
-            .nodes
-            .unwrap_or(known.front_ends + known.spare_servers + known.replicas),
-        &[],
-    );
-    let mut problems = config.problems();
+    let enough_nodes = known.front_ends + known.spare_servers + known.replicas;
+    let config = Config::from_settings(settings, around.nodes.unwrap_or(enough_nodes), &[]);
 
+    let mut problems = config.problems();
     if problems.is_empty() {
         problems = config.find_keys_without_effect();
     }
 
-    let checks_votes = config.servers > 1 && problems.is_empty();
-    if around.loses_all_messages() && config.servers > 1 {
-        problems.push(KeyProblem::new(
-            "loss",
-            "no leader can be elected: every message between nodes is lost",
-        ));
-    } else if checks_votes && let Some(trip) = around.min_round_trip(P::VOTE_BYTES) {
-        let vote = (trip.total(), trip.find_key_with_longest_delay());
-        let timeout = ("election_timeout_max", config.election_timeout_max);
-        let problem = check_election_timeout("leader", vote, timeout, 1);
-        problems.extend(problem.or_else(|| config.check_move_timeout(vote)));
+    if config.servers > 1 {
+        if around.loses_all_messages() {
+            let message = "no leader can be elected: every message between nodes is lost";
+            problems.push(KeyProblem::new("loss", message));
+        } else if problems.is_empty() {
+            problems.extend(check_timeouts(&config, around, P::VOTE_BYTES));
+        }
     }
 
-    problems
-        .extend(around.check_recovery_time(config.election_timeout_max * 8 + config.move_timeout));
+    let recovery_time = config.election_timeout_max * 8 + config.move_timeout;
+    problems.extend(around.check_recovery_time(recovery_time));
+
     let timeout = ("election_timeout_min", config.election_timeout_min);
     problems.extend(check_run_duration(
         settings,
@@ -96,15 +88,37 @@ fn validate<P: GroupProtocols>(
         timeout,
         "no leader can be elected",
     ));
+
     problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
 
     problems
 }
 
+/// Checks that the network is fast enough for an election, and for a step of a move.
+fn check_timeouts(
+    config: &Config,
+    around: &ValidationContext<'_>,
+    vote_bytes: u64,
+) -> Option<KeyProblem> {
+    let trip = around.min_round_trip(vote_bytes)?;
+    let vote = (trip.total(), trip.find_key_with_longest_delay());
+    let timeout = ("election_timeout_max", config.election_timeout_max);
+
+    check_election_timeout("leader", vote, timeout, 1).or_else(|| config.check_move_timeout(vote))
+}
+
 fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
     effects.require_reads([Bug::ReadsWhileFrozen, Bug::ReadsBeforeNoop]);
 
+    declare_effects_of_moves(config, effects);
+    declare_effects_of_routing(config, effects);
+    declare_effects_of_groups(config, effects);
+    declare_roles_of_keys(config, effects);
+}
+
+fn declare_effects_of_moves(config: &Config, effects: &mut Effects<'_>) {
     const MOVES: &[&str] = &["move", "merge", "add-group", "remove-group"];
+
     let move_bugs = [
         Bug::ObeysOldMap,
         Bug::ChecksOwnerOnArrival,
@@ -136,7 +150,9 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
     );
     effects.require_command(&["split"], [Bug::SplitsWhileMoving]);
     effects.require_command(&["merge"], [Bug::MergesAcrossGroups]);
+}
 
+fn declare_effects_of_routing(config: &Config, effects: &mut Effects<'_>) {
     let scenario = effects.scenario();
     let clients_balance = matches!(scenario.clients.ask, Ask::Balanced(_));
     let chooses_replica = config.reads != ReadMode::Leader;
@@ -159,6 +175,10 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         "no load balancer chooses a node: change `reads`",
         [Bug::StaleMetrics],
     );
+}
+
+fn declare_effects_of_groups(config: &Config, effects: &mut Effects<'_>) {
+    let scenario = effects.scenario();
 
     effects.require(
         scenario.network.topology.is_some(),
@@ -180,7 +200,12 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         "all servers have the same weight: set it in `[[node_settings]]`",
         ["weight"],
     );
+
     effects.require_spare_disk(config.replicas > 2);
+}
+
+fn declare_roles_of_keys(config: &Config, effects: &mut Effects<'_>) {
+    let scenario = effects.scenario();
 
     let server_keys = [
         "weight",
@@ -235,19 +260,11 @@ fn run_cluster<P: GroupProtocols, G: GroupProtocol<ShardStore>>(
         initial_map: MapVersion::from_layout(&layout),
         layout,
     };
-    let recovery = scenario.find_longest_time(|settings| {
-        let config = read_config(scenario, settings);
-        let vote =
-            scenario.estimate_vote_time(config.election_timeout_min - config.heartbeat_interval);
-        let hop = scenario.network.tail_latency();
 
-        // A frozen shard waits for a new controller, and then for the steps of a move or of its
-        // rollback.
-        let move_steps = config.move_timeout + scenario.estimate_slow_round_trip() * 20;
-        let elections = P::Map::estimate_recovery_time(&config, hop, vote)
-            + G::estimate_recovery_time(&config, hop, vote);
-        elections + move_steps
+    let recovery = scenario.find_longest_time(|settings| {
+        estimate_recovery_time::<P, G>(scenario, &read_config(scenario, settings))
     });
+    let min_replicas = config.replicas.min(config.count_map_replicas());
 
     let monitor = ShardedMonitor::<P::Map, G>::new(&node, servers, P::CHECKS);
     let starts = monitor.shard_starts.clone();
@@ -268,42 +285,60 @@ fn run_cluster<P: GroupProtocols, G: GroupProtocol<ShardStore>>(
         .with_clients(create_clients(scenario, &node))
         .with_monitor(monitor)
         .with_admin_commands(Admin::parse)
-        .with_max_damaged_disks((config.replicas.min(config.count_map_replicas()) - 1) / 2)
+        .with_max_damaged_disks((min_replicas - 1) / 2)
         .with_shards("shard from key", find_shard)
         .with_surviving_writes(list_surviving_writes)
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher)
 }
 
+fn estimate_recovery_time<P: GroupProtocols, G: GroupProtocol<ShardStore>>(
+    scenario: &Scenario,
+    config: &Config,
+) -> SimDuration {
+    let vote = scenario.estimate_vote_time(config.election_timeout_min - config.heartbeat_interval);
+    let hop = scenario.network.tail_latency();
+
+    // A frozen shard waits for a new controller, and then for the steps of a move or of its
+    // rollback.
+    let elections = P::Map::estimate_recovery_time(config, hop, vote)
+        + G::estimate_recovery_time(config, hop, vote);
+    let move_steps = config.move_timeout + scenario.estimate_slow_round_trip() * 20;
+
+    elections + move_steps
+}
+
 fn list_servers(scenario: &Scenario, config: &Config) -> Vec<Server> {
-    let create_server = |node: NodeId| {
-        let mut tables = scenario
-            .node_settings
-            .iter()
-            .filter(|own| own.since == SimTime::ZERO);
-        let own = tables.rfind(|own| own.nodes.is_empty() || own.nodes.contains(&node));
-        let weight = own
-            .map(|own| read_config(scenario, &own.merge_with(&scenario.protocol_settings)).weight);
-        Server::from_topology(node, scenario.network.topology.as_deref())
-            .with_weight(weight.unwrap_or(config.weight))
-    };
+    let topology = scenario.network.topology.as_deref();
 
     (config.front_ends..scenario.nodes)
         .map(NodeId)
-        .map(create_server)
+        .map(|node| {
+            let weight = find_initial_weight(scenario, node).unwrap_or(config.weight);
+            Server::from_topology(node, topology).with_weight(weight)
+        })
         .collect()
+}
+
+/// Returns the weight from the last `[[node_settings]]` that applies to `node` from the start.
+fn find_initial_weight(scenario: &Scenario, node: NodeId) -> Option<u32> {
+    let own = scenario.node_settings.iter().rfind(|own| {
+        own.since == SimTime::ZERO && (own.nodes.is_empty() || own.nodes.contains(&node))
+    })?;
+    let settings = own.merge_with(&scenario.protocol_settings);
+
+    Some(read_config(scenario, &settings).weight)
 }
 
 /// With front ends, `clients.balance` chooses the front end. Without front ends, it chooses the
 /// replica.
-fn create_clients(
-    scenario: &Scenario,
-    NodeConfig {
+fn create_clients(scenario: &Scenario, node: &NodeConfig) -> Vec<ShardedClient> {
+    let NodeConfig {
         config,
         layout,
         initial_map,
-    }: &NodeConfig,
-) -> Vec<ShardedClient> {
+    } = node;
+
     let mut workload = scenario.clients.clone();
     let mut balancing = config.create_balancing_settings();
     if let Ask::Balanced(own) = &mut workload.ask {
@@ -311,16 +346,17 @@ fn create_clients(
         balancing = *own;
     }
 
-    let balancer = (config.reads != ReadMode::Leader).then(|| Balancer::new(balancing));
-    let router = (config.front_ends == 0)
-        .then(|| Router::new(layout.clone(), initial_map.clone(), balancer));
+    let router = if config.front_ends == 0 {
+        let balancer = (config.reads != ReadMode::Leader).then(|| Balancer::new(balancing));
+        Some(Router::new(layout.clone(), initial_map.clone(), balancer))
+    } else {
+        None
+    };
 
     // A client asks the nearest front end, not the nearest server.
-    let workload = workload.set_nearest_nodes(
-        scenario.network.topology.as_deref(),
-        config.front_ends.max(1),
-    );
-    let clients = ServiceClient::all(RoutedService, &workload, config.front_ends.max(1));
+    let routers = config.front_ends.max(1);
+    let workload = workload.set_nearest_nodes(scenario.network.topology.as_deref(), routers);
+    let clients = ServiceClient::all(RoutedService, &workload, routers);
 
     clients
         .into_iter()

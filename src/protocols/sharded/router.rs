@@ -18,13 +18,17 @@ use crate::workload::Reply;
 
 #[derive(Clone, Debug)]
 pub(super) struct Router {
+    /// Translates replicas to servers.
     layout: Arc<Layout>,
+    /// The newest map that the router has received. Its version never decreases.
     map: MapVersion,
-    /// By default, member 0 is assumed to lead.
+    /// The member that is assumed to lead each group. Without an entry, it is member 0. A wrong
+    /// guess costs a redirect or a retry.
     leaders: BTreeMap<GroupId, u32>,
-    /// Without a balancer, reads go to the leader.
+    /// Chooses the replica for each read. Without a balancer, reads go to the leader.
     balancer: Option<Balancer>,
-    /// The latest unanswered operation of each client and [`RequestId::lane`].
+    /// The latest unanswered operation of each client and [`RequestId::lane`]. An entry stays until
+    /// a group answers, or until a retry or a later operation of the lane replaces it.
     pending: BTreeMap<(ClientId, u32), PendingOperation>,
     /// The caller must send and remove these outputs after each call.
     pub(super) outbox: Vec<RouterOutput>,
@@ -38,18 +42,26 @@ pub(super) enum RouterOutput {
 
 #[derive(Clone, Copy, Debug)]
 struct PendingOperation {
+    /// The id of the client's request. A retry has the same id, and a later operation of the lane
+    /// has a higher one.
     id: RequestId,
+    /// Stays the same in each attempt, so that the group can detect a repeated write.
     operation: SessionOperation,
-    /// The receiver of the latest request.
+    /// The receiver of the latest request. In the router's map at that time, its group had the key.
     replica: ReplicaId,
+    /// Decides which responses count. An answer counts in every state.
     state: RoutingState,
+    /// The request that the balancer counts as outstanding. It is `Some` only in the state `Sent`.
     balanced: Option<BalancedRequest>,
+    /// The redirects since the client's latest attempt. Invariant: `redirects <= MAX_REDIRECTS`.
     redirects: u32,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum RoutingState {
+    /// The router waits for the response of `replica`.
     Sent,
+    /// The group has refused the key, and the router waits for a map.
     FetchingMap,
     /// The router has asked the client to retry later.
     Returned,
@@ -85,21 +97,24 @@ impl Router {
         let mut failed = None;
         if let Some(mut earlier) = self.pending.remove(&lane) {
             self.end_balanced_request(&mut earlier, now);
+
             if earlier.state == RoutingState::Sent {
                 self.suspect_replica(earlier.replica);
                 // The whole group may have been switched off after its shards have moved.
                 self.request_map(draws);
             }
-            failed = Some(earlier.replica).filter(|_| earlier.id == id);
+
+            if earlier.id == id {
+                failed = Some(earlier.replica);
+            }
         }
 
         let (replica, balanced) = self.choose_replica(operation, failed, now, draws);
-        let state = RoutingState::Sent;
         let pending = PendingOperation {
             id,
             operation,
             replica,
-            state,
+            state: RoutingState::Sent,
             balanced,
             redirects: 0,
         };
@@ -123,13 +138,9 @@ impl Router {
         }
 
         let lane = (client, id.lane());
-        let Some(mut pending) = self
-            .pending
-            .get(&lane)
-            .copied()
-            .filter(|pending| pending.id == id)
-        else {
-            return;
+        let mut pending = match self.pending.get(&lane) {
+            Some(pending) if pending.id == id => *pending,
+            _ => return,
         };
 
         let is_awaited =
@@ -138,7 +149,8 @@ impl Router {
             Response::Answer(StoreAnswer::Done(answer)) => {
                 self.end_balanced_request(&mut pending, now);
                 self.pending.remove(&lane);
-                return self.outbox.push(RouterOutput::Reply(Reply::Done(answer)));
+                self.outbox.push(RouterOutput::Reply(Reply::Done(answer)));
+                return;
             }
             Response::Answer(StoreAnswer::WrongGroup) if is_awaited => {
                 self.end_balanced_request(&mut pending, now);
@@ -150,24 +162,35 @@ impl Router {
                 self.follow_redirect(&mut pending, leader);
             }
             Response::Map(_) if pending.state == RoutingState::FetchingMap => {
-                if self.map.find_shard(pending.operation.operation.key()).group
-                    == pending.replica.group
-                {
-                    // The shard is frozen or not yet active, or the replica of the map lags. The
-                    // refusal may also come from a deposed leader that has missed the move.
-                    self.suspect_replica(pending.replica);
-                    self.ask_for_retry(&mut pending);
-                } else {
-                    (pending.replica, pending.balanced) =
-                        self.choose_replica(pending.operation, None, now, draws);
-                    pending.state = RoutingState::Sent;
-                    self.send_operation(&pending);
-                }
+                self.route_with_fetched_map(&mut pending, now, draws);
             }
             _ => {}
         }
 
         self.pending.insert(lane, pending);
+    }
+
+    /// Sends a refused operation to the new group of its key, if the map names one.
+    fn route_with_fetched_map(
+        &mut self,
+        pending: &mut PendingOperation,
+        now: SimTime,
+        draws: &mut impl Draw,
+    ) {
+        let key = pending.operation.operation.key();
+        if self.map.find_shard(key).group == pending.replica.group {
+            // The shard is frozen or not yet active, or the replica of the map lags. The refusal
+            // may also come from a deposed leader that has missed the move.
+            self.suspect_replica(pending.replica);
+            self.ask_for_retry(pending);
+            return;
+        }
+
+        let (replica, balanced) = self.choose_replica(pending.operation, None, now, draws);
+        pending.replica = replica;
+        pending.balanced = balanced;
+        pending.state = RoutingState::Sent;
+        self.send_operation(pending);
     }
 
     /// `failed` is the receiver of the previous attempt.
@@ -180,49 +203,47 @@ impl Router {
     ) -> (ReplicaId, Option<BalancedRequest>) {
         let key = operation.operation.key();
         let group = self.map.find_shard(key).group;
-        let Some(balancer) = self.balancer.as_mut().filter(|_| operation.is_read()) else {
-            return (
-                ReplicaId {
-                    group,
-                    member: self.leaders.get(&group).copied().unwrap_or(0),
-                },
-                None,
-            );
-        };
 
-        let servers = self.layout.servers_of(group);
+        let balancer = match &mut self.balancer {
+            Some(balancer) if operation.is_read() => balancer,
+            _ => {
+                let member = self.leaders.get(&group).copied().unwrap_or(0);
+                return (ReplicaId { group, member }, None);
+            }
+        };
 
         // Retries try each replica in turn, because a policy such as `hash` would choose the same
         // one again.
-        let next = failed
-            .filter(|failed| failed.group == group)
-            .map(|failed| self.layout.find_next_replica(failed));
-        let candidates = next.map_or(servers, |next| {
-            std::slice::from_ref(&servers[next.member as usize])
-        });
+        let servers = self.layout.servers_of(group);
+        let candidates = match failed {
+            Some(failed) if failed.group == group => {
+                let next = self.layout.find_next_replica(failed);
+                std::slice::from_ref(&servers[next.member as usize])
+            }
+            _ => servers,
+        };
+
         let request = balancer.start_request(candidates, u64::from(key), now, draws);
-        let member = servers
-            .iter()
-            .take_while(|server| **server != request.server)
-            .count() as u32;
+        let member = self
+            .layout
+            .find_member(group, request.server)
+            .expect("the balancer chooses one of the candidates");
 
         (ReplicaId { group, member }, Some(request))
     }
 
     fn follow_redirect(&mut self, pending: &mut PendingOperation, leader: Option<u32>) {
-        match leader
-            .filter(|member| *member != pending.replica.member && pending.redirects < MAX_REDIRECTS)
+        if let Some(member) = leader
+            && member != pending.replica.member
+            && pending.redirects < MAX_REDIRECTS
         {
-            Some(member) => {
-                self.leaders.insert(pending.replica.group, member);
-                pending.replica.member = member;
-                pending.redirects += 1;
-                self.send_operation(pending);
-            }
-            None => {
-                self.suspect_replica(pending.replica);
-                self.ask_for_retry(pending);
-            }
+            self.leaders.insert(pending.replica.group, member);
+            pending.replica.member = member;
+            pending.redirects += 1;
+            self.send_operation(pending);
+        } else {
+            self.suspect_replica(pending.replica);
+            self.ask_for_retry(pending);
         }
     }
 
@@ -233,20 +254,14 @@ impl Router {
         }
     }
 
-    fn send_operation(
-        &mut self,
-        PendingOperation {
-            replica, operation, ..
-        }: &PendingOperation,
-    ) {
+    fn send_operation(&mut self, pending: &PendingOperation) {
+        let server = self.layout.find_server(pending.replica);
         let request = Request::Serve {
-            replica: *replica,
-            operation: *operation,
+            replica: pending.replica,
+            operation: pending.operation,
         };
-        self.outbox.push(RouterOutput::Send {
-            server: self.layout.find_server(*replica),
-            request,
-        });
+
+        self.outbox.push(RouterOutput::Send { server, request });
     }
 
     fn ask_for_retry(&mut self, pending: &mut PendingOperation) {

@@ -9,6 +9,7 @@ use super::controller::{Controller, ControllerOutput};
 use super::host::{AnyMessage, AnyRecord, AnyTimer, MemberHost, MemberSlot};
 use super::message::{GroupMessage, Message, Observation, Origin, Request, Response, Timer};
 use super::node::{NodeConfig, ShardedNode};
+use super::shard_map::MapCommand;
 use super::store::{SessionOperation, StoreAnswer, StoreCommand};
 use super::{Bug, Config, GroupId, GroupProtocol, ReplicaId, ShardMap, ShardStore};
 use crate::base::{JournalId, NodeId, Ticket};
@@ -17,29 +18,42 @@ use crate::replication::{LogRequest, LogResponse};
 
 type ServerContext<'a, M, G> = Context<'a, ShardedNode<M, G>>;
 
+/// `M` is the protocol of the map, and `G` is the protocol of the data groups.
 pub(super) struct Server<M: Process, G: Process> {
+    /// The settings of this node, which can differ from those of other servers.
     config: Arc<Config>,
+    /// Connects each member to the network, the disk and the timers of this node.
     host: MemberHost<M, G>,
+    /// The member of the map group, if the layout places one here. It uses journal 0.
     map: Option<Member<M>>,
     /// The latest version of the map that the server has reported and shown to the controller.
+    /// Between two handlers, it equals the version that `map` has applied. Without `map`, it is 0.
     map_version: u64,
-    /// Sorted by id.
+    /// The members of data groups, sorted by id. The member at position `i` uses journal `i + 1`.
+    /// The list depends only on the layout, so each member finds its journal after a restart.
     members: Vec<Member<G>>,
-    /// Exists while this server leads the map.
+    /// Between two handlers, the controller exists exactly if `map` leads. It then has the term of
+    /// `map`, and its outbox is empty.
     pub(super) controller: Option<Controller>,
-    /// The server works on the first request.
+    /// The operations of clients that wait for `request_time`, in the order of arrival. The server
+    /// works on the first one: [`Timer::RequestDone`] is set exactly if the queue is not empty.
     queue: VecDeque<QueuedRequest>,
 }
 
 struct Member<Q: Process> {
+    /// The id, the journal and the shared timers of the member.
     slot: MemberSlot<Q>,
+    /// Handlers of the process run only through [`MemberHost::run_member`].
     process: Q,
 }
 
 #[derive(Clone, Copy)]
 struct QueuedRequest {
+    /// The receiver of the response.
     origin: Origin,
+    /// The response repeats this id.
     id: RequestId,
+    /// The member that the router has chosen. This server hosts it.
     replica: ReplicaId,
     operation: SessionOperation,
 }
@@ -47,120 +61,128 @@ struct QueuedRequest {
 impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
     /// Returns `None` if a member cannot recover from its journal.
     pub(super) fn start(
-        NodeConfig { config, layout, .. }: &NodeConfig,
+        node: &NodeConfig,
         mut boot: Boot<AnyRecord<M, G>>,
         ctx: &mut ServerContext<M, G>,
     ) -> Option<Self> {
-        let node = ctx.id();
-        let has_monitors = ctx.has_monitors();
-        let find_member = |group| {
-            layout
-                .servers_of(group)
-                .iter()
-                .position(|server| *server == node)
-        };
+        let NodeConfig { config, layout, .. } = node;
 
-        let groups = layout
-            .list_data_groups()
-            .chain([GroupId::MAP])
-            .filter(|_| boot.kind == BootKind::First);
-        for group in groups.filter(|group| find_member(*group).is_some()) {
-            ctx.observe(Observation::Hosts(group));
+        // The monitor learns the layout once. It does not change at a restart.
+        if boot.kind == BootKind::First {
+            for group in layout.list_data_groups().chain([GroupId::MAP]) {
+                if layout.find_member(group, ctx.id()).is_some() {
+                    ctx.observe(Observation::Hosts(group));
+                }
+            }
         }
 
-        let mut host = MemberHost::new(layout.clone(), config.share_heartbeats);
-        let map = find_member(GroupId::MAP).map(|member| {
-            let id = ReplicaId {
-                group: GroupId::MAP,
-                member: member as u32,
-            };
-            let mut slot = MemberSlot {
-                id,
-                journal: JournalId(0),
-                heartbeat_timers: Vec::new(),
-            };
-            let boot = take_journal(&mut boot, slot.journal, |record| {
-                if let Either::First(own) = record {
-                    Some(own)
-                } else {
-                    None
-                }
-            });
-
-            let own = M::create_config(&Config {
-                replicas: config.count_map_replicas(),
-                ..Config::clone(config)
-            });
-            let start = |ctx: &mut Context<M>| {
-                M::start_member(&own, ShardMap::new(layout, config), boot, ctx)
-            };
-
-            Member {
-                process: host.run_member(&mut slot, &MemberHost::MAP, ctx, start).0,
-                slot,
-            }
-        });
         let mut server = Server {
             config: config.clone(),
-            host,
-            map,
+            host: MemberHost::new(layout.clone(), config.share_heartbeats),
+            map: None,
             map_version: 0,
             members: Vec::new(),
             controller: None,
             queue: VecDeque::new(),
         };
-
-        let own = G::create_config(config);
-        for (group, first) in layout
-            .list_data_groups()
-            .filter_map(|group| Some((group, find_member(group)?)))
-        {
-            for member in (0..G::MEMBERS_PER_SERVER).map(|nth| first as u32 + nth * config.replicas)
-            {
-                let journal = JournalId(server.members.len() as u32 + 1);
-                let mut slot = MemberSlot {
-                    id: ReplicaId { group, member },
-                    journal,
-                    heartbeat_timers: Vec::new(),
-                };
-                let boot = take_journal(&mut boot, journal, |record| {
-                    if let Either::Second(own) = record {
-                        Some(own)
-                    } else {
-                        None
-                    }
-                });
-
-                let served = layout
-                    .shards
-                    .iter()
-                    .filter(|(_, owner)| *owner == group)
-                    .map(|(range, _)| *range);
-                let store = ShardStore::new(served, config.bugs, has_monitors);
-                let start = |ctx: &mut Context<G>| G::start_member(&own, store, boot, ctx);
-                let (process, _) = server
-                    .host
-                    .run_member(&mut slot, &MemberHost::DATA, ctx, start);
-
-                server.members.push(Member { slot, process });
-
-                // The member has applied its committed entries again, and reports their events.
-                server.run_data_member(server.members.len() - 1, ctx, |_, _| {});
-            }
-        }
-
+        server.start_map_member(node, &mut boot, ctx);
+        server.start_data_members(node, &mut boot, ctx);
         server.update_controller(ctx);
+
         if config.share_heartbeats {
             ctx.set_timer(Timer::Heartbeats, config.heartbeat_interval);
         }
 
-        let has_recovered = server
-            .members
+        server.has_recovered().then_some(server)
+    }
+
+    fn start_map_member(
+        &mut self,
+        node: &NodeConfig,
+        boot: &mut Boot<AnyRecord<M, G>>,
+        ctx: &mut ServerContext<M, G>,
+    ) {
+        let NodeConfig { config, layout, .. } = node;
+        let group = GroupId::MAP;
+        let Some(member) = layout.find_member(group, ctx.id()) else {
+            return;
+        };
+
+        let mut slot = MemberSlot::new(ReplicaId { group, member }, JournalId(0));
+        let boot = take_journal(boot, slot.journal, |record| match record {
+            Either::First(own) => Some(own),
+            Either::Second(_) => None,
+        });
+
+        let map_config = M::create_config(&config.for_map_group());
+        let map = ShardMap::new(layout, config);
+        let start = |ctx: &mut Context<M>| M::start_member(&map_config, map, boot, ctx);
+        let (process, _) = self
+            .host
+            .run_member(&mut slot, &MemberHost::MAP, ctx, start);
+
+        self.map = Some(Member { slot, process });
+    }
+
+    fn start_data_members(
+        &mut self,
+        node: &NodeConfig,
+        boot: &mut Boot<AnyRecord<M, G>>,
+        ctx: &mut ServerContext<M, G>,
+    ) {
+        let NodeConfig { config, layout, .. } = node;
+        let group_config = G::create_config(config);
+
+        for group in layout.list_data_groups() {
+            let Some(first) = layout.find_member(group, ctx.id()) else {
+                continue;
+            };
+
+            for nth in 0..G::MEMBERS_PER_SERVER {
+                let member = first + nth * config.replicas;
+                self.start_data_member(ReplicaId { group, member }, &group_config, boot, ctx);
+            }
+        }
+    }
+
+    fn start_data_member(
+        &mut self,
+        id: ReplicaId,
+        group_config: &G::Config,
+        boot: &mut Boot<AnyRecord<M, G>>,
+        ctx: &mut ServerContext<M, G>,
+    ) {
+        let at = self.members.len();
+        let mut slot = MemberSlot::new(id, JournalId(at as u32 + 1));
+        let boot = take_journal(boot, slot.journal, |record| match record {
+            Either::First(_) => None,
+            Either::Second(own) => Some(own),
+        });
+
+        let served = self
+            .host
+            .layout
+            .shards
+            .iter()
+            .filter(|(_, owner)| *owner == id.group)
+            .map(|(range, _)| *range);
+        let store = ShardStore::new(served, self.config.bugs, ctx.has_monitors());
+
+        let start = |ctx: &mut Context<G>| G::start_member(group_config, store, boot, ctx);
+        let (process, _) = self
+            .host
+            .run_member(&mut slot, &MemberHost::DATA, ctx, start);
+        self.members.push(Member { slot, process });
+
+        // The member has applied its committed entries again, and reports their events.
+        self.run_data_member(at, ctx, |_, _| {});
+    }
+
+    fn has_recovered(&self) -> bool {
+        self.members
             .iter()
             .all(|member| member.process.takes_part())
-            && server.map.iter().all(|member| member.process.takes_part());
-
-        has_recovered.then_some(server)
+            && self.map.iter().all(|member| member.process.takes_part())
     }
 
     pub(super) fn on_message(
@@ -176,13 +198,14 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
                 for heartbeat in heartbeats.iter() {
                     self.on_group_message(heartbeat.clone(), ctx);
                 }
+
                 for (server, responses) in self.host.finish_batches() {
                     ctx.send(server, Message::HeartbeatResponses(responses.into()));
                 }
             }
-            Message::HeartbeatResponses(all) => {
-                for one in all.iter() {
-                    self.on_group_message(one.clone(), ctx);
+            Message::HeartbeatResponses(responses) => {
+                for response in responses.iter() {
+                    self.on_group_message(response.clone(), ctx);
                 }
             }
             Message::Request {
@@ -190,15 +213,11 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
                 id,
                 request,
             } => {
-                self.on_request(
-                    Origin {
-                        client,
-                        node: Some(from),
-                    },
-                    id,
-                    request,
-                    ctx,
-                );
+                let origin = Origin {
+                    client,
+                    node: Some(from),
+                };
+                self.on_request(origin, id, request, ctx);
             }
             Message::Response { id, response, .. } => {
                 self.run_controller(ctx, |controller| controller.on_response(from, id, response));
@@ -249,13 +268,11 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
 
     fn send_shared_heartbeats(&mut self, ctx: &mut ServerContext<M, G>) {
         self.host.start_batches();
-        for timer in self
-            .map
-            .as_mut()
-            .map(|map| std::mem::take(&mut map.slot.heartbeat_timers))
-            .unwrap_or_default()
-        {
-            self.run_map_member(ctx, |map, ctx| map.on_timer(timer, ctx));
+
+        if let Some(map) = &mut self.map {
+            for timer in std::mem::take(&mut map.slot.heartbeat_timers) {
+                self.run_map_member(ctx, |map, ctx| map.on_timer(timer, ctx));
+            }
         }
 
         for at in 0..self.members.len() {
@@ -267,6 +284,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         for (server, heartbeats) in self.host.finish_batches() {
             ctx.send(server, Message::Heartbeats(heartbeats.into()));
         }
+
         ctx.set_timer(Timer::Heartbeats, self.config.heartbeat_interval);
     }
 
@@ -278,31 +296,18 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         ctx: &mut ServerContext<M, G>,
     ) {
         match request {
-            Request::Serve { replica, operation } if self.config.request_time.is_zero() => {
-                self.serve_operation(
-                    QueuedRequest {
-                        origin,
-                        id,
-                        replica,
-                        operation,
-                    },
-                    ctx,
-                );
-            }
             Request::Serve { replica, operation } => {
-                self.queue.push_back(QueuedRequest {
+                let request = QueuedRequest {
                     origin,
                     id,
                     replica,
                     operation,
-                });
+                };
 
-                if self.config.max_queue.is_some() {
-                    ctx.observe(Observation::Queued(self.queue.len()));
-                }
-
-                if self.queue.len() == 1 {
-                    self.start_work_on_request(ctx);
+                if self.config.request_time.is_zero() {
+                    self.serve_operation(request, ctx);
+                } else {
+                    self.enqueue_request(request, ctx);
                 }
             }
             Request::Step { replica, command } => {
@@ -311,12 +316,22 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
             Request::GetMap => {
                 let map = self
                     .find_map()
-                    .expect("routers ask only the servers of the map")
-                    .current
-                    .clone();
-                send_response(origin, id, Response::Map(map), ctx);
+                    .expect("routers ask only the servers of the map");
+                send_response(origin, id, Response::Map(map.current.clone()), ctx);
             }
             Request::Route(_) => unreachable!("servers have no router"),
+        }
+    }
+
+    fn enqueue_request(&mut self, request: QueuedRequest, ctx: &mut ServerContext<M, G>) {
+        self.queue.push_back(request);
+
+        if self.config.max_queue.is_some() {
+            ctx.observe(Observation::Queued(self.queue.len()));
+        }
+
+        if self.queue.len() == 1 {
+            self.start_work_on_request(ctx);
         }
     }
 
@@ -327,37 +342,33 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         }
     }
 
-    fn serve_operation(
-        &mut self,
-        QueuedRequest {
+    fn serve_operation(&mut self, request: QueuedRequest, ctx: &mut ServerContext<M, G>) {
+        let QueuedRequest {
             origin,
             id,
             replica,
             operation,
-        }: QueuedRequest,
-        ctx: &mut ServerContext<M, G>,
-    ) {
+        } = request;
         let key = operation.operation.key();
-        let at = self.find_member(replica);
+
         if operation.is_read() {
-            return self.submit(replica, (origin, id), LogRequest::Read { key }, ctx);
+            self.submit(replica, (origin, id), LogRequest::Read { key }, ctx);
+            return;
         }
 
+        // A leader refuses a foreign key at once, which saves a log entry.
+        let at = self.find_member(replica);
         let process = &mut self.members[at].process;
         if process.leads().is_some()
-            && process
-                .state_machine()
-                .is_some_and(|store| !store.accepts_key(key))
+            && let Some(store) = process.state_machine()
+            && !store.accepts_key(key)
         {
-            return send_response(origin, id, Response::Answer(StoreAnswer::WrongGroup), ctx);
+            send_response(origin, id, Response::Answer(StoreAnswer::WrongGroup), ctx);
+            return;
         }
 
-        self.submit(
-            replica,
-            (origin, id),
-            LogRequest::Propose(StoreCommand::Write(operation)),
-            ctx,
-        );
+        let write = LogRequest::Propose(StoreCommand::Write(operation));
+        self.submit(replica, (origin, id), write, ctx);
     }
 
     fn submit(
@@ -375,20 +386,32 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
 
     /// Only the leader of the map executes commands.
     pub(super) fn on_admin(&mut self, command: Admin, ctx: &mut ServerContext<M, G>) {
-        let layout = self.host.layout.clone();
-        let is_controller = self.controller.is_some();
-        let possible = self.find_map().filter(|_| is_controller).and_then(|map| {
-            command
-                .choose_arguments(map, &layout, &mut ctx.random())
-                .filter(|command| map.can_execute(*command))
-        });
-        let Some(possible) = possible else {
-            return ctx.observe(Observation::Ignored(command));
+        let Some(proposal) = self.choose_map_command(command, ctx) else {
+            ctx.observe(Observation::Ignored(command));
+            return;
         };
 
         self.run_controller(ctx, |controller| {
-            controller.outbox.push(ControllerOutput::Propose(possible));
+            controller.outbox.push(ControllerOutput::Propose(proposal));
         });
+    }
+
+    /// Returns `None` if this server does not lead the map, or if the command is not possible now.
+    fn choose_map_command(
+        &mut self,
+        command: Admin,
+        ctx: &mut ServerContext<M, G>,
+    ) -> Option<MapCommand> {
+        let is_controller = self.controller.is_some();
+        if !is_controller {
+            return None;
+        }
+
+        let layout = self.host.layout.clone();
+        let map = self.find_map()?;
+        let chosen = command.choose_arguments(map, &layout, &mut ctx.random())?;
+
+        map.can_execute(chosen).then_some(chosen)
     }
 
     pub(super) fn on_durable(&mut self, write: Ticket, ctx: &mut ServerContext<M, G>) {
@@ -413,16 +436,17 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
             .map(|member| (member.slot.id, &member.process))
     }
 
-    /// Returns the number of groups that this server leads, and the number that it hosts.
-    pub(super) fn count_groups(&self) -> [usize; 2] {
-        let led = self
-            .members
+    /// Returns the number of data groups that this server leads.
+    pub(super) fn count_led_groups(&self) -> usize {
+        self.members
             .iter()
-            .filter(|member| member.process.leads().is_some());
-        [
-            led.count(),
-            self.members.len() / G::MEMBERS_PER_SERVER as usize,
-        ]
+            .filter(|member| member.process.leads().is_some())
+            .count()
+    }
+
+    /// Returns the number of data groups that have a member on this server.
+    pub(super) fn count_hosted_groups(&self) -> usize {
+        self.members.len() / G::MEMBERS_PER_SERVER as usize
     }
 
     fn find_member(&self, id: ReplicaId) -> usize {
@@ -453,9 +477,9 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         let ((), responses) = self
             .host
             .run_member(slot, &MemberHost::DATA, ctx, |ctx| handler(process, ctx));
-        if let Some(events) = process
-            .state_machine()
-            .and_then(|store| store.events.as_mut())
+
+        if let Some(store) = process.state_machine()
+            && let Some(events) = &mut store.events
         {
             for event in events.drain(..) {
                 ctx.observe(Observation::Store(slot.id.group, event));
@@ -504,68 +528,87 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         ctx: &mut ServerContext<M, G>,
         handler: impl FnOnce(&mut Controller),
     ) {
-        self.controller.as_mut().map(handler);
+        if let Some(controller) = &mut self.controller {
+            handler(controller);
+        }
+
         self.update_controller(ctx);
     }
 
     /// Starts or stops the controller, shows it changes of the map, and executes its outputs.
     fn update_controller(&mut self, ctx: &mut ServerContext<M, G>) {
-        let Some(Member { slot, process }) = &mut self.map else {
+        let Some(member) = &mut self.map else {
             return;
         };
 
+        // A proposal runs the member of the map again, so its term and its map may change.
         loop {
-            let term = process.leads();
-            let map = process
+            let term = member.process.leads();
+            let map = member
+                .process
                 .state_machine()
                 .expect("each member of the map stores the map");
-            self.controller
-                .take_if(|controller| Some(controller.term) != term);
 
-            if std::mem::replace(&mut self.map_version, map.current.version) != map.current.version
+            if let Some(controller) = &self.controller
+                && Some(controller.term) != term
             {
+                self.controller = None;
+            }
+
+            if self.map_version != map.current.version {
+                self.map_version = map.current.version;
                 ctx.observe(Observation::Map(map.current.clone()));
+
                 if let Some(controller) = &mut self.controller {
                     controller.on_map_changed(map);
                 }
             }
 
             let Some(term) = term else { return };
-            let start =
-                || Controller::new(self.config.clone(), self.host.layout.clone(), term, map);
-            let outputs = std::mem::take(&mut self.controller.get_or_insert_with(start).outbox);
+            let controller = self.controller.get_or_insert_with(|| {
+                Controller::new(self.config.clone(), self.host.layout.clone(), term, map)
+            });
+
+            let outputs = std::mem::take(&mut controller.outbox);
             if outputs.is_empty() {
                 return;
             }
 
             for output in outputs {
-                match output {
-                    ControllerOutput::Send {
-                        server,
-                        id,
-                        request,
-                    } => {
-                        ctx.send(
-                            server,
-                            Message::Request {
-                                client: Origin::CONTROLLER,
-                                id,
-                                request,
-                            },
-                        );
-                    }
-                    ControllerOutput::Propose(command) => {
-                        let client = Origin::CONTROLLER;
-                        let request = LogRequest::Propose(command);
-                        let propose = |ctx: &mut Context<M>| {
-                            process.on_request(client, RequestId(0), request, ctx);
-                        };
-                        self.host.run_member(slot, &MemberHost::MAP, ctx, propose);
-                    }
-                    ControllerOutput::SetTimer(id, after) => ctx.set_timer(Timer::Move(id), after),
-                    ControllerOutput::Report(moment) => ctx.report_moment(moment, None),
-                }
+                Self::execute_controller_output(output, &mut self.host, member, ctx);
             }
+        }
+    }
+
+    fn execute_controller_output(
+        output: ControllerOutput,
+        host: &mut MemberHost<M, G>,
+        map: &mut Member<M>,
+        ctx: &mut ServerContext<M, G>,
+    ) {
+        let client = Origin::CONTROLLER;
+
+        match output {
+            ControllerOutput::Send {
+                server,
+                id,
+                request,
+            } => {
+                let message = Message::Request {
+                    client,
+                    id,
+                    request,
+                };
+                ctx.send(server, message);
+            }
+            ControllerOutput::Propose(command) => {
+                let request = LogRequest::Propose(command);
+                host.run_member(&mut map.slot, &MemberHost::MAP, ctx, |ctx| {
+                    map.process.on_request(client, RequestId(0), request, ctx);
+                });
+            }
+            ControllerOutput::SetTimer(id, after) => ctx.set_timer(Timer::Move(id), after),
+            ControllerOutput::Report(moment) => ctx.report_moment(moment, None),
         }
     }
 }
@@ -577,14 +620,14 @@ fn send_response<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>(
     ctx: &mut ServerContext<M, G>,
 ) {
     match node {
-        Some(node) => ctx.send(
-            node,
-            Message::Response {
+        Some(node) => {
+            let message = Message::Response {
                 client,
                 id,
                 response,
-            },
-        ),
+            };
+            ctx.send(node, message);
+        }
         None => ctx.reply(client, id, response),
     }
 }
@@ -599,9 +642,7 @@ fn take_journal<R, Q>(
         .take(journal)
         .into_iter()
         .filter_map(|record| record.map(unwrap).transpose());
-    Boot::new(
-        boot.kind,
-        boot.incarnation,
-        vec![(JournalId::default(), records.collect())],
-    )
+    let journals = vec![(JournalId::default(), records.collect())];
+
+    Boot::new(boot.kind, boot.incarnation, journals)
 }

@@ -21,19 +21,28 @@ debug_as_number!(MoveId);
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Shard {
+    /// A split or a merge changes the range, but only while `moving` is `None`.
     pub(super) range: KeyRange,
-    /// The group to which routers send requests.
+    /// The group to which routers send requests. During a move, it is `moving.to` in the phase
+    /// `Committed`, and `moving.from` in the other phases.
     pub(super) group: GroupId,
+    /// The move that has started and not finished. Without a move, `group` serves all keys of the
+    /// shard.
     pub(super) moving: Option<Move>,
-    /// After a change of the groups, the shard waits for a move to this group.
+    /// After a change of the groups, the shard waits for a move to this group. It survives a
+    /// rollback, so the map starts the move again.
     pub(super) destination: Option<GroupId>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Move {
+    /// No other move has this id, not even a repetition of this move after a rollback.
     pub(super) id: MoveId,
+    /// The group that served the shard when the move started.
     pub(super) from: GroupId,
+    /// Invariant: `to != from`. The group was one of [`ShardMap::members`] when the move started.
     pub(super) to: GroupId,
+    /// Starts as `Copying`, and changes once. No other field of a move changes.
     pub(super) phase: MovePhase,
     /// After the move, the shard merges with the shard before it.
     merges: bool,
@@ -42,23 +51,34 @@ pub(super) struct Move {
 /// The map decides each move once: `Copying` becomes either `Committed` or `Aborted`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) enum MovePhase {
+    /// The controller copies the rows, and freezes the shard in the old group.
     Copying,
+    /// The new group has all rows. The controller activates it, and releases the old group.
     Committed,
+    /// The controller unfreezes the old group, and discards the copy in the new group.
     Aborted,
 }
 
-/// A version of the map. The shards are sorted, and cover all keys.
+/// A version of the map, as routers, the controller and the monitor see it.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub(super) struct MapVersion {
+    /// The number of commands that have changed the map. All replicas have the same shards at the
+    /// same version.
     pub(super) version: u64,
+    /// Sorted by key. The first shard starts at key 0, and each further shard starts at the end of
+    /// the one before.
     pub(super) shards: Arc<Vec<Shard>>,
+    /// The changes up to this version. No count decreases.
     pub(super) totals: ChangeCounts,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub(super) struct ChangeCounts {
+    /// Committed moves.
     pub(super) moves: u64,
+    /// The keys in the ranges of committed moves, whether or not they have a row.
     pub(super) moved_keys: u64,
+    /// Aborted moves.
     pub(super) rollbacks: u64,
     pub(super) splits: u64,
     pub(super) merges: u64,
@@ -102,37 +122,31 @@ impl Hash for MapVersion {
 impl fmt::Debug for MapVersion {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const MAX_LISTED: usize = 16;
+
         write!(f, "version {}", self.version)?;
 
-        for (
-            at,
-            Shard {
-                range,
-                group,
-                moving,
-                ..
-            },
-        ) in self.shards.iter().take(MAX_LISTED).enumerate()
-        {
-            write!(f, "{} {range:?} {group:?}", if at == 0 { ':' } else { ',' })?;
-            if let Some(Move {
-                id,
-                from,
-                to,
-                phase,
-                ..
-            }) = moving
-            {
+        for (at, shard) in self.shards.iter().take(MAX_LISTED).enumerate() {
+            let separator = if at == 0 { ':' } else { ',' };
+            write!(f, "{separator} {:?} {:?}", shard.range, shard.group)?;
+
+            if let Some(moving) = shard.moving {
+                let Move {
+                    id,
+                    from,
+                    to,
+                    phase,
+                    ..
+                } = moving;
                 write!(f, " (move {id:?} from {from:?} to {to:?}: {phase:?})")?;
             }
         }
 
         let more = self.shards.len().saturating_sub(MAX_LISTED);
         if more > 0 {
-            write!(f, ", and {more} more shards")
-        } else {
-            Ok(())
+            write!(f, ", and {more} more shards")?;
         }
+
+        Ok(())
     }
 }
 
@@ -162,15 +176,23 @@ pub(in crate::protocols) enum MapCommand {
 
 payload_sizes! { MapCommand: Move | Split | Merge | AddGroup | RemoveGroup | Commit | Abort | Finish => 9 }
 
+/// The state machine of the map group.
 #[derive(Clone, Default, Debug)]
 pub(in crate::protocols) struct ShardMap {
+    /// The result of all applied commands.
     pub(super) current: MapVersion,
-    /// The groups that may receive shards, sorted.
+    /// The groups that may receive shards, sorted. The last group cannot be removed. A removed group
+    /// keeps its shards until they have moved.
     pub(super) members: Vec<GroupId>,
-    /// The placement assigns the initial shards to `members`.
+    /// The placement assigns the initial shards of the layout to `members`. It is `None` only in
+    /// an empty map, which has no shards and ignores all commands.
     placement: Option<(Arc<Layout>, Arc<Placement>)>,
+    /// The highest id of any move so far, or 0 before the first move.
     pub(super) last_move: MoveId,
+    /// A planned move starts only while fewer shards move. The limit does not hold back the commands
+    /// `Move` and `Merge`.
     max_moves: usize,
+    /// The hash of the version, the shards and `members`, or 0 before the first change.
     digest: u64,
     bugs: Bugs,
 }
@@ -193,40 +215,25 @@ impl ShardMap {
     }
 
     pub(super) fn can_execute(&self, command: MapCommand) -> bool {
-        self.clone().execute(command).is_some()
+        self.clone().execute(command)
     }
 
-    /// Returns `None` if the command changes nothing.
-    fn execute(&mut self, command: MapCommand) -> Option<()> {
-        let keys = self.current.shards.last()?.range.end;
+    /// Returns false if the command changes nothing.
+    fn execute(&mut self, command: MapCommand) -> bool {
+        let Some(last) = self.current.shards.last() else {
+            return false;
+        };
+        let keys = last.range.end;
+
         match command {
-            MapCommand::Move { key, .. } | MapCommand::Merge { key } if key >= keys => None,
+            MapCommand::Move { key, .. } | MapCommand::Merge { key } if key >= keys => false,
             MapCommand::Move { key, to } => {
                 self.start_move(self.current.find_position(key), to, false)
             }
             MapCommand::Split { key } => self.split_shard(key),
-            MapCommand::Merge { key } => {
-                let first = self.current.find_position(key);
-                self.merge_shards(first).or_else(|| {
-                    let shard =
-                        Some(self.current.shards[first]).filter(|shard| shard.moving.is_none())?;
-                    self.start_move(first + 1, shard.group, true)
-                })
-            }
-            MapCommand::AddGroup(group) => {
-                self.members
-                    .insert(self.members.binary_search(&group).err()?, group);
-                self.plan_moves()
-            }
-            MapCommand::RemoveGroup(group) => {
-                self.members.remove(
-                    self.members
-                        .binary_search(&group)
-                        .ok()
-                        .filter(|_| self.members.len() > 1)?,
-                );
-                self.plan_moves()
-            }
+            MapCommand::Merge { key } => self.start_merge(self.current.find_position(key)),
+            MapCommand::AddGroup(group) => self.add_group(group),
+            MapCommand::RemoveGroup(group) => self.remove_group(group),
             MapCommand::Commit(id) => self.decide_move(id, MovePhase::Committed),
             MapCommand::Abort(id) => self.decide_move(id, MovePhase::Aborted),
             MapCommand::Finish(id) => self.finish_move(id),
@@ -237,15 +244,17 @@ impl ShardMap {
         Arc::make_mut(&mut self.current.shards)
     }
 
-    fn start_move(&mut self, at: usize, to: GroupId, merges: bool) -> Option<()> {
-        let shard = *self
-            .current
-            .shards
-            .get(at)
-            .filter(|shard| shard.moving.is_none() && shard.group != to)?;
-        self.members.binary_search(&to).ok()?;
-        self.last_move.0 += 1;
+    fn start_move(&mut self, at: usize, to: GroupId, merges: bool) -> bool {
+        let Some(&shard) = self.current.shards.get(at) else {
+            return false;
+        };
 
+        let is_member = self.members.binary_search(&to).is_ok();
+        if shard.moving.is_some() || shard.group == to || !is_member {
+            return false;
+        }
+
+        self.last_move.0 += 1;
         let moving = Move {
             id: self.last_move,
             from: shard.group,
@@ -255,23 +264,30 @@ impl ShardMap {
         };
         self.shards_mut()[at].moving = Some(moving);
 
-        Some(())
+        true
     }
 
+    /// Returns the position of the moving shard, and the move.
     fn find_move(&self, id: MoveId) -> Option<(usize, Move)> {
-        let mut moves = self
-            .current
-            .shards
-            .iter()
-            .enumerate()
-            .filter_map(|(at, shard)| Some((at, shard.moving?)));
-        moves.find(|(_, moving)| moving.id == id)
+        for (at, shard) in self.current.shards.iter().enumerate() {
+            if let Some(moving) = shard.moving
+                && moving.id == id
+            {
+                return Some((at, moving));
+            }
+        }
+
+        None
     }
 
-    fn decide_move(&mut self, id: MoveId, phase: MovePhase) -> Option<()> {
-        let (at, moving) = self
-            .find_move(id)
-            .filter(|(_, moving)| moving.phase == MovePhase::Copying)?;
+    fn decide_move(&mut self, id: MoveId, phase: MovePhase) -> bool {
+        let Some((at, moving)) = self.find_move(id) else {
+            return false;
+        };
+        if moving.phase != MovePhase::Copying {
+            return false;
+        }
+
         let shard = &mut self.shards_mut()[at];
         shard.moving = Some(Move { phase, ..moving });
 
@@ -283,86 +299,138 @@ impl ShardMap {
             self.current.totals.rollbacks += 1;
         }
 
-        Some(())
+        true
     }
 
-    fn finish_move(&mut self, id: MoveId) -> Option<()> {
-        let (at, moving) = self
-            .find_move(id)
-            .filter(|(_, moving)| moving.phase != MovePhase::Copying)?;
-        let shard = &mut self.shards_mut()[at];
-        (shard.moving, shard.destination) = (
-            None,
-            shard.destination.filter(|group| *group != shard.group),
-        );
-
-        if moving.merges {
-            // The merge fails if the first shard has moved in the meantime.
-            at.checked_sub(1).and_then(|first| self.merge_shards(first));
+    fn finish_move(&mut self, id: MoveId) -> bool {
+        let Some((at, moving)) = self.find_move(id) else {
+            return false;
+        };
+        if moving.phase == MovePhase::Copying {
+            return false;
         }
 
-        Some(())
+        let shard = &mut self.shards_mut()[at];
+        shard.moving = None;
+        if shard.destination == Some(shard.group) {
+            shard.destination = None;
+        }
+
+        // The merge fails if the first shard has moved in the meantime.
+        if moving.merges && at > 0 {
+            self.merge_shards(at - 1);
+        }
+
+        true
     }
 
-    fn split_shard(&mut self, key: u32) -> Option<()> {
+    fn split_shard(&mut self, key: u32) -> bool {
         let at = self.current.find_position(key);
         let shard = self.current.shards[at];
+
         let is_inside = shard.range.start < key && key < shard.range.end;
-        (is_inside && (shard.moving.is_none() || self.bugs.has_bug(Bug::SplitsWhileMoving))).then(
-            || {
-                let shards = self.shards_mut();
-                shards[at].range.end = key;
-                shards.insert(
-                    at + 1,
-                    Shard {
-                        range: KeyRange {
-                            start: key,
-                            ..shard.range
-                        },
-                        moving: None,
-                        ..shard
-                    },
-                );
-                self.current.totals.splits += 1;
-            },
-        )
+        let may_split = shard.moving.is_none() || self.bugs.has_bug(Bug::SplitsWhileMoving);
+        if !is_inside || !may_split {
+            return false;
+        }
+
+        let range = KeyRange {
+            start: key,
+            ..shard.range
+        };
+        let second_half = Shard {
+            range,
+            moving: None,
+            ..shard
+        };
+
+        let shards = self.shards_mut();
+        shards[at].range.end = key;
+        shards.insert(at + 1, second_half);
+        self.current.totals.splits += 1;
+
+        true
     }
 
-    fn merge_shards(&mut self, at: usize) -> Option<()> {
+    /// Merges the shard with the next one at once, or starts to move the next one to its group.
+    fn start_merge(&mut self, at: usize) -> bool {
+        if self.merge_shards(at) {
+            return true;
+        }
+
         let first = self.current.shards[at];
-        let second = *self.current.shards.get(at + 1)?;
+        if first.moving.is_some() {
+            return false;
+        }
+
+        self.start_move(at + 1, first.group, true)
+    }
+
+    fn merge_shards(&mut self, at: usize) -> bool {
+        let first = self.current.shards[at];
+        let Some(&second) = self.current.shards.get(at + 1) else {
+            return false;
+        };
+
         let is_same_group =
             first.group == second.group || self.bugs.has_bug(Bug::MergesAcrossGroups);
-        (is_same_group && first.moving.is_none() && second.moving.is_none()).then(|| {
-            let shards = self.shards_mut();
-            shards[at].range.end = second.range.end;
-            shards[at].destination = first.destination.or(second.destination);
-            shards.remove(at + 1);
-            self.current.totals.merges += 1;
-        })
+        if !is_same_group || first.moving.is_some() || second.moving.is_some() {
+            return false;
+        }
+
+        let shards = self.shards_mut();
+        shards[at].range.end = second.range.end;
+        shards[at].destination = first.destination.or(second.destination);
+        shards.remove(at + 1);
+        self.current.totals.merges += 1;
+
+        true
+    }
+
+    fn add_group(&mut self, group: GroupId) -> bool {
+        let Err(at) = self.members.binary_search(&group) else {
+            return false;
+        };
+
+        self.members.insert(at, group);
+        self.plan_moves();
+
+        true
+    }
+
+    fn remove_group(&mut self, group: GroupId) -> bool {
+        let Ok(at) = self.members.binary_search(&group) else {
+            return false;
+        };
+        if self.members.len() == 1 {
+            return false;
+        }
+
+        self.members.remove(at);
+        self.plan_moves();
+
+        true
     }
 
     /// Each shard goes to the group of the initial shard that contains its first key.
-    fn plan_moves(&mut self) -> Option<()> {
-        let (layout, placement) = self.placement.as_mut()?;
-        let groups = self
-            .members
-            .iter()
-            .map(|group| Server::new(group.0))
-            .collect();
-        *placement = Arc::new(placement.with_servers(groups));
+    fn plan_moves(&mut self) {
+        let (layout, placement) = self
+            .placement
+            .as_mut()
+            .expect("a map with shards has a placement");
+        let groups = self.members.iter().map(|group| Server::new(group.0));
+        *placement = Arc::new(placement.with_servers(groups.collect()));
 
         for shard in Arc::make_mut(&mut self.current.shards) {
-            let initial = layout
+            let next_initial = layout
                 .shards
-                .partition_point(|(range, _)| range.start <= shard.range.start)
-                - 1;
-            let group = GroupId(placement.find_server(initial as u64));
-            shard.destination =
-                Some(group).filter(|group| *group != shard.group || shard.moving.is_some());
-        }
+                .partition_point(|(range, _)| range.start <= shard.range.start);
+            let group = GroupId(placement.find_server(next_initial as u64 - 1));
 
-        Some(())
+            // A moving shard may end up in either group, so it keeps a destination until then.
+            let has_arrived = shard.group == group && shard.moving.is_none();
+            shard.destination = if has_arrived { None } else { Some(group) };
+        }
     }
 
     fn start_planned_moves(&mut self) {
@@ -374,11 +442,13 @@ impl ShardMap {
             .count();
 
         for at in 0..self.current.shards.len() {
-            if let Some(to) = self.current.shards[at]
-                .destination
-                .filter(|_| moves < self.max_moves)
-            {
-                moves += usize::from(self.start_move(at, to, false).is_some());
+            if moves >= self.max_moves {
+                break;
+            }
+
+            if let Some(to) = self.current.shards[at].destination {
+                let has_started = self.start_move(at, to, false);
+                moves += usize::from(has_started);
             }
         }
     }
@@ -394,10 +464,14 @@ impl StateMachine for ShardMap {
     }
 
     fn apply(&mut self, command: &MapCommand) -> Option<LogResponse<()>> {
-        self.execute(*command)?;
+        if !self.execute(*command) {
+            return None;
+        }
+
         self.start_planned_moves();
         self.current.version += 1;
         self.digest = hash_value(&(self.current.version, &self.current.shards, &self.members));
+
         // The controller watches the map, and needs no response.
         None
     }

@@ -11,6 +11,7 @@
 //! Client sessions are stored with each key. So they move, split and merge with the data, like the
 //! retryable writes of MongoDB.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -22,50 +23,82 @@ use crate::protocols::kv_log::hash_value;
 use crate::replication::{LogResponse, StateMachine, payload_sizes};
 use crate::workload::{Answer, Operation};
 
+/// The state machine of a data group.
 #[derive(Clone, Default, Debug)]
 pub(in crate::protocols) struct ShardStore {
-    /// Each entry describes the keys up to the next entry. The first entry has the key 0.
+    /// The latest step and the state of each key. Each entry describes the keys up to the next
+    /// entry. The first entry has the key 0, and the last entry is `Absent`. The stamp of a key never
+    /// decreases.
     ranges: BTreeMap<u32, (Stamp, RangeState)>,
+    /// The keys that were written here or imported. Without planted bugs, no row is in an `Absent`
+    /// range.
     rows: BTreeMap<u32, Row>,
-    /// Number of applied commands.
+    /// Number of applied commands, including refused ones. Replicas with the same position have the
+    /// same ranges and rows.
     position: u64,
-    /// The sum of the hashes of all ranges, and the sum of the hashes of all rows.
-    digests: [u64; 2],
+    /// The wrapping sum of the hashes of all entries of `ranges`.
+    range_digest: u64,
+    /// The wrapping sum of the digests of all rows.
+    row_digest: u64,
     bugs: Bugs,
-    /// The events that the server has not reported yet, or `None` if no monitor needs events.
+    /// The events that the server has not reported yet, or `None` if no monitor needs events. The
+    /// server empties the list after each handler, and a snapshot has no events.
     pub(super) events: Option<Vec<StoreEvent>>,
-    /// Only the planted bug [`Bug::FreezesOnlyLeader`] sets this field.
+    /// If true, `Freeze` leaves the range `Serving`. Only [`Bug::FreezesOnlyLeader`] sets this field.
     pub(super) skips_freeze: bool,
 }
 
 /// Stamps are ordered by move. Within a move, the final command has the highest stamp.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
 struct Stamp {
+    /// The move of the step, or 0 if the range has never moved.
     id: MoveId,
+    /// False for `Import` and `Freeze`. True for the commands that end the move in this group.
     is_final: bool,
+}
+
+impl Stamp {
+    const fn first_step(id: MoveId) -> Self {
+        Stamp {
+            id,
+            is_final: false,
+        }
+    }
+
+    const fn final_step(id: MoveId) -> Self {
+        Stamp { id, is_final: true }
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) enum RangeState {
+    /// The group stores no rows of the range.
     Absent,
+    /// The group receives rows, and refuses operations.
     Importing,
+    /// The group executes operations. No other group serves these keys.
     Serving,
+    /// The group keeps its rows for the copy or for a rollback, and refuses operations.
     Frozen,
 }
 
 /// The value and the client sessions of one key.
 #[derive(Clone, PartialEq, Eq, Hash, Default)]
 pub(in crate::protocols) struct Row {
+    /// `None` until the first write. A row without a value has seen only failed compare-and-sets.
     value: Option<i64>,
-    /// Counts the writes and compare-and-sets of the key, in all groups.
+    /// Counts the writes and compare-and-sets of the key, in all groups, including those that
+    /// failed. Of two copies of a row, the newer one has the higher revision.
     revision: u64,
     /// The latest sequence number and answer of each session that has written the key, sorted by
     /// session.
     sessions: Vec<(u32, u32, Answer)>,
-    /// The sum of the hashes of `sessions`.
+    /// The wrapping sum of the hashes of `sessions`.
     session_digest: u64,
-    /// The position in this group at which the row last changed.
+    /// The position in this group at which the row was last written or imported. Invariant:
+    /// `changed_at <= ShardStore::position`.
     changed_at: u64,
+    /// The writes that led to `value`. Only the account of lost writes reads it.
     lineage: Lineage,
 }
 
@@ -74,7 +107,9 @@ pub(super) type Rows = Arc<[(u32, Row)]>;
 /// An operation of a client. The sequence numbers of a session increase.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(in crate::protocols) struct SessionOperation {
+    /// A row remembers the latest write of each session.
     pub(super) session: u32,
+    /// A retry has the number of the first attempt.
     pub(super) sequence: u32,
     pub(super) operation: Operation,
 }
@@ -148,6 +183,7 @@ pub(in crate::protocols) enum StoreAnswer {
     Outdated,
 }
 
+const RANGE_BYTES: u64 = 14;
 const ROW_BYTES: u32 = 21;
 const SESSION_BYTES: u32 = 9;
 
@@ -203,6 +239,7 @@ impl ShardStore {
             events: has_monitors.then(Vec::new),
             ..ShardStore::create_empty(0, true)
         };
+
         for range in served {
             store.set_range_state(range, Stamp::default(), RangeState::Serving);
         }
@@ -218,10 +255,9 @@ impl ShardStore {
     /// Of all groups, the group with the highest rank has the row that clients get next.
     pub(super) fn rank_claim(&self, key: u32) -> (bool, u64) {
         let is_serving = self.find_range_state(key).1 == RangeState::Serving;
-        (
-            is_serving,
-            self.rows.get(&key).map_or(0, |row| row.revision),
-        )
+        let revision = self.rows.get(&key).map_or(0, |row| row.revision);
+
+        (is_serving, revision)
     }
 
     pub(super) fn find_lineage(&self, key: u32) -> Option<&Lineage> {
@@ -229,63 +265,55 @@ impl ShardStore {
     }
 
     fn find_range_state(&self, key: u32) -> (Stamp, RangeState) {
-        *self
+        let (_, entry) = self
             .ranges
             .range(..=key)
             .next_back()
-            .expect("the first range starts at key 0")
-            .1
+            .expect("the first range starts at key 0");
+        *entry
     }
 
     /// Returns `None` if the client has already sent a later write to the key.
-    fn write(
-        &mut self,
-        SessionOperation {
+    fn write(&mut self, write: SessionOperation) -> Option<StoreAnswer> {
+        let SessionOperation {
             session,
             sequence,
             operation,
-        }: SessionOperation,
-    ) -> Option<StoreAnswer> {
+        } = write;
         let key = operation.key();
+
         if !self.accepts_key(key) && !self.bugs.has_bug(Bug::ChecksOwnerOnArrival) {
             return Some(StoreAnswer::WrongGroup);
         }
 
         let row = self.rows.entry(key).or_default();
         let found = row.sessions.binary_search_by_key(&session, |(id, ..)| *id);
-        if let Some((_, latest, answer)) = found
-            .ok()
-            .map(|at| row.sessions[at])
-            .filter(|one| one.1 >= sequence)
-        {
-            return (latest == sequence).then_some(StoreAnswer::Done(answer));
-        }
-
-        let before = row.digest(key);
-        let answer = row.execute(operation);
-        let entry = (session, sequence, answer);
-        row.session_digest = row.session_digest.wrapping_add(hash_value(&entry));
-
-        match found {
-            Ok(at) => {
-                let replaced = std::mem::replace(&mut row.sessions[at], entry);
-                row.session_digest = row.session_digest.wrapping_sub(hash_value(&replaced));
+        if let Ok(at) = found {
+            let (_, latest, answer) = row.sessions[at];
+            match sequence.cmp(&latest) {
+                Ordering::Less => return None,
+                Ordering::Equal => return Some(StoreAnswer::Done(answer)),
+                Ordering::Greater => {}
             }
-            Err(at) => row.sessions.insert(at, entry),
         }
 
+        let old_digest = row.digest(key);
+        let answer = row.execute(operation);
+        row.store_session(found, (session, sequence, answer));
         row.revision += 1;
         row.changed_at = self.position;
-        let position = self.position;
-        let revision = row.revision;
-        let digest = row.digest(key);
-        self.digests[1] = self.digests[1].wrapping_sub(before).wrapping_add(digest);
 
-        if let Some(all) = &mut self.events {
-            all.push(StoreEvent::Wrote {
-                position,
+        let digest = row.digest(key);
+        self.row_digest = self
+            .row_digest
+            .wrapping_sub(old_digest)
+            .wrapping_add(digest);
+
+        if let Some(events) = &mut self.events {
+            events.push(StoreEvent::Wrote {
+                position: self.position,
                 key,
-                revision,
+                revision: row.revision,
                 digest,
             });
         }
@@ -293,25 +321,27 @@ impl ShardStore {
         Some(StoreAnswer::Done(answer))
     }
 
+    /// Returns up to `max` rows that changed after the position `since`, and the key of the next
+    /// such row.
     fn export_rows(&self, range: KeyRange, since: u64, max: u32) -> (Rows, Option<u32>) {
         let mut changed = self
             .rows
             .range(range.keys())
             .filter(|(_, row)| row.changed_at > since);
-        let copy = |(key, row): (&u32, &Row)| match self.bugs.has_bug(Bug::DropsSessions) {
-            true => (
-                *key,
-                Row {
-                    sessions: Vec::new(),
-                    session_digest: 0,
-                    ..row.clone()
-                },
-            ),
-            false => (*key, row.clone()),
+
+        let copy = |(key, row): (&u32, &Row)| {
+            let mut row = row.clone();
+            if self.bugs.has_bug(Bug::DropsSessions) {
+                row.sessions.clear();
+                row.session_digest = 0;
+            }
+            (*key, row)
         };
 
         let rows = changed.by_ref().take(max as usize).map(copy).collect();
-        (rows, changed.next().map(|(key, _)| *key))
+        let next = changed.next().map(|(key, _)| *key);
+
+        (rows, next)
     }
 
     /// A late `Import` must not replace a newer row.
@@ -319,7 +349,8 @@ impl ShardStore {
         for (key, new) in rows {
             let row = self.rows.entry(*key).or_default();
             if new.revision > row.revision {
-                self.digests[1] = self.digests[1]
+                self.row_digest = self
+                    .row_digest
                     .wrapping_sub(row.digest(*key))
                     .wrapping_add(new.digest(*key));
                 *row = Row {
@@ -332,30 +363,43 @@ impl ShardStore {
 
     /// Returns false if a key of the range has a later stamp.
     fn take_step(&mut self, range: KeyRange, stamp: Stamp, state: RangeState) -> bool {
-        let others = self
-            .ranges
-            .range(range.keys())
-            .filter(|_| !self.bugs.has_bug(Bug::IgnoresOverlap));
-        let mut stamps = others
-            .map(|(_, (stamp, _))| *stamp)
-            .chain([self.find_range_state(range.start).0]);
-        if stamps.any(|known| known > stamp) {
+        if self.has_later_stamp(range, stamp) {
             return false;
         }
 
         self.set_range_state(range, stamp, state);
         if state == RangeState::Absent {
-            let keys: Vec<u32> = self.rows.range(range.keys()).map(|(key, _)| *key).collect();
-            for (key, row) in keys
-                .into_iter()
-                .filter_map(|key| self.rows.remove_entry(&key))
-            {
-                self.digests[1] = self.digests[1].wrapping_sub(row.digest(key));
-            }
+            self.delete_rows(range);
         }
 
         self.report_step(stamp.id, range, state);
         true
+    }
+
+    fn has_later_stamp(&self, range: KeyRange, stamp: Stamp) -> bool {
+        // The entry for the first key can start before the range.
+        let (first, _) = self.find_range_state(range.start);
+        if first > stamp {
+            return true;
+        }
+
+        if self.bugs.has_bug(Bug::IgnoresOverlap) {
+            return false;
+        }
+
+        self.ranges
+            .range(range.keys())
+            .any(|(_, (known, _))| *known > stamp)
+    }
+
+    fn delete_rows(&mut self, range: KeyRange) {
+        let keys: Vec<u32> = self.rows.range(range.keys()).map(|(key, _)| *key).collect();
+
+        for key in keys {
+            if let Some(row) = self.rows.remove(&key) {
+                self.row_digest = self.row_digest.wrapping_sub(row.digest(key));
+            }
+        }
     }
 
     fn set_range_state(&mut self, range: KeyRange, stamp: Stamp, state: RangeState) {
@@ -366,95 +410,102 @@ impl ShardStore {
             .map(|(start, _)| *start)
             .collect();
 
-        for old in starts
-            .into_iter()
-            .filter_map(|start| self.ranges.remove_entry(&start))
-        {
-            self.digests[0] = self.digests[0].wrapping_sub(hash_value(&old));
+        for start in starts {
+            if let Some(old) = self.ranges.remove_entry(&start) {
+                self.range_digest = self.range_digest.wrapping_sub(hash_value(&old));
+            }
         }
 
-        for new in [(range.start, (stamp, state)), (range.end, after)] {
-            self.digests[0] = self.digests[0].wrapping_add(hash_value(&new));
-            self.ranges.insert(new.0, new.1);
+        // The second entry keeps the state of the keys after the range.
+        for (start, entry) in [(range.start, (stamp, state)), (range.end, after)] {
+            self.range_digest = self.range_digest.wrapping_add(hash_value(&(start, entry)));
+            self.ranges.insert(start, entry);
         }
     }
 
     fn list_ranges(&self, wanted: RangeState) -> impl Iterator<Item = KeyRange> {
-        let pairs = self.ranges.iter().zip(self.ranges.keys().skip(1));
-        let found = pairs.filter(move |((_, (_, state)), _)| *state == wanted);
-        found.map(|((start, _), end)| KeyRange {
-            start: *start,
-            end: *end,
-        })
+        let ends = self.ranges.keys().skip(1);
+
+        self.ranges
+            .iter()
+            .zip(ends)
+            .filter(move |((_, (_, state)), _)| *state == wanted)
+            .map(|((&start, _), &end)| KeyRange { start, end })
     }
 
     fn report_step(&mut self, id: MoveId, range: KeyRange, state: RangeState) {
-        let Some(mut events) = self.events.take() else {
+        if self.events.is_none() {
             return;
-        };
+        }
 
-        let rows = self
-            .rows
-            .range(range.keys())
-            .take_while(|_| state == RangeState::Serving);
-        let rows = rows
-            .map(|(key, row)| (*key, row.revision, row.digest(*key)))
-            .collect();
-        let served = self.list_ranges(RangeState::Serving).collect();
-        events.push(StoreEvent::Stepped {
+        let mut rows = Vec::new();
+        if state == RangeState::Serving {
+            for (&key, row) in self.rows.range(range.keys()) {
+                rows.push((key, row.revision, row.digest(key)));
+            }
+        }
+
+        let event = StoreEvent::Stepped {
             position: self.position,
             id,
             range,
             state,
-            served,
+            served: self.list_ranges(RangeState::Serving).collect(),
             rows,
-        });
-        self.events = Some(events);
+        };
+
+        if let Some(events) = &mut self.events {
+            events.push(event);
+        }
     }
 
-    fn apply_step(&mut self, command: &StoreCommand) -> Option<StoreAnswer> {
+    fn apply_step(&mut self, command: &StoreCommand) -> StoreAnswer {
+        let (range, stamp, state) = self.describe_step(command);
+        if !self.take_step(range, stamp, state) {
+            return StoreAnswer::Outdated;
+        }
+
+        match *command {
+            StoreCommand::Import { ref rows, .. } => {
+                self.import_rows(rows);
+                StoreAnswer::Imported
+            }
+            StoreCommand::Freeze { since, max, .. } => {
+                let (rows, next) = self.export_rows(range, since, max);
+                StoreAnswer::Frozen { rows, next }
+            }
+            StoreCommand::Activate { .. } => StoreAnswer::Activated,
+            _ => StoreAnswer::Ended,
+        }
+    }
+
+    /// Returns the range of a step, and the stamp and the state that the step gives to the range.
+    fn describe_step(&self, command: &StoreCommand) -> (KeyRange, Stamp, RangeState) {
         use RangeState::{Absent, Frozen, Importing, Serving};
-        let [first, last] = [false, true].map(|is_final| move |id| Stamp { id, is_final });
+
         match *command {
             StoreCommand::Write(_) | StoreCommand::Export { .. } => {
                 unreachable!("these commands change no range")
             }
-            StoreCommand::Import {
-                id,
-                range,
-                ref rows,
-            } => self.take_step(range, first(id), Importing).then(|| {
-                self.import_rows(rows);
-                StoreAnswer::Imported
-            }),
-            StoreCommand::Freeze {
-                id,
-                range,
-                since,
-                max,
-            } => self
-                .take_step(
-                    range,
-                    first(id),
-                    if self.skips_freeze { Serving } else { Frozen },
-                )
-                .then(|| {
-                    let (rows, next) = self.export_rows(range, since, max);
-                    StoreAnswer::Frozen { rows, next }
-                }),
-            StoreCommand::Activate { id, range } => self
-                .take_step(range, last(id), Serving)
-                .then_some(StoreAnswer::Activated),
+            StoreCommand::Import { id, range, .. } => (range, Stamp::first_step(id), Importing),
+            StoreCommand::Freeze { id, range, .. } => {
+                let state = if self.skips_freeze { Serving } else { Frozen };
+                (range, Stamp::first_step(id), state)
+            }
+            StoreCommand::Activate { id, range } => (range, Stamp::final_step(id), Serving),
             StoreCommand::Unfreeze { id, range } => {
                 let (current, state) = self.find_range_state(range.start);
-                let ignores_id =
-                    self.bugs.has_bug(Bug::RollbackIgnoresId) && state == Frozen && current.id > id;
-                self.take_step(range, if ignores_id { current } else { last(id) }, Serving)
-                    .then_some(StoreAnswer::Ended)
+                let is_frozen_by_later_move = state == Frozen && current.id > id;
+
+                if self.bugs.has_bug(Bug::RollbackIgnoresId) && is_frozen_by_later_move {
+                    (range, current, Serving)
+                } else {
+                    (range, Stamp::final_step(id), Serving)
+                }
             }
-            StoreCommand::Release { id, range } | StoreCommand::Discard { id, range } => self
-                .take_step(range, last(id), Absent)
-                .then_some(StoreAnswer::Ended),
+            StoreCommand::Release { id, range } | StoreCommand::Discard { id, range } => {
+                (range, Stamp::final_step(id), Absent)
+            }
         }
     }
 }
@@ -467,14 +518,15 @@ impl StateMachine for ShardStore {
         let first = (0, (Stamp::default(), RangeState::Absent));
         ShardStore {
             ranges: [first].into(),
-            digests: [hash_value(&first), 0],
+            range_digest: hash_value(&first),
             ..ShardStore::default()
         }
     }
 
     fn apply(&mut self, command: &StoreCommand) -> Option<LogResponse<StoreAnswer>> {
         self.position += 1;
-        Some(LogResponse::Done(match *command {
+
+        let answer = match *command {
             StoreCommand::Write(write) => self.write(write)?,
             StoreCommand::Export { range, since, max } => {
                 let (rows, next) = self.export_rows(range, since, max);
@@ -484,45 +536,49 @@ impl StateMachine for ShardStore {
                     position: self.position,
                 }
             }
-            _ => self.apply_step(command).unwrap_or(StoreAnswer::Outdated),
-        }))
+            _ => self.apply_step(command),
+        };
+
+        Some(LogResponse::Done(answer))
     }
 
     fn read(&self, key: u32) -> StoreAnswer {
-        let is_frozen = || self.find_range_state(key).1 == RangeState::Frozen;
-        if self.accepts_key(key) || self.bugs.has_bug(Bug::ReadsWhileFrozen) && is_frozen() {
-            StoreAnswer::Done(Answer::Value(self.rows.get(&key).and_then(|row| row.value)))
-        } else {
-            StoreAnswer::WrongGroup
+        let reads_frozen = self.bugs.has_bug(Bug::ReadsWhileFrozen)
+            && self.find_range_state(key).1 == RangeState::Frozen;
+        if !self.accepts_key(key) && !reads_frozen {
+            return StoreAnswer::WrongGroup;
         }
+
+        let value = self.rows.get(&key).and_then(|row| row.value);
+        StoreAnswer::Done(Answer::Value(value))
     }
 
     fn digest(&self) -> u64 {
-        hash_value(&(self.position, self.digests))
+        hash_value(&(self.position, [self.range_digest, self.row_digest]))
     }
 
     fn size(&self) -> u64 {
-        self.ranges.len() as u64 * 14
-            + self
-                .rows
-                .values()
-                .map(|row| u64::from(row.count_bytes()))
-                .sum::<u64>()
+        let range_bytes = self.ranges.len() as u64 * RANGE_BYTES;
+        let row_bytes: u64 = self
+            .rows
+            .values()
+            .map(|row| u64::from(row.count_bytes()))
+            .sum();
+
+        range_bytes + row_bytes
     }
 
     fn create_snapshot(&self) -> Self {
         let mut snapshot = self.clone();
-        snapshot.events.iter_mut().for_each(Vec::clear);
+        if let Some(events) = &mut snapshot.events {
+            events.clear();
+        }
 
-        for range in self
-            .list_ranges(RangeState::Frozen)
-            .filter(|_| self.bugs.has_bug(Bug::SnapshotForgetsFreeze))
-        {
-            snapshot.set_range_state(
-                range,
-                self.find_range_state(range.start).0,
-                RangeState::Serving,
-            );
+        if self.bugs.has_bug(Bug::SnapshotForgetsFreeze) {
+            for range in self.list_ranges(RangeState::Frozen) {
+                let (stamp, _) = self.find_range_state(range.start);
+                snapshot.set_range_state(range, stamp, RangeState::Serving);
+            }
         }
 
         snapshot
@@ -544,6 +600,20 @@ impl Row {
             Operation::Read { .. } | Operation::Propose { .. } => {
                 unreachable!("only writes have a log entry")
             }
+        }
+    }
+
+    /// `found` is the result of a binary search for the session in `sessions`.
+    fn store_session(&mut self, found: Result<usize, usize>, entry: (u32, u32, Answer)) {
+        self.session_digest = self.session_digest.wrapping_add(hash_value(&entry));
+
+        match found {
+            Ok(at) => {
+                let replaced = hash_value(&self.sessions[at]);
+                self.session_digest = self.session_digest.wrapping_sub(replaced);
+                self.sessions[at] = entry;
+            }
+            Err(at) => self.sessions.insert(at, entry),
         }
     }
 

@@ -55,14 +55,13 @@ fn create_write(sequence: u32, key: u32, value: i64) -> StoreCommand {
 }
 
 fn export_rows(store: &mut ShardStore) -> (Rows, u64) {
-    match apply(
-        store,
-        &StoreCommand::Export {
-            range: ALL_KEYS,
-            since: 0,
-            max: KEYS,
-        },
-    ) {
+    let export = StoreCommand::Export {
+        range: ALL_KEYS,
+        since: 0,
+        max: KEYS,
+    };
+
+    match apply(store, &export) {
         StoreAnswer::Exported {
             rows,
             next: None,
@@ -94,15 +93,14 @@ fn move_keeps_late_writes_and_sessions() {
     });
 
     apply(&mut old, &cas);
-    let StoreAnswer::Frozen { rows, .. } = apply(
-        &mut old,
-        &StoreCommand::Freeze {
-            id,
-            range,
-            since,
-            max: KEYS,
-        },
-    ) else {
+
+    let freeze = StoreCommand::Freeze {
+        id,
+        range,
+        since,
+        max: KEYS,
+    };
+    let StoreAnswer::Frozen { rows, .. } = apply(&mut old, &freeze) else {
         panic!("the freeze was refused")
     };
 
@@ -140,7 +138,8 @@ fn ranges_act_like_single_keys(steps: Vec<(u8, u8, u8, u8)>) -> bool {
     let mut store = create_store(Some(ALL_KEYS));
     let mut keys = [((0, false), true); KEYS as usize];
     steps.into_iter().all(|(kind, id, one, other)| {
-        let [one, other] = [one, other].map(|key| u32::from(key) % KEYS);
+        let one = u32::from(one) % KEYS;
+        let other = u32::from(other) % KEYS;
         let id = MoveId(u32::from(id % 16) + 1);
         let range = KeyRange {
             start: one.min(other),
@@ -363,12 +362,8 @@ fn gap_in_the_map_is_a_violation() {
         }
     }
 
-    let (
-        layout,
-        ShardMap {
-            current: mut map, ..
-        },
-    ) = create_map();
+    let (layout, shard_map) = create_map();
+    let mut map = shard_map.current;
     let mut invariants = ShardInvariants::new(&layout, map.clone());
     let mut found = Found(Violations::default());
     Arc::make_mut(&mut map.shards).remove(1);
