@@ -29,7 +29,12 @@ impl Consensus for Raft<AgencyStore> {
         boot: Boot<Self::Record>,
         ctx: &mut Context<Self>,
     ) -> Self {
-        let has_bug = config.has_bug(arangodb::Bug::SnapshotInTwoSteps);
+        let bugs = if config.has_bug(arangodb::Bug::SnapshotInTwoSteps) {
+            RaftBugs::from_bug(raft::Bug::SnapshotInTwoSteps)
+        } else {
+            RaftBugs::default()
+        };
+
         let config = RaftConfig {
             election_timeout_min: config.election_timeout_min,
             election_timeout_max: config.election_timeout_max,
@@ -37,11 +42,7 @@ impl Consensus for Raft<AgencyStore> {
             max_entries: 250,
             snapshot_after: config.compaction_step,
             snapshot_keep: config.compaction_keep,
-            bugs: if has_bug {
-                RaftBugs::from_bug(raft::Bug::SnapshotInTwoSteps)
-            } else {
-                RaftBugs::default()
-            },
+            bugs,
             pre_vote: true,
             check_quorum: true,
             ..RaftConfig::with_node_count(config.agents)

@@ -108,7 +108,8 @@ impl Admin {
         let numbers: Vec<u32> = words.map(|word| word.parse().unwrap_or(u32::MAX)).collect();
         let number = |position: usize| numbers.get(position).copied();
         let server = |position| number(position).map(ServerId);
-        Some(match name {
+
+        let command = match name {
             "move-shard" => Admin::MoveShard {
                 shard: number(0).map(|id| id as ShardId),
                 from: server(1),
@@ -122,33 +123,23 @@ impl Admin {
             "dump" => Admin::Dump,
             "restore" => Admin::Restore,
             _ => return None,
-        })
+        };
+        Some(command)
     }
 
     pub(super) fn find_command_problem(request: &AdminRequest<'_>) -> Option<KeyProblem> {
         let config = Config::from_settings(request.settings, &[]);
-        let command = Admin::parse(request.command).filter(|_| config.has_valid_size())?;
-        command
-            .explain_missing_effect(&config)
-            .map(|message| KeyProblem::new("command", message))
+        if !config.has_valid_size() {
+            return None;
+        }
+
+        let command = Admin::parse(request.command)?;
+        let message = command.explain_missing_effect(&config)?;
+        Some(KeyProblem::new("command", message))
     }
 
     /// Returns `None` if the command can have an effect.
     pub(super) fn explain_missing_effect(self, config: &Config) -> Option<String> {
-        let check_range = |what: &str, found: Option<u32>, min: u32, max: u32| {
-            let found = found.filter(|found| !(min..=max).contains(found))?;
-            Some(format!("{what} must be from {min} to {max}, found {found}"))
-        };
-        let check_server = |server: Option<ServerId>| {
-            let first = config.servers_of(Role::DbServer).iter().next()?.0;
-            check_range(
-                "the id of a DB server",
-                server.map(|id| id.0),
-                first,
-                first + config.dbservers - 1,
-            )
-        };
-
         match self {
             Admin::MoveShard { .. } | Admin::CleanOut(_) | Admin::ScaleDbServers(_)
                 if config.secondaries > 0 =>
@@ -156,17 +147,21 @@ impl Admin {
                 Some("shards cannot move in a cluster with secondaries".to_owned())
             }
             Admin::MoveShard { shard, from, to } => {
+                let shard = shard.map(|id| id as u32);
+                let problem = check_range("the shard", shard, 0, config.shards - 1)
+                    .or_else(|| check_db_server(from, config))
+                    .or_else(|| check_db_server(to, config));
+                if problem.is_some() {
+                    return problem;
+                }
+
                 let is_same = from.is_some() && from == to;
-                check_range("the shard", shard.map(|id| id as u32), 0, config.shards - 1)
-                    .or_else(|| check_server(from).or_else(|| check_server(to)))
-                    .or_else(|| {
-                        is_same.then(|| "`FROM` and `TO` must be different servers".to_owned())
-                    })
+                is_same.then(|| "`FROM` and `TO` must be different servers".to_owned())
             }
             Admin::CleanOut(_) if config.dbservers == config.replication_factor => Some(
                 "a clean-out needs more DB servers than `arangodb.replication_factor`".to_owned(),
             ),
-            Admin::CleanOut(server) => check_server(server),
+            Admin::CleanOut(server) => check_db_server(server, config),
             Admin::ScaleDbServers(count) => check_range(
                 "the number of DB servers",
                 count,
@@ -186,4 +181,20 @@ impl Admin {
             Admin::Upgrade | Admin::KillTask | Admin::Dump | Admin::Restore => None,
         }
     }
+}
+
+/// Returns a problem if an argument is given, and lies outside `min..=max`.
+fn check_range(what: &str, found: Option<u32>, min: u32, max: u32) -> Option<String> {
+    let found = found?;
+    if (min..=max).contains(&found) {
+        return None;
+    }
+
+    Some(format!("{what} must be from {min} to {max}, found {found}"))
+}
+
+fn check_db_server(server: Option<ServerId>, config: &Config) -> Option<String> {
+    let first = config.servers_of(Role::DbServer).iter().next()?.0;
+    let last = first + config.dbservers - 1;
+    check_range("the id of a DB server", server.map(|id| id.0), first, last)
 }

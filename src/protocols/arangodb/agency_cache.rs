@@ -12,11 +12,17 @@ use super::message::Message;
 use super::store::{AgencyState, Entry, Transaction};
 use super::task::Ctx;
 
+/// The connection of one running task to the Agency. Each launch begins with an empty cache.
 #[derive(Clone, Debug)]
 pub(super) struct AgencyCache {
+    /// The settings of the cluster, with the timers of this node.
     pub(super) config: Config,
+    /// The server that owns the cache.
     pub(super) id: ServerId,
+    /// Identifies this launch of the task. It is higher than that of every earlier launch.
     pub(super) reboot_id: u64,
+    /// The received state with the highest revision. It may lag behind the Agency without a limit.
+    ///
     /// Invariant: the state contains `reboot_id`, so it is newer than all that the server knew
     /// before its start.
     state: Option<Arc<AgencyState>>,
@@ -37,14 +43,19 @@ impl AgencyCache {
         self.state.as_ref()
     }
 
-    /// Returns true if the cache has changed.
+    /// Returns true if the cache has changed. If the Agency does not know this start of the server
+    /// yet, registers it instead.
     pub(super) fn update(&mut self, state: Arc<AgencyState>, ctx: &mut Ctx) -> bool {
-        if state.reboot_ids[self.id.index()] < self.reboot_id {
+        let registered = state.reboot_ids[self.id.index()];
+        debug_assert!(
+            registered <= self.reboot_id,
+            "the Agency knows no later start of a server than the running one"
+        );
+
+        if registered < self.reboot_id {
             if self.state.is_none() {
-                self.transact(
-                    &Transaction::default().set(&state, Entry::RebootId(self.id, self.reboot_id)),
-                    ctx,
-                );
+                let entry = Entry::RebootId(self.id, self.reboot_id);
+                self.transact(&Transaction::default().set(&state, entry), ctx);
             }
             return false;
         }
@@ -62,24 +73,24 @@ impl AgencyCache {
     pub(super) fn send_heartbeat(&self, lost_shards: u64, ctx: &mut Ctx) {
         let revision = self.state.as_ref().map_or(0, |state| state.revision);
         for agent in self.config.agent_ids() {
-            ctx.send_now(
-                agent.node(),
-                Message::Heartbeat {
-                    revision,
-                    lost_shards,
-                },
-            );
+            let heartbeat = Message::Heartbeat {
+                revision,
+                lost_shards,
+            };
+            ctx.send_now(agent.node(), heartbeat);
         }
     }
 
+    /// Sends `transaction` once. There is no response: a later state shows whether it succeeded.
     pub(super) fn transact(&self, transaction: &Transaction, ctx: &mut Ctx) {
+        assert!(
+            !transaction.preconditions.is_empty(),
+            "a transaction has a precondition, because it can arrive late or twice"
+        );
+
         for agent in self.config.agent_ids() {
-            ctx.send(
-                agent.node(),
-                Message::Transact {
-                    transaction: transaction.clone(),
-                },
-            );
+            let transaction = transaction.clone();
+            ctx.send(agent.node(), Message::Transact { transaction });
         }
     }
 }

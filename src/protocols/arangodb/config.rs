@@ -178,11 +178,14 @@ impl Config {
 
     pub(super) fn role_of(&self, server: ServerId) -> Role {
         let mut end = 0;
-        let found = self.list_role_sizes().into_iter().find(|(_, size)| {
+        for (role, size) in self.list_role_sizes() {
             end += size;
-            server.0 < end
-        });
-        found.expect("every server has a role").0
+            if server.0 < end {
+                return role;
+            }
+        }
+
+        unreachable!("every server has a role")
     }
 
     /// Returns the DB servers and the secondaries, which swap their work in a failover.
@@ -238,139 +241,131 @@ impl Config {
 
     /// Returns the settings of one node: the timers of `own`, and everything else of the cluster.
     pub(super) fn with_timers_of(self, own: &Config) -> Config {
-        let Config {
-            coordinators,
-            agents,
-            dbservers,
-            secondaries,
-            schedulers,
-            shards,
-            ..
-        } = self;
-        let Config {
-            active_dbservers,
-            active_coordinators,
-            replication_factor,
-            write_concern,
-            ..
-        } = self;
-        let sized = Config {
-            coordinators,
-            agents,
-            dbservers,
-            secondaries,
-            schedulers,
-            shards,
-            ..*own
-        };
-
         Config {
-            active_dbservers,
-            active_coordinators,
-            replication_factor,
-            write_concern,
-            ..sized
+            coordinators: self.coordinators,
+            agents: self.agents,
+            dbservers: self.dbservers,
+            secondaries: self.secondaries,
+            schedulers: self.schedulers,
+            active_dbservers: self.active_dbservers,
+            active_coordinators: self.active_coordinators,
+            shards: self.shards,
+            replication_factor: self.replication_factor,
+            write_concern: self.write_concern,
+            ..*own
         }
     }
 
     pub(super) fn problems(&self) -> Vec<KeyProblem> {
-        let at_most = |(key, found): (&'static str, u32), (other, max): (&'static str, u32)| {
-            let message = format!("`{key}` ({found}) exceeds `{other}` ({max})");
-            (found > max).then(|| KeyProblem::new(key, message).conflicting_with(other))
-        };
-        let reject =
-            |is_wrong: bool, key, message: &str| is_wrong.then(|| KeyProblem::new(key, message));
-        let has_spares = self.active_dbservers < self.dbservers;
-        let servers = (
-            if has_spares {
-                "active_dbservers"
-            } else {
-                "dbservers"
-            },
-            self.active_dbservers,
-        );
+        let mut problems = Vec::new();
+        self.check_sizes(&mut problems);
+        if self.secondaries > 0 {
+            self.check_secondaries(&mut problems);
+        }
+        self.check_timers(&mut problems);
 
+        problems
+    }
+
+    fn check_sizes(&self, problems: &mut Vec<KeyProblem>) {
+        problems.extend(check_node_count(self.nodes(), NodeSet::CAPACITY - 1));
+
+        if self.agents.is_multiple_of(2) {
+            let message = "the number of agents must be odd, such as 3";
+            problems.push(KeyProblem::new("agents", message));
+        }
+        if self.schedulers > 1 {
+            let message = "a cluster has at most one scheduler";
+            problems.push(KeyProblem::new("schedulers", message));
+        }
+
+        let key_of_active = if self.has_spare_dbservers() {
+            "active_dbservers"
+        } else {
+            "dbservers"
+        };
         let factor = ("replication_factor", self.replication_factor);
-        let ok_threshold = ("ok_threshold", self.ok_threshold);
-        let election = ("election_timeout_min", self.election_timeout_min);
-        let is_async = self.secondaries > 0;
-        let problems = [
-            check_node_count(self.nodes(), NodeSet::CAPACITY - 1),
-            reject(
-                self.agents.is_multiple_of(2),
-                "agents",
-                "the number of agents must be odd, such as 3",
-            ),
-            reject(
-                self.schedulers > 1,
-                "schedulers",
-                "a cluster has at most one scheduler",
-            ),
-            at_most(
+        let limits = [
+            (
                 ("active_dbservers", self.active_dbservers),
                 ("dbservers", self.dbservers),
             ),
-            at_most(
+            (
                 ("active_coordinators", self.active_coordinators),
                 ("coordinators", self.coordinators),
             ),
-            at_most(factor, servers),
-            at_most(("write_concern", self.write_concern), factor),
-            reject(
-                is_async && self.secondaries < self.dbservers,
-                "secondaries",
-                "each DB server needs a secondary: set `secondaries` to at least `dbservers`",
-            ),
-            reject(
-                is_async && has_spares,
-                "active_dbservers",
-                "shards cannot move to spare DB servers in a cluster with secondaries: remove \
-                 this key",
-            ),
-            reject(
-                is_async && self.schedulers == 0,
-                "secondaries",
-                "only a scheduler fails over to secondaries: set `schedulers = 1`",
-            ),
-            reject(
-                is_async && self.replication_factor > 1,
-                "replication_factor",
-                "secondaries replace synchronous followers: set `replication_factor = 1`",
-            ),
-            KeyProblem::check_min_duration(("grace", self.grace), ok_threshold),
-            KeyProblem::check_min_duration(
-                ("election_timeout_max", self.election_timeout_max),
-                election,
-            ),
-            check_heartbeat_interval(self.heartbeat_interval, ok_threshold, "the agents"),
-            check_heartbeat_interval(
-                self.heartbeat_interval,
-                ("task_timeout", self.task_timeout),
-                "tasks",
-            )
-            .filter(|_| self.schedulers > 0),
-            check_heartbeat_interval(
-                self.heartbeat_interval,
-                ("isolation_limit", self.isolation_limit),
-                "primaries",
-            )
-            .filter(|_| is_async),
+            (factor, (key_of_active, self.active_dbservers)),
+            (("write_concern", self.write_concern), factor),
         ];
+        for ((key, found), (other, max)) in limits {
+            if found > max {
+                let message = format!("`{key}` ({found}) exceeds `{other}` ({max})");
+                problems.push(KeyProblem::new(key, message).conflicting_with(other));
+            }
+        }
+    }
 
-        problems.into_iter().flatten().collect()
+    fn has_spare_dbservers(&self) -> bool {
+        self.active_dbservers < self.dbservers
+    }
+
+    fn check_secondaries(&self, problems: &mut Vec<KeyProblem>) {
+        if self.secondaries < self.dbservers {
+            let message =
+                "each DB server needs a secondary: set `secondaries` to at least `dbservers`";
+            problems.push(KeyProblem::new("secondaries", message));
+        }
+        if self.has_spare_dbservers() {
+            let message = "shards cannot move to spare DB servers in a cluster with secondaries: \
+                           remove this key";
+            problems.push(KeyProblem::new("active_dbservers", message));
+        }
+        if self.schedulers == 0 {
+            let message = "only a scheduler fails over to secondaries: set `schedulers = 1`";
+            problems.push(KeyProblem::new("secondaries", message));
+        }
+        if self.replication_factor > 1 {
+            let message = "secondaries replace synchronous followers: set `replication_factor = 1`";
+            problems.push(KeyProblem::new("replication_factor", message));
+        }
+    }
+
+    fn check_timers(&self, problems: &mut Vec<KeyProblem>) {
+        let grace = ("grace", self.grace);
+        let ok_threshold = ("ok_threshold", self.ok_threshold);
+        problems.extend(KeyProblem::check_min_duration(grace, ok_threshold));
+
+        let election_min = ("election_timeout_min", self.election_timeout_min);
+        let election_max = ("election_timeout_max", self.election_timeout_max);
+        problems.extend(KeyProblem::check_min_duration(election_max, election_min));
+
+        let interval = self.heartbeat_interval;
+        problems.extend(check_heartbeat_interval(
+            interval,
+            ok_threshold,
+            "the agents",
+        ));
+        if self.schedulers > 0 {
+            let timeout = ("task_timeout", self.task_timeout);
+            problems.extend(check_heartbeat_interval(interval, timeout, "tasks"));
+        }
+        if self.secondaries > 0 {
+            let limit = ("isolation_limit", self.isolation_limit);
+            problems.extend(check_heartbeat_interval(interval, limit, "primaries"));
+        }
     }
 
     /// Returns a problem if the scheduler cannot give each primary a secondary on another host.
     pub(super) fn check_hosts(&self, hosts: &Hosts) -> Option<KeyProblem> {
+        if self.secondaries == 0 {
+            return None;
+        }
+
+        let primaries = self.servers_of(Role::DbServer);
         let secondaries: Vec<ServerId> = self.servers_of(Role::Secondary).iter().collect();
-        let primaries = self
-            .servers_of(Role::DbServer)
-            .filter(|_| self.secondaries > 0);
-        let paired = hosts
-            .pair_secondaries(primaries, &secondaries)
-            .iter()
-            .map(|pair| pair.0)
-            .collect();
+        let pairs = hosts.pair_secondaries(primaries, &secondaries);
+        let paired = pairs.iter().map(|(primary, _)| *primary).collect();
+
         let node = primaries.difference(paired).iter().next()?.node();
         let message = format!(
             "no secondary on another host is left for the primary {node}: move a secondary to \
@@ -423,25 +418,21 @@ pub(super) const SHARD_SYNCED: Moment = Moment {
 };
 
 /// The agents use Raft, so the list also contains moments of Raft, such as [`VOTED`].
-const MOMENTS: &[Moment] = concat_slices![
-    &[
-        TAKING_OVER,
-        LEADER_REPLACED,
-        FOLLOWER_DROPPED,
-        SHARD_SYNCED,
-        ELECTED,
-        FIRST_COMMIT,
-        COMMITTED
-    ],
-    &[
-        DEPOSED,
-        CAMPAIGNING,
-        VOTED,
-        STORED,
-        TRUNCATED,
-        COMPACTED,
-        SNAPSHOT_INSTALLED
-    ],
+const MOMENTS: &[Moment] = &[
+    TAKING_OVER,
+    LEADER_REPLACED,
+    FOLLOWER_DROPPED,
+    SHARD_SYNCED,
+    ELECTED,
+    FIRST_COMMIT,
+    COMMITTED,
+    DEPOSED,
+    CAMPAIGNING,
+    VOTED,
+    STORED,
+    TRUNCATED,
+    COMPACTED,
+    SNAPSHOT_INSTALLED,
 ];
 
 planted_bugs! {

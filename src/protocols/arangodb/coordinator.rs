@@ -17,40 +17,61 @@ use crate::placement::{Placement, PlacementMethod, PlacementSettings};
 use crate::process::RequestId;
 use crate::workload::Operation;
 
+/// Maximum time between two attempts of a request.
 const MAX_PAUSE: SimDuration = SimDuration::from_secs(3);
 
+/// The running task of a coordinator. A stop loses its pending requests.
 #[derive(Clone, Debug)]
 pub(super) struct Coordinator {
+    /// Names the leader of each shard. If it is outdated, the old leader refuses or does not
+    /// respond, and the coordinator retries.
     pub(super) cache: AgencyCache,
+    /// The locations of all servers, for the first placement of the shards.
     hosts: Hosts,
+    /// The coordinator abandons a request after this time, because its client has timed out.
     client_timeout: SimDuration,
+    /// The open request of each origin. Only a request with the same or a higher id replaces it.
+    ///
+    /// Invariant: the timer `Retry(origin)` is set for each entry.
     pending: BTreeMap<Origin, PendingRequest>,
 }
 
+/// A request that the coordinator repeats until a shard leader has executed it.
 #[derive(Clone, Debug)]
 struct PendingRequest {
+    /// The shard that must execute the request. Its leader can change between attempts.
     shard: ShardId,
+    /// The same in each attempt, so that a leader recognises a retry.
     request: ShardRequest,
+    /// The sum of all pauses, including the one in progress.
     waited: SimDuration,
+}
+
+impl PendingRequest {
+    fn send_to(&self, leader: ServerId, ctx: &mut Ctx) {
+        let message = Message::Forward {
+            shard: self.shard,
+            request: self.request.clone(),
+        };
+        ctx.send(leader.node(), message);
+    }
 }
 
 impl Coordinator {
     pub(super) fn new(cache: AgencyCache, cluster: &ClusterConfig) -> Self {
-        let hosts = cluster.hosts.clone();
-        let client_timeout = cluster.client_timeout;
         Coordinator {
             cache,
-            hosts,
-            client_timeout,
+            hosts: cluster.hosts.clone(),
+            client_timeout: cluster.client_timeout,
             pending: BTreeMap::new(),
         }
     }
 
+    /// Returns true if the collection exists, and this coordinator is no spare.
     pub(super) fn is_serving(&self) -> bool {
-        let is_active = |state: &Arc<AgencyState>| state.mode(self.cache.id) == Mode::Active;
-        self.cache
-            .state()
-            .is_some_and(|state| state.target.bootstrap == Bootstrap::Done && is_active(state))
+        self.cache.state().is_some_and(|state| {
+            state.target.bootstrap == Bootstrap::Done && state.mode(self.cache.id) == Mode::Active
+        })
     }
 
     pub(super) fn on_request(
@@ -61,70 +82,67 @@ impl Coordinator {
         ctx: &mut Ctx,
     ) {
         if !self.is_serving() {
-            return ctx.reply(client, id, Response::Unavailable);
+            ctx.reply(client, id, Response::Unavailable);
+            return;
         }
+
+        let shard = self.cache.config.shard_of(operation.key());
         let request = ShardRequest {
             origin: Origin::of_client(client, id),
             id,
             action: Action::Document(operation),
         };
-        self.start_request(self.cache.config.shard_of(operation.key()), request, ctx);
+        self.start_request(shard, request, ctx);
     }
 
     fn start_request(&mut self, shard: ShardId, request: ShardRequest, ctx: &mut Ctx) {
+        debug_assert!(
+            self.is_serving(),
+            "only an active coordinator accepts requests, and only after the bootstrap"
+        );
+
         let origin = request.origin;
-        if self
+        let is_outdated = self
             .pending
             .get(&origin)
-            .is_some_and(|pending| pending.request.id > request.id)
-        {
+            .is_some_and(|pending| pending.request.id > request.id);
+        if is_outdated {
             return;
         }
 
-        self.pending.insert(
-            origin,
-            PendingRequest {
-                shard,
-                request,
-                waited: SimDuration::ZERO,
-            },
-        );
+        let pending = PendingRequest {
+            shard,
+            request,
+            waited: SimDuration::ZERO,
+        };
+        self.pending.insert(origin, pending);
         self.forward(origin, ctx);
     }
 
     /// The pause before the next attempt is as long as the request has already waited.
     pub(super) fn forward(&mut self, origin: Origin, ctx: &mut Ctx) {
-        let Some(PendingRequest {
-            shard,
-            request,
-            waited,
-        }) = self.pending.get_mut(&origin)
-        else {
+        let Some(pending) = self.pending.get_mut(&origin) else {
             return;
         };
 
-        if *waited >= self.client_timeout {
+        if pending.waited >= self.client_timeout {
             self.pending.remove(&origin);
             return;
         }
 
-        if let Some(current) = self
+        let state = self
             .cache
             .state()
-            .map(|state| state.currents[*shard])
-            .filter(|current| current.version > 0)
-        {
-            ctx.send(
-                current.leader.node(),
-                Message::Forward {
-                    shard: *shard,
-                    request: request.clone(),
-                },
-            );
+            .expect("a coordinator with a request knows the Agency's state");
+        let current = &state.currents[pending.shard];
+        if current.version > 0 {
+            pending.send_to(current.leader, ctx);
         }
 
-        let pause = (*waited).clamp(self.cache.config.resend_interval(), MAX_PAUSE);
-        *waited = *waited + pause;
+        let pause = pending
+            .waited
+            .clamp(self.cache.config.resend_interval(), MAX_PAUSE);
+        pending.waited = pending.waited + pause;
         ctx.set_timer(Timer::Retry(origin), pause);
     }
 
@@ -135,10 +153,8 @@ impl Coordinator {
                     self.update_cache(&state, ctx);
                 }
 
-                if let Some(step) = self
-                    .cache
-                    .state()
-                    .and_then(|state| self.plan_bootstrap_step(state))
+                if let Some(state) = self.cache.state()
+                    && let Some(step) = self.plan_bootstrap_step(state)
                 {
                     self.cache.transact(&step, ctx);
                 }
@@ -158,27 +174,21 @@ impl Coordinator {
         }
     }
 
+    /// With `prompt_handover`, sends the pending requests of a shard to its new leader at once.
     fn update_cache(&mut self, state: &Arc<AgencyState>, ctx: &mut Ctx) {
-        let before = self
-            .cache
-            .state()
-            .cloned()
-            .filter(|_| self.cache.config.prompt_handover);
+        let before = self.cache.state().cloned();
         let has_changed = self.cache.update(state.clone(), ctx);
-        let Some(before) = before.filter(|_| has_changed) else {
+        if !has_changed || !self.cache.config.prompt_handover {
+            return;
+        }
+        let Some(before) = before else {
             return;
         };
 
-        for PendingRequest { shard, request, .. } in self.pending.values() {
-            let current = state.currents[*shard];
-            if current.epoch != before.currents[*shard].epoch {
-                ctx.send(
-                    current.leader.node(),
-                    Message::Forward {
-                        shard: *shard,
-                        request: request.clone(),
-                    },
-                );
+        for pending in self.pending.values() {
+            let current = &state.currents[pending.shard];
+            if current.epoch != before.currents[pending.shard].epoch {
+                pending.send_to(current.leader, ctx);
             }
         }
     }
@@ -190,11 +200,16 @@ impl Coordinator {
         result: ShardResult,
         ctx: &mut Ctx,
     ) {
-        if self
+        debug_assert!(
+            matches!(result, ShardResult::Done(_) | ShardResult::Dumped(_)),
+            "a refusal does not finish a request"
+        );
+
+        let is_awaited = self
             .pending
             .get(&origin)
-            .is_none_or(|pending| pending.request.id != id)
-        {
+            .is_some_and(|pending| pending.request.id == id);
+        if !is_awaited {
             return;
         }
 
@@ -214,59 +229,74 @@ impl Coordinator {
 
     /// Each step is a compare-and-set, so only one coordinator performs it.
     fn plan_bootstrap_step(&self, state: &AgencyState) -> Option<Transaction> {
-        let config = &self.cache.config;
-        let enter = |bootstrap| {
-            Transaction::default().set(
-                state,
-                Entry::Target(Target {
-                    bootstrap,
-                    ..state.target
-                }),
-            )
-        };
-
-        let shards = 0..config.shards as ShardId;
         match state.target.bootstrap {
-            Bootstrap::Waiting => {
-                let servers = config
-                    .servers_of(Role::DbServer)
-                    .filter(|server| state.mode(server) == Mode::Active);
-                servers.iter().find(|server| state.is_good(*server))?;
-
-                let settings =
-                    PlacementSettings::new(PlacementMethod::Ranges, config.shards.into());
-                let placement = Placement::new(
-                    settings,
-                    servers.iter().map(|id| self.hosts.locate(id)).collect(),
-                );
-
-                Some(
-                    shards.fold(enter(Bootstrap::Building), |transaction, shard| {
-                        let replicas = placement
-                            .find_replicas(shard as u64, config.replication_factor as usize);
-                        let plan = Plan {
-                            servers: replicas.iter().copied().map(ServerId).collect(),
-                            ..Plan::default()
-                        };
-                        transaction.set_plan(state, shard, plan.with_leader(ServerId(replicas[0])))
-                    }),
-                )
-            }
-            Bootstrap::Building
-                if shards
-                    .clone()
-                    .all(|shard| state.find_established(shard).is_some()) =>
-            {
-                let plans = shards.map(|shard| Entry::Plan(shard, state.plans[shard]));
-                let mut transaction = enter(Bootstrap::Done);
-                if config.has_bug(Bug::CreationUndoesFailover) {
-                    transaction.updates.extend(plans);
-                } else {
-                    transaction.preconditions.extend(plans);
-                }
-                Some(transaction)
-            }
-            Bootstrap::Building | Bootstrap::Done => None,
+            Bootstrap::Waiting => self.create_collection(state),
+            Bootstrap::Building => self.complete_collection(state),
+            Bootstrap::Done => None,
         }
     }
+
+    /// Writes the first Plan of each shard, as soon as an active DB server is GOOD.
+    fn create_collection(&self, state: &AgencyState) -> Option<Transaction> {
+        let config = &self.cache.config;
+        let servers = config
+            .servers_of(Role::DbServer)
+            .filter(|server| state.mode(server) == Mode::Active);
+        if !servers.iter().any(|server| state.is_good(server)) {
+            return None;
+        }
+
+        let settings = PlacementSettings::new(PlacementMethod::Ranges, config.shards.into());
+        let locations = servers.iter().map(|id| self.hosts.locate(id)).collect();
+        let placement = Placement::new(settings, locations);
+
+        let mut transaction = enter_phase(state, Bootstrap::Building);
+        for shard in 0..config.shards as ShardId {
+            assert!(
+                state.plans[shard].version == 0,
+                "a shard has no Plan before the collection is created"
+            );
+
+            let replicas =
+                placement.find_replicas(shard as u64, config.replication_factor as usize);
+            let plan = Plan {
+                servers: replicas.iter().copied().map(ServerId).collect(),
+                ..Plan::default()
+            };
+            let leader = ServerId(replicas[0]);
+            transaction = transaction.set_plan(state, shard, plan.with_leader(leader));
+        }
+
+        Some(transaction)
+    }
+
+    /// Ends the bootstrap, as soon as the planned leader of each shard has taken over.
+    fn complete_collection(&self, state: &AgencyState) -> Option<Transaction> {
+        let config = &self.cache.config;
+        let shards = 0..config.shards as ShardId;
+        let has_all_leaders = shards
+            .clone()
+            .all(|shard| state.find_established(shard).is_some());
+        if !has_all_leaders {
+            return None;
+        }
+
+        let mut transaction = enter_phase(state, Bootstrap::Done);
+        let plans = shards.map(|shard| Entry::Plan(shard, state.plans[shard]));
+        if config.has_bug(Bug::CreationUndoesFailover) {
+            transaction.updates.extend(plans);
+        } else {
+            transaction.preconditions.extend(plans);
+        }
+
+        Some(transaction)
+    }
+}
+
+fn enter_phase(state: &AgencyState, bootstrap: Bootstrap) -> Transaction {
+    let target = Target {
+        bootstrap,
+        ..state.target
+    };
+    Transaction::default().set(state, Entry::Target(target))
 }

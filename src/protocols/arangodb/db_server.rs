@@ -18,32 +18,52 @@ use crate::base::SimTime;
 use crate::history::Value;
 use crate::workload::{Answer, Operation};
 
+/// The running task of a DB server or a secondary. Only `storage` survives a stop of the task.
 #[derive(Clone, Debug)]
 pub(super) struct DbServer {
+    /// The server neither leads, follows nor polls until the cache has a state.
     pub(super) cache: AgencyCache,
+    /// The copies of shards. A copy can be outdated, and can outlive its place in the Plan.
     pub(super) storage: Storage,
+    /// The software version with which the task was launched.
     release: u32,
+    /// The server's part in each shard, indexed by shard id, whether or not it has a copy.
     replicas: Vec<Replica>,
+    /// `Some` exactly while the cached state makes this server the secondary of a primary.
     applier: Option<Applier>,
     /// The latest following term or poll. The numbers continue from the reboot id, so they never
     /// repeat.
     last_number: u64,
+    /// The local time of the latest `AgencyUpdate`, or of the launch. A primary refuses writes
+    /// after `isolation_limit` without an update. Only a cluster with secondaries maintains this
+    /// time.
     agency_contact: SimTime,
 }
 
+/// The part of a DB server in one shard.
+///
+/// Invariant: at most one of `leadership` and `following` is `Some`.
 #[derive(Clone, Default, Debug)]
 struct Replica {
+    /// `Some` from the start of a takeover until the server learns another term of the Plan.
+    ///
+    /// Invariant: its term is higher than `deposed_term`.
     leadership: Option<Box<Leadership>>,
+    /// The latest synchronisation. It ends when the Plan removes the server or makes it the leader.
+    /// The leader may have dropped the follower in the meantime.
     following: Option<Following>,
-    /// The latest term in which this server has lost the leadership.
+    /// The latest term in which this server has lost the leadership, or 0. A follower can report a
+    /// newer term before the cache has it. The server must not take over again because of the
+    /// outdated Plan in its cache.
     deposed_term: u64,
-    /// The latest term of the Plan in any received message. Only the monitor depends on it.
+    /// The highest term of the Plan in any received message. Only the monitor depends on it.
     learned_term: u64,
 }
 
 impl DbServer {
     pub(super) fn start(cache: AgencyCache, storage: Storage, release: u32, ctx: &mut Ctx) -> Self {
         ctx.set_timer(Timer::Resend, cache.config.resend_interval());
+
         let replicas = vec![Replica::default(); cache.config.shards as usize];
         let last_number = cache.reboot_id;
         DbServer {
@@ -60,26 +80,20 @@ impl DbServer {
     /// A clean shutdown closes the connections, so leaders drop this follower without a timeout.
     pub(super) fn shut_down(&mut self, ctx: &mut Ctx) {
         for shard in 0..self.replicas.len() {
-            if let Some(Following {
-                leader,
-                following_term,
-                ..
-            }) = self.stop_following(shard, ctx)
-            {
-                ctx.send(
-                    leader.node(),
-                    Message::NotFollowing {
-                        shard,
-                        following_term,
-                        term: 0,
-                    },
-                );
+            if let Some(following) = self.stop_following(shard, ctx) {
+                let message = Message::NotFollowing {
+                    shard,
+                    following_term: following.following_term,
+                    term: 0,
+                };
+                ctx.send(following.leader.node(), message);
             }
         }
     }
 
     pub(super) fn on_message(&mut self, from: ServerId, message: Message, ctx: &mut Ctx) {
         self.report_learned_terms(&message, ctx);
+
         match message {
             Message::AgencyUpdate { state } => self.on_agency_update(state, ctx),
             Message::Forward { shard, request } => {
@@ -95,10 +109,12 @@ impl DbServer {
                 after,
                 entries,
             } => {
-                let is_unknown =
+                let refuses_release =
                     release > self.release && self.cache.config.has_bug(Bug::RefusesNewerVersion);
                 match &mut self.replicas[shard].following {
-                    Some(following) if following.accepts(from, following_term) && !is_unknown => {
+                    Some(following)
+                        if following.accepts(from, following_term) && !refuses_release =>
+                    {
                         following.on_entries(after, &entries, &mut self.storage, ctx);
                     }
                     _ => self.refuse_entries(from, shard, following_term, ctx),
@@ -109,10 +125,9 @@ impl DbServer {
                 following_term,
                 tick,
             } => {
-                let Some(leadership) = &mut self.replicas[shard].leadership else {
-                    return;
-                };
-                leadership.on_replicated(from, following_term, tick, ctx);
+                if let Some(leadership) = &mut self.replicas[shard].leadership {
+                    leadership.on_replicated(from, following_term, tick, ctx);
+                }
             }
             Message::NotFollowing {
                 shard,
@@ -129,17 +144,10 @@ impl DbServer {
                 following_term,
                 hashes,
             } => {
-                let Some(leadership) = &mut self.replicas[shard].leadership else {
-                    return;
-                };
-
-                leadership.on_sync_request(
-                    from,
-                    (epoch, following_term),
-                    &hashes,
-                    &self.storage,
-                    ctx,
-                );
+                if let Some(leadership) = &mut self.replicas[shard].leadership {
+                    let storage = &self.storage;
+                    leadership.on_sync_request(from, epoch, following_term, &hashes, storage, ctx);
+                }
             }
             Message::ShardCopy {
                 shard,
@@ -148,12 +156,11 @@ impl DbServer {
                 buckets,
                 data,
             } => {
-                let following = self.replicas[shard].following.as_mut();
-                let Some(following) = following.filter(|own| own.following_term == following_term)
-                else {
-                    return;
-                };
-                following.on_copy(tick, buckets, &data, &mut self.storage, ctx);
+                if let Some(following) = &mut self.replicas[shard].following
+                    && following.following_term == following_term
+                {
+                    following.on_copy(tick, buckets, &data, &mut self.storage, ctx);
+                }
             }
             Message::TailLog { poll, after } if self.is_primary() => {
                 let response = answer_poll(&self.cache.config, poll, after, &self.storage, ctx);
@@ -197,6 +204,7 @@ impl DbServer {
             .is_some_and(|state| state.mode(self.cache.id) == Mode::Active)
     }
 
+    /// Returns `None` if the response follows later, or if the request is outdated.
     fn on_request(
         &mut self,
         from: ServerId,
@@ -205,64 +213,71 @@ impl DbServer {
         ctx: &mut Ctx,
     ) -> Option<ShardResult> {
         let config = &self.cache.config;
-        let replica = &mut self.replicas[shard];
-        let read = if let Action::Document(Operation::Read { key }) = request.action {
-            Some(key)
-        } else {
-            None
-        };
         let is_isolated =
             config.secondaries > 0 && ctx.now().since(self.agency_contact) > config.isolation_limit;
-
         if is_isolated && request.action.is_write() && !config.has_bug(Bug::IsolatedPrimaryWrites) {
             return Some(ShardResult::ReadOnly);
         }
 
-        match (&mut replica.leadership, read.zip(self.storage.get(shard))) {
-            (Some(leadership), _) => leadership.on_request(from, request, &mut self.storage, ctx),
-            (None, Some((key, data)))
-                if replica.deposed_term > 0 && config.has_bug(Bug::DeposedLeaderServesReads) =>
-            {
-                ctx.observe(Event::ServedRead {
-                    shard,
-                    term: replica.deposed_term,
-                });
-                Some(ShardResult::Done(Answer::Value(data.read(key))))
-            }
-            (None, _) => Some(ShardResult::NotLeader),
+        let replica = &mut self.replicas[shard];
+        if let Some(leadership) = &mut replica.leadership {
+            debug_assert!(
+                leadership.term() > replica.deposed_term,
+                "a server never leads again in a term that it has lost"
+            );
+            return leadership.on_request(from, request, &mut self.storage, ctx);
         }
+
+        if config.has_bug(Bug::DeposedLeaderServesReads)
+            && replica.deposed_term > 0
+            && let Action::Document(Operation::Read { key }) = request.action
+            && let Some(data) = self.storage.get(shard)
+        {
+            ctx.observe(Event::ServedRead {
+                shard,
+                term: replica.deposed_term,
+            });
+            return Some(ShardResult::Done(Answer::Value(data.read(key))));
+        }
+
+        Some(ShardResult::NotLeader)
     }
 
+    /// The response makes the sender drop this follower, or step down if its term has ended.
     fn refuse_entries(&self, from: ServerId, shard: ShardId, following_term: u64, ctx: &mut Ctx) {
-        let state = self.cache.state();
-        let is_listed = state
-            .filter(|state| !state.has_failed(self.cache.id))
-            .is_some_and(|state| {
-                let is_planned = state.plans[shard]
-                    .servers
-                    .without(state.plans[shard].leader)
-                    .contains(self.cache.id);
-                is_planned
-                    && state
-                        .find_established(shard)
-                        .is_some_and(|current| current.in_sync.contains(self.cache.id))
-            });
-
         ctx.observe(Event::Refused {
             shard,
             following_term,
-            is_listed,
+            is_listed: self.is_listed_follower(shard),
         });
 
-        let term = state.map_or(0, |state| state.plans[shard].term);
-        ctx.send(
-            from.node(),
-            Message::NotFollowing {
-                shard,
-                following_term,
-                term,
-            },
-        );
+        let term = self
+            .cache
+            .state()
+            .map_or(0, |state| state.plans[shard].term);
+        let refusal = Message::NotFollowing {
+            shard,
+            following_term,
+            term,
+        };
+        ctx.send(from.node(), refusal);
+    }
+
+    /// Returns true if the cached state has this server as a follower that is planned, in sync and
+    /// not FAILED.
+    fn is_listed_follower(&self, shard: ShardId) -> bool {
+        let Some(state) = self.cache.state() else {
+            return false;
+        };
+
+        let id = self.cache.id;
+        let plan = &state.plans[shard];
+        let is_planned = plan.servers.contains(id) && plan.leader != id;
+        let is_in_sync = state
+            .find_established(shard)
+            .is_some_and(|current| current.in_sync.contains(id));
+
+        is_planned && is_in_sync && !state.has_failed(id)
     }
 
     fn on_agency_update(&mut self, state: Option<Arc<AgencyState>>, ctx: &mut Ctx) {
@@ -273,16 +288,18 @@ impl DbServer {
             });
         }
 
-        let Some(state) = state.filter(|state| self.cache.update(state.clone(), ctx)) else {
+        let Some(state) = state else {
             return;
         };
+        let has_changed = self.cache.update(state.clone(), ctx);
+        if !has_changed {
+            return;
+        }
 
-        let primary = if let Mode::SecondaryOf(primary) = state.mode(self.cache.id) {
-            Some(primary)
-        } else {
-            None
+        let primary = match state.mode(self.cache.id) {
+            Mode::SecondaryOf(primary) => Some(primary),
+            Mode::Active | Mode::CleaningOut | Mode::Spare => None,
         };
-
         if primary != self.applier.map(|applier| applier.primary) {
             self.applier = primary.map(Applier::new);
             self.poll_primary(ctx);
@@ -294,47 +311,78 @@ impl DbServer {
     }
 
     fn apply_plan(&mut self, state: &AgencyState, shard: ShardId, ctx: &mut Ctx) {
-        let id = self.cache.id;
-        let plan = state.plans[shard];
-        match &mut self.replicas[shard].leadership {
-            Some(leadership) if leadership.term() == plan.term => {
-                return leadership.on_agency_update(state, ctx);
+        let plan = &state.plans[shard];
+        if let Some(leadership) = &mut self.replicas[shard].leadership {
+            if leadership.term() == plan.term {
+                leadership.on_agency_update(state, ctx);
+                return;
             }
-            Some(_) => self.step_down(shard),
-            None => {}
+
+            self.step_down(shard);
         }
 
+        if plan.is_led_by(self.cache.id) {
+            self.lead_shard(state, shard, ctx);
+        } else if plan.servers.contains(self.cache.id) {
+            self.follow_shard(state, shard, ctx);
+        } else {
+            self.leave_shard(state, shard, ctx);
+        }
+    }
+
+    fn lead_shard(&mut self, state: &AgencyState, shard: ShardId, ctx: &mut Ctx) {
         let following = self.replicas[shard].following;
-        if plan.is_led_by(id) {
-            let is_copying = following.is_some_and(|following| !following.has_copy());
-            if !(is_copying && self.cache.config.has_bug(Bug::SyncDelaysTakeover)) {
-                self.stop_following(shard, ctx);
-                self.take_over(state, shard, ctx);
+        let is_copying = following.is_some_and(|following| !following.has_copy());
+        if is_copying && self.cache.config.has_bug(Bug::SyncDelaysTakeover) {
+            return;
+        }
+
+        self.stop_following(shard, ctx);
+        self.take_over(state, shard, ctx);
+    }
+
+    /// Synchronises with the planned leader as soon as that leader has taken over.
+    fn follow_shard(&mut self, state: &AgencyState, shard: ShardId, ctx: &mut Ctx) {
+        let Some(current) = state.find_established(shard) else {
+            return;
+        };
+
+        let skips_sync = match &self.replicas[shard].following {
+            Some(following) => following.epoch == current.epoch,
+            None => {
+                self.cache.config.has_bug(Bug::SkipsSyncAfterRestart)
+                    && current.in_sync.contains(self.cache.id)
             }
-        } else if !plan.servers.contains(id) {
-            self.stop_following(shard, ctx);
-            let is_needed = state.currents[shard].candidates.contains(id) || self.applier.is_some();
-            if !is_needed
-                && self
-                    .storage
-                    .get(shard)
-                    .is_some_and(|data| data.plan_version < plan.version)
-            {
-                self.storage.replace(&[(shard, None)], ctx);
-            }
-        } else if let Some(current) = state.find_established(shard) {
-            let trusts_list =
-                following.is_none() && self.cache.config.has_bug(Bug::SkipsSyncAfterRestart);
-            let is_synced = following.is_some_and(|following| following.epoch == current.epoch);
-            if !(is_synced || trusts_list && current.in_sync.contains(id)) {
-                self.synchronise(state, shard, ctx);
-            }
+        };
+        if !skips_sync {
+            self.synchronise(state, shard, ctx);
+        }
+    }
+
+    /// Deletes the copy of a shard that the Plan places elsewhere, unless a failover may need it.
+    fn leave_shard(&mut self, state: &AgencyState, shard: ShardId, ctx: &mut Ctx) {
+        self.stop_following(shard, ctx);
+
+        let is_candidate = state.currents[shard].candidates.contains(self.cache.id);
+        if is_candidate || self.applier.is_some() {
+            return;
+        }
+
+        if let Some(data) = self.storage.get(shard)
+            && data.plan_version < state.plans[shard].version
+        {
+            self.storage.replace(&[(shard, None)], ctx);
         }
     }
 
     /// A server without a copy takes over only if no other server can have one.
     fn take_over(&mut self, state: &AgencyState, shard: ShardId, ctx: &mut Ctx) {
-        if state.plans[shard].term <= self.replicas[shard].deposed_term {
+        let replica = &self.replicas[shard];
+        assert!(
+            replica.leadership.is_none() && replica.following.is_none(),
+            "a server ends its earlier part in a shard before it takes over"
+        );
+        if state.plans[shard].term <= replica.deposed_term {
             return;
         }
 
@@ -346,21 +394,20 @@ impl DbServer {
             self.storage.replace(&[(shard, Some(Arc::default()))], ctx);
         }
 
-        self.replicas[shard].leadership = Some(Box::new(Leadership::new(
-            &self.cache,
-            state,
-            shard,
-            self.release,
-            ctx,
-        )));
+        let leadership = Leadership::new(&self.cache, state, shard, self.release, ctx);
+        self.replicas[shard].leadership = Some(Box::new(leadership));
     }
 
     /// Pending requests get no response. The coordinators retry them.
     fn step_down(&mut self, shard: ShardId) {
-        let Some(leadership) = self.replicas[shard].leadership.take() else {
-            return;
-        };
-        self.replicas[shard].deposed_term = leadership.term();
+        let replica = &mut self.replicas[shard];
+        let leadership = replica.leadership.take().expect("only a leader steps down");
+        assert!(
+            leadership.term() > replica.deposed_term,
+            "a server never leads again in a term that it has lost"
+        );
+
+        replica.deposed_term = leadership.term();
     }
 
     fn stop_following(&mut self, shard: ShardId, ctx: &mut Ctx) -> Option<Following> {
@@ -375,21 +422,30 @@ impl DbServer {
     /// A leader would drop a FAILED follower at once, so the follower first waits for the
     /// supervision.
     fn synchronise(&mut self, state: &AgencyState, shard: ShardId, ctx: &mut Ctx) {
+        let replica = &mut self.replicas[shard];
+        assert!(
+            replica.leadership.is_none(),
+            "the leader of a shard follows no other server"
+        );
+        let current = state
+            .find_established(shard)
+            .expect("a follower synchronises only with a leader that has taken over");
+
         if state.has_failed(self.cache.id) {
             return;
         }
 
         self.last_number += 1;
-        let current = (shard, &state.currents[shard]);
-        let following = &mut self.replicas[shard].following;
-        *following = Some(Following::start(
+        let following = Following::start(
             &self.cache.config,
+            shard,
             current,
             self.last_number,
-            *following,
+            replica.following,
             &self.storage,
             ctx,
-        ));
+        );
+        replica.following = Some(following);
     }
 
     pub(super) fn on_resend_timer(&mut self, ctx: &mut Ctx) {
@@ -399,20 +455,16 @@ impl DbServer {
         };
 
         for shard in 0..self.replicas.len() {
-            let Replica {
-                leadership,
-                following,
-                ..
-            } = &mut self.replicas[shard];
-
-            if let Some(leadership) = leadership {
+            let replica = &mut self.replicas[shard];
+            if let Some(leadership) = &mut replica.leadership {
                 leadership.on_resend_timer(ctx);
-            } else if let Some((following, current)) =
-                following.as_mut().zip(state.find_established(shard))
-                && following
-                    .has_timed_out(&self.cache.config, current.in_sync.contains(self.cache.id))
+            } else if let Some(following) = &mut replica.following
+                && let Some(current) = state.find_established(shard)
             {
-                self.synchronise(&state, shard, ctx);
+                let is_listed = current.in_sync.contains(self.cache.id);
+                if following.has_timed_out(&self.cache.config, is_listed) {
+                    self.synchronise(&state, shard, ctx);
+                }
             }
         }
     }
@@ -421,6 +473,7 @@ impl DbServer {
         let Some(applier) = &mut self.applier else {
             return;
         };
+
         self.last_number += 1;
         applier.poll(self.last_number, ctx);
         ctx.set_timer(Timer::Poll, self.cache.config.poll_interval);
@@ -432,13 +485,14 @@ impl DbServer {
             return 0;
         };
 
-        let is_lost = |shard: &ShardId| {
-            state.currents[*shard].candidates.contains(self.cache.id)
-                && self.storage.get(*shard).is_none()
-        };
-        (0..self.replicas.len())
-            .filter(is_lost)
-            .fold(0, |set, shard| set | 1 << shard)
+        let mut lost = 0;
+        for (shard, current) in state.currents.iter().enumerate() {
+            if current.candidates.contains(self.cache.id) && self.storage.get(shard).is_none() {
+                lost |= 1 << shard;
+            }
+        }
+
+        lost
     }
 
     fn list_leaderships(&self) -> impl Iterator<Item = &Leadership> {

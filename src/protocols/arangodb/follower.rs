@@ -15,18 +15,33 @@ use crate::base::SimDuration;
 /// The pause between two synchronisations doubles up to this many times.
 const MAX_DOUBLINGS: u32 = 2;
 
+/// One synchronisation of a follower with its leader, and the replication after it. Each new
+/// attempt replaces the whole value.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Following {
+    /// The shard that this server follows.
     shard: ShardId,
+    /// The leader that Current named at the start of the synchronisation.
     pub(super) leader: ServerId,
+    /// The takeover of `leader` that this server follows. When Current has another epoch, the
+    /// follower must synchronise again, because the leader's ticks begin again.
     pub(super) epoch: u64,
+    /// Identifies this synchronisation in all messages. It is higher than that of every earlier
+    /// synchronisation of this server, even across restarts.
     pub(super) following_term: u64,
-    /// Differs from `following_term` only with [`Bug::KeepsOldFollowingTerm`].
+    /// The following term that a `Replicate` message must have. Differs from `following_term` only
+    /// with [`Bug::KeepsOldFollowingTerm`].
     expected_term: u64,
-    /// `None` until the copy has arrived.
+    /// The storage has the leader's documents as of this tick. `None` until the copy has arrived.
+    ///
+    /// Invariant: it never decreases, and is at least the tick that the leader counts as
+    /// acknowledged.
     tick: Option<u64>,
     /// Time for which Current has not listed the follower, or the follower has waited for the copy.
+    /// It grows in steps of `resend_interval`, and begins again when the copy arrives.
     waited: SimDuration,
+    /// Number of earlier synchronisations in `epoch` since the follower was last in sync. Each one
+    /// doubles the timeout, up to `MAX_DOUBLINGS` times.
     attempts: u32,
 }
 
@@ -34,40 +49,44 @@ impl Following {
     /// Starts a synchronisation with the leader in `current`. It replaces the `previous` one.
     pub(super) fn start(
         config: &Config,
-        (shard, current): (ShardId, &Current),
+        shard: ShardId,
+        current: &Current,
         following_term: u64,
         previous: Option<Following>,
         storage: &Storage,
         ctx: &mut Ctx,
     ) -> Self {
-        let Current { leader, epoch, .. } = *current;
-        let hashes = Box::new(
-            storage
-                .get(shard)
-                .map_or([0; BUCKETS], ShardData::hash_buckets),
+        assert!(
+            previous.is_none_or(|previous| previous.following_term < following_term),
+            "the following terms of a server increase"
         );
+
+        let Current { leader, epoch, .. } = *current;
         ctx.observe(Event::Follows {
             shard,
             following_term: Some(following_term),
         });
-        ctx.send(
-            leader.node(),
-            Message::SyncShard {
-                shard,
-                epoch,
-                following_term,
-                hashes,
-            },
-        );
 
-        let has_new_leader = |previous: &Following| previous.has_copy() && previous.epoch != epoch;
-        let kept = previous
-            .filter(has_new_leader)
-            .filter(|_| config.has_bug(Bug::KeepsOldFollowingTerm));
-        let expected_term = kept.map_or(following_term, |previous| previous.following_term);
-        let attempts = previous
-            .filter(|previous| previous.epoch == epoch)
-            .map_or(0, |previous| previous.attempts + 1);
+        let hashes = storage
+            .get(shard)
+            .map_or([0; BUCKETS], ShardData::hash_buckets);
+        let request = Message::SyncShard {
+            shard,
+            epoch,
+            following_term,
+            hashes: Box::new(hashes),
+        };
+        ctx.send(leader.node(), request);
+
+        let mut expected_term = following_term;
+        let mut attempts = 0;
+        if let Some(previous) = previous {
+            if previous.epoch == epoch {
+                attempts = previous.attempts + 1;
+            } else if previous.has_copy() && config.has_bug(Bug::KeepsOldFollowingTerm) {
+                expected_term = previous.following_term;
+            }
+        }
 
         Following {
             shard,
@@ -85,6 +104,7 @@ impl Following {
         self.tick.is_some()
     }
 
+    /// Replaces the `buckets` of the local copy. Ignores a duplicated message.
     pub(super) fn on_copy(
         &mut self,
         tick: u64,
@@ -93,39 +113,30 @@ impl Following {
         storage: &mut Storage,
         ctx: &mut Ctx,
     ) {
-        let Following {
-            shard,
-            leader,
-            following_term,
-            ..
-        } = *self;
+        assert!(tick > 0, "a copy contains the leader's takeover");
         if self.has_copy() {
             return;
         }
 
+        let shard = self.shard;
         let data = storage
             .get(shard)
             .unwrap_or(&ShardData::default())
             .merge_differences(buckets, differences);
         storage.replace(&[(shard, Some(Arc::new(data)))], ctx);
-        self.tick = Some(tick);
         self.waited = SimDuration::ZERO;
+
         ctx.observe(Event::Synchronised { shard });
-        ctx.report_moment(&SHARD_SYNCED, Some(leader.node()));
-        ctx.send(
-            leader.node(),
-            Message::Replicated {
-                shard,
-                following_term,
-                tick,
-            },
-        );
+        ctx.report_moment(&SHARD_SYNCED, Some(self.leader.node()));
+        self.acknowledge(tick, ctx);
     }
 
     pub(super) fn accepts(&self, from: ServerId, following_term: u64) -> bool {
-        (from, following_term) == (self.leader, self.expected_term)
+        from == self.leader && following_term == self.expected_term
     }
 
+    /// Stores the new ones among the `entries` after the tick `after`. Ignores entries that
+    /// overtake the copy, because the leader repeats them.
     pub(super) fn on_entries(
         &mut self,
         after: u64,
@@ -133,14 +144,7 @@ impl Following {
         storage: &mut Storage,
         ctx: &mut Ctx,
     ) {
-        let Following {
-            shard,
-            leader,
-            following_term,
-            tick: Some(own),
-            ..
-        } = *self
-        else {
+        let Some(own) = self.tick else {
             return;
         };
 
@@ -148,19 +152,27 @@ impl Following {
             .checked_sub(after)
             .expect("the leader continues after an acknowledged tick");
         for change in entries.iter().skip(known as usize).flatten() {
-            storage.apply(shard, change, ctx);
+            storage.apply(self.shard, change, ctx);
         }
 
-        let tick = own.max(after + entries.len() as u64);
-        self.tick = Some(tick);
-        ctx.send(
-            leader.node(),
-            Message::Replicated {
-                shard,
-                following_term,
-                tick,
-            },
+        let end = after + entries.len() as u64;
+        self.acknowledge(own.max(end), ctx);
+    }
+
+    /// The response leaves the server when the writes up to `tick` are durable.
+    fn acknowledge(&mut self, tick: u64, ctx: &mut Ctx) {
+        debug_assert!(
+            self.tick <= Some(tick),
+            "the tick of a follower never decreases"
         );
+        self.tick = Some(tick);
+
+        let response = Message::Replicated {
+            shard: self.shard,
+            following_term: self.following_term,
+            tick,
+        };
+        ctx.send(self.leader.node(), response);
     }
 
     /// Counts one `resend_interval`. Returns true if the follower must synchronise again.
@@ -170,7 +182,10 @@ impl Following {
             self.attempts = 0;
             return false;
         }
-        self.waited = self.waited + config.resend_interval();
-        self.waited > config.resend_interval() * (3 << self.attempts.min(MAX_DOUBLINGS))
+
+        let interval = config.resend_interval();
+        let timeout = interval * (3 << self.attempts.min(MAX_DOUBLINGS));
+        self.waited = self.waited + interval;
+        self.waited > timeout
     }
 }

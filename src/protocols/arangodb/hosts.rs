@@ -9,6 +9,7 @@ use crate::base::NodeId;
 use crate::network::topology::{PlaceLevel, Topology};
 use crate::placement::Server;
 
+/// The location of each server, indexed by server id.
 #[derive(Clone, Debug)]
 pub(super) struct Hosts(Arc<[Server]>);
 
@@ -68,15 +69,12 @@ impl Hosts {
         visited: &mut ServerSet,
         pairs: &mut Vec<(ServerId, ServerId)>,
     ) -> bool {
-        let find_owner =
-            |pairs: &[(ServerId, ServerId)], id| pairs.iter().find(|pair| pair.1 == id).copied();
         let mut candidates = secondaries.to_vec();
         candidates.retain(|id| self.locate(*id).host != self.locate(primary).host);
         candidates.sort_by_key(|id| {
-            (
-                find_owner(pairs, *id).is_some(),
-                self.measure_overlap(*id, ServerSet::only(primary)),
-            )
+            let is_taken = find_pair(pairs, *id).is_some();
+            let overlap = self.measure_overlap(*id, ServerSet::only(primary));
+            (is_taken, overlap)
         });
 
         for secondary in candidates {
@@ -85,16 +83,24 @@ impl Hosts {
             }
 
             *visited = visited.with(secondary);
-            let owner = find_owner(pairs, secondary);
-            if owner.is_none_or(|(other, _)| self.add_pair(other, secondaries, visited, pairs)) {
-                pairs.retain(|pair| Some(*pair) != owner);
-                pairs.push((primary, secondary));
-                return true;
+            if let Some(taken @ (owner, _)) = find_pair(pairs, secondary) {
+                let has_alternative = self.add_pair(owner, secondaries, visited, pairs);
+                if !has_alternative {
+                    continue;
+                }
+                pairs.retain(|pair| *pair != taken);
             }
+
+            pairs.push((primary, secondary));
+            return true;
         }
 
         false
     }
+}
+
+fn find_pair(pairs: &[(ServerId, ServerId)], secondary: ServerId) -> Option<(ServerId, ServerId)> {
+    pairs.iter().find(|pair| pair.1 == secondary).copied()
 }
 
 #[cfg(test)]
@@ -112,14 +118,11 @@ mod tests {
         );
         let pairs =
             hosts.pair_secondaries((0..3).map(ServerId).collect(), &[3, 4, 5].map(ServerId));
-        assert_eq!(
-            pairs.iter().map(|pair| pair.0).collect::<ServerSet>().len(),
-            3
-        );
-        assert_eq!(
-            pairs.iter().map(|pair| pair.1).collect::<ServerSet>().len(),
-            3
-        );
+
+        let primaries: ServerSet = pairs.iter().map(|pair| pair.0).collect();
+        let secondaries: ServerSet = pairs.iter().map(|pair| pair.1).collect();
+        assert_eq!(primaries.len(), 3);
+        assert_eq!(secondaries.len(), 3);
         assert!(
             pairs
                 .iter()

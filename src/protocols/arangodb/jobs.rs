@@ -9,35 +9,52 @@ use super::config::{Bug, Config, Role};
 use super::hosts::{Hosts, Overlap};
 use super::ids::{ServerId, ServerSet, ShardId};
 use super::store::{
-    AgencyState, Bootstrap, Current, Entry, Health, Mode, MoveShard, Plan, Target, Transaction,
+    AgencyState, Bootstrap, Entry, Health, Mode, MoveShard, Plan, Target, Transaction,
 };
 use crate::base::Draw;
 
+/// All that the decisions of the supervision depend on.
 pub(super) struct Jobs<'a> {
+    /// The settings of the cluster, with the timers of this agent.
     pub(super) config: &'a Config,
+    /// The locations of all servers, to keep the replicas of a shard apart.
     pub(super) hosts: &'a Hosts,
+    /// The state that the agent has applied. It may be outdated, so each step has preconditions.
     pub(super) state: &'a AgencyState,
-    /// Returns the bit set from the latest heartbeat of a server.
+    /// Returns the shards for which a server is a failover candidate, but has no copy. The bit set
+    /// is from the latest heartbeat of the server.
     pub(super) lost_shards: &'a dyn Fn(ServerId) -> u64,
 }
 
 impl Jobs<'_> {
+    /// Returns the steps of one round of the supervision.
     pub(super) fn plan_steps(&self) -> Vec<Transaction> {
+        let mut steps = Vec::new();
         if self.state.target.bootstrap == Bootstrap::Waiting {
-            return Vec::new();
+            return steps;
         }
 
-        let mut steps = Vec::from_iter(self.scale_coordinators());
+        if let Some(step) = self.scale_coordinators() {
+            steps.push(step);
+        }
+
         // Only the scheduler fails over to secondaries.
-        if self.config.secondaries == 0 {
-            steps.extend(
-                (0..self.state.plans.len()).filter_map(|shard| self.plan_step_of_shard(shard)),
-            );
-            steps.extend(
-                self.finish_clean_out()
-                    .or_else(|| self.scale_dbservers())
-                    .or_else(|| self.rebalance()),
-            );
+        if self.config.secondaries > 0 {
+            return steps;
+        }
+
+        for shard in 0..self.state.plans.len() {
+            if let Some(step) = self.plan_step_of_shard(shard) {
+                steps.push(step);
+            }
+        }
+
+        let step_of_servers = self
+            .finish_clean_out()
+            .or_else(|| self.scale_dbservers())
+            .or_else(|| self.rebalance());
+        if let Some(step) = step_of_servers {
+            steps.push(step);
         }
 
         steps
@@ -56,6 +73,8 @@ impl Jobs<'_> {
 
     fn plan_step_of_shard(&self, shard: ShardId) -> Option<Transaction> {
         let plan = self.state.plans[shard];
+        assert!(plan.version > 0, "jobs start after a shard has a Plan");
+
         if self.state.has_failed(plan.leader) || self.has_lost(plan.leader, shard) {
             return self.replace_leader(shard);
         }
@@ -104,53 +123,46 @@ impl Jobs<'_> {
     /// `Agency/FailedLeader.cpp`. The old leader stays in the Plan as a follower.
     fn replace_leader(&self, shard: ShardId) -> Option<Transaction> {
         let state = self.state;
-        let plan = self.state.plans[shard];
-        let current = self.state.currents[shard];
-        let with_data = current
+        let plan = state.plans[shard];
+        let current = state.currents[shard];
+        let with_copy = current
             .candidates
             .filter(|server| !self.has_lost(server, shard));
 
-        if with_data.is_empty() && current.candidates.len() > 1 {
+        if with_copy.is_empty() && current.candidates.len() > 1 {
             // Every copy is lost. The leader continues with an empty shard.
-            let only = ServerSet::only(plan.leader);
-            let emptied = Current {
-                version: current.version + 1,
-                in_sync: only,
-                candidates: only,
-                ..current
-            };
+            let emptied = current.with_only_copy_on(plan.leader);
             return Some(Transaction::default().set(state, Entry::Current(shard, emptied)));
         }
 
-        let with_data = if self.config.has_bug(Bug::PromotesStaleFollower) {
+        let eligible = if current.candidates.is_empty() {
+            // No leader has taken over yet, so the shard has no documents.
+            self.list_usable()
+        } else if self.config.has_bug(Bug::PromotesStaleFollower) {
             plan.servers
         } else {
-            with_data
+            with_copy
         };
-        let eligible = if current.candidates.is_empty() {
-            self.list_usable()
-        } else {
-            with_data
-        };
-        let eligible = eligible
-            .without(plan.leader)
-            .filter(|server| state.is_good(server));
         let successor = eligible
+            .without(plan.leader)
+            .filter(|server| state.is_good(server))
             .iter()
             .min_by_key(|server| !current.in_sync.contains(*server))?;
+        assert!(
+            current.candidates.is_empty()
+                || current.candidates.contains(successor)
+                || self.config.has_bug(Bug::PromotesStaleFollower),
+            "a failover promotes only a failover candidate"
+        );
+
+        let changed = Plan {
+            job: None,
+            ..plan.with_leader(successor)
+        };
+        let leader_health = state.health[plan.leader.index()];
         let transaction = Transaction::default()
-            .set_plan(
-                state,
-                shard,
-                Plan {
-                    job: None,
-                    ..plan.with_leader(successor)
-                },
-            )
-            .require(Entry::Health(
-                plan.leader,
-                state.health[plan.leader.index()],
-            ))
+            .set_plan(state, shard, changed)
+            .require(Entry::Health(plan.leader, leader_health))
             .require(Entry::Health(successor, Health::Good));
 
         Some(transaction)
@@ -160,60 +172,53 @@ impl Jobs<'_> {
     /// `from`.
     fn continue_move(&self, shard: ShardId, job: MoveShard) -> Option<Plan> {
         let plan = self.state.plans[shard];
-        let MoveShard {
-            from,
-            to,
-            keeps_source,
-        } = job;
+        assert!(
+            plan.servers.contains(job.from) && plan.servers.contains(job.to),
+            "the Plan lists both servers of a move until the move ends"
+        );
+
         let current = self.state.find_established(shard);
-        let has_lost_target =
-            current.is_some_and(|current| current.has_resigned && !current.in_sync.contains(to));
-
-        if self.state.has_failed(to) || has_lost_target {
-            let resumed = if plan.is_resigning {
-                plan.with_leader(plan.leader)
-            } else {
-                plan
-            };
-            return Some(Plan {
-                job: None,
-                ..resumed
-            });
+        let has_lost_target = current
+            .is_some_and(|current| current.has_resigned && !current.in_sync.contains(job.to));
+        if self.state.has_failed(job.to) || has_lost_target {
+            return Some(abort_move(plan));
         }
 
-        let current =
-            current.filter(|current| current.in_sync.contains(to) && self.state.is_good(to))?;
-        if plan.leader == from {
-            return match (plan.is_resigning, current.has_resigned) {
-                (false, _) => Some(Plan {
-                    is_resigning: true,
-                    ..plan
-                }),
-                (true, false) => None,
-                (true, true) => Some(plan.with_leader(to)),
-            };
-        }
-
-        let remaining = plan.servers.without(from);
-        if remaining
-            .difference(current.in_sync)
-            .iter()
-            .any(|server| !self.state.has_failed(server))
-        {
+        let current = current?;
+        if !current.in_sync.contains(job.to) || !self.state.is_good(job.to) {
             return None;
         }
 
-        let is_wrong = |_: &ServerId| self.config.has_bug(Bug::RemovesWrongFollower);
-        let removed = remaining
-            .without(plan.leader)
-            .without(to)
-            .iter()
-            .find(is_wrong)
-            .unwrap_or(from);
-        let servers = if keeps_source {
-            plan.servers
+        if plan.leader != job.from {
+            self.finish_move(plan, job, current.in_sync)
+        } else if !plan.is_resigning {
+            Some(Plan {
+                is_resigning: true,
+                ..plan
+            })
+        } else if current.has_resigned {
+            Some(plan.with_leader(job.to))
         } else {
+            None
+        }
+    }
+
+    /// Ends a move as soon as each remaining server is in sync or FAILED.
+    fn finish_move(&self, plan: Plan, job: MoveShard, in_sync: ServerSet) -> Option<Plan> {
+        let remaining = plan.servers.without(job.from);
+        let lagging = remaining.difference(in_sync);
+        if lagging.iter().any(|server| !self.state.has_failed(server)) {
+            return None;
+        }
+
+        let servers = if job.keeps_source {
+            plan.servers
+        } else if self.config.has_bug(Bug::RemovesWrongFollower) {
+            let uninvolved = remaining.without(plan.leader).without(job.to);
+            let removed = uninvolved.iter().next().unwrap_or(job.from);
             plan.servers.without(removed)
+        } else {
+            remaining
         };
 
         Some(Plan {
@@ -225,6 +230,12 @@ impl Jobs<'_> {
 
     fn start_move(&self, shard: ShardId, job: MoveShard) -> Plan {
         let plan = self.state.plans[shard];
+        assert!(plan.job.is_none(), "a shard has one move at a time");
+        assert!(
+            plan.servers.contains(job.from) && job.from != job.to,
+            "a move goes from a planned server to another server"
+        );
+
         Plan {
             servers: plan.servers.with(job.to),
             job: Some(job),
@@ -232,78 +243,85 @@ impl Jobs<'_> {
         }
     }
 
-    /// `Agency/CleanOutServer.cpp` and `Agency/ResignLeadership.cpp`.
+    /// Starts a move away from a server that is not active, or from a leader that must resign.
     fn vacate_server(&self, shard: ShardId) -> Option<Plan> {
-        let state = self.state;
-        let plan = self.state.plans[shard];
-        if let Some(from) = plan
+        let plan = &self.state.plans[shard];
+        let inactive = plan
             .servers
             .iter()
-            .find(|server| state.mode(*server) != Mode::Active)
-        {
-            let staying = plan
-                .servers
-                .filter(|server| state.mode(server) == Mode::Active);
-            let has_enough = staying.len() >= self.config.replication_factor;
-            let targets = self
-                .list_usable()
-                .filter(|server| staying.contains(server) == has_enough);
-            let to = self.find_best_server(targets, staying)?;
-            return Some(self.start_move(
-                shard,
-                MoveShard {
-                    from,
-                    to,
-                    keeps_source: false,
-                },
-            ));
-        }
+            .find(|server| self.state.mode(*server) != Mode::Active);
 
-        let current = state
-            .find_established(shard)
-            .filter(|_| state.servers[plan.leader.index()].is_resigning)?;
+        if let Some(from) = inactive {
+            self.clean_out_replica(shard, from)
+        } else if self.state.servers[plan.leader.index()].is_resigning {
+            self.hand_over_leadership(shard)
+        } else {
+            None
+        }
+    }
+
+    /// `Agency/CleanOutServer.cpp`. If enough replicas stay, the target is one of them.
+    fn clean_out_replica(&self, shard: ShardId, from: ServerId) -> Option<Plan> {
+        let staying = self.state.plans[shard]
+            .servers
+            .filter(|server| self.state.mode(server) == Mode::Active);
+        let usable = self.list_usable();
+        let targets = if staying.len() >= self.config.replication_factor {
+            usable.filter(|server| staying.contains(server))
+        } else {
+            usable.difference(staying)
+        };
+
+        let to = self.find_best_server(targets, staying)?;
+        Some(self.start_move(shard, MoveShard::of_replica(from, to)))
+    }
+
+    /// `Agency/ResignLeadership.cpp`.
+    fn hand_over_leadership(&self, shard: ShardId) -> Option<Plan> {
+        let from = self.state.plans[shard].leader;
+        let current = self.state.find_established(shard)?;
         let to = current
             .in_sync
-            .without(plan.leader)
+            .without(from)
             .iter()
-            .find(|server| state.is_good(*server))?;
+            .find(|server| self.state.is_good(*server))?;
 
-        Some(self.start_move(
-            shard,
-            MoveShard {
-                from: plan.leader,
-                to,
-                keeps_source: true,
-            },
-        ))
+        let job = MoveShard {
+            from,
+            to,
+            keeps_source: true,
+        };
+        Some(self.start_move(shard, job))
     }
 
     /// `Agency/FailedFollower.cpp`, `Agency/AddFollower.cpp` and `Agency/RemoveFollower.cpp`.
     fn restore_replication_factor(&self, shard: ShardId) -> Option<Plan> {
         let plan = self.state.plans[shard];
         let factor = self.config.replication_factor;
+
         let working = plan.servers.filter(|server| !self.state.has_failed(server));
         if working.len() < factor {
-            let added =
-                self.find_best_server(self.list_usable().difference(plan.servers), working)?;
+            let targets = self.list_usable().difference(plan.servers);
+            let added = self.find_best_server(targets, working)?;
             return Some(Plan {
                 servers: plan.servers.with(added),
                 ..plan
             });
         }
 
-        let in_sync = self
-            .state
-            .find_established(shard)
-            .filter(|_| plan.servers.len() > factor)?
-            .in_sync;
-        let is_surplus = |server: &ServerId| in_sync.without(*server).len() >= factor;
-        let followers = plan.servers.without(plan.leader).iter().filter(is_surplus);
-        let removed = followers.max_by_key(|server| {
-            (
-                !in_sync.contains(*server),
-                self.rank_server(*server, in_sync),
-            )
+        if plan.servers.len() <= factor {
+            return None;
+        }
+
+        // Prefer to remove a follower that is not in sync, and then the one in the worst place.
+        let in_sync = self.state.find_established(shard)?.in_sync;
+        let surplus = plan
+            .servers
+            .without(plan.leader)
+            .filter(|server| in_sync.without(server).len() >= factor);
+        let removed = surplus.iter().max_by_key(|server| {
+            let is_lagging = !in_sync.contains(*server);
+            (is_lagging, self.rank_server(*server, in_sync))
         })?;
 
         Some(Plan {
@@ -312,68 +330,58 @@ impl Jobs<'_> {
         })
     }
 
+    /// Makes a spare of a server that neither the Plan nor Current lists.
     fn finish_clean_out(&self) -> Option<Transaction> {
         let state = self.state;
-        let is_listed = |server| {
+        let is_candidate = |server| {
             state
                 .currents
                 .iter()
                 .any(|current| current.candidates.contains(server))
         };
-
-        let mut cleaned = self.list_in_mode(Role::DbServer, Mode::CleaningOut).iter();
-        let server =
-            cleaned.find(|server| state.count_shards(*server) == 0 && !is_listed(*server))?;
-        let transaction =
-            Transaction::default().set(state, state.create_mode_entry(server, Mode::Spare));
-        let plans = state
-            .plans
+        let server = self
+            .list_in_mode(Role::DbServer, Mode::CleaningOut)
             .iter()
-            .enumerate()
-            .map(|(shard, plan)| Entry::Plan(shard, *plan));
+            .find(|server| state.count_shards(*server) == 0 && !is_candidate(*server))?;
 
-        Some(plans.fold(transaction, Transaction::require))
+        let spare = state.create_mode_entry(server, Mode::Spare);
+        let mut transaction = Transaction::default().set(state, spare);
+        for (shard, plan) in state.plans.iter().enumerate() {
+            transaction = transaction.require(Entry::Plan(shard, *plan));
+        }
+
+        Some(transaction)
     }
 
+    /// Activates or cleans out one DB server, and starts to rebalance.
     fn scale_dbservers(&self) -> Option<Transaction> {
         let state = self.state;
         let active = self.list_in_mode(Role::DbServer, Mode::Active);
-        let (server, mode) = if active.len() > state.target.dbservers {
-            (active.iter().last()?, Mode::CleaningOut)
-        } else {
-            let mut unused = self
-                .config
-                .servers_of(Role::DbServer)
-                .difference(active)
-                .iter();
-
-            (
-                unused.find(|server| {
-                    active.len() < state.target.dbservers && state.is_good(*server)
-                })?,
-                Mode::Active,
-            )
+        let (server, mode) = match active.len().cmp(&state.target.dbservers) {
+            Ordering::Less => {
+                let unused = self.config.servers_of(Role::DbServer).difference(active);
+                let server = unused.iter().find(|server| state.is_good(*server))?;
+                (server, Mode::Active)
+            }
+            Ordering::Equal => return None,
+            Ordering::Greater => (active.iter().last()?, Mode::CleaningOut),
         };
 
-        let target = Entry::Target(Target {
+        let target = Target {
             is_rebalancing: true,
             ..state.target
-        });
-        Some(
-            self.change_mode(Role::DbServer, server, mode)
-                .set(state, target),
-        )
+        };
+        let transaction = self.change_mode(Role::DbServer, server, mode);
+        Some(transaction.set(state, Entry::Target(target)))
     }
 
     fn scale_coordinators(&self) -> Option<Transaction> {
         let active = self.list_in_mode(Role::Coordinator, Mode::Active);
         let (server, mode) = match active.len().cmp(&self.state.target.coordinators) {
-            Ordering::Less => (
-                self.list_in_mode(Role::Coordinator, Mode::Spare)
-                    .iter()
-                    .next()?,
-                Mode::Active,
-            ),
+            Ordering::Less => {
+                let spares = self.list_in_mode(Role::Coordinator, Mode::Spare);
+                (spares.iter().next()?, Mode::Active)
+            }
             Ordering::Equal => return None,
             Ordering::Greater => (active.iter().last()?, Mode::Spare),
         };
@@ -384,13 +392,14 @@ impl Jobs<'_> {
     /// The decision depends on the number of active servers, so all servers of `role` are
     /// preconditions.
     fn change_mode(&self, role: Role, server: ServerId, mode: Mode) -> Transaction {
-        let records = self
-            .config
-            .servers_of(role)
-            .iter()
-            .map(|id| Entry::Server(id, self.state.servers[id.index()]));
+        let servers = self.config.servers_of(role);
+        assert!(
+            servers.contains(server),
+            "the preconditions cover the server that changes its mode"
+        );
+
         Transaction {
-            preconditions: records.collect(),
+            preconditions: self.state.list_server_entries(servers),
             updates: vec![self.state.create_mode_entry(server, mode)],
         }
     }
@@ -404,43 +413,52 @@ impl Jobs<'_> {
             return None;
         }
 
-        let list_moves = |shard: ShardId| {
-            let servers = state.plans[shard].servers;
-            let sources = servers.filter(|server| usable.contains(server)).iter();
-            sources.filter_map(move |from| {
-                let others = servers.without(from);
-                let (overlap, load) = self.rank_server(from, others);
-                let to = usable
-                    .difference(servers)
-                    .filter(|server| state.count_shards(server) + 1 < load);
-                let to = self.find_best_server(to, others)?;
-                (self.hosts.measure_overlap(to, others) <= overlap).then_some((shard, from, to))
-            })
-        };
-
-        let moves = (0..state.plans.len()).flat_map(list_moves);
-        let best = moves.min_by_key(|(_, from, to)| {
-            (Reverse(state.count_shards(*from)), state.count_shards(*to))
-        });
-        let Some((shard, from, to)) = best else {
-            let finished = Entry::Target(Target {
-                is_rebalancing: false,
-                ..state.target
+        // Prefer the fullest source, and then the emptiest target.
+        let best = (0..state.plans.len())
+            .flat_map(|shard| self.list_balancing_moves(shard, usable))
+            .min_by_key(|(_, job)| {
+                (
+                    Reverse(state.count_shards(job.from)),
+                    state.count_shards(job.to),
+                )
             });
-            return (usable.len() == state.target.dbservers)
-                .then(|| Transaction::default().set(state, finished));
+        if let Some((shard, job)) = best {
+            let plan = self.start_move(shard, job);
+            return Some(Transaction::default().set_plan(state, shard, plan));
+        }
+
+        // A server that is not usable yet may still need its share.
+        if usable.len() != state.target.dbservers {
+            return None;
+        }
+
+        let finished = Target {
+            is_rebalancing: false,
+            ..state.target
         };
+        Some(Transaction::default().set(state, Entry::Target(finished)))
+    }
 
-        let plan = self.start_move(
-            shard,
-            MoveShard {
-                from,
-                to,
-                keeps_source: false,
-            },
-        );
+    /// Lists the best move of each replica of `shard` to a server with at least two shards fewer.
+    fn list_balancing_moves(
+        &self,
+        shard: ShardId,
+        usable: ServerSet,
+    ) -> impl Iterator<Item = (ShardId, MoveShard)> {
+        let servers = self.state.plans[shard].servers;
+        let sources = servers.filter(|server| usable.contains(server));
 
-        Some(Transaction::default().set_plan(state, shard, plan))
+        sources.iter().filter_map(move |from| {
+            let others = servers.without(from);
+            let (overlap, load) = self.rank_server(from, others);
+            let targets = usable
+                .difference(servers)
+                .filter(|server| self.state.count_shards(server) + 1 < load);
+            let to = self.find_best_server(targets, others)?;
+
+            let keeps_distance = self.hosts.measure_overlap(to, others) <= overlap;
+            keeps_distance.then_some((shard, MoveShard::of_replica(from, to)))
+        })
     }
 
     /// The error is the reason why the Agency refuses the command.
@@ -450,56 +468,63 @@ impl Jobs<'_> {
         random: &mut impl Draw,
     ) -> Result<Transaction, &'static str> {
         let config = self.config;
-        let state = self.state;
-        let target = self.state.target;
+        let mut target = self.state.target;
+        assert!(
+            target.bootstrap == Bootstrap::Done,
+            "the Agency accepts commands only after the bootstrap"
+        );
+
         let mut draw = |min: u32, max: u32| random.between(min.into(), max.into()) as u32;
-        let changed = match command {
+        match command {
             Admin::MoveShard { shard, from, to } => {
                 let shard = shard.unwrap_or_else(|| draw(0, config.shards - 1) as ShardId);
                 return self.plan_move(shard, from, to, random);
             }
-            Admin::CleanOut(server) => {
-                let remaining = self.list_in_mode(Role::DbServer, Mode::Active).len() - 1;
-                if remaining < config.replication_factor {
-                    return Err("fewer DB servers than `replication_factor` would remain");
-                }
-
-                let server = choose_server(server, self.list_usable(), random)
-                    .ok_or("the server is not active and GOOD")?;
-                let target = Entry::Target(Target {
-                    dbservers: remaining,
-                    ..target
-                });
-                return Ok(self
-                    .change_mode(Role::DbServer, server, Mode::CleaningOut)
-                    .set(state, target));
+            Admin::CleanOut(server) => return self.plan_clean_out(server, random),
+            Admin::ScaleDbServers(count) => {
+                target.dbservers =
+                    count.unwrap_or_else(|| draw(config.replication_factor, config.dbservers));
             }
-            Admin::ScaleDbServers(count) => Target {
-                dbservers: count
-                    .unwrap_or_else(|| draw(config.replication_factor, config.dbservers)),
-                ..target
-            },
-            Admin::ScaleCoordinators(count) => Target {
-                coordinators: count.unwrap_or_else(|| draw(1, config.coordinators)),
-                ..target
-            },
-            Admin::Upgrade => {
-                // An upgrade ends with the coordinators.
-                let mut coordinators = self.list_in_mode(Role::Coordinator, Mode::Active).iter();
-                if coordinators.any(|id| state.servers[id.index()].release < target.release) {
-                    return Err("an upgrade is in progress");
-                }
-                Target {
-                    release: target.release + 1,
-                    ..target
-                }
+            Admin::ScaleCoordinators(count) => {
+                target.coordinators = count.unwrap_or_else(|| draw(1, config.coordinators));
             }
+            Admin::Upgrade if self.is_upgrading() => return Err("an upgrade is in progress"),
+            Admin::Upgrade => target.release += 1,
             Admin::KillTask | Admin::Dump | Admin::Restore => {
                 return Err("the command is not for the Agency");
             }
-        };
+        }
 
-        Ok(Transaction::default().set(state, Entry::Target(changed)))
+        Ok(Transaction::default().set(self.state, Entry::Target(target)))
+    }
+
+    /// An upgrade ends with the coordinators.
+    fn is_upgrading(&self) -> bool {
+        let state = self.state;
+        self.list_in_mode(Role::Coordinator, Mode::Active)
+            .iter()
+            .any(|id| state.servers[id.index()].release < state.target.release)
+    }
+
+    fn plan_clean_out(
+        &self,
+        server: Option<ServerId>,
+        random: &mut impl Draw,
+    ) -> Result<Transaction, &'static str> {
+        let remaining = self.list_in_mode(Role::DbServer, Mode::Active).len() - 1;
+        if remaining < self.config.replication_factor {
+            return Err("fewer DB servers than `replication_factor` would remain");
+        }
+
+        let server = choose_server(server, self.list_usable(), random)
+            .ok_or("the server is not active and GOOD")?;
+
+        let target = Target {
+            dbservers: remaining,
+            ..self.state.target
+        };
+        let transaction = self.change_mode(Role::DbServer, server, Mode::CleaningOut);
+        Ok(transaction.set(self.state, Entry::Target(target)))
     }
 
     /// Without `to`, the target is one of the servers that share least with the other replicas.
@@ -510,41 +535,53 @@ impl Jobs<'_> {
         to: Option<ServerId>,
         random: &mut impl Draw,
     ) -> Result<Transaction, &'static str> {
-        let plan = Some(self.state.plans[shard]).filter(|plan| plan.job.is_none());
-        let plan = plan.ok_or("the shard is already moving")?;
+        let plan = self.state.plans[shard];
+        if plan.job.is_some() {
+            return Err("the shard is already moving");
+        }
+
         let from = choose_server(from, plan.servers, random)
             .ok_or("`FROM` has no replica of the shard")?;
-        let targets = self.list_usable().difference(plan.servers);
-        let overlap = |server| {
-            self.hosts
-                .measure_overlap(server, plan.servers.without(from))
-        };
-        let min_overlap = targets.iter().map(overlap).min();
-        let targets = targets.filter(|server| to.is_some() || Some(overlap(server)) == min_overlap);
+
+        let mut targets = self.list_usable().difference(plan.servers);
+        if to.is_none() {
+            let others = plan.servers.without(from);
+            let overlap = |server| self.hosts.measure_overlap(server, others);
+            let min_overlap = targets.iter().map(overlap).min();
+            targets = targets.filter(|server| Some(overlap(server)) == min_overlap);
+        }
         let to = choose_server(to, targets, random)
             .ok_or("`TO` must be active, GOOD and without the shard")?;
-        let plan = self.start_move(
-            shard,
-            MoveShard {
-                from,
-                to,
-                keeps_source: false,
-            },
-        );
 
+        let plan = self.start_move(shard, MoveShard::of_replica(from, to));
         Ok(Transaction::default().set_plan(self.state, shard, plan))
     }
 }
 
+/// A leader that has begun to resign needs a new term to serve again.
+fn abort_move(plan: Plan) -> Plan {
+    let resumed = if plan.is_resigning {
+        plan.with_leader(plan.leader)
+    } else {
+        plan
+    };
+    Plan {
+        job: None,
+        ..resumed
+    }
+}
+
+/// Returns `wanted` if it is allowed. Without `wanted`, returns a random allowed server.
 fn choose_server(
     wanted: Option<ServerId>,
     allowed: ServerSet,
     random: &mut impl Draw,
 ) -> Option<ServerId> {
-    match wanted {
-        Some(server) => allowed.contains(server).then_some(server),
-        None => allowed
-            .iter()
-            .nth(random.between(0, allowed.len().checked_sub(1)?.into()) as usize),
+    if let Some(server) = wanted {
+        return allowed.contains(server).then_some(server);
     }
+
+    let last = allowed.len().checked_sub(1)?;
+    let position = random.between(0, last.into());
+    allowed.iter().nth(position as usize)
 }

@@ -11,75 +11,64 @@ use crate::process::{Payload, RequestId};
 use crate::replication::payload_sizes;
 use crate::workload::{Answer, Operation};
 
-pub(crate) const MESSAGE_KINDS: &[&str] = crate::concat_slices![
-    &[
-        "Read",
-        "Write",
-        "Done",
-        "Unavailable",
-        "Forward",
-        "ShardResponse",
-        "ToolResponse"
-    ],
-    &[
-        "Heartbeat",
-        "AgencyUpdate",
-        "Transact",
-        "Operate",
-        "CommandResult"
-    ],
-    &[
-        "Replicate",
-        "Replicated",
-        "NotFollowing",
-        "SyncShard",
-        "ShardCopy"
-    ],
-    &[
-        "TailLog",
-        "LogTail",
-        "ServerCopy",
-        "TaskStatus",
-        "LaunchTask",
-        "StopTask"
-    ],
+pub(crate) const MESSAGE_KINDS: &[&str] = &[
+    // Requests and their responses.
+    "Read",
+    "Write",
+    "Done",
+    "Unavailable",
+    "Forward",
+    "ShardResponse",
+    "ToolResponse",
+    // The Agency.
+    "Heartbeat",
+    "AgencyUpdate",
+    "Transact",
+    "Operate",
+    "CommandResult",
+    // Synchronous replication.
+    "Replicate",
+    "Replicated",
+    "NotFollowing",
+    "SyncShard",
+    "ShardCopy",
+    // Asynchronous replication.
+    "TailLog",
+    "LogTail",
+    "ServerCopy",
+    // The scheduler.
+    "TaskStatus",
+    "LaunchTask",
+    "StopTask",
 ];
 
 /// A `following_term` identifies one synchronisation of a follower, and the replication that
 /// follows it.
 #[derive(Clone, Hash, Debug)]
 pub(crate) enum Message {
+    /// A coordinator passes a request on to a shard leader. The dump and restore tool sends its
+    /// requests to a coordinator in the same way.
     Forward {
         shard: ShardId,
         request: ShardRequest,
     },
+    /// A DB server responds to `Forward`.
     ShardResponse {
         origin: Origin,
         id: RequestId,
         result: ShardResult,
     },
     /// A coordinator passes a result on to the dump and restore tool.
-    ToolResponse {
-        id: RequestId,
-        result: ShardResult,
-    },
+    ToolResponse { id: RequestId, result: ShardResult },
     /// Bit `i` of `lost_shards` is set if Current lists the server for shard `i`, but its disk
     /// lacks the shard.
-    Heartbeat {
-        revision: u64,
-        lost_shards: u64,
-    },
+    Heartbeat { revision: u64, lost_shards: u64 },
     /// Contains no state if the receiver already has the latest revision.
-    AgencyUpdate {
-        state: Option<Arc<AgencyState>>,
-    },
-    Transact {
-        transaction: Transaction,
-    },
-    Operate {
-        number: u64,
-        command: Admin,
-    },
+    AgencyUpdate { state: Option<Arc<AgencyState>> },
+    /// A server asks the agents to apply a transaction. There is no response.
+    Transact { transaction: Transaction },
+    /// An operator sends a command to the agents. `number` identifies it among those of the sender.
+    Operate { number: u64, command: Admin },
     /// The error is the reason for the refusal.
     CommandResult {
         number: u64,
@@ -94,17 +83,20 @@ pub(crate) enum Message {
         after: u64,
         entries: Vec<Option<Arc<Change>>>,
     },
+    /// A follower has durably stored the copy and all entries up to `tick`.
     Replicated {
         shard: ShardId,
         following_term: u64,
         tick: u64,
     },
-    /// `term` is the latest term of the Plan that the sender knows.
+    /// A follower refuses entries or shuts down. `term` is the term of the Plan in the sender's
+    /// cache. It is 0 if the cache is empty, and at a shutdown.
     NotFollowing {
         shard: ShardId,
         following_term: u64,
         term: u64,
     },
+    /// A follower asks the leader of `epoch` for the documents that differ from its `hashes`.
     SyncShard {
         shard: ShardId,
         epoch: u64,
@@ -119,15 +111,19 @@ pub(crate) enum Message {
         buckets: u64,
         data: Arc<ShardData>,
     },
+    /// A secondary asks for the changes after a position, or for a full copy if it has no position.
     TailLog {
         poll: u64,
         after: Option<LogPosition>,
     },
+    /// A primary responds to `TailLog` with the changes up to `end`.
     LogTail {
         poll: u64,
         end: LogPosition,
         changes: Vec<(ShardId, Arc<Change>)>,
     },
+    /// A primary responds to `TailLog` with all its shards as of `end`, if its log does not
+    /// suffice.
     ServerCopy {
         poll: u64,
         end: LogPosition,
@@ -139,27 +135,34 @@ pub(crate) enum Message {
         stored_shards: u64,
         release: u32,
     },
-    LaunchTask {
-        release: u32,
-    },
+    /// The scheduler starts a stopped task. A running task ignores the message.
+    LaunchTask { release: u32 },
     /// A task with an earlier release must stop.
-    StopTask {
-        release: u32,
-    },
+    StopTask { release: u32 },
 }
 
 payload_sizes! { Message:
-    Forward { request } => 48 + if let Action::Restore(documents) = &request.action { 32 * documents.len() as u32 } else { 24 },
+    Forward { request } => 48 + request.action.size(),
     ShardResponse { result } => 40 + result.size(),
     ToolResponse { result } => 40 + result.size(),
     AgencyUpdate { state } => 16 + state.as_ref().map_or(0, |state| state.size()),
     Transact { transaction } => transaction.size(),
-    Replicate { entries } => 48 + entries.iter().map(|entry| entry.as_ref().map_or(8, |change| change.size())).sum::<u32>(),
+    Replicate { entries } => 48 + sum_sizes(entries, Change::size),
     SyncShard => 40 + 8 * BUCKETS as u32,
     ShardCopy { data } => 48 + data.size(),
     LogTail { changes } => 48 + changes.iter().map(|(_, change)| change.size()).sum::<u32>(),
-    ServerCopy { shards } => 48 + shards.iter().map(|data| data.as_ref().map_or(8, |data| data.size())).sum::<u32>(),
-    Heartbeat | Operate | CommandResult | Replicated | NotFollowing | TailLog | TaskStatus | LaunchTask | StopTask => 64,
+    ServerCopy { shards } => 48 + sum_sizes(shards, ShardData::size),
+    Heartbeat | Operate | CommandResult => 64,
+    Replicated | NotFollowing | TailLog => 64,
+    TaskStatus | LaunchTask | StopTask => 64,
+}
+
+/// An absent item takes 8 bytes.
+fn sum_sizes<T>(items: &[Option<Arc<T>>], size: impl Fn(&T) -> u32) -> u32 {
+    items
+        .iter()
+        .map(|item| item.as_deref().map_or(8, &size))
+        .sum()
 }
 
 /// An origin has at most one open request, and its request ids increase.
@@ -184,10 +187,14 @@ impl Origin {
     }
 }
 
+/// A request for the leader of one shard. All its retries are equal.
 #[derive(Clone, Hash, Debug)]
 pub(crate) struct ShardRequest {
+    /// The client or tool that waits for the result.
     pub(super) origin: Origin,
+    /// Higher than the id of each earlier request of `origin`.
     pub(super) id: RequestId,
+    /// Concerns only the documents of one shard.
     pub(super) action: Action,
 }
 
@@ -199,6 +206,13 @@ pub(crate) enum Action {
 }
 
 impl Action {
+    fn size(&self) -> u32 {
+        match self {
+            Action::Restore(documents) => 32 * documents.len() as u32,
+            Action::Document(_) | Action::Dump => 24,
+        }
+    }
+
     pub(super) fn is_write(&self) -> bool {
         !matches!(
             self,

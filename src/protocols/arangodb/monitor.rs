@@ -5,6 +5,7 @@
 //! only the result.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use super::admin::Admin;
@@ -12,7 +13,7 @@ use super::config::{Config, Role};
 use super::hosts::Hosts;
 use super::ids::{ServerId, ServerSet, ShardId};
 use super::storage::{LogPosition, Revision};
-use super::store::{AgencyState, Current, Entry, Health, Mode, Plan, Transaction};
+use super::store::{AgencyState, Current, Entry, Health, Mode, Plan, ServerRecord, Transaction};
 use crate::base::keys::CheckSpec;
 use crate::base::{NodeId, SimTime};
 use crate::monitor::{
@@ -195,39 +196,86 @@ const COUNTERS: &[&str] = &[
 ];
 
 pub(super) struct ClusterMonitor {
+    /// The settings of the cluster, without the overrides of single nodes.
     config: Config,
+    /// The locations of the servers, for the counter `shards_sharing_a_host`.
     hosts: Hosts,
+    /// Contains only the checks that apply to the cluster's kind of replication.
     violations: Violations,
+    /// The observations that the evidence of a violation can refer to.
     earlier: Observations<Event>,
+    /// The state with the highest revision that any agent has reported. A server's cache can lag
+    /// behind it.
     state: Arc<AgencyState>,
-    /// The transaction of each revision.
+    /// The first reported transaction of each revision. A revision is missing if every agent that
+    /// applied it crashed before its report.
     transactions: BTreeMap<u64, Arc<Transaction>>,
+    /// Number of admin commands that nodes have received, with or without a result.
     commands: u64,
+    /// Indexed by shard id.
     shards: Vec<ShardHistory>,
+    /// Indexed by server id.
     servers: Vec<ServerHistory>,
+    /// The counters that events increase. A missing one is 0, or is computed in `read_counter`.
     counters: BTreeMap<&'static str, u64>,
 }
 
+/// The reports of all servers about one shard. Crashes do not reset it.
 #[derive(Clone, Default)]
 struct ShardHistory {
-    /// The server that may accept writes in each version of the Plan.
+    /// The server that may accept writes in each version of the Plan, or `None` if the leader must
+    /// resign. The monitor does not check a version that it has missed.
     writers: BTreeMap<u64, Option<ServerId>>,
+    /// The highest acknowledged revision of each key. A takeover after the loss of all copies
+    /// clears it.
     acknowledged: BTreeMap<u32, Revision>,
+    /// The revision of each key on each server. Each `Loaded` event replaces all keys of a server.
     stored: BTreeMap<ServerId, BTreeMap<u32, Revision>>,
-    /// The servers that have lost their disk, and have not received a new copy.
+    /// The servers that have lost their disk, and have neither received a new copy nor taken over.
+    /// Current may list them although they lack writes.
     without_disk: ServerSet,
     /// The failover candidates before the latest takeover.
     earlier_candidates: ServerSet,
+    /// The followers that a leader has dropped since their last removal from `in_sync`. Their next
+    /// removal is justified.
     dropped: ServerSet,
+}
+
+impl ShardHistory {
+    /// Returns a server that has its disk but lacks an acknowledged write, with the key and the
+    /// revision of that write.
+    fn find_missing_write(
+        &self,
+        servers: ServerSet,
+        keys: RangeInclusive<u32>,
+    ) -> Option<(ServerId, u32, Revision)> {
+        for server in servers.difference(self.without_disk).iter() {
+            let stored = self.stored.get(&server);
+            for (key, acknowledged) in self.acknowledged.range(keys.clone()) {
+                let revision = stored.and_then(|stored| stored.get(key));
+                if revision.is_none_or(|revision| revision < acknowledged) {
+                    return Some((server, *key, *acknowledged));
+                }
+            }
+        }
+
+        None
+    }
 }
 
 /// The reports of a server since its last crash.
 #[derive(Clone, Default)]
 struct ServerHistory {
+    /// The highest term of each shard's Plan that the task has received since its launch.
     learned_terms: BTreeMap<ShardId, u64>,
+    /// The latest synchronisation of each shard that the server follows.
     following_terms: BTreeMap<ShardId, u64>,
+    /// The servers from which this agent has received a heartbeat in its latest term as the leader.
     heartbeats: BTreeSet<ServerId>,
+    /// The time of the latest `AgencyUpdate`, on the server's own clock. It is `None` before the
+    /// first one, and in a cluster without secondaries.
     agency_contact: Option<SimTime>,
+    /// The end of this primary's log and the digest of its documents, at the latest poll.
     logged: Option<(LogPosition, u64)>,
 }
 
@@ -259,7 +307,8 @@ impl Monitor<Event> for ClusterMonitor {
                 version,
                 clock,
             } => {
-                self.check_writer(at, server, (shard, version), clock);
+                self.check_writer(at, server, shard, version);
+                self.check_isolation(at, server, clock);
             }
             _ => self.check_against_own_history(at, server, event),
         }
@@ -339,33 +388,39 @@ impl ClusterMonitor {
         }
     }
 
-    fn count(&mut self, name: &'static str, amount: impl Into<u64>) {
+    fn count(&mut self, name: &'static str, amount: u64) {
         debug_assert!(COUNTERS.contains(&name), "{name} is not in `COUNTERS`");
-        *self.counters.entry(name).or_default() += amount.into();
+        *self.counters.entry(name).or_default() += amount;
+    }
+
+    fn count_if(&mut self, name: &'static str, condition: bool) {
+        self.count(name, condition.into());
     }
 
     fn read_counter(&self, name: &str) -> u64 {
         let counted = |name: &str| self.counters.get(name).copied().unwrap_or(0);
         match name {
-            "shards_sharing_a_host" => self
-                .state
-                .plans
-                .iter()
-                .filter(|plan| self.shares_host(plan))
-                .count() as u64,
-            "servers_awaiting_upgrade" => {
-                // The scheduler has the last id, and does not upgrade itself.
-                let tasks =
-                    &self.state.servers[..(self.config.nodes() - self.config.schedulers) as usize];
-                let used = tasks.iter().filter(|server| server.mode != Mode::Spare);
-                used.filter(|server| server.release < self.state.target.release)
-                    .count() as u64
+            "shards_sharing_a_host" => {
+                let plans = self.state.plans.iter();
+                plans.filter(|plan| self.shares_host(plan)).count() as u64
             }
-            "commands_unanswered" => self
-                .commands
-                .saturating_sub(counted("commands_accepted") + counted("commands_refused")),
+            "servers_awaiting_upgrade" => self.count_outdated_servers(),
+            "commands_unanswered" => {
+                let answered = counted("commands_accepted") + counted("commands_refused");
+                self.commands.saturating_sub(answered)
+            }
             _ => counted(name),
         }
+    }
+
+    fn count_outdated_servers(&self) -> u64 {
+        // The scheduler has the last id, and does not upgrade itself.
+        let tasks = (self.config.nodes() - self.config.schedulers) as usize;
+        self.state.servers[..tasks]
+            .iter()
+            .filter(|server| server.mode != Mode::Spare)
+            .filter(|server| server.release < self.state.target.release)
+            .count() as u64
     }
 
     /// Returns true if two replicas of a shard, including the secondary, are on the same host.
@@ -396,8 +451,9 @@ impl ClusterMonitor {
 
     /// Finds the latest transaction that wrote an entry that `selects` accepts.
     fn find_update(&self, selects: impl Fn(&Entry) -> bool) -> Option<ObservationId> {
-        self.earlier.find_last(|_, event| {
-            matches!(event, Event::Transacted { transaction, .. } if transaction.updates.iter().any(&selects))
+        self.earlier.find_last(|_, event| match event {
+            Event::Transacted { transaction, .. } => transaction.updates.iter().any(&selects),
+            _ => false,
         })
     }
 
@@ -406,9 +462,10 @@ impl ClusterMonitor {
     }
 
     fn find_update_of_plan(&self, shard: ShardId, version: u64) -> Option<ObservationId> {
-        self.find_update(
-            |entry| matches!(*entry, Entry::Plan(own, plan) if own == shard && plan.version == version),
-        )
+        self.find_update(|entry| match *entry {
+            Entry::Plan(own, plan) => own == shard && plan.version == version,
+            _ => false,
+        })
     }
 
     fn record(&mut self, server: ServerId, event: &Event) {
@@ -416,7 +473,7 @@ impl ClusterMonitor {
         match *event {
             Event::Supervises { .. } => {
                 own.heartbeats.clear();
-                self.count("agency_leaders", true);
+                self.count("agency_leaders", 1);
             }
             Event::FirstHeartbeat { server } => {
                 own.heartbeats.insert(server);
@@ -472,221 +529,221 @@ impl ClusterMonitor {
             }
             Event::Synchronised { shard } => {
                 self.shards[shard].without_disk = self.shards[shard].without_disk.without(server);
-                self.count("shard_syncs", true);
+                self.count("shard_syncs", 1);
             }
             Event::ReachedAgency { clock } => own.agency_contact = Some(clock),
             Event::Logged { position, digest } => own.logged = Some((position, digest)),
             Event::Launched { .. } => own.learned_terms.clear(),
-            Event::LacksSecondary { .. } => self.count("secondaries_missing", true),
+            Event::LacksSecondary { .. } => self.count("secondaries_missing", 1),
             Event::Commanded { .. } => self.commands += 1,
-            Event::CommandAccepted { .. } => self.count("commands_accepted", true),
-            Event::CommandRefused { .. } => self.count("commands_refused", true),
+            Event::CommandAccepted { .. } => self.count("commands_accepted", 1),
+            Event::CommandRefused { .. } => self.count("commands_refused", 1),
             Event::Counted(name, amount) => self.count(name, amount),
             _ => {}
         }
     }
 
+    /// Checks `event` against the earlier reports of a single server.
     fn check_against_own_history(&mut self, at: SimTime, server: ServerId, event: &Event) {
-        let own = &self.servers[server.index()];
-        let node = server.node();
-        let (check, evidence) = match *event {
-            Event::ServedRead { shard, term } if own.learned_terms.get(&shard) > Some(&term) => {
-                let message = format!(
-                    "{node} serves a read of shard {shard}, but knows that term {term} has ended"
-                );
-                let learned = self.find_last_report(
-                    node,
-                    |event| matches!(*event, Event::LearnedTerm { shard: own, .. } if own == shard),
-                );
-
-                (
-                    DEPOSED_READS,
-                    Evidence::new("deposed-read", message).with_clash(learned),
-                )
-            }
+        match *event {
+            Event::ServedRead { shard, term } => self.check_read(at, server, shard, term),
             Event::Judged {
-                server,
+                server: judged,
                 health: Health::Good,
-            } if !own.heartbeats.contains(&server) => {
-                let message = format!(
-                    "{node} declares {} GOOD without a heartbeat from it",
-                    server.node()
-                );
-                let elected =
-                    self.find_last_report(node, |event| matches!(event, Event::Supervises { .. }));
-
-                (
-                    HEALTH,
-                    Evidence::new("no-heartbeat", message)
-                        .with_nodes([server.node()])
-                        .with_clash(elected),
-                )
-            }
+            } => self.check_heartbeat(at, server, judged),
             Event::Refused {
                 shard,
                 following_term,
-                ..
-            } if own.following_terms.get(&shard) == Some(&following_term) => {
+                is_listed,
+            } => self.check_refusal(at, server, shard, following_term, is_listed),
+            Event::CaughtUp {
+                server: primary,
+                position,
+                digest,
+            } => self.check_secondary(at, server, primary, position, digest),
+            _ => {}
+        }
+    }
+
+    fn check_read(&mut self, at: SimTime, server: ServerId, shard: ShardId, term: u64) {
+        let learned_term = self.servers[server.index()].learned_terms.get(&shard);
+        if learned_term.is_none_or(|learned| *learned <= term) {
+            return;
+        }
+
+        let node = server.node();
+        let message =
+            format!("{node} serves a read of shard {shard}, but knows that term {term} has ended");
+        let learned = self.find_last_report(
+            node,
+            |event| matches!(*event, Event::LearnedTerm { shard: own, .. } if own == shard),
+        );
+        let evidence = Evidence::new("deposed-read", message)
+            .with_clash(learned)
+            .with_nodes([node]);
+        self.report(at, DEPOSED_READS, evidence);
+    }
+
+    fn check_heartbeat(&mut self, at: SimTime, agent: ServerId, judged: ServerId) {
+        if self.servers[agent.index()].heartbeats.contains(&judged) {
+            return;
+        }
+
+        let node = agent.node();
+        let judged = judged.node();
+        let message = format!("{node} declares {judged} GOOD without a heartbeat from it");
+        let elected =
+            self.find_last_report(node, |event| matches!(event, Event::Supervises { .. }));
+        let evidence = Evidence::new("no-heartbeat", message)
+            .with_nodes([judged])
+            .with_clash(elected)
+            .with_nodes([node]);
+        self.report(at, HEALTH, evidence);
+    }
+
+    fn check_refusal(
+        &mut self,
+        at: SimTime,
+        server: ServerId,
+        shard: ShardId,
+        following_term: u64,
+        is_listed: bool,
+    ) {
+        let node = server.node();
+        let evidence = match self.servers[server.index()].following_terms.get(&shard) {
+            Some(own) if *own == following_term => {
                 let message = format!(
                     "{node} refuses a write of shard {shard} from the leader that it follows"
                 );
-                let evidence = Evidence::new("refused-own-leader", message);
-                (
-                    KEEPS_FOLLOWERS,
-                    evidence.with_clash(self.find_follower_state(node, shard)),
-                )
+                Evidence::new("refused-own-leader", message)
             }
-            Event::Refused {
-                shard,
-                is_listed: true,
-                ..
-            } if !own.following_terms.contains_key(&shard) => {
+            None if is_listed => {
                 let why = "it knows that Current lists it, but it has not started to resynchronise";
-                let evidence = Evidence::new(
-                    "no-resync",
-                    format!("{node} refuses a write of shard {shard}: {why}"),
-                );
-                (
-                    KEEPS_FOLLOWERS,
-                    evidence.with_clash(self.find_follower_state(node, shard)),
-                )
-            }
-            Event::CaughtUp {
-                server,
-                position,
-                digest,
-            } if self.servers[server.index()]
-                .logged
-                .is_some_and(|logged| logged.0 == position && logged.1 != digest) =>
-            {
-                let primary = server.node();
-                let differs = format!("{node} has other documents than its primary {primary}");
-                let message = format!("at index {} of the log, {differs}", position.index);
-                let logged =
-                    self.find_last_report(primary, |event| matches!(event, Event::Logged { .. }));
-
-                (
-                    SECONDARY,
-                    Evidence::new("documents-differ", message)
-                        .with_nodes([primary])
-                        .with_clash(logged),
-                )
+                let message = format!("{node} refuses a write of shard {shard}: {why}");
+                Evidence::new("no-resync", message)
             }
             _ => return,
         };
 
-        self.report(at, check, evidence.with_nodes([node]));
+        let evidence = evidence
+            .with_clash(self.find_follower_state(node, shard))
+            .with_nodes([node]);
+        self.report(at, KEEPS_FOLLOWERS, evidence);
+    }
+
+    /// Compares the documents only if the secondary has reached the primary's latest report.
+    fn check_secondary(
+        &mut self,
+        at: SimTime,
+        secondary: ServerId,
+        primary: ServerId,
+        position: LogPosition,
+        digest: u64,
+    ) {
+        let Some((logged_position, logged_digest)) = self.servers[primary.index()].logged else {
+            return;
+        };
+        if logged_position != position || logged_digest == digest {
+            return;
+        }
+
+        let node = secondary.node();
+        let primary = primary.node();
+        let differs = format!("{node} has other documents than its primary {primary}");
+        let message = format!("at index {} of the log, {differs}", position.index);
+        let logged = self.find_last_report(primary, |event| matches!(event, Event::Logged { .. }));
+        let evidence = Evidence::new("documents-differ", message)
+            .with_nodes([primary])
+            .with_clash(logged)
+            .with_nodes([node]);
+        self.report(at, SECONDARY, evidence);
     }
 
     fn find_follower_state(&self, node: NodeId, shard: ShardId) -> Option<ObservationId> {
-        self.find_last_report(node, |event| {
-            matches!(*event, Event::Follows { shard: own, .. } | Event::Loaded { shard: own, .. } if own == shard)
+        self.find_last_report(node, |event| match *event {
+            Event::Follows { shard: own, .. } | Event::Loaded { shard: own, .. } => own == shard,
+            _ => false,
         })
     }
 
-    fn check_writer(
-        &mut self,
-        at: SimTime,
-        server: ServerId,
-        (shard, version): (ShardId, u64),
-        clock: SimTime,
-    ) {
+    fn check_writer(&mut self, at: SimTime, server: ServerId, shard: ShardId, version: u64) {
+        let Some(&writer) = self.shards[shard].writers.get(&version) else {
+            return;
+        };
+        if writer == Some(server) {
+            return;
+        }
+
         let node = server.node();
-        if let Some(writer) = self.shards[shard]
-            .writers
-            .get(&version)
-            .filter(|writer| **writer != Some(server))
-        {
-            let (kind, planned) = match writer {
-                Some(other) => ("not-the-leader", format!("names {}", other.node())),
-                None => ("resigned-leader", "orders it to resign".to_owned()),
-            };
-            let detail = format!(
-                "{node} accepts a write of shard {shard}, but version {version} of the Plan \
-                 {planned}"
-            );
-            let evidence = Evidence::new(kind, detail)
-                .with_nodes([node])
-                .with_nodes(writer.map(ServerId::node))
-                .with_clash(self.find_update_of_plan(shard, version));
-
-            self.report(at, ONE_LEADER, evidence);
-        }
-
-        let silence = self.servers[server.index()]
-            .agency_contact
-            .map(|contact| clock.since(contact));
-        if let Some(silence) = silence.filter(|silence| *silence > self.config.isolation_limit) {
-            let message =
-                format!("{node} accepts a write after {silence} without contact to the Agency");
-            let contact =
-                self.find_last_report(node, |event| matches!(event, Event::ReachedAgency { .. }));
-            let evidence = Evidence::new("isolated-write", message)
-                .with_nodes([node])
-                .with_clash(contact);
-            self.report(at, ISOLATION, evidence);
-        }
+        let (kind, planned) = match writer {
+            Some(other) => ("not-the-leader", format!("names {}", other.node())),
+            None => ("resigned-leader", "orders it to resign".to_owned()),
+        };
+        let detail = format!(
+            "{node} accepts a write of shard {shard}, but version {version} of the Plan {planned}"
+        );
+        let evidence = Evidence::new(kind, detail)
+            .with_nodes([node])
+            .with_nodes(writer.map(ServerId::node))
+            .with_clash(self.find_update_of_plan(shard, version));
+        self.report(at, ONE_LEADER, evidence);
     }
 
-    fn check_candidates(
-        &mut self,
-        at: SimTime,
-        shard: ShardId,
-        keys: std::ops::RangeInclusive<u32>,
-    ) {
-        let history = &self.shards[shard];
-        let candidates = self.state.currents[shard]
-            .candidates
-            .difference(history.without_disk);
-        let missing = candidates.iter().find_map(|server| {
-            let stored = |key| {
-                history
-                    .stored
-                    .get(&server)
-                    .and_then(|stored| stored.get(key))
-            };
+    /// `clock` is the time of a write on the clock of `server`.
+    fn check_isolation(&mut self, at: SimTime, server: ServerId, clock: SimTime) {
+        let Some(contact) = self.servers[server.index()].agency_contact else {
+            return;
+        };
+        let silence = clock.since(contact);
+        if silence <= self.config.isolation_limit {
+            return;
+        }
 
-            let mut acknowledged = history.acknowledged.range(keys.clone());
-            acknowledged
-                .find(|(key, revision)| stored(*key) < Some(revision))
-                .map(|(key, revision)| (server.node(), *key, *revision))
+        let node = server.node();
+        let message =
+            format!("{node} accepts a write after {silence} without contact to the Agency");
+        let reached =
+            self.find_last_report(node, |event| matches!(event, Event::ReachedAgency { .. }));
+        let evidence = Evidence::new("isolated-write", message)
+            .with_nodes([node])
+            .with_clash(reached);
+        self.report(at, ISOLATION, evidence);
+    }
+
+    fn check_candidates(&mut self, at: SimTime, shard: ShardId, keys: RangeInclusive<u32>) {
+        let candidates = self.state.currents[shard].candidates;
+        let Some((server, key, revision)) = self.shards[shard].find_missing_write(candidates, keys)
+        else {
+            return;
+        };
+
+        let node = server.node();
+        let detail = format!(
+            "Current lists {node} for shard {shard}, but {node} lacks an acknowledged write of \
+             key {key}"
+        );
+        let acknowledged = self.earlier.find_last(|_, event| match *event {
+            Event::Acknowledged {
+                shard: s,
+                key: k,
+                revision: r,
+            } => s == shard && k == key && r == revision,
+            _ => false,
         });
 
-        if let Some((node, key, revision)) = missing {
-            let detail = format!(
-                "Current lists {node} for shard {shard}, but {node} lacks an acknowledged write \
-                 of key {key}"
-            );
-            let acknowledged = self.earlier.find_last(|_, event| match *event {
-                Event::Acknowledged {
-                    shard: s,
-                    key: k,
-                    revision: r,
-                } => (s, k, r) == (shard, key, revision),
-                _ => false,
-            });
-
-            // If the current observation is the acknowledgement, it contradicts Current.
-            let clash = acknowledged.or_else(|| self.find_update_of_current(shard));
-            self.report(
-                at,
-                IN_SYNC,
-                Evidence::new("missing-write", detail)
-                    .with_nodes([node])
-                    .with_clash(clash),
-            );
-        }
+        // If the current observation is the acknowledgement, it contradicts Current.
+        let clash = acknowledged.or_else(|| self.find_update_of_current(shard));
+        let evidence = Evidence::new("missing-write", detail)
+            .with_nodes([node])
+            .with_clash(clash);
+        self.report(at, IN_SYNC, evidence);
     }
 
     /// The loss of all copies is no violation. The results of the run report the lost writes.
     fn on_takeover(&mut self, at: SimTime, server: ServerId, shard: ShardId) {
         let history = &mut self.shards[shard];
-        if history.without_disk.contains(server)
-            && history
-                .earlier_candidates
-                .difference(history.without_disk)
-                .is_empty()
-        {
+        let with_disk = history.earlier_candidates.difference(history.without_disk);
+        if history.without_disk.contains(server) && with_disk.is_empty() {
             history.acknowledged.clear();
         }
 
@@ -701,25 +758,25 @@ impl ClusterMonitor {
         revision: u64,
         transaction: &Arc<Transaction>,
     ) {
-        if self
+        let first = self
             .transactions
             .entry(revision)
-            .or_insert_with(|| transaction.clone())
-            != transaction
-        {
-            let detail = format!(
-                "{node} applies a transaction at revision {revision} that differs from an \
-                 earlier one"
-            );
-            let other = self.earlier.find_last(
-                |_, event| matches!(event, Event::Transacted { state, .. } if state.revision == revision),
-            );
-            let evidence = Evidence::new("different-transactions", detail)
-                .with_nodes([node])
-                .with_clash(other);
-
-            self.report(at, AGREEMENT, evidence);
+            .or_insert_with(|| transaction.clone());
+        if first == transaction {
+            return;
         }
+
+        let detail = format!(
+            "{node} applies a transaction at revision {revision} that differs from an earlier one"
+        );
+        let other = self.earlier.find_last(|_, event| match event {
+            Event::Transacted { state, .. } => state.revision == revision,
+            _ => false,
+        });
+        let evidence = Evidence::new("different-transactions", detail)
+            .with_nodes([node])
+            .with_clash(other);
+        self.report(at, AGREEMENT, evidence);
     }
 
     fn on_transaction(&mut self, at: SimTime, state: &Arc<AgencyState>, transaction: &Transaction) {
@@ -733,7 +790,7 @@ impl ClusterMonitor {
             return;
         }
 
-        self.count("agency_transactions", true);
+        self.count("agency_transactions", 1);
         for update in &transaction.updates {
             match *update {
                 Entry::Plan(shard, plan) if plan != before.plans[shard] => {
@@ -742,107 +799,95 @@ impl ClusterMonitor {
                 Entry::Current(shard, current) => {
                     self.on_new_current(at, shard, before.currents[shard], current);
                 }
-                Entry::Health(_, health) => self.count("servers_failed", health == Health::Failed),
+                Entry::Health(_, Health::Failed) => self.count("servers_failed", 1),
                 Entry::Server(server, record) => {
-                    let old = before.servers[server.index()];
-                    let was_unused = matches!(old.mode, Mode::Spare | Mode::CleaningOut);
-                    self.count("servers_added", was_unused && record.mode == Mode::Active);
-                    self.count(
-                        "servers_cleaned_out",
-                        (old.mode, record.mode) == (Mode::CleaningOut, Mode::Spare),
-                    );
-
-                    let was_secondary = matches!(old.mode, Mode::SecondaryOf(_));
-                    self.count(
-                        "secondaries_replaced",
-                        was_secondary && record.mode == Mode::Spare,
-                    );
-                    self.count("servers_upgraded", record.release > old.release);
+                    self.count_changes_of_server(before.servers[server.index()], record)
                 }
                 _ => {}
             }
         }
     }
 
+    fn count_changes_of_server(&mut self, old: ServerRecord, new: ServerRecord) {
+        match (old.mode, new.mode) {
+            (Mode::Spare | Mode::CleaningOut, Mode::Active) => self.count("servers_added", 1),
+            (Mode::CleaningOut, Mode::Spare) => self.count("servers_cleaned_out", 1),
+            (Mode::SecondaryOf(_), Mode::Spare) => self.count("secondaries_replaced", 1),
+            _ => {}
+        }
+
+        self.count_if("servers_upgraded", new.release > old.release);
+    }
+
     fn on_new_plan(&mut self, at: SimTime, shard: ShardId, before: &AgencyState) {
-        let old: Plan = before.plans[shard];
-        let new: Plan = self.state.plans[shard];
-        self.shards[shard]
-            .writers
-            .insert(new.version, (!new.is_resigning).then_some(new.leader));
+        let old = before.plans[shard];
+        let new = self.state.plans[shard];
+        let writer = (!new.is_resigning).then_some(new.leader);
+        self.shards[shard].writers.insert(new.version, writer);
 
         let has_new_leader = old.version > 0 && new.leader != old.leader;
         let removed = old.servers.difference(new.servers);
-        self.count("failovers", has_new_leader && new.job.is_none());
-        self.count("shards_moved", old.job.is_some() && !removed.is_empty());
+        self.count_if("failovers", has_new_leader && new.job.is_none());
+        self.count_if("shards_moved", old.job.is_some() && !removed.is_empty());
 
         let candidates = before.currents[shard].candidates;
         let is_eligible =
             candidates.is_empty() || candidates.contains(new.leader) || self.config.secondaries > 0;
         let (kind, problem) = if new.version != old.version + 1 {
-            (
-                "outdated-plan",
-                format!("version {} replaces version {}", new.version, old.version),
-            )
+            let problem = format!("version {} replaces version {}", new.version, old.version);
+            ("outdated-plan", problem)
         } else if has_new_leader && !is_eligible {
-            (
-                "leader-not-a-candidate",
-                format!(
-                    "the new leader {} is no failover candidate",
-                    new.leader.node()
-                ),
-            )
-        } else if let Some(job) = old.job.filter(|job| !removed.without(job.from).is_empty()) {
-            (
-                "wrong-server-removed",
-                format!(
-                    "a move away from {} removes another server",
-                    job.from.node()
-                ),
-            )
+            let leader = new.leader.node();
+            let problem = format!("the new leader {leader} is no failover candidate");
+            ("leader-not-a-candidate", problem)
+        } else if let Some(job) = old.job
+            && !removed.without(job.from).is_empty()
+        {
+            let source = job.from.node();
+            let problem = format!("a move away from {source} removes another server");
+            ("wrong-server-removed", problem)
         } else {
             return;
         };
-        let evidence = Evidence::new(kind, format!("in the Plan of shard {shard}, {problem}"))
-            .with_nodes(
-                [old.leader, new.leader]
-                    .into_iter()
-                    .chain(removed.iter())
-                    .map(ServerId::node),
-            )
-            .with_clash(self.find_update_of_plan(shard, old.version));
 
+        let involved = [old.leader, new.leader].into_iter().chain(removed.iter());
+        let evidence = Evidence::new(kind, format!("in the Plan of shard {shard}, {problem}"))
+            .with_nodes(involved.map(ServerId::node))
+            .with_clash(self.find_update_of_plan(shard, old.version));
         self.report(at, PRECONDITIONS, evidence);
     }
 
     fn on_new_current(&mut self, at: SimTime, shard: ShardId, old: Current, new: Current) {
-        let history = &mut self.shards[shard];
         if new.epoch != old.epoch {
-            history.earlier_candidates = old.candidates;
+            self.shards[shard].earlier_candidates = old.candidates;
         } else if self.config.secondaries == 0 {
-            let removed = old.in_sync.difference(new.in_sync);
-            let needless = removed
-                .difference(history.dropped)
-                .difference(history.without_disk)
-                .iter()
-                .next();
-            history.dropped = history.dropped.difference(removed);
-            self.count("followers_dropped", removed.len());
-
-            if let Some(node) = needless.map(ServerId::node) {
-                let detail = format!(
-                    "Current of shard {shard} no longer lists {node}, but the leader has not \
-                     dropped {node}"
-                );
-                let listed = self.find_update_of_current(shard);
-                let evidence = Evidence::new("removed-without-drop", detail)
-                    .with_nodes([node])
-                    .with_clash(listed);
-                self.report(at, KEEPS_FOLLOWERS, evidence);
-            }
+            self.on_followers_removed(at, shard, old.in_sync.difference(new.in_sync));
         }
 
         self.check_candidates(at, shard, 0..=u32::MAX);
+    }
+
+    fn on_followers_removed(&mut self, at: SimTime, shard: ShardId, removed: ServerSet) {
+        let history = &mut self.shards[shard];
+        let needless = removed
+            .difference(history.dropped)
+            .difference(history.without_disk);
+        history.dropped = history.dropped.difference(removed);
+        self.count("followers_dropped", removed.len().into());
+
+        let Some(server) = needless.iter().next() else {
+            return;
+        };
+
+        let node = server.node();
+        let detail = format!(
+            "Current of shard {shard} no longer lists {node}, but the leader has not dropped {node}"
+        );
+        let listed = self.find_update_of_current(shard);
+        let evidence = Evidence::new("removed-without-drop", detail)
+            .with_nodes([node])
+            .with_clash(listed);
+        self.report(at, KEEPS_FOLLOWERS, evidence);
     }
 }
 
@@ -856,16 +901,11 @@ mod tests {
         let config = Config::from_settings(&Settings::default(), &[]);
         let mut monitor = ClusterMonitor::new(&config, Hosts::new(config.nodes(), None));
         for (term, is_deposed) in [(1, false), (2, true)] {
-            monitor.observe(
-                SimTime::ZERO,
-                NodeId(5),
-                &Event::LearnedTerm { shard: 0, term },
-            );
-            monitor.observe(
-                SimTime::ZERO,
-                NodeId(5),
-                &Event::ServedRead { shard: 0, term: 1 },
-            );
+            let learned = Event::LearnedTerm { shard: 0, term };
+            let read = Event::ServedRead { shard: 0, term: 1 };
+            monitor.observe(SimTime::ZERO, NodeId(5), &learned);
+            monitor.observe(SimTime::ZERO, NodeId(5), &read);
+
             assert_eq!(monitor.violation(DEPOSED_READS.name).is_some(), is_deposed);
         }
     }

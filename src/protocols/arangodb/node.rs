@@ -21,11 +21,13 @@ use crate::replication::LogRequest;
 
 /// The protocol that replicates the Agency.
 pub(crate) trait Consensus: Process<Request = LogRequest<Transaction>> + 'static {
+    /// The size of a vote, from which the validation estimates the time of an election.
     const VOTE_BYTES: u64;
 
     /// The kinds of message of the whole cluster.
     const MESSAGE_KINDS: &'static [&'static str];
 
+    /// Recovers one agent from `boot`. `store` is the state before the first transaction.
     fn start_agent(
         config: &Config,
         store: AgencyStore,
@@ -33,19 +35,27 @@ pub(crate) trait Consensus: Process<Request = LogRequest<Transaction>> + 'static
         ctx: &mut Context<Self>,
     ) -> Self;
 
+    /// Returns the state machine with all transactions that this agent has applied.
     fn store(&self) -> &AgencyStore;
+    /// Returns the state machine, so that the node can take its unreported transactions.
     fn store_mut(&mut self) -> &mut AgencyStore;
 }
 
+/// One node of the cluster, in any role.
 pub(super) struct Node<G: Consensus> {
+    /// The server process and the operator's tools.
     task: Task,
+    /// `Some` exactly on agents. It keeps its state while the scheduler stops the task.
     consensus: Option<G>,
-    /// While its task is stopped, an agent loses messages, and its timers wait.
+    /// The timers of `consensus` that have expired while the task was stopped. A stopped agent
+    /// loses messages, but sets these timers again after its launch.
     delayed_timers: Vec<G::Timer>,
-    /// The latest revision of the Agency that this agent has reported to the monitor.
+    /// The latest revision of the Agency that this agent has reported to the monitor. A higher
+    /// revision without a transaction comes from a snapshot.
     reported_revision: u64,
 }
 
+/// Passes the outputs of the task on to the node.
 struct TaskScope;
 
 impl<G: Consensus> OutputWrapper<Node<G>, Task> for TaskScope {
@@ -70,8 +80,18 @@ impl<G: Consensus> OutputWrapper<Node<G>, Task> for TaskScope {
     }
 }
 
+/// Passes the outputs of the consensus protocol on to the node, and translates its node ids.
 struct ConsensusScope {
+    /// The cluster's id of the agent that the consensus protocol calls node 0.
     first_agent: u32,
+}
+
+impl ConsensusScope {
+    fn new(config: &Config) -> Self {
+        ConsensusScope {
+            first_agent: config.coordinators,
+        }
+    }
 }
 
 impl<G: Consensus> OutputWrapper<Node<G>, G> for ConsensusScope {
@@ -130,40 +150,24 @@ impl<G: Consensus> Process for Node<G> {
     const RECOVERS: bool = true;
 
     fn start(cluster: &ClusterConfig, boot: Boot<Self::Record>, ctx: &mut Context<Self>) -> Self {
-        let config = &cluster.config;
-        let own = boot.select_nested_process_records(Some, |record| {
-            if let Either::First(own) = record {
-                Some(own.clone())
-            } else {
-                None
-            }
+        let task_boot = boot.select_nested_process_records(Some, |record| match record {
+            Either::First(record) => Some(record.clone()),
+            Either::Second(_) => None,
         });
-        let task = ctx.run_process(&TaskScope, |ctx| Task::start(cluster, own, ctx));
-        let consensus = (config.role_of(task.id) == Role::Agent).then(|| {
-            let own = boot.select_nested_process_records(Some, |record| {
-                if let Either::Second(own) = record {
-                    Some(own.clone())
-                } else {
-                    None
-                }
-            });
-            let store = AgencyStore {
-                state: Arc::new(AgencyState::new(config)),
-                unreported: Vec::new(),
-            };
+        let task = ctx.run_process(&TaskScope, |ctx| Task::start(cluster, task_boot, ctx));
 
-            let scope = ConsensusScope {
-                first_agent: config.coordinators,
-            };
-            ctx.run_process(&scope, |ctx| G::start_agent(config, store, own, ctx))
-        });
+        let consensus = if cluster.config.role_of(task.id) == Role::Agent {
+            Some(Self::start_consensus(&cluster.config, &boot, ctx))
+        } else {
+            None
+        };
+
         let mut node = Node {
             task,
             consensus,
             delayed_timers: Vec::new(),
             reported_revision: 0,
         };
-
         node.connect_agent(ctx);
         node
     }
@@ -219,8 +223,10 @@ impl<G: Consensus> Process for Node<G> {
         ctx: &mut Context<Self>,
     ) {
         if self.consensus.is_none() {
-            return self.run_task(ctx, |task, ctx| task.on_durable(write, result, ctx));
+            self.run_task(ctx, |task, ctx| task.on_durable(write, result, ctx));
+            return;
         }
+
         self.run_consensus(ctx, |consensus, ctx| {
             consensus.on_durable(write, result, ctx);
         });
@@ -252,23 +258,14 @@ impl<G: Consensus> Process for Node<G> {
     /// Any operation may need the Agency, because only the Agency drops followers and replaces
     /// leaders.
     fn quorums(available: &[(NodeId, &Self)]) -> Option<Vec<Quorum>> {
-        let config = &available.first()?.1.task.cluster.config;
-        let require = |role, servers: ServerSet, needed: u32| Quorum {
-            role,
-            members: servers.iter().map(ServerId::node).collect(),
-            needed: needed as usize,
-        };
+        let (_, any_node) = available.first()?;
+        let config = &any_node.task.cluster.config;
 
-        let mut quorums = vec![require(
-            "agents",
-            config.servers_of(Role::Agent),
-            config.agents / 2 + 1,
-        )];
-        quorums.extend(
-            config
-                .scheduler()
-                .map(|scheduler| require("schedulers", ServerSet::only(scheduler), 1)),
-        );
+        let agents = config.servers_of(Role::Agent);
+        let mut quorums = vec![create_quorum("agents", agents, config.agents / 2 + 1)];
+        if let Some(scheduler) = config.scheduler() {
+            quorums.push(create_quorum("schedulers", ServerSet::only(scheduler), 1));
+        }
 
         let states = available
             .iter()
@@ -278,32 +275,22 @@ impl<G: Consensus> Process for Node<G> {
         };
 
         let is_active = |server| state.mode(server) == Mode::Active;
-        quorums.push(require(
-            "active coordinators",
-            config.servers_of(Role::Coordinator).filter(is_active),
-            1,
-        ));
+        let coordinators = config.servers_of(Role::Coordinator).filter(is_active);
+        quorums.push(create_quorum("active coordinators", coordinators, 1));
 
-        for (shard, (plan, current)) in state.plans.iter().zip(&state.currents).enumerate() {
-            let has_no_copy = |server: ServerId| {
-                let storage = available
-                    .iter()
-                    .find(|(id, _)| *id == server.node())
-                    .and_then(|(_, node)| node.task.storage());
-                storage.is_some_and(|storage| storage.get(shard).is_none())
-            };
-
+        for (shard, plan) in state.plans.iter().enumerate() {
             let usable = config.data_servers().filter(is_active).union(plan.servers);
-            quorums.push(require("DB servers", usable, config.write_concern));
-            let with_copy = current.candidates.filter(|server| !has_no_copy(server));
+            quorums.push(create_quorum("DB servers", usable, config.write_concern));
+
             let successors = if config.secondaries > 0 {
                 plan.servers
             } else {
-                with_copy
+                let candidates = state.currents[shard].candidates;
+                candidates.filter(|server| !Self::is_known_to_lack(available, server, shard))
             };
-            quorums.extend(
-                (!successors.is_empty()).then(|| require("in-sync servers", successors, 1)),
-            );
+            if !successors.is_empty() {
+                quorums.push(create_quorum("in-sync servers", successors, 1));
+            }
         }
 
         quorums.sort_by_key(|quorum| (quorum.role, quorum.members.clone()));
@@ -340,6 +327,33 @@ impl<G: Consensus> Process for Node<G> {
 }
 
 impl<G: Consensus> Node<G> {
+    fn start_consensus(
+        config: &Config,
+        boot: &Boot<Either<Record, G::Record>>,
+        ctx: &mut Context<Self>,
+    ) -> G {
+        let boot = boot.select_nested_process_records(Some, |record| match record {
+            Either::First(_) => None,
+            Either::Second(record) => Some(record.clone()),
+        });
+        let store = AgencyStore {
+            state: Arc::new(AgencyState::new(config)),
+            unreported: Vec::new(),
+        };
+
+        let scope = ConsensusScope::new(config);
+        ctx.run_process(&scope, |ctx| G::start_agent(config, store, boot, ctx))
+    }
+
+    /// Returns true if `server` is available, and its storage has no copy of `shard`.
+    fn is_known_to_lack(available: &[(NodeId, &Self)], server: ServerId, shard: ShardId) -> bool {
+        available
+            .iter()
+            .find(|(id, _)| *id == server.node())
+            .and_then(|(_, node)| node.task.storage())
+            .is_some_and(|storage| storage.get(shard).is_none())
+    }
+
     /// Returns the latest state of the Agency that this agent has applied, or this DB server has
     /// received.
     pub(super) fn find_known_agency_state(&self) -> Option<&Arc<AgencyState>> {
@@ -366,12 +380,11 @@ impl<G: Consensus> Node<G> {
         ctx: &mut Context<Self>,
         handler: impl FnOnce(&mut G, &mut Context<G>),
     ) {
-        let Some(consensus) = &mut self.consensus else {
-            return;
-        };
-        let scope = ConsensusScope {
-            first_agent: self.task.cluster.config.coordinators,
-        };
+        let consensus = self
+            .consensus
+            .as_mut()
+            .expect("only agents have messages, timers and proposals of the consensus protocol");
+        let scope = ConsensusScope::new(&self.task.cluster.config);
         ctx.run_process(&scope, |ctx| handler(consensus, ctx));
     }
 
@@ -387,10 +400,8 @@ impl<G: Consensus> Node<G> {
             }
 
             for timer in std::mem::take(&mut self.delayed_timers) {
-                ctx.set_timer(
-                    Either::Second(timer),
-                    self.task.cluster.config.resend_interval(),
-                );
+                let delay = self.task.cluster.config.resend_interval();
+                ctx.set_timer(Either::Second(timer), delay);
             }
         }
 
@@ -416,5 +427,13 @@ impl<G: Consensus> Node<G> {
             let state = &consensus.store().state;
             ctx.run_process(&TaskScope, |ctx| agent.on_consensus_step(term, state, ctx));
         }
+    }
+}
+
+fn create_quorum(role: &'static str, servers: ServerSet, needed: u32) -> Quorum {
+    Quorum {
+        role,
+        members: servers.iter().map(ServerId::node).collect(),
+        needed: needed as usize,
     }
 }

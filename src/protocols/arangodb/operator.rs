@@ -16,23 +16,34 @@ use super::task::{Ctx, Timer};
 use crate::base::SimDuration;
 use crate::process::RequestId;
 
+/// The commands that one node has received in this incarnation. A crash loses them.
 #[derive(Clone, Debug)]
 pub(super) struct Operator {
+    /// The settings of the cluster, with the timers of this node.
     config: Config,
-    /// Only the first command has started.
+    /// The unfinished commands, in the order of their numbers. Only the first command has started.
     commands: VecDeque<PendingCommand>,
-    /// The numbers continue from the reboot id, so they never repeat.
+    /// The number of the latest command. The numbers continue from the reboot id, so they never
+    /// repeat.
     last_number: u64,
+    /// Executes `Dump` and `Restore`.
+    ///
+    /// Invariant: it has an open request exactly while the first command is one of these.
     tool: DumpTool,
-    /// The coordinator that receives the requests of `tool`.
+    /// The coordinator that receives the requests of `tool`. It changes with each retry, because a
+    /// coordinator may be unavailable or a spare.
     coordinator: ServerId,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct PendingCommand {
+    /// Identifies the command among those of this node, in requests and in the Agency.
     number: u64,
+    /// The settings of the cluster allow it. It is never `KillTask`, which the task executes
+    /// itself.
     command: Admin,
-    /// Time since the command arrived, or since its latest response.
+    /// Time since the command arrived, or since its latest response, in steps of `resend_interval`.
+    /// It also grows while the command waits for earlier ones.
     waited: SimDuration,
 }
 
@@ -48,12 +59,18 @@ impl Operator {
     }
 
     pub(super) fn submit(&mut self, command: Admin, ctx: &mut Ctx) {
+        assert!(
+            command != Admin::KillTask,
+            "a task executes `kill-task` itself"
+        );
+
         self.last_number += 1;
         self.commands.push_back(PendingCommand {
             number: self.last_number,
             command,
             waited: SimDuration::ZERO,
         });
+
         if self.commands.len() == 1 {
             self.start_command(ctx);
         }
@@ -68,6 +85,7 @@ impl Operator {
         let Some(first) = self.commands.front().filter(|first| first.number == number) else {
             return;
         };
+
         report_result(first.command, result, ctx);
         self.commands.pop_front();
         self.start_command(ctx);
@@ -78,13 +96,23 @@ impl Operator {
             .tool
             .create_request()
             .is_some_and(|(_, request)| request.id == id);
-        let Some(first) = self.commands.front_mut().filter(|_| is_awaited) else {
+        if !is_awaited {
             return;
-        };
+        }
 
+        let first = self
+            .commands
+            .front_mut()
+            .expect("an open request belongs to the first command");
+        assert!(
+            matches!(first.command, Admin::Dump | Admin::Restore),
+            "only a dump and a restore send requests to shards"
+        );
         first.waited = SimDuration::ZERO;
         let number = first.number;
-        if self.tool.on_result(result, ctx) {
+
+        let is_complete = self.tool.on_result(result, ctx);
+        if is_complete {
             self.on_command_result(number, Ok(()), ctx);
         } else {
             self.send_request(ctx);
@@ -98,46 +126,60 @@ impl Operator {
         };
 
         self.coordinator = ServerId((self.coordinator.0 + 1) % self.config.coordinators);
-        self.commands.retain_mut(|pending| {
-            pending.waited = pending.waited + self.config.resend_interval();
-            let has_timed_out = pending.waited > self.config.command_timeout();
-            if has_timed_out {
-                ctx.observe(Event::CommandTimedOut {
-                    command: pending.command,
-                });
-            }
-            !has_timed_out
-        });
+        self.expire_commands(ctx);
 
-        if self
+        let is_still_first = self
             .commands
             .front()
-            .is_some_and(|first| first.number == started)
-        {
+            .is_some_and(|first| first.number == started);
+        if is_still_first {
             self.send_request(ctx);
         } else {
             self.start_command(ctx);
         }
     }
 
+    /// Counts one `resend_interval`, and removes the commands that have waited too long.
+    fn expire_commands(&mut self, ctx: &mut Ctx) {
+        let timeout = self.config.command_timeout();
+        for pending in &mut self.commands {
+            pending.waited = pending.waited + self.config.resend_interval();
+            if pending.waited > timeout {
+                ctx.observe(Event::CommandTimedOut {
+                    command: pending.command,
+                });
+            }
+        }
+
+        self.commands.retain(|pending| pending.waited <= timeout);
+    }
+
+    /// Starts the first command that the tool does not refuse.
     fn start_command(&mut self, ctx: &mut Ctx) {
         self.tool.abort();
+
         while let Some(&PendingCommand { command, .. }) = self.commands.front() {
-            let Err(reason) = self.tool.start(command) else {
-                return self.send_request(ctx);
-            };
-            report_result(command, Err(reason), ctx);
-            self.commands.pop_front();
+            match self.tool.start(command) {
+                Ok(()) => {
+                    self.send_request(ctx);
+                    return;
+                }
+                Err(reason) => {
+                    report_result(command, Err(reason), ctx);
+                    self.commands.pop_front();
+                }
+            }
         }
     }
 
     fn send_request(&self, ctx: &mut Ctx) {
-        let Some(&PendingCommand {
+        let first = self
+            .commands
+            .front()
+            .expect("each request belongs to the first command");
+        let PendingCommand {
             number, command, ..
-        }) = self.commands.front()
-        else {
-            return;
-        };
+        } = *first;
 
         if let Some((shard, request)) = self.tool.create_request() {
             ctx.send_now(self.coordinator.node(), Message::Forward { shard, request });
@@ -152,8 +194,9 @@ impl Operator {
 }
 
 pub(super) fn report_result(command: Admin, result: Result<(), &'static str>, ctx: &mut Ctx) {
-    ctx.observe(match result {
+    let event = match result {
         Ok(()) => Event::CommandAccepted { command },
         Err(reason) => Event::CommandRefused { command, reason },
-    });
+    };
+    ctx.observe(event);
 }

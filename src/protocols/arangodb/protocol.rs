@@ -20,6 +20,9 @@ use crate::scenario::{
 };
 use crate::workload::{Operation, Reply, Service, ServiceClient};
 
+/// The admin commands that move shards.
+const MOVES: &[&str] = &["move-shard", "clean-out", "scale-dbservers"];
+
 pub(in crate::protocols) const fn define_protocol<G: Consensus>() -> Protocol {
     Protocol {
         spec: ProtocolSpec {
@@ -53,38 +56,34 @@ pub(in crate::protocols) const fn define_protocol<G: Consensus>() -> Protocol {
 /// A failover to a secondary discards acknowledged writes, which clients may have read. No level
 /// survives that.
 fn list_promises(settings: &Settings) -> &'static [ConsistencyPromise] {
-    match Config::from_settings(settings, &[]) {
-        Config {
-            secondaries: 1.., ..
-        } => &[],
-        Config {
-            fence_reads: true, ..
-        } => LINEARIZABLE,
-        Config {
-            fence_reads: false, ..
-        } => LINEARIZABLE_WRITES,
+    let config = Config::from_settings(settings, &[]);
+    if config.secondaries > 0 {
+        &[]
+    } else if config.fence_reads {
+        LINEARIZABLE
+    } else {
+        LINEARIZABLE_WRITES
     }
 }
 
 fn validate<G: Consensus>(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
     let config = Config::from_settings(settings, &[]);
     let mut problems = config.problems();
-    if let Some(network) = around
-        .network
-        .filter(|_| problems.is_empty() && around.nodes == Some(config.nodes()))
+
+    if problems.is_empty()
+        && around.nodes == Some(config.nodes())
+        && let Some(network) = around.network
     {
-        problems
-            .extend(config.check_hosts(&Hosts::new(config.nodes(), network.topology.as_deref())));
+        let hosts = Hosts::new(config.nodes(), network.topology.as_deref());
+        problems.extend(config.check_hosts(&hosts));
     }
 
     if around.loses_all_messages() {
-        problems.push(KeyProblem::new(
-            "loss",
-            "the cluster cannot start: every message between nodes is lost",
-        ));
-    } else if let Some(trip) = around
-        .min_round_trip(G::VOTE_BYTES)
-        .filter(|_| config.agents > 1 && problems.is_empty())
+        let message = "the cluster cannot start: every message between nodes is lost";
+        problems.push(KeyProblem::new("loss", message));
+    } else if problems.is_empty()
+        && config.agents > 1
+        && let Some(trip) = around.min_round_trip(G::VOTE_BYTES)
     {
         let vote = (trip.total(), trip.find_key_with_longest_delay());
         let timeout = ("election_timeout_max", config.election_timeout_max);
@@ -100,8 +99,16 @@ fn validate<G: Consensus>(settings: &Settings, around: &ValidationContext<'_>) -
 fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
     effects.require_reads([Bug::DeposedLeaderServesReads]);
 
-    const MOVES: &[&str] = &["move-shard", "clean-out", "scale-dbservers"];
-    let has_secondaries = config.secondaries > 0;
+    declare_effects_of_roles(config, effects);
+    declare_effects_of_followers(config, effects);
+    declare_effects_of_moves(config, effects);
+
+    effects.require_fault(&["replace", "bit_rot"], [Bug::EmptyLeaderWipesFollowers]);
+    effects.require_spare_disk(config.max_damaged_disks() > 0);
+}
+
+/// Declares the keys and bugs that need secondaries, a scheduler, an operator or several agents.
+fn declare_effects_of_roles(config: &Config, effects: &mut Effects<'_>) {
     let of_secondaries = [
         "poll_interval",
         "isolation_limit",
@@ -109,7 +116,7 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         Bug::IsolatedPrimaryWrites.into(),
     ];
     effects.require(
-        has_secondaries,
+        config.secondaries > 0,
         "there are no secondaries: set `secondaries`",
         of_secondaries,
     );
@@ -125,8 +132,9 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         "a single agent has no lagging peer",
         ["compaction_keep"],
     );
+}
 
-    // A shard with one replica has a follower while it moves.
+fn declare_effects_of_followers(config: &Config, effects: &mut Effects<'_>) {
     let follower_bugs = [
         Bug::EmptyLeaderWipesFollowers,
         Bug::SyncDelaysTakeover,
@@ -141,6 +149,8 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         .map(Into::into)
         .chain(["follower_timeout"]);
 
+    // A shard with one replica has a follower while it moves.
+    let has_secondaries = config.secondaries > 0;
     let has_followers =
         config.replication_factor > 1 || !has_secondaries && effects.may_send(MOVES);
     effects.require(
@@ -153,26 +163,27 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         "secondaries do not confirm the leadership of a primary, so it only delays reads",
         ["fence_reads"],
     );
+}
 
+fn declare_effects_of_moves(config: &Config, effects: &mut Effects<'_>) {
     let move_bugs = [
         Bug::ReclaimsResignedShard,
         Bug::ReportsOutdatedFollowers,
         Bug::RemovesWrongFollower,
     ];
     effects.require(
-        !has_secondaries,
+        config.secondaries == 0,
         "shards cannot move in a cluster with secondaries",
         move_bugs,
     );
     effects.require_command(MOVES, move_bugs);
-    effects.require_fault(&["replace", "bit_rot"], [Bug::EmptyLeaderWipesFollowers]);
-    effects.require_spare_disk(config.max_damaged_disks() > 0);
 }
 
 fn declare_scopes_of_keys(config: &Config, effects: &mut Effects<'_>) {
     let first_agent = config.coordinators;
     let first_data_server = first_agent + config.agents;
     let scheduler = config.nodes() - config.schedulers;
+
     effects.apply_to_cluster([
         "shards",
         "active_dbservers",
@@ -230,22 +241,13 @@ fn run_cluster<G: Consensus>(
     };
 
     let recovery = scenario.find_longest_time(|settings| {
-        let config = read_config(settings).config;
-        let timeouts = (config.election_timeout_min, config.election_timeout_max);
-        let latency = scenario.network.tail_latency();
-        let vote = scenario.estimate_vote_time(timeouts.0);
-        // A failover and a resynchronisation take several transactions.
-        let steps =
-            config.usual_recovery_time() + config.grace + scenario.estimate_slow_round_trip() * 20;
-        estimate_election_time(3, config.agents, timeouts, latency, vote) + steps
+        estimate_recovery_time(&read_config(settings).config, scenario)
     });
+    let clients = ServiceClient::all(DocumentService, &scenario.clients, config.coordinators);
+
     let mut outcome = Simulation::<Node<G>, _, _>::new(read_config(&scenario.protocol_settings))
         .with_node_settings(scenario, read_config)
-        .with_clients(ServiceClient::all(
-            DocumentService,
-            &scenario.clients,
-            config.coordinators,
-        ))
+        .with_clients(clients)
         .with_monitor(ClusterMonitor::new(&config, hosts.clone()))
         .with_admin_commands(Admin::parse)
         .with_max_damaged_disks(config.max_damaged_disks())
@@ -254,25 +256,27 @@ fn run_cluster<G: Consensus>(
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher);
 
+    let counters = list_counters_of_accounts(&outcome);
+    outcome.protocol_counters.splice(0..0, counters);
     outcome
-        .protocol_counters
-        .splice(0..0, list_counters_of_accounts(&outcome));
-    outcome
+}
+
+/// Returns the time that the cluster may need to serve again after the last fault.
+fn estimate_recovery_time(config: &Config, scenario: &Scenario) -> SimDuration {
+    let timeouts = (config.election_timeout_min, config.election_timeout_max);
+    let latency = scenario.network.tail_latency();
+    let vote = scenario.estimate_vote_time(config.election_timeout_min);
+    let election = estimate_election_time(3, config.agents, timeouts, latency, vote);
+
+    // A failover and a resynchronisation take several transactions.
+    let transactions = scenario.estimate_slow_round_trip() * 20;
+    election + config.usual_recovery_time() + config.grace + transactions
 }
 
 /// Scripts read the lost writes and the outages under these names. Reads count too, because clients
 /// that wait for a read send no write.
 fn list_counters_of_accounts(outcome: &Outcome) -> [(&'static str, u64); 3] {
-    const LONG_OUTAGE: SimDuration = SimDuration::from_secs(2);
-    let mut long_outages: Vec<_> = outcome
-        .outage_periods
-        .iter()
-        .filter(|one| one.duration >= LONG_OUTAGE)
-        .collect();
-    long_outages.sort_by_key(|outage| (outage.part, outage.start));
-    long_outages.dedup_by(|later, earlier| {
-        later.part == earlier.part && later.start < earlier.start + earlier.duration
-    });
+    let lost_writes = outcome.losses.map_or(0, |losses| losses.lost);
 
     let summaries = outcome
         .outages
@@ -282,18 +286,30 @@ fn list_counters_of_accounts(outcome: &Outcome) -> [(&'static str, u64); 3] {
     let longest = summaries
         .filter_map(|summary| summary.longest)
         .max_by_key(|outage| outage.duration);
+    let longest_ms = longest.map_or(0, |outage| outage.duration.as_ns() / 1_000_000);
 
     [
-        (
-            "acknowledged_writes_lost",
-            outcome.losses.map_or(0, |losses| losses.lost),
-        ),
-        ("shard_outages", long_outages.len() as u64),
-        (
-            "longest_shard_outage_ms",
-            longest.map_or(0, |outage| outage.duration.as_ns() / 1_000_000),
-        ),
+        ("acknowledged_writes_lost", lost_writes),
+        ("shard_outages", count_long_outages(outcome)),
+        ("longest_shard_outage_ms", longest_ms),
     ]
+}
+
+/// Overlapping outages of one shard count once.
+fn count_long_outages(outcome: &Outcome) -> u64 {
+    const LONG_OUTAGE: SimDuration = SimDuration::from_secs(2);
+
+    let mut outages: Vec<_> = outcome
+        .outage_periods
+        .iter()
+        .filter(|outage| outage.duration >= LONG_OUTAGE)
+        .collect();
+    outages.sort_by_key(|outage| (outage.part, outage.start));
+    outages.dedup_by(|later, earlier| {
+        later.part == earlier.part && later.start < earlier.start + earlier.duration
+    });
+
+    outages.len() as u64
 }
 
 /// Clients know only the coordinators, and every coordinator serves every operation.

@@ -9,34 +9,47 @@ use std::sync::Arc;
 use super::agency_cache::AgencyCache;
 use super::config::Role;
 use super::hosts::Hosts;
-use super::ids::{ServerId, ServerSet};
+use super::ids::{ServerId, ServerSet, ShardId};
 use super::message::Message;
 use super::monitor::Event;
-use super::store::{AgencyState, Bootstrap, Current, Entry, Mode, Plan, ServerRecord, Transaction};
+use super::store::{AgencyState, Bootstrap, Entry, Mode, Plan, ServerRecord, Transaction};
 use super::task::{Ctx, Timer};
 use crate::base::SimDuration;
 
+/// The running scheduler. After a restart, it learns all of this again from reports and the Agency.
 #[derive(Clone, Debug)]
 pub(super) struct Scheduler {
+    /// Empty until the agents run, so the first launches cannot depend on it.
     pub(super) cache: AgencyCache,
     /// Indexed by server id. The scheduler has the highest id, and no entry.
     tasks: Vec<TaskView>,
+    /// The locations of all servers. A secondary must not share the host of its primary.
     hosts: Hosts,
-    /// The primaries for which the scheduler has reported that no secondary is available.
+    /// The primaries for which the latest round found no secondary. The scheduler reports a primary
+    /// when it enters this set.
     unprotected: ServerSet,
 }
 
+/// The `TaskStatus` of a node that arrived last. It can be outdated, even by a later report.
 #[derive(Clone, Copy, Default, Debug)]
 struct TaskView {
-    /// The release that the task runs, according to its latest report.
+    /// The release that the task runs. `None` if the task is stopped, or has not reported yet.
     running: Option<u32>,
+    /// Bit `i` is set if the node has a copy of shard `i`, however old.
     stored_shards: u64,
+    /// Time since the report, in steps of `supervision_interval`. Without a report, it counts from
+    /// the start of the scheduler, or from the failover that demoted the task.
     silence: SimDuration,
 }
 
 impl Scheduler {
     pub(super) fn start(cache: AgencyCache, hosts: Hosts, ctx: &mut Ctx) -> Self {
+        assert!(
+            cache.config.scheduler() == Some(cache.id),
+            "the only scheduler has the highest id"
+        );
         ctx.set_timer(Timer::Supervise, cache.config.supervision_interval);
+
         let tasks = vec![TaskView::default(); cache.id.index()];
         Scheduler {
             tasks,
@@ -60,10 +73,10 @@ impl Scheduler {
                     silence: SimDuration::ZERO,
                 };
 
-                let wanted = self
-                    .cache
-                    .state()
-                    .map_or(release, |state| state.servers[from.index()].release);
+                let wanted = match self.cache.state() {
+                    Some(state) => state.servers[from.index()].release,
+                    None => release,
+                };
                 if !is_running && self.may_launch(from) {
                     ctx.send(from.node(), Message::LaunchTask { release: wanted });
                 } else if release < wanted {
@@ -78,14 +91,17 @@ impl Scheduler {
     fn update_cache(&mut self, state: &Arc<AgencyState>, ctx: &mut Ctx) {
         let before = self.cache.state().cloned();
         let has_changed = self.cache.update(state.clone(), ctx);
-        let Some(before) = before.filter(|_| has_changed) else {
+        if !has_changed {
+            return;
+        }
+        let Some(before) = before else {
             return;
         };
 
         for server in self.cache.config.data_servers().iter() {
-            if before.mode(server) == Mode::Active
-                && matches!(state.mode(server), Mode::SecondaryOf(_))
-            {
+            let was_primary = before.mode(server) == Mode::Active;
+            let is_secondary = matches!(state.mode(server), Mode::SecondaryOf(_));
+            if was_primary && is_secondary {
                 self.tasks[server.index()] = TaskView::default();
             }
         }
@@ -100,24 +116,26 @@ impl Scheduler {
     }
 
     fn is_running(&self, server: ServerId) -> bool {
+        let config = &self.cache.config;
         let task = self.tasks[server.index()];
-        task.running.is_some()
-            && task.silence
-                <= self.cache.config.ok_threshold + self.cache.config.supervision_interval
+        task.running.is_some() && task.silence <= config.ok_threshold + config.supervision_interval
     }
 
     /// Until the bootstrap is done, a role starts only after the roles before it.
     fn may_launch(&self, server: ServerId) -> bool {
+        if let Some(state) = self.cache.state()
+            && state.target.bootstrap == Bootstrap::Done
+        {
+            return true;
+        }
+
         let config = &self.cache.config;
         let earlier = self
             .list_tasks()
             .filter(|other| config.role_of(other) < config.role_of(server));
-        self.cache
-            .state()
-            .is_some_and(|state| state.target.bootstrap == Bootstrap::Done)
-            || earlier
-                .iter()
-                .all(|other| self.tasks[other.index()].running.is_some() || self.is_lost(other))
+        earlier
+            .iter()
+            .all(|other| self.tasks[other.index()].running.is_some() || self.is_lost(other))
     }
 
     pub(super) fn supervise(&mut self, ctx: &mut Ctx) {
@@ -128,25 +146,34 @@ impl Scheduler {
             task.silence = task.silence + interval;
         }
 
-        let state = self
-            .cache
-            .state()
-            .filter(|state| state.target.bootstrap != Bootstrap::Waiting);
-        let Some(state) = state.cloned() else { return };
-        let lost = self
-            .list_tasks()
-            .filter(|server| self.is_lost(server) && state.mode(server) == Mode::Active);
-        let mut steps: Vec<Transaction> = lost
-            .iter()
-            .filter_map(|server| self.replace_task(&state, server))
-            .collect();
-
-        if self.cache.config.secondaries > 0 {
-            steps.extend(self.assign_secondaries(&state, ctx));
+        let Some(state) = self.cache.state().cloned() else {
+            return;
+        };
+        if state.target.bootstrap == Bootstrap::Waiting {
+            return;
         }
 
-        steps.extend(self.continue_upgrade(&state));
-        for step in steps.iter() {
+        let mut steps = Vec::new();
+        for server in self.list_tasks().iter() {
+            if self.is_lost(server)
+                && state.mode(server) == Mode::Active
+                && let Some(step) = self.replace_task(&state, server)
+            {
+                steps.push(step);
+            }
+        }
+
+        if self.cache.config.secondaries > 0
+            && let Some(step) = self.assign_secondaries(&state, ctx)
+        {
+            steps.push(step);
+        }
+
+        if let Some(step) = self.continue_upgrade(&state) {
+            steps.push(step);
+        }
+
+        for step in &steps {
             self.cache.transact(step, ctx);
         }
     }
@@ -156,79 +183,89 @@ impl Scheduler {
     /// copy.
     fn assign_secondaries(&mut self, state: &AgencyState, ctx: &mut Ctx) -> Option<Transaction> {
         let servers = self.cache.config.data_servers();
-        let find_secondary = |primary| {
-            servers
-                .iter()
-                .find(|id| state.mode(*id) == Mode::SecondaryOf(primary))
-        };
+        let primaries = servers.filter(|server| self.needs_secondary(state, server));
 
-        let primaries = servers.filter(|id| {
-            let needs_secondary =
-                find_secondary(id).is_none_or(|secondary| self.is_lost(secondary));
-            state.mode(id) == Mode::Active && self.is_running(id) && needs_secondary
-        });
-        let mut spares: Vec<ServerId> = servers
-            .filter(|id| state.mode(id) == Mode::Spare && !self.is_lost(id))
-            .iter()
-            .collect();
-
+        // A spare that has not started yet counts as available, but gets no work.
+        let spares = servers.filter(|id| state.mode(id) == Mode::Spare && !self.is_lost(id));
+        let mut spares: Vec<ServerId> = spares.iter().collect();
         spares.sort_by_key(|spare| !self.is_running(*spare));
+
         let pairs = self.hosts.pair_secondaries(primaries, &spares);
+        let paired = pairs.iter().map(|(primary, _)| *primary).collect();
+        self.report_unprotected(primaries.difference(paired), ctx);
 
-        let unprotected = primaries.difference(pairs.iter().map(|(primary, _)| *primary).collect());
-        for primary in unprotected.difference(self.unprotected).iter() {
-            ctx.observe(Event::LacksSecondary { primary });
-        }
-
-        self.unprotected = unprotected;
         let mut updates = Vec::new();
-        for (primary, spare) in pairs
-            .into_iter()
-            .filter(|(_, spare)| self.is_running(*spare))
-        {
-            updates.extend(
-                find_secondary(primary).map(|lost| state.create_mode_entry(lost, Mode::Spare)),
+        for (primary, spare) in pairs {
+            assert!(
+                self.hosts.locate(primary).host != self.hosts.locate(spare).host,
+                "a secondary runs on another host than its primary"
             );
+            if !self.is_running(spare) {
+                continue;
+            }
+
+            if let Some(lost) = self.find_secondary(state, primary) {
+                updates.push(state.create_mode_entry(lost, Mode::Spare));
+            }
             updates.push(state.create_mode_entry(spare, Mode::SecondaryOf(primary)));
         }
 
+        if updates.is_empty() {
+            return None;
+        }
+
         // A delayed transaction must not give a primary a second secondary.
-        let preconditions = servers
-            .iter()
-            .map(|id| Entry::Server(id, state.servers[id.index()]))
-            .collect();
-        (!updates.is_empty()).then_some(Transaction {
-            preconditions,
+        Some(Transaction {
+            preconditions: state.list_server_entries(servers),
             updates,
         })
+    }
+
+    fn needs_secondary(&self, state: &AgencyState, server: ServerId) -> bool {
+        state.mode(server) == Mode::Active
+            && self.is_running(server)
+            && self
+                .find_secondary(state, server)
+                .is_none_or(|secondary| self.is_lost(secondary))
+    }
+
+    fn find_secondary(&self, state: &AgencyState, primary: ServerId) -> Option<ServerId> {
+        self.cache
+            .config
+            .data_servers()
+            .iter()
+            .find(|server| state.mode(*server) == Mode::SecondaryOf(primary))
+    }
+
+    fn report_unprotected(&mut self, unprotected: ServerSet, ctx: &mut Ctx) {
+        for primary in unprotected.difference(self.unprotected).iter() {
+            ctx.observe(Event::LacksSecondary { primary });
+        }
+        self.unprotected = unprotected;
     }
 
     /// Agents and DB servers without a secondary must return with their disks, so the scheduler
     /// waits for them.
     fn replace_task(&self, state: &AgencyState, lost: ServerId) -> Option<Transaction> {
+        assert!(
+            state.mode(lost) == Mode::Active,
+            "the scheduler fails over only from an active task"
+        );
+
         let config = &self.cache.config;
-        let (successors, wanted) = match config.role_of(lost) {
-            Role::Coordinator => (config.servers_of(Role::Coordinator), Mode::Spare),
-            _ => (config.data_servers(), Mode::SecondaryOf(lost)),
+        let is_coordinator = config.role_of(lost) == Role::Coordinator;
+        let (successors, wanted) = if is_coordinator {
+            (config.servers_of(Role::Coordinator), Mode::Spare)
+        } else {
+            (config.data_servers(), Mode::SecondaryOf(lost))
         };
+        let successor = successors.iter().find(|server| {
+            state.mode(*server) == wanted
+                && self.is_running(*server)
+                && self.has_shards_of(state, *server, lost)
+        })?;
 
-        // A secondary without its first copy would replace the shards with empty ones.
-        let has_copy = |server: ServerId| {
-            let is_stored =
-                |shard: usize| self.tasks[server.index()].stored_shards >> shard & 1 == 1;
-            let is_needed = |shard: &usize| {
-                state.plans[*shard].leader == lost && state.currents[*shard].epoch > 0
-            };
-            (0..state.plans.len()).filter(is_needed).all(is_stored)
-        };
-
-        let is_ready =
-            |server: &ServerId| state.mode(*server) == wanted && self.is_running(*server);
-        let successor = successors
-            .iter()
-            .filter(is_ready)
-            .find(|server| has_copy(*server))?;
-        let demoted = if wanted == Mode::Spare {
+        let demoted = if is_coordinator {
             Mode::Spare
         } else {
             Mode::SecondaryOf(successor)
@@ -238,77 +275,90 @@ impl Scheduler {
             .set(state, state.create_mode_entry(successor, Mode::Active));
 
         // The scheduler does not check how far the secondary lags.
-        for (shard, plan) in state
-            .plans
-            .iter()
-            .enumerate()
-            .filter(|(_, plan)| plan.leader == lost)
-        {
-            let only = ServerSet::only(successor);
-            let current = state.currents[shard];
-            let current = Current {
-                version: current.version + 1,
-                in_sync: only,
-                candidates: only,
-                ..current
-            };
-            transaction = transaction.set_plan(
-                state,
-                shard,
-                Plan {
-                    servers: only,
-                    ..plan.with_leader(successor)
-                },
+        for (shard, plan) in state.plans.iter().enumerate() {
+            if plan.leader != lost {
+                continue;
+            }
+            assert!(
+                plan.job.is_none(),
+                "no shard moves in a cluster with secondaries"
             );
+
+            let plan = Plan {
+                servers: ServerSet::only(successor),
+                ..plan.with_leader(successor)
+            };
+            let current = state.currents[shard].with_only_copy_on(successor);
+            transaction = transaction.set_plan(state, shard, plan);
             transaction.updates.push(Entry::Current(shard, current));
         }
 
         Some(transaction)
     }
 
+    /// A secondary without its first copy would replace the shards of `primary` with empty ones.
+    fn has_shards_of(&self, state: &AgencyState, server: ServerId, primary: ServerId) -> bool {
+        let stored_shards = self.tasks[server.index()].stored_shards;
+        (0..state.plans.len()).all(|shard| {
+            let is_needed = state.plans[shard].leader == primary && state.currents[shard].epoch > 0;
+            let is_stored = stored_shards >> shard & 1 == 1;
+            is_stored || !is_needed
+        })
+    }
+
     /// Each step waits until all tasks run and all shards are in sync. A DB server first resigns
     /// its leaderships.
     fn continue_upgrade(&self, state: &AgencyState) -> Option<Transaction> {
-        let record = |server: ServerId| state.servers[server.index()];
         let tasks = self
             .list_tasks()
             .filter(|server| state.mode(server) != Mode::Spare || self.is_running(server));
-        let outdated = tasks
+        let outdated =
+            tasks.filter(|server| state.servers[server.index()].release < state.target.release);
+        let server = outdated
             .iter()
-            .filter(|server| record(*server).release < state.target.release);
-        let server = outdated.min_by_key(|server| self.cache.config.role_of(*server))?;
-        let is_settled = |server: ServerId| {
-            self.is_running(server)
-                && self.tasks[server.index()].running >= Some(record(server).release)
-        };
+            .min_by_key(|server| self.cache.config.role_of(*server))?;
 
-        let is_in_sync = |(shard, plan): (usize, &Plan)| {
-            plan.job.is_none()
-                && state
-                    .find_established(shard)
-                    .is_some_and(|current| current.in_sync == plan.servers)
-        };
-
-        if !tasks.iter().all(is_settled) || !state.plans.iter().enumerate().all(is_in_sync) {
+        let are_tasks_ready = tasks
+            .iter()
+            .all(|task| self.runs_planned_release(state, task));
+        let are_shards_ready = (0..state.plans.len()).all(|shard| is_fully_in_sync(state, shard));
+        if !are_tasks_ready || !are_shards_ready {
             return None;
         }
 
+        let record = state.servers[server.index()];
         let is_resigning = state
             .plans
             .iter()
             .any(|plan| plan.leader == server && plan.servers.len() > 1);
         let release = if is_resigning {
-            record(server).release
+            record.release
         } else {
             state.target.release
         };
         let changed = ServerRecord {
             release,
             is_resigning,
-            ..record(server)
+            ..record
         };
+        if changed == record {
+            return None;
+        }
 
-        (changed != record(server))
-            .then(|| Transaction::default().set(state, Entry::Server(server, changed)))
+        Some(Transaction::default().set(state, Entry::Server(server, changed)))
     }
+
+    fn runs_planned_release(&self, state: &AgencyState, server: ServerId) -> bool {
+        let planned = state.servers[server.index()].release;
+        self.is_running(server) && self.tasks[server.index()].running >= Some(planned)
+    }
+}
+
+/// Returns true if `shard` does not move, and all its planned servers are in sync.
+fn is_fully_in_sync(state: &AgencyState, shard: ShardId) -> bool {
+    let plan = &state.plans[shard];
+    plan.job.is_none()
+        && state
+            .find_established(shard)
+            .is_some_and(|current| current.in_sync == plan.servers)
 }

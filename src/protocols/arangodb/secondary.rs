@@ -11,11 +11,17 @@ use super::task::Ctx;
 /// Maximum number of changes in one response.
 const CHUNK: usize = 64;
 
+/// The state of a secondary. A change of the primary replaces the whole value.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Applier {
+    /// The server whose shards this secondary copies.
     pub(super) primary: ServerId,
     /// The number of the open request. The applier ignores responses to earlier requests.
+    ///
+    /// Invariant: `position` does not change while a request is open.
     poll: Option<u64>,
+    /// The storage has the primary's documents as of this position of the primary's log. It is
+    /// `None` until the first full copy. It is not durable, so a restart needs a full copy.
     position: Option<LogPosition>,
 }
 
@@ -31,13 +37,11 @@ impl Applier {
     /// Repeats an open request with its old number, so that a slow response still counts.
     pub(super) fn poll(&mut self, unused_number: u64, ctx: &mut Ctx) {
         let poll = *self.poll.get_or_insert(unused_number);
-        ctx.send(
-            self.primary.node(),
-            Message::TailLog {
-                poll,
-                after: self.position,
-            },
-        );
+        let request = Message::TailLog {
+            poll,
+            after: self.position,
+        };
+        ctx.send(self.primary.node(), request);
     }
 
     /// Returns true if the primary may have more changes.
@@ -49,13 +53,27 @@ impl Applier {
     ) -> bool {
         let (end, has_more) = match message {
             Message::LogTail { poll, end, changes } if self.poll == Some(poll) => {
-                for (shard, change) in changes.iter() {
+                let start = self
+                    .position
+                    .expect("a secondary receives changes only after a full copy");
+                debug_assert!(
+                    start.log == end.log && start.index + changes.len() as u64 <= end.index,
+                    "the changes continue the log that the secondary has copied"
+                );
+
+                for (shard, change) in &changes {
                     storage.apply(*shard, change, ctx);
                 }
                 (end, changes.len() == CHUNK)
             }
             Message::ServerCopy { poll, end, shards } if self.poll == Some(poll) => {
-                storage.replace(&shards.into_iter().enumerate().collect::<Vec<_>>(), ctx);
+                assert!(
+                    shards.len() == storage.shards().len(),
+                    "a full copy replaces every shard"
+                );
+
+                let shards: Vec<_> = shards.into_iter().enumerate().collect();
+                storage.replace(&shards, ctx);
                 (end, false)
             }
             _ => return false,
@@ -87,24 +105,30 @@ pub(super) fn answer_poll(
         digest: storage.digest(),
     });
 
-    let Some((after, log)) = after.and_then(|after| Some((after, storage.read_log(after)?))) else {
-        return Message::ServerCopy {
-            poll,
-            end,
-            shards: storage.shards().to_vec(),
+    if let Some(after) = after
+        && let Some(log) = storage.read_log(after)
+    {
+        let changes: Vec<_> = log.take(CHUNK).cloned().collect();
+        let end_of_chunk = LogPosition {
+            index: after.index + changes.len() as u64,
+            ..after
         };
-    };
+        debug_assert!(
+            end_of_chunk.index <= end.index,
+            "a chunk ends within the log"
+        );
 
-    let changes: Vec<_> = log.take(CHUNK).cloned().collect();
-    let end_of_chunk = LogPosition {
-        index: after.index + changes.len() as u64,
-        ..after
-    };
-    let end = if config.has_bug(Bug::SecondarySkipsChanges) {
-        end
-    } else {
-        end_of_chunk
-    };
+        let end = if config.has_bug(Bug::SecondarySkipsChanges) {
+            end
+        } else {
+            end_of_chunk
+        };
+        return Message::LogTail { poll, end, changes };
+    }
 
-    Message::LogTail { poll, end, changes }
+    Message::ServerCopy {
+        poll,
+        end,
+        shards: storage.shards().to_vec(),
+    }
 }

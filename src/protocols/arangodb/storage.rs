@@ -17,6 +17,7 @@ use crate::workload::Answer;
 
 /// A synchronisation compares this many hashes, like one level of ArangoDB's Merkle tree.
 pub(super) const BUCKETS: usize = 64;
+/// A checkpoint replaces the journal after this many changes.
 const RECORDS_PER_CHECKPOINT: u64 = 1_000;
 /// A secondary that lags further needs a full copy.
 const MAX_LOG_LENGTH: usize = 10_000;
@@ -27,7 +28,9 @@ pub(super) type Documents = BTreeMap<u32, Document>;
 pub(crate) struct Document {
     /// `None` if a restore has removed the document.
     pub(super) value: Option<i64>,
+    /// Identifies the write that produced the document. A synchronisation compares only revisions.
     pub(super) revision: Revision,
+    /// The writes of clients that the document contains, for the account of lost writes.
     pub(super) lineage: Lineage,
 }
 
@@ -43,21 +46,30 @@ impl fmt::Debug for Document {
 /// The epoch of a leader, and the tick of the write within that epoch.
 pub(super) type Revision = (u64, u64);
 
+/// One server's copy of a shard.
 #[derive(Clone, Hash, Default, Debug)]
 pub(crate) struct ShardData {
+    /// The documents by key. No write removes a key. Only a synchronisation does.
     pub(super) documents: Documents,
-    /// The latest write of each origin, so that a retry has no second effect.
+    /// The latest write of each origin, so that a retry has no second effect. It is replicated with
+    /// the documents, so a new leader also recognises a retry.
     pub(super) answers: BTreeMap<Origin, (RequestId, Answer)>,
-    /// The leader's version of the Plan when it sent this copy. An older Plan must not delete the
-    /// copy.
+    /// The leader's version of the Plan when it sent this copy, or 0 if a leader created the copy
+    /// empty. Only a later Plan may delete the copy.
     pub(super) plan_version: u64,
 }
 
+/// The effect of one write, which the leader computes once for all replicas.
 #[derive(Clone, Hash, Debug)]
 pub(crate) struct Change {
+    /// The new documents with their keys, all with the same revision. Empty if a compare-and-set
+    /// failed.
     pub(super) documents: Vec<(u32, Document)>,
+    /// The client or tool that requested the write.
     pub(super) origin: Origin,
+    /// Identifies the write among the requests of `origin`.
     pub(super) id: RequestId,
+    /// The answer to the write, and to each retry of it.
     pub(super) answer: Answer,
 }
 
@@ -80,21 +92,34 @@ payload_sizes! { Record:
     Checkpoint { shards } => 16 + shards.iter().flatten().map(|data| data.size()).sum::<u32>(),
 }
 
+/// A point in the log of a primary. Two positions are comparable only if they have the same `log`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) struct LogPosition {
-    /// The log begins again after each restart, and after each change that is no write.
+    /// The reboot id of the node's incarnation, and the number of the checkpoint with which the log
+    /// began, or 0. The log begins again after each restart, and after each change that is no
+    /// write.
     pub(super) log: (u64, u64),
+    /// Number of changes since the log began.
     pub(super) index: u64,
 }
 
+/// The shards of one server in memory. They include the writes that are not durable yet.
 #[derive(Clone, Debug)]
 pub(super) struct Storage {
-    /// `None` if the server has no complete copy of the shard.
+    /// Indexed by shard id. `None` if the server has no complete copy of the shard.
     shards: Vec<Option<Arc<ShardData>>>,
+    /// The number of the latest record in the journal. Each new record gets the next number.
     last_record: u64,
+    /// The number of the latest checkpoint, or 0 if there is none.
+    ///
+    /// Invariant: `last_checkpoint <= last_record`.
     last_checkpoint: u64,
-    /// Only servers with a secondary keep a log.
+    /// The latest changes up to `log_end`, for a secondary to poll. It is `None` in a cluster
+    /// without secondaries.
+    ///
+    /// Invariant: the length is the minimum of `log_end.index` and `MAX_LOG_LENGTH`.
     log: Option<VecDeque<(ShardId, Arc<Change>)>>,
+    /// The position that corresponds to the content of `shards`. Meaningless without a `log`.
     log_end: LogPosition,
 }
 
@@ -126,16 +151,11 @@ impl ShardData {
 
     pub(super) fn hash_buckets(&self) -> [u64; BUCKETS] {
         let mut hashes = [0u64; BUCKETS];
-        for (
-            key,
-            Document {
-                revision: (epoch, tick),
-                ..
-            },
-        ) in &self.documents
-        {
-            let hash = &mut hashes[find_bucket(*key)];
-            *hash = hash.wrapping_add(mix_bits(mix_bits(mix_bits(u64::from(*key)) ^ epoch) ^ tick));
+        for (key, document) in &self.documents {
+            let (epoch, tick) = document.revision;
+            let hash = mix_bits(mix_bits(mix_bits(u64::from(*key)) ^ epoch) ^ tick);
+            let bucket = &mut hashes[find_bucket(*key)];
+            *bucket = bucket.wrapping_add(hash);
         }
 
         hashes
@@ -143,26 +163,37 @@ impl ShardData {
 
     /// Returns the buckets that differ from `hashes` as a bit set, and their documents.
     pub(super) fn find_differences(&self, hashes: &[u64; BUCKETS]) -> (u64, ShardData) {
-        let own = self.hash_buckets();
-        let buckets = (0..BUCKETS)
-            .filter(|i| own[*i] != hashes[*i])
-            .fold(0, |set, i| set | 1 << i);
+        let mut buckets = 0;
+        for (bucket, own) in self.hash_buckets().iter().enumerate() {
+            if *own != hashes[bucket] {
+                buckets |= 1 << bucket;
+            }
+        }
+
         let mut differences = self.clone();
         differences
             .documents
-            .retain(|key, _| buckets >> find_bucket(*key) & 1 == 1);
+            .retain(|key, _| is_in_buckets(*key, buckets));
         (buckets, differences)
     }
 
+    /// Returns `differences`, with this copy's documents of the other buckets.
     pub(super) fn merge_differences(&self, buckets: u64, differences: &ShardData) -> ShardData {
+        debug_assert!(
+            differences
+                .documents
+                .keys()
+                .all(|key| is_in_buckets(*key, buckets)),
+            "a copy contains only documents of the buckets that differ"
+        );
+
         let mut merged = differences.clone();
-        let unchanged = self
-            .documents
-            .iter()
-            .filter(|(key, _)| buckets >> find_bucket(**key) & 1 == 0);
-        merged
-            .documents
-            .extend(unchanged.map(|(key, document)| (*key, document.clone())));
+        for (key, document) in &self.documents {
+            if !is_in_buckets(*key, buckets) {
+                merged.documents.insert(*key, document.clone());
+            }
+        }
+
         merged
     }
 }
@@ -171,9 +202,13 @@ fn find_bucket(key: u32) -> usize {
     mix_bits(key.into()) as usize % BUCKETS
 }
 
+fn is_in_buckets(key: u32, buckets: u64) -> bool {
+    buckets >> find_bucket(key) & 1 == 1
+}
+
 impl Storage {
     /// Returns `None` if a durable record is corrupted. The server then refuses to start, as
-    /// RocksDB does.
+    /// RocksDB does. `log` is the reboot id if the server must keep a log for a secondary.
     pub(super) fn recover(
         shards: u32,
         records: Vec<Result<Record, Damaged>>,
@@ -190,8 +225,9 @@ impl Storage {
                 index: 0,
             },
         };
-        let mut has_gap = false;
 
+        // The changes after a gap may depend on the missing one, so recovery skips them.
+        let mut has_gap = false;
         for record in records {
             match record {
                 Ok(Record::Checkpoint { number, shards }) => {
@@ -207,7 +243,7 @@ impl Storage {
                 }) => {
                     has_gap |= number != storage.last_record + 1;
                     storage.last_record = number;
-                    if let Some(data) = storage.shards[shard].as_mut().filter(|_| !has_gap) {
+                    if !has_gap && let Some(data) = &mut storage.shards[shard] {
                         Arc::make_mut(data).apply(&change);
                     }
                 }
@@ -216,6 +252,7 @@ impl Storage {
             }
         }
 
+        // Without a checkpoint, the next recovery would also skip all new changes.
         if has_gap {
             storage.write_checkpoint(ctx);
         }
@@ -236,9 +273,14 @@ impl Storage {
 
     /// Returns a bit set.
     pub(super) fn list_stored_shards(&self) -> u64 {
-        (0..self.shards.len())
-            .filter(|shard| self.get(*shard).is_some())
-            .fold(0, |set, shard| set | 1 << shard)
+        let mut stored = 0;
+        for (shard, data) in self.shards.iter().enumerate() {
+            if data.is_some() {
+                stored |= 1 << shard;
+            }
+        }
+
+        stored
     }
 
     pub(super) fn apply(&mut self, shard: ShardId, change: &Arc<Change>, ctx: &mut Ctx) {
@@ -246,6 +288,7 @@ impl Storage {
             .as_mut()
             .expect("a server receives changes only after a full copy");
         Arc::make_mut(data).apply(change);
+
         self.last_record += 1;
         ctx.persist(Record::Change {
             number: self.last_record,
@@ -253,25 +296,26 @@ impl Storage {
             change: change.clone(),
         });
 
-        for &(
-            key,
-            Document {
-                value, revision, ..
-            },
-        ) in &change.documents
-        {
+        for (key, document) in &change.documents {
             ctx.observe(Event::Stored {
                 shard,
-                key,
-                value,
-                revision,
+                key: *key,
+                value: document.value,
+                revision: document.revision,
             });
         }
 
         if let Some(log) = &mut self.log {
             log.push_back((shard, change.clone()));
-            log.drain(..log.len().saturating_sub(MAX_LOG_LENGTH));
+            if log.len() > MAX_LOG_LENGTH {
+                log.pop_front();
+            }
+
             self.log_end.index += 1;
+            debug_assert!(
+                log.len() as u64 == self.log_end.index.min(MAX_LOG_LENGTH as u64),
+                "the log has the latest changes since its beginning"
+            );
         }
 
         if self.last_record - self.last_checkpoint >= RECORDS_PER_CHECKPOINT {
@@ -281,16 +325,19 @@ impl Storage {
 
     /// Replaces or removes whole shards in one atomic write.
     pub(super) fn replace(&mut self, shards: &[(ShardId, Option<Arc<ShardData>>)], ctx: &mut Ctx) {
-        for (shard, data) in shards.iter() {
+        for (shard, data) in shards {
             self.shards[*shard].clone_from(data);
         }
 
         self.write_checkpoint(ctx);
-        for (shard, _) in shards.iter() {
+        for (shard, _) in shards {
             self.report_content(*shard, ctx);
         }
 
-        self.log.iter_mut().for_each(VecDeque::clear);
+        // The log cannot express this change, so a secondary needs a full copy.
+        if let Some(log) = &mut self.log {
+            log.clear();
+        }
         self.log_end = LogPosition {
             log: (self.log_end.log.0, self.last_record),
             index: 0,
@@ -306,12 +353,14 @@ impl Storage {
         &self,
         position: LogPosition,
     ) -> Option<impl Iterator<Item = &(ShardId, Arc<Change>)>> {
-        let log = self
-            .log
-            .as_ref()
-            .filter(|_| position.log == self.log_end.log)?;
+        let log = self.log.as_ref()?;
+        if position.log != self.log_end.log {
+            return None;
+        }
+
         let missing = self.log_end.index.checked_sub(position.index)?;
-        Some(log.range(log.len().checked_sub(missing as usize)?..))
+        let start = log.len().checked_sub(missing as usize)?;
+        Some(log.range(start..))
     }
 
     pub(super) fn digest(&self) -> u64 {
@@ -325,10 +374,12 @@ impl Storage {
     fn write_checkpoint(&mut self, ctx: &mut Ctx) {
         self.last_record += 1;
         self.last_checkpoint = self.last_record;
-        ctx.compact(vec![Record::Checkpoint {
+
+        let checkpoint = Record::Checkpoint {
             number: self.last_record,
             shards: self.shards.clone(),
-        }]);
+        };
+        ctx.compact(vec![checkpoint]);
     }
 
     fn report_content(&self, shard: ShardId, ctx: &mut Ctx) {
@@ -346,14 +397,12 @@ mod tests {
 
     fn create_shard(documents: impl Iterator<Item = (u32, u64)>) -> ShardData {
         let create = |(key, tick)| {
-            (
-                key,
-                Document {
-                    value: Some(tick as i64),
-                    revision: (1, tick),
-                    ..Document::default()
-                },
-            )
+            let document = Document {
+                value: Some(tick as i64),
+                revision: (1, tick),
+                ..Document::default()
+            };
+            (key, document)
         };
 
         ShardData {

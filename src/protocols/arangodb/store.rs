@@ -13,85 +13,135 @@ use super::ids::{ServerId, ServerSet, ShardId};
 use crate::process::Payload;
 use crate::replication::{LogResponse, StateMachine};
 
+/// The content of the Agency at one revision.
+///
+/// The lists of shards are indexed by shard id, and the lists of servers by server id, whatever the
+/// role. No list changes its length.
 #[derive(Clone, Default)]
 pub(crate) struct AgencyState {
-    /// Number of successful transactions.
+    /// Number of successful transactions. A failed transaction changes nothing.
     pub(super) revision: u64,
+    /// The goal towards which the supervision and the scheduler change the cluster.
     pub(super) target: Target,
+    /// Where each shard should be.
+    ///
+    /// Invariant: all versions are 0 while the bootstrap is `Waiting`, and none is 0 afterwards.
     pub(super) plans: Vec<Plan>,
+    /// Where each shard is, according to the latest report of a leader.
     pub(super) currents: Vec<Current>,
-    /// The revision at which Current of each shard last changed.
+    /// The revision at which Current of each shard last changed, so at most `revision`. A heartbeat
+    /// from an earlier revision does not prove that a copy is lost.
     pub(super) current_revisions: Vec<u64>,
+    /// The work that each server should do.
     pub(super) servers: Vec<ServerRecord>,
+    /// The latest verdict of the supervision. It judges only DB servers and secondaries. All
+    /// servers begin as BAD.
     pub(super) health: Vec<Health>,
-    /// Identifies the latest start of each server.
+    /// Identifies the latest start of each server, or is 0 before the first one. Agents do not
+    /// register. Each server raises only its own entry.
     pub(super) reboot_ids: Vec<u64>,
-    /// The number of the latest accepted command from each node.
+    /// The number of the latest accepted command from each node. It never decreases, so a repeated
+    /// command has no second effect.
     pub(super) commands: Vec<u64>,
 }
 
 /// The configuration that operators have requested.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
 pub(crate) struct Target {
+    /// The progress of the creation of the collection. It never moves back.
     pub(super) bootstrap: Bootstrap,
+    /// Number of DB servers that should be active.
     pub(super) dbservers: u32,
+    /// Number of coordinators that should be active.
     pub(super) coordinators: u32,
+    /// The software version to which the scheduler upgrades. Each `upgrade` raises it by one.
     pub(super) release: u32,
+    /// True from a step that scales the DB servers until no move evens out their shards.
     pub(super) is_rebalancing: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
 pub(crate) enum Bootstrap {
     #[default]
+    /// No shard has a Plan.
     Waiting,
     /// The Plan exists, but not every shard has a leader yet.
     Building,
+    /// Coordinators serve clients, and the Agency accepts commands.
     Done,
 }
 
+/// The servers that should store one shard.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
 pub(crate) struct Plan {
     /// Increases by one with each change. Version 0 has no servers.
     pub(super) version: u64,
-    /// Increases with each appointment of a leader.
+    /// Increases with each appointment of a leader, even of the same server.
     pub(super) term: u64,
+    /// The only server that may take over in `term`. Meaningless in version 0.
     pub(super) leader: ServerId,
-    /// The leader and its followers.
+    /// The leader and its followers. During a move or a repair, there are more of them than
+    /// `replication_factor`.
+    ///
+    /// Invariant: contains `leader`, except in version 0.
     pub(super) servers: ServerSet,
     /// The leader must stop serving. ArangoDB writes `_` before the leader's name.
+    ///
+    /// Invariant: true only while `job` moves the shard away from `leader`. Only a new term resets
+    /// it.
     pub(super) is_resigning: bool,
+    /// The move in progress. A failover cancels it.
     pub(super) job: Option<MoveShard>,
 }
 
+/// A job that moves one replica of a shard. The Plan lists both servers until the job ends.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) struct MoveShard {
+    /// The server that gives up its replica or its leadership.
     pub(super) from: ServerId,
+    /// The server that must be in sync before the move continues. It differs from `from`.
     pub(super) to: ServerId,
     /// Only the leadership moves, and `from` remains a follower.
     pub(super) keeps_source: bool,
 }
 
+/// The servers that store one shard. The leader writes it, except after the loss of all copies and
+/// in a failover to a secondary.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
 pub(crate) struct Current {
+    /// Increases by one with each change. In version 0, no leader has taken over.
     pub(super) version: u64,
-    /// The term of the Plan in which the leader took over.
+    /// The term of the Plan in which the leader took over. It lags behind the Plan from the
+    /// appointment of a new leader until its takeover.
     pub(super) term: u64,
-    /// The `version` of the takeover. A leader takes over again after each restart.
+    /// The `version` of the takeover, so at most `version`. A leader takes over again after each
+    /// restart.
     pub(super) epoch: u64,
+    /// The server that took over, to which coordinators send requests. Meaningless in version 0.
     pub(super) leader: ServerId,
+    /// The start of `leader` that took over. A restarted leader does not recognise it as its own.
     pub(super) reboot_id: u64,
-    /// The leader, and the followers that receive every write.
+    /// The leader, and the followers that receive every write. A failover to a secondary lists the
+    /// secondary here before its takeover.
+    ///
+    /// Invariant: a subset of `candidates`.
     pub(super) in_sync: ServerSet,
     /// The failover candidates have every acknowledged write. They differ from `in_sync` only while
     /// fewer servers than the write concern are in sync, when the shard acknowledges no writes.
     pub(super) candidates: ServerSet,
+    /// The leader has seen `Plan::is_resigning`, and has answered all requests that it accepted.
     pub(super) has_resigned: bool,
 }
 
+/// The orders of the supervision and the scheduler for one server.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
 pub(crate) struct ServerRecord {
+    /// The work of the server. Agents and the scheduler are always `Active`.
     pub(super) mode: Mode,
-    /// The software version that the server should run.
+    /// The software version that the server should run. The scheduler restarts a task with an
+    /// earlier version.
+    ///
+    /// Invariant: at most `Target::release`.
     pub(super) release: u32,
     /// The server hands its shards over to followers, because the scheduler is about to restart it.
     pub(super) is_resigning: bool,
@@ -100,17 +150,24 @@ pub(crate) struct ServerRecord {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
 pub(crate) enum Mode {
     #[default]
+    /// The server does the work of its role. An active secondary has become a primary.
     Active,
+    /// The supervision moves all shards away from the server, which then becomes a spare.
     CleaningOut,
     /// The server has no work, and an operator can switch it off.
     Spare,
+    /// The server copies all shards of this primary. A primary has at most one secondary.
     SecondaryOf(ServerId),
 }
 
+/// Ordered from the best to the worst.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub(crate) enum Health {
+    /// The Agency leader has received a heartbeat within `ok_threshold`.
     Good,
+    /// The server keeps its shards, but cannot become a leader or the target of a move.
     Bad,
+    /// The server was silent for longer than `grace`. The supervision replaces it in each shard.
     Failed,
 }
 
@@ -129,7 +186,9 @@ pub(crate) enum Entry {
 /// Writes all `updates` if the Agency contains all `preconditions`.
 #[derive(Clone, PartialEq, Eq, Hash, Default, Debug)]
 pub(crate) struct Transaction {
+    /// The values on which the sender based its decision.
     pub(super) preconditions: Vec<Entry>,
+    /// Written in this order, as one revision.
     pub(super) updates: Vec<Entry>,
 }
 
@@ -148,6 +207,15 @@ impl Transaction {
 
     /// Adds a change of the Plan that fails if the Plan or Current of `shard` differs from `state`.
     pub(super) fn set_plan(self, state: &AgencyState, shard: ShardId, plan: Plan) -> Self {
+        assert!(
+            plan.servers.contains(plan.leader),
+            "the Plan lists its leader among its servers"
+        );
+        assert!(
+            !plan.is_resigning || plan.job.is_some_and(|job| job.from == plan.leader),
+            "a leader resigns only for a move away from it"
+        );
+
         let plan = Plan {
             version: state.plans[shard].version + 1,
             ..plan
@@ -164,6 +232,7 @@ impl Payload for Transaction {
 }
 
 impl Plan {
+    /// Appoints `leader` for a new term. The previous leader remains as a follower.
     pub(super) fn with_leader(self, leader: ServerId) -> Plan {
         Plan {
             term: self.term + 1,
@@ -179,43 +248,71 @@ impl Plan {
     }
 }
 
-impl AgencyState {
-    pub(super) fn new(config: &Config) -> Self {
-        let create_record = |server: ServerId| {
-            let role = config.role_of(server);
-            let position = config.servers_of(role).filter(|other| other < server).len();
-            let mode = match role {
-                Role::Coordinator if position >= config.active_coordinators => Mode::Spare,
-                Role::DbServer if position >= config.active_dbservers => Mode::Spare,
-                Role::Secondary => Mode::Spare,
-                _ => Mode::Active,
-            };
+impl MoveShard {
+    /// Returns a move after which `from` has no replica of the shard.
+    pub(super) fn of_replica(from: ServerId, to: ServerId) -> Self {
+        MoveShard {
+            from,
+            to,
+            keeps_source: false,
+        }
+    }
+}
 
-            ServerRecord {
-                mode,
-                ..ServerRecord::default()
-            }
+impl Current {
+    /// Returns the next version, in which only `server` has the shard.
+    pub(super) fn with_only_copy_on(self, server: ServerId) -> Current {
+        let only = ServerSet::only(server);
+        Current {
+            version: self.version + 1,
+            in_sync: only,
+            candidates: only,
+            ..self
+        }
+    }
+}
+
+impl ServerRecord {
+    fn create_initial(config: &Config, server: ServerId) -> Self {
+        let role = config.role_of(server);
+        let position = config.servers_of(role).filter(|other| other < server).len();
+        let mode = match role {
+            Role::Coordinator if position >= config.active_coordinators => Mode::Spare,
+            Role::DbServer if position >= config.active_dbservers => Mode::Spare,
+            Role::Secondary => Mode::Spare,
+            _ => Mode::Active,
         };
 
-        let dbservers = config.active_dbservers;
-        let coordinators = config.active_coordinators;
+        ServerRecord {
+            mode,
+            ..ServerRecord::default()
+        }
+    }
+}
+
+impl AgencyState {
+    pub(super) fn new(config: &Config) -> Self {
+        let shards = config.shards as usize;
+        let nodes = config.nodes() as usize;
+        let target = Target {
+            dbservers: config.active_dbservers,
+            coordinators: config.active_coordinators,
+            ..Target::default()
+        };
+        let servers = (0..config.nodes())
+            .map(|id| ServerRecord::create_initial(config, ServerId(id)))
+            .collect();
+
         AgencyState {
             revision: 0,
-            target: Target {
-                dbservers,
-                coordinators,
-                ..Target::default()
-            },
-            plans: vec![Plan::default(); config.shards as usize],
-            currents: vec![Current::default(); config.shards as usize],
-            current_revisions: vec![0; config.shards as usize],
-            servers: (0..config.nodes())
-                .map(ServerId)
-                .map(create_record)
-                .collect(),
-            health: vec![Health::Bad; config.nodes() as usize],
-            reboot_ids: vec![0; config.nodes() as usize],
-            commands: vec![0; config.nodes() as usize],
+            target,
+            plans: vec![Plan::default(); shards],
+            currents: vec![Current::default(); shards],
+            current_revisions: vec![0; shards],
+            servers,
+            health: vec![Health::Bad; nodes],
+            reboot_ids: vec![0; nodes],
+            commands: vec![0; nodes],
         }
     }
 
@@ -246,13 +343,19 @@ impl AgencyState {
     }
 
     pub(super) fn create_mode_entry(&self, server: ServerId, mode: Mode) -> Entry {
-        Entry::Server(
-            server,
-            ServerRecord {
-                mode,
-                ..self.servers[server.index()]
-            },
-        )
+        let record = ServerRecord {
+            mode,
+            ..self.servers[server.index()]
+        };
+        Entry::Server(server, record)
+    }
+
+    /// Returns the stored records of `servers`, for use as preconditions.
+    pub(super) fn list_server_entries(&self, servers: ServerSet) -> Vec<Entry> {
+        servers
+            .iter()
+            .map(|server| Entry::Server(server, self.servers[server.index()]))
+            .collect()
     }
 
     /// Returns the stored entry with the key of `entry`.
@@ -280,12 +383,34 @@ impl AgencyState {
             Entry::Target(target) => self.target = target,
             Entry::Plan(shard, plan) => self.plans[shard] = plan,
             Entry::Current(shard, current) => {
-                (self.currents[shard], self.current_revisions[shard]) = (current, self.revision);
+                assert!(
+                    current.version == self.currents[shard].version + 1,
+                    "each change of Current builds on the latest Current"
+                );
+                assert!(
+                    current.in_sync.difference(current.candidates).is_empty(),
+                    "every in-sync server is a failover candidate"
+                );
+
+                self.currents[shard] = current;
+                self.current_revisions[shard] = self.revision;
             }
             Entry::Server(server, record) => self.servers[server.index()] = record,
             Entry::Health(server, health) => self.health[server.index()] = health,
-            Entry::RebootId(server, id) => self.reboot_ids[server.index()] = id,
-            Entry::Command(server, number) => self.commands[server.index()] = number,
+            Entry::RebootId(server, id) => {
+                assert!(
+                    id > self.reboot_ids[server.index()],
+                    "the reboot ids of a server increase"
+                );
+                self.reboot_ids[server.index()] = id;
+            }
+            Entry::Command(server, number) => {
+                assert!(
+                    number > self.commands[server.index()],
+                    "the Agency accepts each command at most once"
+                );
+                self.commands[server.index()] = number;
+            }
         }
     }
 
@@ -312,6 +437,8 @@ impl Hash for AgencyState {
 /// The state machine that the agents replicate.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct AgencyStore {
+    /// The result of all applied transactions. Messages and snapshots share it, so a transaction
+    /// copies it before a change.
     pub(super) state: Arc<AgencyState>,
     /// Successful transactions that the agent has not reported yet, each with its result. Not
     /// replicated.
@@ -334,8 +461,9 @@ impl StateMachine for AgencyStore {
             for entry in &transaction.updates {
                 state.write(*entry);
             }
-            self.unreported
-                .push((Arc::new(transaction.clone()), self.state.clone()));
+
+            let transaction = Arc::new(transaction.clone());
+            self.unreported.push((transaction, self.state.clone()));
         }
 
         None
@@ -371,17 +499,12 @@ mod tests {
         let state = AgencyState::new(&Config::from_settings(&Settings::default(), &[]));
         let failover =
             Transaction::default().set_plan(&state, 0, state.plans[0].with_leader(ServerId(6)));
+        let current = Current {
+            version: 1,
+            ..state.currents[0]
+        };
         let drop = Transaction::default()
-            .set(
-                &state,
-                Entry::Current(
-                    0,
-                    Current {
-                        version: 1,
-                        ..state.currents[0]
-                    },
-                ),
-            )
+            .set(&state, Entry::Current(0, current))
             .require(Entry::Plan(0, state.plans[0]));
 
         for (order, versions) in [([&failover, &drop], (1, 0)), ([&drop, &failover], (0, 1))] {
@@ -393,13 +516,9 @@ mod tests {
                 store.apply(transaction);
             }
 
-            assert_eq!(
-                (
-                    store.state.plans[0].version,
-                    store.state.currents[0].version
-                ),
-                versions
-            );
+            let plan = store.state.plans[0];
+            let current = store.state.currents[0];
+            assert_eq!((plan.version, current.version), versions);
             assert_eq!(store.state.revision, 1, "a duplicated transaction fails");
         }
     }

@@ -18,14 +18,13 @@ pub(super) fn list_surviving_writes<G: Consensus>(state: &FinalState<Node<G>>) -
     let mut lineages = Vec::new();
     for shard in 0..agency.plans.len() {
         let copies = state.nodes().filter_map(|node| node.find_copy(shard));
-        if let Some((_, data)) =
-            copies.max_by_key(|(server, data)| rank_copy(agency, shard, *server, data))
-        {
-            lineages.extend(
-                data.documents
-                    .values()
-                    .map(|document| document.lineage.clone()),
-            );
+        let survivor = copies.max_by_key(|(server, data)| rank_copy(agency, shard, *server, data));
+        let Some((_, data)) = survivor else {
+            continue;
+        };
+
+        for document in data.documents.values() {
+            lineages.push(document.lineage.clone());
         }
     }
 

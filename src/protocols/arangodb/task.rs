@@ -17,32 +17,51 @@ use super::supervision::Agent;
 use crate::base::{ClientId, DiskError, JournalId, NodeId, SimDuration, Ticket};
 use crate::process::{Boot, BootKind, Context, Process, RequestId};
 
+/// The position of the node's incarnation in a reboot id.
+const INCARNATION_SHIFT: u32 = 44;
+/// The position of the number of launches in a reboot id.
+const LAUNCH_SHIFT: u32 = 24;
+
 pub(super) type Ctx<'a> = Context<'a, Task>;
 
+/// All that a node knows at its start, besides its disk.
 #[derive(Clone, Debug)]
 pub(crate) struct ClusterConfig {
+    /// The sizes are the same on all nodes. The timers can differ.
     pub(super) config: Config,
+    /// The locations of all servers, which never change.
     pub(super) hosts: Hosts,
+    /// Time after which a client abandons a request.
     pub(super) client_timeout: SimDuration,
 }
 
+/// One incarnation of a node, in which the server process can stop and start several times.
 #[derive(Clone, Debug)]
 pub(crate) struct Task {
+    /// The settings at the start of this incarnation.
     pub(super) cluster: ClusterConfig,
+    /// The node's id, which determines its role.
     pub(super) id: ServerId,
+    /// The server process.
+    ///
+    /// Invariant: a running process has the role of `id`. A secondary runs as a `DbServer`.
     pub(super) state: TaskState,
+    /// The tools for admin commands. They work even while the server process is stopped.
     operator: Box<Operator>,
+    /// The software version of the latest launch, or 0 before the first one.
     release: u32,
-    /// The bits from 44 count the incarnations of the node, and the bits from 24 its launches. The
-    /// task uses the lower bits for numbers that must not repeat.
+    /// Increases with each incarnation and each launch. The bits from `INCARNATION_SHIFT` count the
+    /// incarnations of the node, and the bits from `LAUNCH_SHIFT` its launches. The task uses the
+    /// lower bits for numbers that must not repeat.
     reboot_id: u64,
 }
 
 #[derive(Clone, Debug)]
 pub(super) enum TaskState {
-    /// The task waits for the scheduler. A DB server keeps its documents.
+    /// The task waits for the scheduler. DB servers and secondaries keep their documents here, and
+    /// the other roles have `None`.
     Stopped(Option<Storage>),
-    /// The disk has failed or is corrupted.
+    /// The disk has failed or is corrupted. Only a restart of the node leaves this state.
     Broken,
     Coordinator(Box<Coordinator>),
     Agent(Box<Agent>),
@@ -52,11 +71,17 @@ pub(super) enum TaskState {
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) enum Timer {
+    /// Report to the agents and to the scheduler.
     Heartbeat,
+    /// Run a round of the Agency leader or of the scheduler.
     Supervise,
+    /// Repeat the unanswered messages of shard leaders and followers.
     Resend,
+    /// Repeat the open request of the operator.
     ResendCommand,
+    /// Ask the primary for its changes.
     Poll,
+    /// Forward the pending request of this origin again.
     Retry(Origin),
 }
 
@@ -73,19 +98,13 @@ impl Process for Task {
     fn start(cluster: &ClusterConfig, mut boot: Boot<Record>, ctx: &mut Ctx) -> Self {
         let config = &cluster.config;
         let id = ServerId(ctx.id().0);
-        let reboot_id = (boot.incarnation + 1) << 44;
-        let mut state = TaskState::Stopped(None);
-        if config.data_servers().contains(id) {
-            if boot.kind == BootKind::Replacement {
-                ctx.observe(Event::LostDisk);
-            }
-            let log = (config.secondaries > 0).then_some(reboot_id);
-            let storage =
-                Storage::recover(config.shards, boot.take(JournalId::default()), log, ctx);
-            state = storage.map_or(TaskState::Broken, |storage| {
-                TaskState::Stopped(Some(storage))
-            });
-        }
+        let reboot_id = (boot.incarnation + 1) << INCARNATION_SHIFT;
+
+        let state = if config.data_servers().contains(id) {
+            Self::recover_storage(config, &mut boot, reboot_id, ctx)
+        } else {
+            TaskState::Stopped(None)
+        };
 
         let operator = Box::new(Operator::new(config, id, reboot_id));
         let mut task = Task {
@@ -97,7 +116,8 @@ impl Process for Task {
             reboot_id,
         };
 
-        if config.scheduler().is_none_or(|scheduler| scheduler == id) {
+        let starts_itself = config.scheduler().is_none_or(|scheduler| scheduler == id);
+        if starts_itself {
             task.launch(0, ctx);
         } else {
             task.send_heartbeats(ctx);
@@ -161,17 +181,13 @@ impl Process for Task {
         ctx.observe(Event::Commanded { command });
 
         // Swarm testing sends every command, whatever the settings.
-        if command
-            .explain_missing_effect(&self.cluster.config)
-            .is_some()
-        {
-            report_result(
-                command,
-                Err("the settings of the cluster do not allow the command"),
-                ctx,
-            );
+        let problem = command.explain_missing_effect(&self.cluster.config);
+        if problem.is_some() {
+            let reason = "the settings of the cluster do not allow the command";
+            report_result(command, Err(reason), ctx);
         } else if command == Admin::KillTask {
-            let result = if self.stop(ctx) {
+            let has_stopped = self.stop(ctx);
+            let result = if has_stopped {
                 Ok(())
             } else {
                 Err("no task runs on this node")
@@ -191,28 +207,56 @@ impl Process for Task {
 }
 
 impl Task {
+    fn recover_storage(
+        config: &Config,
+        boot: &mut Boot<Record>,
+        reboot_id: u64,
+        ctx: &mut Ctx,
+    ) -> TaskState {
+        if boot.kind == BootKind::Replacement {
+            ctx.observe(Event::LostDisk);
+        }
+
+        let records = boot.take(JournalId::default());
+        let log = (config.secondaries > 0).then_some(reboot_id);
+        match Storage::recover(config.shards, records, log, ctx) {
+            Some(storage) => TaskState::Stopped(Some(storage)),
+            None => TaskState::Broken,
+        }
+    }
+
+    /// Starts the server process, unless it already runs or the disk is broken.
     fn launch(&mut self, release: u32, ctx: &mut Ctx) {
         let TaskState::Stopped(storage) = &mut self.state else {
             return;
         };
+        let storage = storage.take();
 
-        (self.release, self.reboot_id) = (release, self.reboot_id + (1 << 24));
         let config = &self.cluster.config;
+        assert!(
+            storage.is_some() == config.data_servers().contains(self.id),
+            "DB servers and secondaries have documents, and no other role has any"
+        );
+
+        self.release = release;
+        self.reboot_id += 1 << LAUNCH_SHIFT;
+
         let role = config.role_of(self.id);
         let cache = AgencyCache::new(config, self.id, self.reboot_id);
-        self.state = match (role, storage.take()) {
+        self.state = match (role, storage) {
             (_, Some(storage)) => {
-                TaskState::DbServer(Box::new(DbServer::start(cache, storage, release, ctx)))
+                let server = DbServer::start(cache, storage, release, ctx);
+                TaskState::DbServer(Box::new(server))
             }
-            (Role::Coordinator, _) => {
-                TaskState::Coordinator(Box::new(Coordinator::new(cache, &self.cluster)))
+            (Role::Coordinator, None) => {
+                let coordinator = Coordinator::new(cache, &self.cluster);
+                TaskState::Coordinator(Box::new(coordinator))
             }
-            (Role::Agent, _) => TaskState::Agent(Box::new(Agent::new(&self.cluster))),
-            _ => TaskState::Scheduler(Box::new(Scheduler::start(
-                cache,
-                self.cluster.hosts.clone(),
-                ctx,
-            ))),
+            (Role::Agent, None) => TaskState::Agent(Box::new(Agent::new(&self.cluster))),
+            (_, None) => {
+                let scheduler = Scheduler::start(cache, self.cluster.hosts.clone(), ctx);
+                TaskState::Scheduler(Box::new(scheduler))
+            }
         };
 
         if config.schedulers > 0 && role != Role::Scheduler {
@@ -223,6 +267,11 @@ impl Task {
 
     /// Returns false if no task of the scheduler runs on this node.
     fn stop(&mut self, ctx: &mut Ctx) -> bool {
+        assert!(
+            self.cluster.config.schedulers > 0,
+            "a task stops only if a scheduler can launch it again"
+        );
+
         self.state = match &mut self.state {
             TaskState::DbServer(server) => {
                 server.shut_down(ctx);
@@ -247,7 +296,9 @@ impl Task {
             TaskState::Agent(_) | TaskState::Stopped(_) => {}
         }
 
-        if let Some(scheduler) = config.scheduler().filter(|scheduler| *scheduler != self.id) {
+        if let Some(scheduler) = config.scheduler()
+            && scheduler != self.id
+        {
             let is_running = !matches!(self.state, TaskState::Stopped(_));
             let stored_shards = self.storage().map_or(0, Storage::list_stored_shards);
             let status = Message::TaskStatus {
