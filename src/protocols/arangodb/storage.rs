@@ -10,8 +10,8 @@ use super::ids::ShardId;
 use super::message::Origin;
 use super::monitor::Event;
 use super::task::Ctx;
-use crate::base::{Damaged, mix_bits};
-use crate::process::{Lineage, RequestId};
+use crate::base::mix_bits;
+use crate::process::{Lineage, RecoveredJournal, RequestId};
 use crate::replication::payload_sizes;
 use crate::workload::Answer;
 
@@ -211,10 +211,14 @@ impl Storage {
     /// RocksDB does. `log` is the reboot id if the server must keep a log for a secondary.
     pub(super) fn recover(
         shards: u32,
-        records: Vec<Result<Record, Damaged>>,
+        journal: RecoveredJournal<Record>,
         log: Option<u64>,
         ctx: &mut Ctx,
     ) -> Option<Self> {
+        if journal.has_lost_records {
+            return None;
+        }
+
         let mut storage = Storage {
             shards: vec![None; shards as usize],
             last_record: 0,
@@ -228,27 +232,25 @@ impl Storage {
 
         // The changes after a gap may depend on the missing one, so recovery skips them.
         let mut has_gap = false;
-        for record in records {
+        for record in journal.records {
             match record {
-                Ok(Record::Checkpoint { number, shards }) => {
+                Record::Checkpoint { number, shards } => {
                     storage.shards = shards;
                     storage.last_record = number;
                     storage.last_checkpoint = number;
                     has_gap = false;
                 }
-                Ok(Record::Change {
+                Record::Change {
                     number,
                     shard,
                     change,
-                }) => {
+                } => {
                     has_gap |= number != storage.last_record + 1;
                     storage.last_record = number;
                     if !has_gap && let Some(data) = &mut storage.shards[shard] {
                         Arc::make_mut(data).apply(&change);
                     }
                 }
-                Err(Damaged::Torn) => {}
-                Err(Damaged::Corrupt) => return None,
             }
         }
 

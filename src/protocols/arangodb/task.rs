@@ -15,7 +15,7 @@ use super::scheduler::Scheduler;
 use super::storage::{Record, Storage};
 use super::supervision::Agent;
 use crate::base::{ClientId, DiskError, JournalId, NodeId, SimDuration, Ticket};
-use crate::process::{Boot, BootKind, Context, Process, RequestId};
+use crate::process::{Boot, BootKind, Context, OnCorruption, Process, RequestId};
 
 /// The position of the node's incarnation in a reboot id.
 const INCARNATION_SHIFT: u32 = 44;
@@ -217,9 +217,9 @@ impl Task {
             ctx.observe(Event::LostDisk);
         }
 
-        let records = boot.take(JournalId::default());
+        let journal = boot.recover(JournalId::default(), OnCorruption::Stop);
         let log = (config.secondaries > 0).then_some(reboot_id);
-        match Storage::recover(config.shards, records, log, ctx) {
+        match Storage::recover(config.shards, journal, log, ctx) {
             Some(storage) => TaskState::Stopped(Some(storage)),
             None => TaskState::Broken,
         }
