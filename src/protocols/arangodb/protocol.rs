@@ -8,49 +8,48 @@ use super::monitor::ClusterMonitor;
 use super::node::{Consensus, Node};
 use super::survivors::list_surviving_writes;
 use super::task::ClusterConfig;
-use crate::base::keys::{KeyProblem, Settings};
+use crate::base::keys::{CheckSpec, KeyProblem, Settings};
 use crate::base::{Seed, SimDuration};
 use crate::check::ConsistencyPromise;
 use crate::concat_slices;
 use crate::protocols::setting_problems::check_election_timeout;
 use crate::replication::estimate_election_time;
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
-use crate::scenario::{
-    Effects, LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext,
-};
+use crate::scenario::{Effects, LINEARIZABLE, LINEARIZABLE_WRITES, Scenario, ValidationContext};
 use crate::workload::{Operation, Reply, Service, ServiceClient};
+
+const DOC: &str = "An ArangoDB cluster: coordinators, agents, and DB servers with synchronously \
+                   replicated shards or asynchronous secondaries.";
+
+const CHECKS: &[CheckSpec] = concat_slices![ClusterMonitor::CHECKS, run::CHECKS];
+
+/// The kinds of message that swarm testing often delays.
+const DELAYED_KINDS: &[&str] = &[
+    "Transact",
+    "AgencyUpdate",
+    "Replicate",
+    "Replicated",
+    "SyncShard",
+    "ShardCopy",
+    "Forward",
+    "Heartbeat",
+];
 
 /// The admin commands that move shards.
 const MOVES: &[&str] = &["move-shard", "clean-out", "scale-dbservers"];
 
 pub(in crate::protocols) const fn define_protocol<G: Consensus>() -> Protocol {
-    Protocol {
-        spec: ProtocolSpec {
-            name: "arangodb",
-            doc: "An ArangoDB cluster: coordinators, agents, and DB servers with synchronously replicated shards or asynchronous secondaries.",
-            section: config::SECTION,
-            varies: config::VARIATIONS,
-            bugs: config::BUGS,
-            survives: config::TOLERATED_FAULTS,
-            validate: validate::<G>,
-            admin_commands: Admin::COMMANDS,
-            idle: Admin::find_command_problem,
-            promises: list_promises,
-            checks: concat_slices![ClusterMonitor::CHECKS, run::CHECKS],
-            message_kinds: G::MESSAGE_KINDS,
-            stragglers: &[
-                "Transact",
-                "AgencyUpdate",
-                "Replicate",
-                "Replicated",
-                "SyncShard",
-                "ShardCopy",
-                "Forward",
-                "Heartbeat",
-            ],
-        },
-        run: run_cluster::<G>,
-    }
+    Protocol::new("arangodb", DOC, run_cluster::<G>)
+        .with_section(config::SECTION)
+        .with_variations(config::VARIATIONS)
+        .with_bugs(config::BUGS)
+        .with_tolerated_faults(config::TOLERATED_FAULTS)
+        .with_validation(validate::<G>)
+        .with_admin_commands(Admin::COMMANDS)
+        .with_admin_validation(Admin::find_command_problem)
+        .with_consistency(list_promises)
+        .with_checks(CHECKS)
+        .with_message_kinds(G::MESSAGE_KINDS, DELAYED_KINDS)
 }
 
 /// A failover to a secondary discards acknowledged writes, which clients may have read. No level
