@@ -11,6 +11,7 @@ use super::client::{BACKUP, ClientCtx, Router};
 use super::config::Config;
 use super::layout::Layout;
 use super::message::{Command, Response};
+use super::record::Record;
 use crate::base::{NodeId, SimDuration, SimTime};
 use crate::history::{Event, Function, Kind, Value};
 use crate::process::RequestId;
@@ -31,9 +32,13 @@ pub(super) fn find_backed_up_value(restored: i64) -> i64 {
 /// The remaining work of the tool, which the run reads at its end.
 #[derive(Default)]
 pub(super) struct BackupProgress {
+    /// Number of partitions that the backup does not contain yet.
     scans_left: u64,
+    /// Number of scanned records that the restore has not finished. Stays 0 without `restore_at`.
     writes_left: u64,
+    /// The time of the latest completed scan, or zero before the first.
     last_scan: SimTime,
+    /// The time of the latest completed write, or zero before the first.
     last_write: SimTime,
 }
 
@@ -52,11 +57,18 @@ pub(super) struct BackupTool {
     progress: Rc<RefCell<BackupProgress>>,
     /// The scans of the remaining partitions, followed by the writes of the scanned records.
     commands: VecDeque<Command>,
+    /// True while the first of `commands` waits for a response. At most one command is pending.
     is_pending: bool,
+    /// Number of requests so far, including retries. Each request has its own process in the
+    /// history.
     requests: u64,
+    /// The earliest time of the first write. With `None`, the tool stops after the scans.
     restore_at: Option<SimTime>,
+    /// The time after which the tool repeats an unanswered command.
     timeout: SimDuration,
+    /// The delay after a command that was rejected or is in doubt.
     retry: SimDuration,
+    /// Number of clients, from which the process numbers follow.
     clients: u64,
 }
 
@@ -107,12 +119,9 @@ impl BackupTool {
         self.is_pending = true;
         self.requests += 1;
         self.record(Kind::Invoke, ctx);
-        router.send(
-            NodeId(0),
-            RequestId::from_lane_and_number(Self::LANE, self.requests),
-            command,
-            ctx,
-        );
+
+        let id = RequestId::from_lane_and_number(Self::LANE, self.requests);
+        router.send(NodeId(0), id, command, ctx);
         ctx.set_timer(BACKUP, self.timeout);
     }
 
@@ -127,28 +136,13 @@ impl BackupTool {
         }
 
         match response {
-            Response::Scanned(records) => {
-                self.is_pending = false;
-                let mut progress = self.progress.borrow_mut();
-                progress.scans_left -= 1;
-                progress.last_scan = ctx.now();
-                progress.writes_left += self.restore_at.map_or(0, |_| records.len() as u64);
-                self.commands
-                    .extend(records.iter().map(|&(key, record)| Command::Restore {
-                        key,
-                        value: record.value,
-                        generation: record.generation,
-                    }));
-            }
+            Response::Scanned(records) => self.finish_scan(&records, ctx.now()),
             Response::Done(answer) => {
-                self.end_request(
-                    if matches!(answer, Answer::Written) {
-                        Kind::Ok
-                    } else {
-                        Kind::Fail
-                    },
-                    ctx,
-                );
+                let kind = match answer {
+                    Answer::Written => Kind::Ok,
+                    _ => Kind::Fail,
+                };
+                self.end_request(kind, ctx);
 
                 let mut progress = self.progress.borrow_mut();
                 progress.writes_left -= 1;
@@ -164,8 +158,28 @@ impl BackupTool {
         self.on_timer(router, ctx);
     }
 
+    fn finish_scan(&mut self, records: &[(u32, Record)], now: SimTime) {
+        self.is_pending = false;
+
+        let mut progress = self.progress.borrow_mut();
+        progress.scans_left -= 1;
+        progress.last_scan = now;
+        if self.restore_at.is_some() {
+            progress.writes_left += records.len() as u64;
+        }
+
+        for &(key, record) in records {
+            self.commands.push_back(Command::Restore {
+                key,
+                value: record.value,
+                generation: record.generation,
+            });
+        }
+    }
+
     fn end_request(&mut self, kind: Kind, ctx: &mut ClientCtx) {
-        if std::mem::take(&mut self.is_pending) {
+        if self.is_pending {
+            self.is_pending = false;
             self.record(kind, ctx);
         }
     }
@@ -175,17 +189,14 @@ impl BackupTool {
             return;
         };
 
-        let process = (FIRST_TOOL_PROCESS + self.requests) * self.clients;
-        let key = Some(Value::Int(key.into()));
-        let value = Value::Int(value);
-        let time = Some(ctx.now());
-        ctx.record(Event {
-            process,
+        let event = Event {
+            process: (FIRST_TOOL_PROCESS + self.requests) * self.clients,
             kind,
             f: Function::Write,
-            key,
-            value,
-            time,
-        });
+            key: Some(Value::Int(key.into())),
+            value: Value::Int(value),
+            time: Some(ctx.now()),
+        };
+        ctx.record(event);
     }
 }

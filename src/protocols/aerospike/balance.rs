@@ -26,14 +26,19 @@ use crate::base::NodeId;
 /// Describes the records that a node has of a partition.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
 pub(super) struct Version {
+    /// With `Content::Nothing`, the node has no records of the partition.
     pub(super) content: Content,
-    /// In AP, full versions with the same lineage have the same records, and subsets have some of
-    /// them.
+    /// The cluster that has assigned this version, and a family. The family is the node's id plus 1
+    /// while duplicates are unresolved, and otherwise 0. In AP, full versions with the same lineage
+    /// have the same records, and subsets have some of them.
     pub(super) lineage: (ClusterKey, u8),
-    /// The regime of the last rebalance in which the partition was available.
+    /// The regime of the last rebalance in which the partition was available. 0 without data.
     pub(super) regime: u32,
-    /// In SC, the highest regime in which the partition may have been available.
+    /// In SC, the highest regime in which the partition may have been available. The node stores it
+    /// before it is ready to commit, and keeps it when it drops the partition.
     pub(super) promised: u32,
+    /// True while the node is the working master. A restart clears the flag. In AP, the next
+    /// rebalance prefers this version.
     pub(super) is_master: bool,
     /// In SC, the node may have lost data. In AP, the node started its subset without data.
     pub(super) is_evading: bool,
@@ -41,9 +46,12 @@ pub(super) struct Version {
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
 pub(super) enum Content {
+    /// The node has no records.
     #[default]
     Nothing,
+    /// The node may lack records, for example before a migration has finished.
     Subset,
+    /// The node has all records of its regime, or in AP of its lineage.
     Full,
 }
 
@@ -60,8 +68,11 @@ impl Version {
 /// Summarizes the versions of a partition.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Census {
+    /// The members whose content is not `Content::Nothing`.
     with_data: NodeSet,
+    /// The members with `Version::is_evading`.
     evading: NodeSet,
+    /// The highest `Version::promised` of all members.
     latest_regime: u32,
 }
 
@@ -86,48 +97,54 @@ impl Census {
         version: &impl Fn(NodeId) -> Version,
     ) -> Option<NodeSet> {
         let full = find_full_replicas(config, self.with_data, self.latest_regime, version);
-        let is_available = is_available(
-            config,
-            layout,
-            index,
-            [members, members - self.evading, full],
-        );
-        (is_available || config.has_bug(Bug::IgnoresRoster)).then_some(full)
+        let trusted = members - self.evading;
+
+        if is_available(config, layout, index, members, trusted, full)
+            || config.has_bug(Bug::IgnoresRoster)
+        {
+            Some(full)
+        } else {
+            None
+        }
     }
 }
 
+/// The roles of the members in one available partition. A plan never changes after its rebalance.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Plan {
     /// The first nodes of the succession list, including the final master.
     pub(super) replicas: NodeSet,
+    /// The first member of the succession list, which is the master after all migrations.
     pub(super) final_master: NodeId,
-    /// Serves clients until it has migrated the partition to the final master.
+    /// Serves clients until it has migrated the partition to the final master. It need not be a
+    /// replica.
     pub(super) working_master: NodeId,
-    /// Nodes that may have newer records than the working master.
+    /// Nodes that may have newer records than the working master, which is never one of them.
     pub(super) duplicates: NodeSet,
-    /// Replicas that must receive records.
+    /// Replicas that must receive records. If there are duplicates, these are all replicas.
     pub(super) immigrants: NodeSet,
     /// Replicas that had no data before the rebalance.
     pub(super) empty: NodeSet,
-    /// Immigrants to which `migrate_fill_delay` applies.
+    /// Replicas to which `migrate_fill_delay` applies: in SC those that are not roster replicas,
+    /// and in AP the empty ones.
     pub(super) substitutes: NodeSet,
-    /// Other nodes that keep their versions until all migrations have finished.
+    /// Members that are not replicas, but have data or evade. They keep their versions until all
+    /// migrations have finished.
     pub(super) witnesses: NodeSet,
 }
 
 impl Plan {
     /// A plan without migrations.
     pub(super) fn settled(replicas: NodeSet, master: NodeId) -> Self {
-        let [duplicates, immigrants, empty, substitutes, witnesses] = [NodeSet::EMPTY; 5];
         Plan {
             replicas,
             final_master: master,
             working_master: master,
-            duplicates,
-            immigrants,
-            empty,
-            substitutes,
-            witnesses,
+            duplicates: NodeSet::EMPTY,
+            immigrants: NodeSet::EMPTY,
+            empty: NodeSet::EMPTY,
+            substitutes: NodeSet::EMPTY,
+            witnesses: NodeSet::EMPTY,
         }
     }
 
@@ -140,76 +157,60 @@ impl Plan {
         census: Census,
         version: &impl Fn(NodeId) -> Version,
     ) -> Option<Self> {
-        let Census {
-            with_data, evading, ..
-        } = census;
+        let with_data = census.with_data;
         let order = layout.list_succession(index, members);
         let replicas = layout.select_replicas(&order);
-        let empty = replicas - with_data;
-        let (working_master, duplicates, full, substitutes) = if config.is_consistent() {
-            let full = census.apply_rules(config, layout, index, members, version)?;
-            let first_full = order.iter().copied().find(|node| full.contains(*node));
-            let duplicates = if first_full.is_some() {
-                NodeSet::EMPTY
-            } else {
-                with_data.without_node(order[0])
-            };
+        let mut plan = Plan::settled(replicas, order[0]);
 
-            (
-                first_full.unwrap_or(order[0]),
-                duplicates,
-                full,
-                replicas - layout.roster_replicas(index),
-            )
+        let full;
+        if config.is_consistent() {
+            full = census.apply_rules(config, layout, index, members, version)?;
+            match order.iter().find(|node| full.contains(**node)) {
+                Some(first_full) => plan.working_master = *first_full,
+                None => plan.duplicates = with_data.without_node(plan.final_master),
+            }
+            plan.substitutes = replicas - layout.roster_replicas(index);
         } else {
+            // If no member has data, the replicas start an empty partition.
             let Some(master) = choose_available_master(&order, version) else {
-                return Some(Plan::settled(replicas, order[0]));
+                return Some(plan);
             };
 
-            let full = with_data.filter(|node| version(node).content == Content::Full);
-            (
-                master,
-                find_duplicates(&order, master, version),
-                full,
-                empty,
-            )
-        };
-        let immigrants = if duplicates.is_empty() {
-            replicas - full.with_node(working_master)
+            full = with_data.filter(|node| version(node).content == Content::Full);
+            plan.working_master = master;
+            plan.duplicates = find_duplicates(&order, master, version);
+            plan.substitutes = replicas - with_data;
+        }
+
+        plan.immigrants = if plan.duplicates.is_empty() {
+            replicas - full.with_node(plan.working_master)
         } else {
             replicas
         };
-
-        let witnesses = (with_data | evading) - replicas;
-        Some(Plan {
-            replicas,
-            final_master: order[0],
-            working_master,
-            duplicates,
-            immigrants,
-            empty,
-            substitutes,
-            witnesses,
-        })
+        plan.empty = replicas - with_data;
+        plan.witnesses = (with_data | census.evading) - replicas;
+        Some(plan)
     }
 
     /// The nodes that migrate the partition to `node`.
     pub(super) fn list_sources(&self, node: NodeId) -> NodeSet {
-        match node == self.final_master {
-            true => self
-                .duplicates
+        if node == self.final_master {
+            self.duplicates
                 .with_node(self.working_master)
-                .without_node(node),
-            false if self.immigrants.contains(node) => NodeSet::of(self.final_master),
-            false => NodeSet::EMPTY,
+                .without_node(node)
+        } else if self.immigrants.contains(node) {
+            NodeSet::of(self.final_master)
+        } else {
+            NodeSet::EMPTY
         }
     }
 
     /// The number of nodes to which `node` migrates the partition.
     pub(super) fn count_emigrations(&self, node: NodeId) -> u32 {
-        match node == self.final_master {
-            true => self.immigrants.without_node(node).len(),
-            false => self.list_sources(self.final_master).contains(node).into(),
+        if node == self.final_master {
+            self.immigrants.without_node(node).len()
+        } else {
+            u32::from(self.list_sources(self.final_master).contains(node))
         }
     }
 
@@ -223,26 +224,32 @@ impl Plan {
         regime: u32,
     ) -> Version {
         let is_master = node == self.working_master;
-        let is_replica = self.replicas.contains(node);
+        let holds_partition = is_master || self.replicas.contains(node);
+        if !holds_partition && self.immigrants.is_empty() {
+            return old.dropped();
+        }
+        if !holds_partition && old.content == Content::Nothing {
+            return old;
+        }
+
         let has_duplicates = !self.duplicates.is_empty();
-        let content = match is_replica || is_master {
-            false if self.immigrants.is_empty() => return old.dropped(),
-            false if old.content == Content::Nothing => return old,
+        let is_full = if has_duplicates {
             // In AP, a master is full by definition, and so is each duplicate within its own
             // lineage.
-            _ if has_duplicates
-                && !config.is_consistent()
-                && (is_master || old.content == Content::Full) =>
-            {
-                Content::Full
-            }
-            true if !has_duplicates && !self.immigrants.contains(node) => Content::Full,
-            _ => Content::Subset,
+            !config.is_consistent() && (is_master || old.content == Content::Full)
+        } else {
+            holds_partition && !self.immigrants.contains(node)
+        };
+        let content = if is_full {
+            Content::Full
+        } else {
+            Content::Subset
         };
 
-        let is_evading = content == Content::Subset
-            && (old.is_evading || !config.is_consistent() && old.content == Content::Nothing);
+        let starts_empty = !config.is_consistent() && old.content == Content::Nothing;
+        let is_evading = !is_full && (old.is_evading || starts_empty);
         let family = if has_duplicates { node.0 as u8 + 1 } else { 0 };
+
         Version {
             content,
             lineage: (key, family),
@@ -269,24 +276,38 @@ fn find_full_replicas(
     nodes.filter(|node| version(node).content >= min_content && version(node).regime >= latest)
 }
 
+/// Applies the rules of SC. `trusted` are the members that do not evade, and `full` the full
+/// replicas of the latest regime.
 fn is_available(
     config: &Config,
     layout: &Layout,
     index: usize,
-    [members, trusted, full]: [NodeSet; 3],
+    members: NodeSet,
+    trusted: NodeSet,
+    full: NodeSet,
 ) -> bool {
-    let roster = layout.roster.len();
-    let roster_replicas = layout.roster_replicas(index);
-    let is_majority = trusted.len() * 2 > roster;
-    let is_supermajority = roster - trusted.len() < config.replication_factor
-        && (is_majority || members == layout.roster);
-    let has_quorum = is_majority && !(trusted & roster_replicas).is_empty()
-        || trusted.len() * 2 == roster && trusted.contains(layout.roster_master(index));
+    if members.len() < config.replication_factor {
+        return false;
+    }
 
-    members.len() >= config.replication_factor
-        && (is_supermajority
-            || trusted.contains_all(roster_replicas)
-            || has_quorum && !full.is_empty())
+    let roster = layout.roster.len();
+    let is_majority = trusted.len() * 2 > roster;
+    let few_are_missing = roster - trusted.len() < config.replication_factor;
+    if few_are_missing && (is_majority || members == layout.roster) {
+        return true;
+    }
+
+    let roster_replicas = layout.roster_replicas(index);
+    if trusted.contains_all(roster_replicas) {
+        return true;
+    }
+
+    let has_quorum = if is_majority {
+        !(trusted & roster_replicas).is_empty()
+    } else {
+        trusted.len() * 2 == roster && trusted.contains(layout.roster_master(index))
+    };
+    has_quorum && !full.is_empty()
 }
 
 /// The first previous master stays, unless an earlier node has the same records. Otherwise the best
@@ -299,19 +320,19 @@ fn choose_available_master(
         .iter()
         .copied()
         .filter(|node| version(*node).content != Content::Nothing);
-    match with_data
+
+    let previous_master = with_data
         .clone()
         .map(version)
-        .find(|version| version.is_master)
-    {
+        .find(|version| version.is_master);
+    match previous_master {
         Some(master) => with_data.find(|node| {
-            (version(*node).lineage, version(*node).content) == (master.lineage, master.content)
+            let own = version(*node);
+            own.lineage == master.lineage && own.content == master.content
         }),
         None => with_data.min_by_key(|node| {
-            (
-                version(*node).is_evading,
-                version(*node).content != Content::Full,
-            )
+            let own = version(*node);
+            (own.is_evading, own.content != Content::Full)
         }),
     }
 }
@@ -322,17 +343,20 @@ fn find_duplicates(
     master: NodeId,
     version: &impl Fn(NodeId) -> Version,
 ) -> NodeSet {
-    let mut lineages = Vec::new();
+    let mut full_lineages = Vec::new();
     let mut duplicates = NodeSet::EMPTY;
+
     for content in [Content::Full, Content::Subset] {
-        for &node in [master]
-            .iter()
-            .chain(order)
-            .filter(|node| version(**node).content == content)
-        {
-            if !lineages.contains(&version(node).lineage) {
-                duplicates = duplicates.with_node(node);
-                lineages.extend((content == Content::Full).then(|| version(node).lineage));
+        // The master comes first, so that it represents its own lineage.
+        for &node in [master].iter().chain(order) {
+            let own = version(node);
+            if own.content != content || full_lineages.contains(&own.lineage) {
+                continue;
+            }
+
+            duplicates = duplicates.with_node(node);
+            if content == Content::Full {
+                full_lineages.push(own.lineage);
             }
         }
     }

@@ -31,10 +31,16 @@ const OWN_TIMERS: u32 = 2;
 pub(super) type ClientCtx<'a> = ClientContext<'a, Aerospike>;
 
 pub(super) struct AerospikeClient {
+    /// Draws the operations, retries them, and records them in the history.
     workload: ServiceClient<CommandService>,
+    /// Replaces the receiver that `workload` has chosen with the master of the partition.
     router: Router,
+    /// Only the first client of a scenario with a backup has the tool, and only until the extra
+    /// time.
     backup: Option<BackupTool>,
+    /// The client records all new rollbacks before it handles a response.
     rollbacks: Rollbacks,
+    /// Number of clients, from which the process numbers of rollbacks follow.
     clients: u64,
 }
 
@@ -46,26 +52,28 @@ impl AerospikeClient {
         rollbacks: &Rollbacks,
         progress: &Rc<RefCell<BackupProgress>>,
     ) -> Vec<Self> {
-        let create = |(number, client)| AerospikeClient {
-            workload: client,
-            router: Router::new(config, Rc::clone(layout)),
-            backup: (number == 0 && config.backup_at.is_some())
-                .then(|| BackupTool::new(config, layout, workload, progress)),
-            rollbacks: rollbacks.clone(),
-            clients: workload.clients.into(),
+        let service = CommandService {
+            delete_one_in: config.delete_one_in,
         };
 
-        ServiceClient::all(
-            CommandService {
-                delete_one_in: config.delete_one_in,
-            },
-            workload,
-            config.nodes,
-        )
-        .into_iter()
-        .enumerate()
-        .map(create)
-        .collect()
+        let mut clients = Vec::new();
+        for client in ServiceClient::all(service, workload, config.nodes) {
+            clients.push(AerospikeClient {
+                workload: client,
+                router: Router::new(config, Rc::clone(layout)),
+                backup: None,
+                rollbacks: rollbacks.clone(),
+                clients: workload.clients.into(),
+            });
+        }
+
+        if config.backup_at.is_some()
+            && let Some(first) = clients.first_mut()
+        {
+            first.backup = Some(BackupTool::new(config, layout, workload, progress));
+        }
+
+        clients
     }
 }
 
@@ -76,19 +84,13 @@ impl Client<Aerospike> for AerospikeClient {
             .between(1, self.router.config.tend_interval.as_ns());
         ctx.set_timer(TEND, SimDuration::from_ns(phase));
 
-        if let Some(at) = self
-            .router
-            .config
-            .backup_at
-            .filter(|_| self.backup.is_some())
+        if self.backup.is_some()
+            && let Some(at) = self.router.config.backup_at
         {
             ctx.set_timer(BACKUP, at);
         }
 
-        self.workload.start(&mut RoutingContext {
-            ctx,
-            router: &mut self.router,
-        });
+        self.workload.start(&mut self.router.wrap(ctx));
     }
 
     fn on_response(
@@ -107,15 +109,10 @@ impl Client<Aerospike> for AerospikeClient {
             Some(backup) if id.lane() == BackupTool::LANE => {
                 backup.on_response(response, &mut self.router, ctx);
             }
-            _ => self.workload.on_response(
-                asked,
-                id,
-                response,
-                &mut RoutingContext {
-                    ctx,
-                    router: &mut self.router,
-                },
-            ),
+            _ => {
+                let mut routing = self.router.wrap(ctx);
+                self.workload.on_response(asked, id, response, &mut routing);
+            }
         }
     }
 
@@ -125,13 +122,7 @@ impl Client<Aerospike> for AerospikeClient {
             (BACKUP, Some(backup)) => backup.on_timer(&mut self.router, ctx),
             _ => {
                 let timer = ClientTimer(timer.0 - OWN_TIMERS);
-                self.workload.on_timer(
-                    timer,
-                    &mut RoutingContext {
-                        ctx,
-                        router: &mut self.router,
-                    },
-                );
+                self.workload.on_timer(timer, &mut self.router.wrap(ctx));
             }
         }
     }
@@ -143,10 +134,7 @@ impl Client<Aerospike> for AerospikeClient {
         self.rollbacks = Rollbacks::default();
         ctx.cancel_timer(BACKUP);
 
-        self.workload.on_extra_time(&mut RoutingContext {
-            ctx,
-            router: &mut self.router,
-        });
+        self.workload.on_extra_time(&mut self.router.wrap(ctx));
     }
 }
 
@@ -154,17 +142,22 @@ impl Client<Aerospike> for AerospikeClient {
 pub(super) struct Router {
     config: Config,
     layout: Rc<Layout>,
-    /// Indexed like `Layout::partitions`.
+    /// The partition map, indexed like `Layout::partitions`. It starts with the roster masters.
     map: Vec<Owner>,
+    /// Indexed by node.
     connections: Vec<Connection>,
     /// The latest attempt of each lane.
     attempts: BTreeMap<u32, Attempt>,
+    /// The number of the latest attempt of any lane. It only increases.
     attempt_count: u64,
 }
 
 #[derive(Clone, Copy)]
 struct Owner {
+    /// The node whose claim the client has last accepted. `None` if the client has removed that
+    /// node after too many unanswered polls.
     node: Option<NodeId>,
+    /// The regime of that claim. In SC, it decreases only after `MAX_FAILED_POLLS` ignored claims.
     regime: u32,
     /// The map in which `node` claimed the partition.
     serial: Serial,
@@ -174,17 +167,25 @@ struct Owner {
 
 #[derive(Clone, Copy, Default)]
 struct Connection {
-    /// The latest map that the node has reported.
+    /// The latest map that the node has reported. It never decreases, and requests carry its
+    /// incarnation.
     serial: Serial,
+    /// If false, the next poll asks for all claims, even if the node's map has not changed.
     has_map: bool,
+    /// Number of polls since the node has last answered one.
     failed_polls: u32,
 }
 
 #[derive(Clone, Copy)]
 struct Attempt {
+    /// The operation. All of its attempts have the same id.
     id: RequestId,
+    /// Identifies the attempt. The router ignores the rejection of an earlier attempt.
     number: u64,
+    /// The router never repeats a pending write, because the write may take effect.
     is_write: bool,
+    /// True from the request until its response. False from the start if the partition has no
+    /// owner.
     is_pending: bool,
     /// The node that the `ServiceClient` has chosen, and from which it expects a rejection.
     asked: NodeId,
@@ -211,6 +212,10 @@ impl Router {
         }
     }
 
+    fn wrap<'a, 'b>(&'a mut self, ctx: &'a mut ClientCtx<'b>) -> RoutingContext<'a, 'b> {
+        RoutingContext { ctx, router: self }
+    }
+
     pub(super) fn send(
         &mut self,
         asked: NodeId,
@@ -218,42 +223,34 @@ impl Router {
         command: Command,
         ctx: &mut ClientCtx,
     ) {
-        let previous = self
-            .attempts
-            .get_mut(&id.lane())
-            .filter(|attempt| attempt.id == id);
-        if let Some(attempt) = previous.filter(|attempt| attempt.is_write && attempt.is_pending) {
-            attempt.asked = asked;
+        if let Some(previous) = self.attempts.get_mut(&id.lane())
+            && previous.id == id
+            && previous.is_write
+            && previous.is_pending
+        {
+            previous.asked = asked;
             return;
         }
 
         let owner = self.map[self.layout.index_of(command.partition())].node;
         self.attempt_count += 1;
-        let number = self.attempt_count;
-        let is_write = command.is_write();
-        let is_pending = owner.is_some();
-        self.attempts.insert(
-            id.lane(),
-            Attempt {
-                id,
-                number,
-                is_write,
-                is_pending,
-                asked,
-            },
-        );
+        let attempt = Attempt {
+            id,
+            number: self.attempt_count,
+            is_write: command.is_write(),
+            is_pending: owner.is_some(),
+            asked,
+        };
+        self.attempts.insert(id.lane(), attempt);
 
         if let Some(owner) = owner {
-            let incarnation = self.connections[owner.index()].serial.0;
-            ctx.send(
-                owner,
-                id,
-                Request::Execute {
-                    command,
-                    attempt: number,
-                    incarnation,
-                },
-            );
+            let Serial(incarnation, _) = self.connections[owner.index()].serial;
+            let request = Request::Execute {
+                command,
+                attempt: attempt.number,
+                incarnation,
+            };
+            ctx.send(owner, id, request);
         }
     }
 
@@ -276,10 +273,11 @@ impl Router {
             _ => {}
         }
 
-        let current = self
-            .attempts
-            .get_mut(&id.lane())
-            .filter(|attempt| attempt.id == id && attempt.is_pending)?;
+        let current = self.attempts.get_mut(&id.lane())?;
+        if current.id != id || !current.is_pending {
+            return None;
+        }
+
         match response {
             Response::Rejected { attempt, .. } if attempt != current.number => return None,
             Response::ConnectionReset if !current.is_write => return None,
@@ -291,15 +289,10 @@ impl Router {
 
     fn tend(&mut self, ctx: &mut ClientCtx) {
         ctx.set_timer(TEND, self.config.tend_interval);
+
         for node in self.layout.roster.iter() {
             if self.connections[node.index()].failed_polls == MAX_FAILED_POLLS {
-                for owner in &mut self.map {
-                    owner.node = owner.node.filter(|owner| *owner != node);
-                }
-                // The removed node may have replaced the claims of other nodes.
-                for connection in &mut self.connections {
-                    connection.has_map = false;
-                }
+                self.remove_claims(node);
             }
 
             let connection = &mut self.connections[node.index()];
@@ -309,20 +302,38 @@ impl Router {
         }
     }
 
+    fn remove_claims(&mut self, node: NodeId) {
+        for owner in &mut self.map {
+            if owner.node == Some(node) {
+                owner.node = None;
+            }
+        }
+
+        // The removed node may have replaced the claims of other nodes.
+        for connection in &mut self.connections {
+            connection.has_map = false;
+        }
+    }
+
     /// An entry stays until another node claims the partition. In SC, a claim needs at least the
     /// known regime.
     fn update_map(&mut self, from: NodeId, serial: Serial, claims: Option<&[(PartitionId, u32)]>) {
         let connection = &mut self.connections[from.index()];
         connection.failed_polls = 0;
-        let Some(claims) = claims.filter(|_| serial >= connection.serial) else {
+
+        let Some(claims) = claims else {
             return;
         };
+        if serial < connection.serial {
+            return;
+        }
 
         connection.serial = serial;
         connection.has_map = true;
 
         for &(partition, regime) in claims {
             let owner = &mut self.map[self.layout.index_of(partition)];
+
             // A cluster that has lost all disks starts with low regimes. Operators then restart
             // their clients.
             let is_reset = owner.ignored_claims >= MAX_FAILED_POLLS

@@ -20,29 +20,48 @@ use super::node_set::NodeSet;
 use crate::base::{Draw, NodeId, mix_bits};
 
 pub(super) struct Clustering {
-    /// The internal view. An orphan still serves clients with the view of its last rebalance.
+    /// The internal view: the latest decision that this node has learned, which contains this node,
+    /// or `Cluster::ORPHAN`. An orphan still serves clients with the view of its last rebalance.
     pub(super) cluster: Cluster,
+    /// Set if the principal receives the command `recluster`, and cleared by the next decision. The
+    /// principal then proposes its members even if they have not changed.
     pub(super) needs_recluster: bool,
     id: NodeId,
+    /// The incarnation of this node. The node learns only decisions that this incarnation has
+    /// accepted.
     incarnation: u64,
-    /// In ticks.
+    /// The length of a quantum in ticks.
     quantum: u64,
+    /// Ticks until the next quantum starts. At least 1 between two ticks.
     ticks_to_quantum: u64,
+    /// Ticks since the node has started, learned a decision or become an orphan.
     ticks_since_change: u64,
+    /// The nodes that have asked to join since the last call of `start_quantum`.
     join_requests: NodeSet,
+    /// The highest round that this node has proposed, promised or accepted. It never decreases, and
+    /// the node rejects lower rounds.
     promised: Sequence,
-    /// The round that this node has accepted, but not yet learned.
+    /// The round that this node has accepted, but not yet learned. If set, `learned < accepted <=
+    /// promised`.
     accepted: Option<Sequence>,
+    /// The round of the latest decision that this node has learned. At most `promised`.
     learned: Sequence,
+    /// The round that this node leads. Its sequence equals `promised`. A decided round stays until
+    /// it expires, so that the node resends the decision.
     proposal: Option<Proposal>,
 }
 
 struct Proposal {
+    /// The number of the round. Responses with another number belong to another round.
     sequence: Sequence,
+    /// The proposed cluster, including the proposer.
     members: NodeSet,
+    /// The members that have promised, including the proposer. The set stops growing at a majority.
     promises: NodeSet,
-    /// The members that have accepted, each with its incarnation.
+    /// The members that have accepted, each once and with its incarnation. The proposer is the
+    /// first. The round is decided when all members are present.
     acceptances: Vec<(NodeId, u64)>,
+    /// Ticks since the start of the round. The round expires after half a quantum.
     age: u64,
 }
 
@@ -79,21 +98,7 @@ impl Clustering {
     pub(super) fn on_tick(&mut self, heartbeats: &mut Heartbeats, ctx: &mut Ctx) {
         self.ticks_since_change += 1;
         self.ticks_to_quantum -= 1;
-
-        if let Some(proposal) = &mut self.proposal {
-            proposal.age += 1;
-            if proposal.age > self.quantum / 2 {
-                let is_decided = proposal.sequence == self.learned;
-                if !is_decided {
-                    ctx.observe(Event::RoundTimedOut {
-                        members: proposal.members,
-                    });
-                }
-                self.proposal = None;
-            } else if proposal.age.is_multiple_of(RESEND_TICKS) {
-                self.send_proposal(ctx);
-            }
-        }
+        self.resend_or_expire_proposal(ctx);
 
         if self.cluster == Cluster::ORPHAN
             && let Some(target) = self.choose_join_target(heartbeats)
@@ -104,7 +109,6 @@ impl Clustering {
         if self.ticks_to_quantum > 0 {
             return;
         }
-
         self.ticks_to_quantum = self.quantum;
 
         // The heartbeats do not show a recent change yet.
@@ -113,38 +117,78 @@ impl Clustering {
         }
     }
 
+    fn resend_or_expire_proposal(&mut self, ctx: &mut Ctx) {
+        let Some(proposal) = &mut self.proposal else {
+            return;
+        };
+
+        proposal.age += 1;
+        if proposal.age > self.quantum / 2 {
+            let is_decided = proposal.sequence == self.learned;
+            if !is_decided {
+                ctx.observe(Event::RoundTimedOut {
+                    members: proposal.members,
+                });
+            }
+            self.proposal = None;
+        } else if proposal.age.is_multiple_of(RESEND_TICKS) {
+            self.send_proposal(ctx);
+        }
+    }
+
     fn start_quantum(&mut self, heartbeats: &mut Heartbeats, ctx: &mut Ctx) {
         let neighbours = heartbeats.list_neighbours(self.id);
         let in_cluster =
             |key| neighbours.filter(|node| heartbeats.pulse_of(node).cluster.key == key);
-        let joiners = std::mem::take(&mut self.join_requests) & in_cluster(Cluster::ORPHAN.key);
+        let orphans = in_cluster(Cluster::ORPHAN.key);
+
+        let joiners = self.join_requests & orphans;
+        self.join_requests = NodeSet::EMPTY;
+
         let Some(principal) = self.cluster.principal() else {
-            let has_join_expired = self.ticks_since_change > self.quantum * 5 / 2;
-            if has_join_expired || self.choose_join_target(heartbeats).is_none() {
-                self.propose(
-                    heartbeats.find_clique(self.id, joiners.with_node(self.id)),
-                    heartbeats,
-                    ctx,
-                );
-            }
-            return;
+            return self.form_cluster_unless_joining(joiners, heartbeats, ctx);
         };
 
         let remaining = in_cluster(self.cluster.key).with_node(self.id);
-        if (neighbours - remaining - in_cluster(Cluster::ORPHAN.key)).contains(principal) {
-            return self.become_orphan();
+        let in_other_clusters = neighbours - remaining - orphans;
+        if in_other_clusters.contains(principal) {
+            self.become_orphan();
+        } else if remaining.highest() == Some(self.id) {
+            self.review_members(remaining, joiners, heartbeats, ctx);
         }
-        if remaining.highest() != Some(self.id) {
-            return;
+    }
+
+    /// An orphan forms a cluster if it has none to join, or if it has tried to join for too long.
+    fn form_cluster_unless_joining(
+        &mut self,
+        joiners: NodeSet,
+        heartbeats: &mut Heartbeats,
+        ctx: &mut Ctx,
+    ) {
+        let has_join_expired = self.ticks_since_change > self.quantum * 5 / 2;
+        if has_join_expired || self.choose_join_target(heartbeats).is_none() {
+            let members = heartbeats.find_clique(self.id, joiners.with_node(self.id));
+            self.propose(members, heartbeats, ctx);
+        }
+    }
+
+    /// The highest of the `remaining` members proposes a change of the members. If no change is
+    /// needed, it dissolves the cluster in favour of one with a higher rank.
+    fn review_members(
+        &mut self,
+        remaining: NodeSet,
+        joiners: NodeSet,
+        heartbeats: &mut Heartbeats,
+        ctx: &mut Ctx,
+    ) {
+        let connected = heartbeats.find_clique(self.id, remaining);
+        let members = heartbeats.admit(self.id, connected, joiners);
+        if members != self.cluster.members || remaining != members || self.needs_recluster {
+            return self.propose(members, heartbeats, ctx);
         }
 
-        let members =
-            heartbeats.admit(self.id, heartbeats.find_clique(self.id, remaining), joiners);
-        if members != self.cluster.members || remaining != members || self.needs_recluster {
-            self.propose(members, heartbeats, ctx);
-        } else if self
-            .find_joinable_cluster(members, heartbeats)
-            .is_some_and(|other| rank(other) > rank(members))
+        if let Some(other) = self.find_joinable_cluster(members, heartbeats)
+            && rank(other) > rank(members)
         {
             for node in members.without_node(self.id).iter() {
                 send(node, ClusteringMessage::MergeMove(self.cluster.key), ctx);
@@ -158,16 +202,19 @@ impl Clustering {
         let neighbours = heartbeats.list_neighbours(self.id) - nodes;
         let principals =
             neighbours.filter(|node| heartbeats.pulse_of(node).cluster.principal() == Some(node));
-        let clusters = principals.iter().map(|principal| {
-            let cluster = heartbeats.pulse_of(principal).cluster;
-            (cluster.members & heartbeats.pulse_of(principal).adjacent) - nodes
-        });
+
+        let list_members = |principal| {
+            let pulse = heartbeats.pulse_of(principal);
+            (pulse.cluster.members & pulse.adjacent) - nodes
+        };
         let is_joinable = |members: &NodeSet| {
-            neighbours.contains_all(*members)
-                && heartbeats.find_clique(self.id, *members | nodes) == *members | nodes
+            let merged = *members | nodes;
+            neighbours.contains_all(*members) && heartbeats.find_clique(self.id, merged) == merged
         };
 
-        clusters
+        principals
+            .iter()
+            .map(list_members)
             .filter(is_joinable)
             .max_by_key(|members| rank(*members))
     }
@@ -180,15 +227,18 @@ impl Clustering {
         }
 
         let neighbours = heartbeats.list_neighbours(self.id);
+
         // The principal of a cluster may have failed or restarted. The highest remaining member
         // then takes over.
         let members =
             neighbours.filter(|node| heartbeats.pulse_of(node).cluster.members.contains(self.id));
-        members.highest().or_else(|| {
-            let orphans =
-                neighbours.filter(|node| heartbeats.pulse_of(node).cluster == Cluster::ORPHAN);
-            orphans.highest().filter(|highest| *highest > self.id)
-        })
+        if !members.is_empty() {
+            return members.highest();
+        }
+
+        let orphans =
+            neighbours.filter(|node| heartbeats.pulse_of(node).cluster == Cluster::ORPHAN);
+        orphans.highest().filter(|highest| *highest > self.id)
     }
 
     fn become_orphan(&mut self) {
@@ -203,15 +253,15 @@ impl Clustering {
             sequence > self.promised,
             "the hybrid clock has seen every promised round"
         );
+
+        // The proposer promises and accepts its own round at once.
         self.promised = sequence;
         self.accepted = Some(sequence);
-
-        let acceptances = vec![(self.id, self.incarnation)];
         self.proposal = Some(Proposal {
             sequence,
             members,
             promises: NodeSet::of(self.id),
-            acceptances,
+            acceptances: vec![(self.id, self.incarnation)],
             age: 0,
         });
         self.send_proposal(ctx);
@@ -222,55 +272,57 @@ impl Clustering {
         let Some(proposal) = &self.proposal else {
             return;
         };
-
         let sequence = proposal.sequence;
-        let missing = proposal.list_missing_acceptors();
+
         if !proposal.is_prepared() {
             let silent = proposal.members - proposal.promises;
-            return silent
-                .iter()
-                .for_each(|node| send(node, ClusteringMessage::PaxosPrepare(sequence), ctx));
+            for node in silent.iter() {
+                send(node, ClusteringMessage::PaxosPrepare(sequence), ctx);
+            }
+            return;
         }
 
+        let missing = proposal.list_missing_acceptors();
         if !missing.is_empty() {
-            return missing
-                .iter()
-                .for_each(|node| send(node, ClusteringMessage::PaxosAccept(sequence), ctx));
+            for node in missing.iter() {
+                send(node, ClusteringMessage::PaxosAccept(sequence), ctx);
+            }
+            return;
         }
 
-        let hash =
-            mix_bits(mix_bits(sequence.0.as_ns()) ^ (self.incarnation << 8 | u64::from(self.id.0)));
         let cluster = Cluster {
-            key: ClusterKey(hash >> 16 | 1 << 47),
+            key: self.derive_cluster_key(sequence),
             members: proposal.members,
         };
-
         for &(node, incarnation) in &proposal.acceptances[1..] {
-            send(
-                node,
-                ClusteringMessage::PaxosLearn {
-                    sequence,
-                    cluster,
-                    incarnation,
-                },
-                ctx,
-            );
+            let learn = ClusteringMessage::PaxosLearn {
+                sequence,
+                cluster,
+                incarnation,
+            };
+            send(node, learn, ctx);
         }
-
         self.learn(sequence, cluster);
     }
 
+    /// Returns a hash of 48 bits. Its highest bit is set, so it differs from the keys of orphans
+    /// and of the initial cluster.
+    fn derive_cluster_key(&self, sequence: Sequence) -> ClusterKey {
+        let proposer = self.incarnation << 8 | u64::from(self.id.0);
+        let hash = mix_bits(mix_bits(sequence.0.as_ns()) ^ proposer);
+        ClusterKey(hash >> 16 | 1 << 47)
+    }
+
     fn learn(&mut self, sequence: Sequence, cluster: Cluster) {
-        if self
-            .accepted
-            .take_if(|accepted| *accepted == sequence)
-            .is_some()
-        {
-            self.cluster = cluster;
-            self.learned = sequence;
-            self.ticks_since_change = 0;
-            self.needs_recluster = false;
+        if self.accepted != Some(sequence) {
+            return;
         }
+
+        self.accepted = None;
+        self.cluster = cluster;
+        self.learned = sequence;
+        self.ticks_since_change = 0;
+        self.needs_recluster = false;
     }
 
     pub(super) fn on_message(
@@ -294,52 +346,65 @@ impl Clustering {
             }
             PaxosAccept(sequence) => {
                 self.promise(sequence, heartbeats);
-                self.accepted = Some(sequence).filter(|sequence| *sequence > self.learned);
-                send(
-                    from,
-                    PaxosAccepted {
-                        sequence,
-                        incarnation: self.incarnation,
-                    },
-                    ctx,
-                );
+                self.accepted = if sequence > self.learned {
+                    Some(sequence)
+                } else {
+                    None
+                };
+
+                let accepted = PaxosAccepted {
+                    sequence,
+                    incarnation: self.incarnation,
+                };
+                send(from, accepted, ctx);
             }
-            PaxosPromise(sequence) => {
-                if let Some(proposal) = self
-                    .find_proposal(sequence)
-                    .filter(|proposal| !proposal.is_prepared())
-                {
-                    proposal.promises = proposal.promises.with_node(from);
-                    if proposal.is_prepared() {
-                        self.send_proposal(ctx);
-                    }
-                }
-            }
+            PaxosPromise(sequence) => self.on_promise(from, sequence, ctx),
             PaxosAccepted {
                 sequence,
                 incarnation,
-            } => {
-                let is_new =
-                    |proposal: &&mut Proposal| proposal.list_missing_acceptors().contains(from);
-                if let Some(proposal) = self.find_proposal(sequence).filter(is_new) {
-                    proposal.acceptances.push((from, incarnation));
-                    if proposal.list_missing_acceptors().is_empty() {
-                        self.send_proposal(ctx);
-                    }
+            } => self.on_accepted(from, sequence, incarnation, ctx),
+            PaxosNack(sequence) => {
+                if self.find_proposal(sequence).is_some() {
+                    self.proposal = None;
                 }
             }
-            PaxosNack(sequence) => drop(
-                self.proposal
-                    .take_if(|proposal| proposal.sequence == sequence),
-            ),
             PaxosLearn {
                 sequence,
                 cluster,
                 incarnation,
-            } if incarnation == self.incarnation => {
-                self.learn(sequence, cluster);
+            } => {
+                if incarnation == self.incarnation {
+                    self.learn(sequence, cluster);
+                }
             }
-            PaxosLearn { .. } => {}
+        }
+    }
+
+    fn on_promise(&mut self, from: NodeId, sequence: Sequence, ctx: &mut Ctx) {
+        let Some(proposal) = self.find_proposal(sequence) else {
+            return;
+        };
+        if proposal.is_prepared() {
+            return;
+        }
+
+        proposal.promises = proposal.promises.with_node(from);
+        if proposal.is_prepared() {
+            self.send_proposal(ctx);
+        }
+    }
+
+    fn on_accepted(&mut self, from: NodeId, sequence: Sequence, incarnation: u64, ctx: &mut Ctx) {
+        let Some(proposal) = self.find_proposal(sequence) else {
+            return;
+        };
+        if !proposal.list_missing_acceptors().contains(from) {
+            return;
+        }
+
+        proposal.acceptances.push((from, incarnation));
+        if proposal.list_missing_acceptors().is_empty() {
+            self.send_proposal(ctx);
         }
     }
 

@@ -246,10 +246,8 @@ impl Config {
         }
 
         if self.restore_at.is_some() && self.backup_at > self.restore_at {
-            problems.push(KeyProblem::new(
-                "restore_at",
-                "a restore needs a backup: set an earlier `backup_at`",
-            ));
+            let message = "a restore needs a backup: set an earlier `backup_at`";
+            problems.push(KeyProblem::new("restore_at", message));
         }
 
         if self.racks_from_topology && racks > 1 {
@@ -264,53 +262,34 @@ impl Config {
     /// Lists the keys that differ from their defaults, but have no effect with the other settings.
     pub(super) fn list_unused_settings(&self) -> Vec<KeyProblem> {
         let default = Config::from_settings(&Settings::default(), self.nodes, &[]);
-        let sc = self.is_consistent();
-        let is_synced = self.commit_to_device;
-        let has_no_restore = self.restore_at.is_none();
-        let keys = [
-            (
-                "conflict_resolution",
-                sc && self.conflict_resolution != default.conflict_resolution,
-                "mode",
-                "\"ap\"",
-            ),
-            (
-                "read_mode_ap",
-                sc && self.read_mode_ap != default.read_mode_ap,
-                "mode",
-                "\"ap\"",
-            ),
-            (
-                "read_mode_sc",
-                !sc && self.read_mode_sc != default.read_mode_sc,
-                "mode",
-                "\"sc\"",
-            ),
-            (
-                "flush_interval",
-                is_synced && self.flush_interval != default.flush_interval,
-                "commit_to_device",
-                "false",
-            ),
-            (
-                "restore_policy",
-                has_no_restore && self.restore_policy != default.restore_policy,
-                "restore_at",
-                "set",
-            ),
-        ];
 
-        let describe = |(key, _, other, value)| {
+        let mut problems = Vec::new();
+        let mut report = |key, other, value: &str| {
             let message = format!("this key has no effect unless `{other}` is {value}");
-            KeyProblem::new(key, message)
-                .conflicting_with(other)
-                .mark_unused_setting()
+            let problem = KeyProblem::new(key, message).conflicting_with(other);
+            problems.push(problem.mark_unused_setting());
         };
 
-        keys.into_iter()
-            .filter(|(_, is_unused, ..)| *is_unused)
-            .map(describe)
-            .collect()
+        if self.is_consistent() {
+            if self.conflict_resolution != default.conflict_resolution {
+                report("conflict_resolution", "mode", "\"ap\"");
+            }
+            if self.read_mode_ap != default.read_mode_ap {
+                report("read_mode_ap", "mode", "\"ap\"");
+            }
+        } else if self.read_mode_sc != default.read_mode_sc {
+            report("read_mode_sc", "mode", "\"sc\"");
+        }
+
+        if self.commit_to_device && self.flush_interval != default.flush_interval {
+            report("flush_interval", "commit_to_device", "false");
+        }
+
+        if self.restore_at.is_none() && self.restore_policy != default.restore_policy {
+            report("restore_policy", "restore_at", "set");
+        }
+
+        problems
     }
 }
 

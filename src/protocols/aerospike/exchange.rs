@@ -9,7 +9,7 @@
 
 use std::rc::Rc;
 
-use super::balance::Content;
+use super::balance::{Content, Plan, Version};
 use super::message::{Broadcast, Cluster, ClusterKey, ExchangeMessage, Fabric, Report};
 use super::moments;
 use super::monitor::Event;
@@ -22,38 +22,64 @@ use crate::base::NodeId;
 pub(super) const REGIME_STEP: u32 = 2;
 
 pub(super) struct Exchange {
+    /// The cluster whose members exchange their versions. The node ignores exchange messages with
+    /// another key. If the node becomes an orphan, the field keeps its value.
     pub(super) cluster: Cluster,
-    /// Indexed by node.
+    /// The reports that have arrived, indexed by node. This node's own report is present from the
+    /// start, and stays after the commit for members that ask again. Empty before the first
+    /// exchange of an incarnation.
     reports: Vec<Option<Broadcast<Report>>>,
+    /// The members without an entry in `reports`. Empty unless the phase is `Exchanging`.
     missing_reports: NodeSet,
-    /// At the principal, the members that are ready to commit.
+    /// The members that are known to be ready to commit. Only the principal learns of other
+    /// members, and it commits when the set equals `cluster.members`.
     ready: NodeSet,
+    /// Advances from `Exchanging` to `Rest`. A cluster change replaces the whole exchange.
     phase: Phase,
 }
 
 enum Phase {
+    /// The node waits for the reports of other members.
     Exchanging,
+    /// The node has stored the new regime, and waits for the principal's decision.
     ReadyToCommit(Rebalance),
+    /// The node has rebalanced, or has not joined a cluster since its restart.
     Rest,
 }
 
+/// The result of an exchange. All members compute the same one.
+#[derive(Clone)]
 pub(super) struct Rebalance {
+    /// The highest regime of all reports, plus `REGIME_STEP`.
     pub(super) regime: u32,
     /// The cluster of the last rebalance, if it is the same for all members.
     pub(super) previous: Option<ClusterKey>,
+    /// The masters and the migrations of all partitions.
     pub(super) plans: Rc<Plans>,
 }
 
 impl Exchange {
     pub(super) fn at_rest(cluster: Cluster) -> Self {
-        let missing_reports = NodeSet::EMPTY;
-        let ready = NodeSet::EMPTY;
         Exchange {
             cluster,
             reports: Vec::new(),
-            missing_reports,
-            ready,
+            missing_reports: NodeSet::EMPTY,
+            ready: NodeSet::EMPTY,
             phase: Phase::Rest,
+        }
+    }
+
+    /// Starts the exchange at the node `id` of a roster with `nodes` nodes.
+    fn start(cluster: Cluster, id: NodeId, nodes: u32, own_report: Report) -> Self {
+        let mut reports = vec![None; nodes as usize];
+        reports[id.index()] = Some(Broadcast::new(own_report));
+
+        Exchange {
+            cluster,
+            reports,
+            missing_reports: cluster.members.without_node(id),
+            ready: NodeSet::EMPTY,
+            phase: Phase::Exchanging,
         }
     }
 
@@ -67,14 +93,11 @@ impl Exchange {
 
     fn send_report(&self, to: NodeId, needs_response: bool, ctx: &mut Ctx) {
         if let Some(Some(report)) = self.reports.get(ctx.id().index()) {
-            self.send(
-                to,
-                ExchangeMessage::Data {
-                    report: report.clone(),
-                    needs_response,
-                },
-                ctx,
-            );
+            let data = ExchangeMessage::Data {
+                report: report.clone(),
+                needs_response,
+            };
+            self.send(to, data, ctx);
         }
     }
 
@@ -83,7 +106,9 @@ impl Exchange {
         for node in self.missing_reports.iter() {
             self.send_report(node, true, ctx);
         }
-        if let (Phase::ReadyToCommit(_), Some(principal)) = (&self.phase, self.cluster.principal())
+
+        if let Phase::ReadyToCommit(_) = self.phase
+            && let Some(principal) = self.cluster.principal()
             && principal != ctx.id()
         {
             self.send(principal, ExchangeMessage::ReadyToCommit, ctx);
@@ -105,26 +130,17 @@ impl Aerospike {
             members: cluster.members,
         });
 
-        let mut reports = vec![None; self.config.nodes as usize];
-        let regime = self.storage.regime();
-        let versions = self.storage.versions().encode();
-        reports[self.id.index()] = Some(Broadcast::new(Report {
+        let report = Report {
             previous: self.cluster.key,
-            regime,
-            versions,
-        }));
-
-        let missing_reports = cluster.members.without_node(self.id);
-        let ready = NodeSet::EMPTY;
-        self.exchange = Exchange {
-            cluster,
-            reports,
-            missing_reports,
-            ready,
-            phase: Phase::Exchanging,
+            regime: self.storage.regime(),
+            versions: self.storage.versions().encode(),
         };
+        self.exchange = Exchange::start(cluster, self.id, self.config.nodes, report);
+
+        // The report must stay true until the rebalance.
         self.abort_all_transactions(ctx);
         self.migrations.clear();
+
         self.exchange.send_pending_messages(ctx);
         self.prepare_rebalance(ctx);
     }
@@ -143,6 +159,7 @@ impl Aerospike {
                 if needs_response {
                     self.exchange.send_report(from, false, ctx);
                 }
+
                 if self.exchange.missing_reports.contains(from) {
                     self.exchange.missing_reports =
                         self.exchange.missing_reports.without_node(from);
@@ -162,39 +179,32 @@ impl Aerospike {
 
     /// Any member may commit once this node is ready, so the node first stores the new regime.
     fn prepare_rebalance(&mut self, ctx: &mut Ctx) {
-        let Exchange {
-            cluster,
-            reports,
-            missing_reports,
-            ..
-        } = &self.exchange;
-        if !missing_reports.is_empty() {
+        if !self.exchange.missing_reports.is_empty() {
             return;
         }
 
-        let regime = reports
-            .iter()
-            .flatten()
-            .map(|report| report.regime)
-            .max()
-            .unwrap_or(0)
-            + REGIME_STEP;
-        let is_common = reports
-            .iter()
-            .flatten()
-            .all(|report| report.previous == self.cluster.key);
+        let mut max_regime = 0;
+        let mut previous = Some(self.cluster.key);
+        for report in self.exchange.reports.iter().flatten() {
+            max_regime = max_regime.max(report.regime);
+            if report.previous != self.cluster.key {
+                previous = None;
+            }
+        }
 
-        let plans = self.planner.plan(&self.config, &self.layout, reports);
-        let principal = cluster.principal();
+        let regime = max_regime + REGIME_STEP;
+        let plans = self
+            .planner
+            .plan(&self.config, &self.layout, &self.exchange.reports);
         self.storage.promise(regime, &plans.unavailable, ctx);
 
-        let previous = is_common.then_some(self.cluster.key);
         self.exchange.phase = Phase::ReadyToCommit(Rebalance {
             regime,
             previous,
             plans,
         });
-        ctx.report_moment(&moments::READY_TO_COMMIT, principal);
+        ctx.report_moment(&moments::READY_TO_COMMIT, self.exchange.cluster.principal());
+
         self.exchange.send_pending_messages(ctx);
         self.count_ready_member(self.id, ctx);
     }
@@ -211,81 +221,47 @@ impl Aerospike {
     }
 
     fn commit_exchange(&mut self, ctx: &mut Ctx) {
-        match std::mem::replace(&mut self.exchange.phase, Phase::Rest) {
-            Phase::ReadyToCommit(rebalance) => {
-                self.rebalance(&rebalance, ctx);
-                ctx.report_moment(&moments::REBALANCED, self.cluster.principal());
-                if self.has_dead_partitions() && self.cluster.principal() == Some(self.id) {
-                    ctx.report_moment(&moments::DEAD_PARTITIONS, None);
-                }
-            }
-            other => self.exchange.phase = other,
+        let Phase::ReadyToCommit(rebalance) = &self.exchange.phase else {
+            return;
+        };
+        let rebalance = rebalance.clone();
+
+        self.exchange.phase = Phase::Rest;
+        self.rebalance(&rebalance, ctx);
+
+        let principal = self.cluster.principal();
+        ctx.report_moment(&moments::REBALANCED, principal);
+        if self.has_dead_partitions() && principal == Some(self.id) {
+            ctx.report_moment(&moments::DEAD_PARTITIONS, None);
         }
     }
 
-    pub(super) fn rebalance(
-        &mut self,
-        &Rebalance {
-            regime,
-            previous,
-            ref plans,
-        }: &Rebalance,
-        ctx: &mut Ctx,
-    ) {
+    /// Makes the cluster of the exchange the public view, and takes this node's roles in it.
+    pub(super) fn rebalance(&mut self, rebalance: &Rebalance, ctx: &mut Ctx) {
+        let regime = rebalance.regime;
         self.cluster = self.exchange.cluster;
         self.map_changes += 1;
         self.is_revived = false;
+        self.roles = Roles::new(Rc::clone(&rebalance.plans), self.id, regime);
 
-        let Cluster { key, members } = self.cluster;
-        self.roles = Roles::new(Rc::clone(plans), self.id, regime);
         let own: Vec<_> = self
             .roles
             .list_own()
             .map(|(index, role)| (index, role.plan))
             .collect();
-
-        // A node without data and without a role keeps its version, unless the node evades.
-        let versions = self.storage.versions();
-        let is_used = |index: &usize| {
-            versions[*index].content != Content::Nothing || versions[*index].is_evading
-        };
-        let indices = own
-            .iter()
-            .map(|(index, _)| *index)
-            .filter(|index| !is_used(index));
-
-        let advance = |index: usize| {
-            Some((
-                index,
-                plans.get(index)?.advance_version(
-                    &self.config,
-                    self.id,
-                    versions[index],
-                    key,
-                    regime,
-                ),
-            ))
-        };
-
-        let changes = (0..versions.len())
-            .filter(is_used)
-            .chain(indices)
-            .filter_map(advance)
-            .collect();
-        self.storage.update_versions(regime, changes, ctx);
+        self.advance_versions(&own, regime, ctx);
 
         let emigrations = own
             .iter()
             .map(|(_, plan)| plan.count_emigrations(self.id))
             .sum();
-        let unavailable = Rc::clone(&plans.unavailable);
         ctx.observe(Event::Rebalanced {
-            cluster: key,
-            previous,
-            members,
+            cluster: self.cluster.key,
+            previous: rebalance.previous,
+            members: self.cluster.members,
             regime,
             emigrations,
-            unavailable,
+            unavailable: Rc::clone(&rebalance.plans.unavailable),
         });
 
         for (index, plan) in own {
@@ -299,9 +275,40 @@ impl Aerospike {
             if self.storage.versions()[index].content == Content::Full {
                 self.observe_full_replica(index, ctx);
             }
+
             self.queue_first_migrations(index, &plan);
         }
 
         self.start_migrations(ctx);
+    }
+
+    /// Stores the new versions of the available partitions. `own` lists the plans in which this
+    /// node has a role.
+    fn advance_versions(&mut self, own: &[(usize, Plan)], regime: u32, ctx: &mut Ctx) {
+        let versions = self.storage.versions();
+        let key = self.cluster.key;
+        let advance =
+            |plan: &Plan, old| plan.advance_version(&self.config, self.id, old, key, regime);
+
+        // A node without data and without a role keeps its version, unless the node evades.
+        let is_used = |version: &Version| version.content != Content::Nothing || version.is_evading;
+
+        let mut changes = Vec::new();
+        for (index, old) in versions.iter().enumerate() {
+            if is_used(old)
+                && let Some(plan) = self.roles.plans.get(index)
+            {
+                changes.push((index, advance(plan, *old)));
+            }
+        }
+
+        for (index, plan) in own {
+            let old = versions[*index];
+            if !is_used(&old) {
+                changes.push((*index, advance(plan, old)));
+            }
+        }
+
+        self.storage.update_versions(regime, changes, ctx);
     }
 }

@@ -9,14 +9,20 @@ use crate::base::{NodeId, SimDuration, SimTime};
 use crate::process::SendTiming;
 
 pub(super) struct Heartbeats {
+    /// The receivers of each heartbeat: the whole roster except this node.
     other_nodes: Vec<NodeId>,
-    /// The latest heartbeat of each node, and the tick of its arrival.
+    /// For each node, the heartbeat with the highest serial, and the tick of its arrival. The entry
+    /// of this node is the last heartbeat that it has sent. Before the first heartbeat, an entry
+    /// has the lowest serial and the tick 0.
     latest: Vec<(Broadcast<Pulse>, u64)>,
-    /// The heartbeats since the last tick. In a large cluster, a batch avoids a cache miss for each
-    /// heartbeat.
+    /// The heartbeats since the last tick, which `latest` does not contain yet. In a large cluster,
+    /// a batch avoids a cache miss for each heartbeat.
     received: Vec<(NodeId, Broadcast<Pulse>)>,
-    /// This node, and the nodes with an unexpired heartbeat.
+    /// This node, and the nodes with an unexpired heartbeat. A node leaves the set only in
+    /// `send_pulses`.
     adjacent: NodeSet,
+    /// The hybrid logical clock, which never decreases. Each reading is at least the wall clock,
+    /// and later than all earlier readings and all merged clocks of other nodes.
     hybrid_clock: SimTime,
 }
 
@@ -50,28 +56,33 @@ impl Heartbeats {
     ) {
         let id = ctx.id();
         let now = ctx.now();
-        let timeout = config.count_ticks(config.node_timeout());
-        let min_tick = serial.1.saturating_sub(timeout);
-        let silent = self
-            .latest
-            .iter()
-            .enumerate()
-            .filter(|(_, (_, tick))| *tick < min_tick);
+        let Serial(_, tick) = serial;
 
-        self.adjacent =
-            (self.adjacent - silent.map(|(node, _)| NodeId(node as u32)).collect()).with_node(id);
+        let timeout = config.count_ticks(config.node_timeout());
+        let silent = self.list_silent_nodes(tick.saturating_sub(timeout));
+        self.adjacent = (self.adjacent - silent).with_node(id);
+
         let hybrid_clock = self.read_hybrid_clock(now);
-        let clock_lag = hybrid_clock.since(now);
         let pulse = Broadcast::new(Pulse {
             serial,
             cluster,
             adjacent: self.adjacent,
             hybrid_clock,
-            clock_lag,
+            clock_lag: hybrid_clock.since(now),
         });
 
-        self.latest[id.index()] = (pulse.clone(), serial.1);
+        self.latest[id.index()] = (pulse.clone(), tick);
         ctx.send_to_each(&self.other_nodes, &Message::Pulse(pulse), SendTiming::Now);
+    }
+
+    /// The nodes whose latest heartbeat has arrived before `min_tick`.
+    fn list_silent_nodes(&self, min_tick: u64) -> NodeSet {
+        self.latest
+            .iter()
+            .enumerate()
+            .filter(|(_, (_, tick))| *tick < min_tick)
+            .map(|(node, _)| NodeId(node as u32))
+            .collect()
     }
 
     #[inline]
@@ -86,6 +97,8 @@ impl Heartbeats {
         let mut hybrid_clock = self.hybrid_clock;
         for (from, pulse) in self.received.drain(..) {
             hybrid_clock = hybrid_clock.max(pulse.hybrid_clock);
+
+            // The network may reorder or duplicate heartbeats.
             let latest = &mut self.latest[from.index()];
             if pulse.serial > latest.0.serial {
                 *latest = (pulse, tick);
@@ -147,15 +160,14 @@ impl Heartbeats {
 
     /// Adds the joiners that are connected to all members. A node that has just started knows only
     /// some of its neighbours, and must not displace a member.
-    pub(super) fn admit(&self, id: NodeId, members: NodeSet, joiners: NodeSet) -> NodeSet {
-        joiners.iter().fold(members, |members, joiner| {
+    pub(super) fn admit(&self, id: NodeId, mut members: NodeSet, joiners: NodeSet) -> NodeSet {
+        for joiner in joiners.iter() {
             let larger = members.with_node(joiner);
             if self.find_clique(id, larger) == larger {
-                larger
-            } else {
-                members
+                members = larger;
             }
-        })
+        }
+        members
     }
 
     /// All hybrid clocks follow the fastest wall clock, so their lags differ by the skew
@@ -167,14 +179,14 @@ impl Heartbeats {
         let nodes = self
             .adjacent
             .filter(|node| is_member(node) || config.has_bug(Bug::CountsSkewOfOrphans));
-        let lag = |node: &NodeId| self.pulse_of(*node).clock_lag;
-        let extremes = nodes
-            .iter()
-            .max_by_key(lag)
-            .zip(nodes.iter().min_by_key(lag));
 
-        extremes
-            .map(|(max, min)| (lag(&max) - lag(&min), NodeSet::of(max).with_node(min)))
-            .unwrap_or_default()
+        let lag = |node: &NodeId| self.pulse_of(*node).clock_lag;
+        let Some(slowest) = nodes.iter().max_by_key(lag) else {
+            return (SimDuration::ZERO, NodeSet::EMPTY);
+        };
+        let fastest = nodes.iter().min_by_key(lag).unwrap_or(slowest);
+
+        let skew = lag(&slowest) - lag(&fastest);
+        (skew, NodeSet::of(slowest).with_node(fastest))
     }
 }

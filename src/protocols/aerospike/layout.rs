@@ -33,6 +33,7 @@ impl PartitionId {
 /// The rack of each node. The racks have the numbers `0..count`.
 #[derive(Debug)]
 pub(super) struct Racks {
+    /// Indexed by node. Each entry is below `count`.
     of_node: Vec<usize>,
     count: usize,
 }
@@ -68,12 +69,16 @@ impl Racks {
 /// The simulated partitions, each with its succession list for the whole roster.
 #[derive(Debug)]
 pub(super) struct Layout {
+    /// All nodes of the scenario. The roster never changes.
     pub(super) roster: NodeSet,
+    /// The simulated partitions, sorted by id. The `index` of a partition is its position here.
     pub(super) partitions: Vec<PartitionId>,
     replication_factor: usize,
     racks: Racks,
-    /// Maps the id of a simulated partition to its index in `partitions`.
+    /// Maps the id of a simulated partition to its index in `partitions`. Other ids map to
+    /// `u16::MAX`.
     indices: Vec<u16>,
+    /// For each index, all nodes of the roster in the order in which they become replicas.
     successions: Vec<Vec<NodeId>>,
 }
 
@@ -85,54 +90,48 @@ impl Layout {
         racks: Racks,
         keys: Option<u32>,
     ) -> Self {
-        let mut is_used = [keys.is_none(); PARTITIONS];
-        for key in 0..keys.unwrap_or(0) {
-            is_used[usize::from(PartitionId::of_key(key).0)] = true;
-        }
-
-        let partitions: Vec<PartitionId> = (0..PARTITIONS as u16)
-            .filter(|id| is_used[usize::from(*id)])
-            .map(PartitionId)
-            .collect();
+        let partitions = list_used_partitions(keys);
         let mut indices = vec![u16::MAX; PARTITIONS];
-
         for (index, id) in (0..).zip(&partitions) {
             indices[usize::from(id.0)] = index;
         }
 
-        let roster = NodeSet::all(nodes);
-        let replication_factor = replication_factor as usize;
         let mut layout = Layout {
-            roster,
+            roster: NodeSet::all(nodes),
             partitions,
-            replication_factor,
+            replication_factor: replication_factor as usize,
             racks,
             indices,
             successions: Vec::new(),
         };
 
-        let prefixes: Vec<u64> = roster.iter().map(hash_node).collect();
-        let order = |partition: &PartitionId| {
-            let suffix = hash_fnv(&u32::from(partition.0).to_le_bytes());
-            // The node id breaks ties. One number sorts faster than a pair.
-            let score = |(node, prefix): (u128, &u64)| {
-                u128::from(finish_hash(*prefix, suffix)) << 64 | node
-            };
-            let mut scores: Vec<u128> = (0..).zip(&prefixes).map(score).collect();
-            scores.sort_unstable();
-
-            let mut order: Vec<NodeId> = scores
-                .iter()
-                .rev()
-                .map(|score| NodeId(*score as u32))
-                .collect();
-            layout.spread_over_racks(&mut order);
-
-            order
-        };
-
-        layout.successions = layout.partitions.iter().map(order).collect();
+        let node_hashes: Vec<u64> = layout.roster.iter().map(hash_node).collect();
+        layout.successions = layout
+            .partitions
+            .iter()
+            .map(|partition| layout.order_roster(*partition, &node_hashes))
+            .collect();
         layout
+    }
+
+    /// Orders all nodes by descending score, and then spreads the replicas over the racks.
+    fn order_roster(&self, partition: PartitionId, node_hashes: &[u64]) -> Vec<NodeId> {
+        let partition_hash = hash_fnv(&u32::from(partition.0).to_le_bytes());
+
+        // The node id breaks ties. One number sorts faster than a pair.
+        let score = |(node, node_hash): (u128, &u64)| {
+            u128::from(finish_hash(*node_hash, partition_hash)) << 64 | node
+        };
+        let mut scores: Vec<u128> = (0..).zip(node_hashes).map(score).collect();
+        scores.sort_unstable();
+
+        let mut order: Vec<NodeId> = scores
+            .iter()
+            .rev()
+            .map(|score| NodeId(*score as u32))
+            .collect();
+        self.spread_over_racks(&mut order);
+        order
     }
 
     pub(super) fn index_of(&self, partition: PartitionId) -> usize {
@@ -172,11 +171,12 @@ impl Layout {
     /// front, because a missing roster replica frees a place for each node that moves.
     fn spread_over_racks(&self, order: &mut [NodeId]) {
         let rack = |node: &NodeId| self.racks.of_node[node.index()];
-        for place in 1..self
+        let places = self
             .replication_factor
             .min(self.racks.count)
-            .min(order.len())
-        {
+            .min(order.len());
+
+        for place in 1..places {
             let (chosen, rest) = order.split_at_mut(place);
             let is_in_new_rack =
                 |node: &NodeId| chosen.iter().all(|other| rack(other) != rack(node));
@@ -187,13 +187,25 @@ impl Layout {
     }
 }
 
+fn list_used_partitions(keys: Option<u32>) -> Vec<PartitionId> {
+    let all = (0..PARTITIONS as u16).map(PartitionId);
+    let Some(keys) = keys else {
+        return all.collect();
+    };
+
+    let mut is_used = [false; PARTITIONS];
+    for key in 0..keys {
+        is_used[usize::from(PartitionId::of_key(key).0)] = true;
+    }
+
+    all.filter(|id| is_used[usize::from(id.0)]).collect()
+}
+
 /// The score of a node is Jenkins's one-at-a-time hash of the FNV-1a hashes of node and partition
 /// (`cf_hash_math.h`).
 fn hash_node(node: NodeId) -> u64 {
-    add_to_hash(
-        0,
-        hash_fnv(&(FIRST_NODE_ID + u64::from(node.0)).to_le_bytes()),
-    )
+    let id = FIRST_NODE_ID + u64::from(node.0);
+    add_to_hash(0, hash_fnv(&id.to_le_bytes()))
 }
 
 fn hash_fnv(bytes: &[u8]) -> u64 {
@@ -237,12 +249,8 @@ pub struct Movement {
 pub fn measure_movement(nodes: u32, replication_factor: u32) -> Movement {
     assert!(0 < replication_factor && replication_factor < nodes && nodes < NodeSet::CAPACITY);
 
-    let layout = Layout::new(
-        nodes + 1,
-        replication_factor,
-        Racks::modulo(nodes + 1, 1),
-        None,
-    );
+    let racks = Racks::modulo(nodes + 1, 1);
+    let layout = Layout::new(nodes + 1, replication_factor, racks, None);
     let before = NodeSet::all(nodes);
 
     let measure = |after: NodeSet| {

@@ -26,6 +26,7 @@ impl fmt::Debug for ClusterKey {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
 pub(super) struct Cluster {
     pub(super) key: ClusterKey,
+    /// Empty only for `Cluster::ORPHAN`. The member with the highest id is the principal.
     pub(super) members: NodeSet,
 }
 
@@ -57,12 +58,16 @@ pub(super) struct Sequence(pub(super) SimTime, pub(super) NodeId);
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
 pub(super) struct Serial(pub(super) u64, pub(super) u64);
 
+/// A heartbeat.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
 pub(super) struct Pulse {
+    /// The sender's incarnation and tick. A receiver keeps the heartbeat with the highest serial.
     pub(super) serial: Serial,
+    /// The sender's internal view, which may be ahead of its last rebalance.
     pub(super) cluster: Cluster,
     /// The sender, and the nodes from which it receives heartbeats.
     pub(super) adjacent: NodeSet,
+    /// The sender's hybrid clock, which the receiver merges into its own.
     pub(super) hybrid_clock: SimTime,
     /// The hybrid clock minus the wall clock.
     pub(super) clock_lag: SimDuration,
@@ -395,6 +400,7 @@ pub(super) enum Request {
 pub(super) struct ClientCommand {
     pub(super) client: ClientId,
     pub(super) id: RequestId,
+    /// Increases with each request of the client, so that a node recognizes a duplicated write.
     pub(super) attempt: u64,
     pub(super) command: Command,
     /// The node that has forwarded the command.

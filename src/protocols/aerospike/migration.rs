@@ -10,8 +10,8 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use super::balance::{Content, Plan, Version};
-use super::config::{Bug, RESEND_TICKS};
+use super::balance::{Content, Plan};
+use super::config::{Bug, Config, RESEND_TICKS};
 use super::layout::PartitionId;
 use super::message::{Fabric, MigrationMessage, Records};
 use super::moments;
@@ -25,34 +25,68 @@ const FINGERPRINT_BYTES: u64 = 30;
 
 #[derive(Default)]
 pub(super) struct Migrations {
+    /// Tasks that wait for a free thread, in the order in which they start.
     queue: VecDeque<Task>,
-    /// Tasks that wait for the end of `migrate_fill_delay`.
+    /// Tasks that also wait for the end of `migrate_fill_delay`. They start only if `queue` is
+    /// empty.
     delayed: VecDeque<Task>,
+    /// Measures `migrate_fill_delay`. Stays 0 while an exchange is running.
     ticks_since_rebalance: u64,
-    /// One entry for each migration thread.
+    /// One entry for each migration thread. `None` is a free thread.
     running: Vec<Option<Emigration>>,
+    /// The partition index and the sender of each migration that this node has admitted, until its
+    /// records arrive. At most `migrate_max_incoming` entries.
     incoming: BTreeSet<(usize, NodeId)>,
 }
 
 #[derive(Clone, Copy)]
 struct Task {
+    /// The position of the partition in `Layout::partitions`.
     index: usize,
+    /// The receiver, which is never this node.
     to: NodeId,
     /// The task only sends `AllDone`.
     is_signal: bool,
 }
 
+/// A task that occupies a thread until the receiver has acknowledged its last message.
 struct Emigration {
     task: Task,
+    /// The message that the thread resends until it is acknowledged: `Start` and then `Records`, or
+    /// only `AllDone`.
     message: MigrationMessage,
-    /// `None` while the thread is busy with the transfer, and has not sent `message` yet.
+    /// The tick at which the thread has last sent `message`. `None` while the thread is busy with
+    /// the transfer, and has not sent `message` yet.
     sent_at_tick: Option<u64>,
+    /// True if the receiver has listed its own records. False until it has acknowledged `Start`.
     is_delta: bool,
 }
 
 impl Migrations {
     pub(super) fn clear(&mut self) {
         *self = Migrations::default();
+    }
+
+    /// `may_fill` is true after the end of `migrate_fill_delay`.
+    fn take_next_task(&mut self, may_fill: bool) -> Option<Task> {
+        if self.queue.is_empty() && may_fill {
+            self.delayed.pop_front()
+        } else {
+            self.queue.pop_front()
+        }
+    }
+
+    /// Returns the thread that sends the partition with the index `index` to the node `to`.
+    fn find_emigration(&self, index: usize, to: NodeId) -> Option<(usize, &Emigration)> {
+        for (thread, running) in self.running.iter().enumerate() {
+            if let Some(running) = running
+                && running.task.index == index
+                && running.task.to == to
+            {
+                return Some((thread, running));
+            }
+        }
+        None
     }
 }
 
@@ -68,17 +102,17 @@ impl Aerospike {
     }
 
     fn queue_migration(&mut self, index: usize, plan: &Plan, to: NodeId) {
-        let Migrations { queue, delayed, .. } = &mut self.migrations;
-        let queue = if plan.substitutes.contains(to) {
-            delayed
-        } else {
-            queue
-        };
-        queue.push_back(Task {
+        let task = Task {
             index,
             to,
             is_signal: false,
-        });
+        };
+
+        if plan.substitutes.contains(to) {
+            self.migrations.delayed.push_back(task);
+        } else {
+            self.migrations.queue.push_back(task);
+        }
     }
 
     pub(super) fn start_migrations(&mut self, ctx: &mut Ctx) {
@@ -86,20 +120,11 @@ impl Aerospike {
             .running
             .resize_with(self.config.migrate_threads, || None);
 
-        let may_fill = self.migrations.ticks_since_rebalance
-            >= self.config.count_ticks(self.config.migrate_fill_delay);
-        while let Some(thread) = self.migrations.running.iter().position(Option::is_none) {
-            let Migrations {
-                queue,
-                delayed,
-                running,
-                ..
-            } = &mut self.migrations;
+        let fill_delay = self.config.count_ticks(self.config.migrate_fill_delay);
+        let may_fill = self.migrations.ticks_since_rebalance >= fill_delay;
 
-            let Some(task) = queue
-                .pop_front()
-                .or_else(|| may_fill.then(|| delayed.pop_front())?)
-            else {
+        while let Some(thread) = self.migrations.running.iter().position(Option::is_none) {
+            let Some(task) = self.migrations.take_next_task(may_fill) else {
                 return;
             };
 
@@ -108,7 +133,7 @@ impl Aerospike {
             } else {
                 MigrationMessage::Start
             };
-            running[thread] = Some(Emigration {
+            self.migrations.running[thread] = Some(Emigration {
                 task,
                 message,
                 sent_at_tick: None,
@@ -121,10 +146,10 @@ impl Aerospike {
     pub(super) fn resend_migrations(&mut self, ctx: &mut Ctx) {
         self.migrations.ticks_since_rebalance += 1;
         for thread in 0..self.migrations.running.len() {
-            let sent = self.migrations.running[thread]
-                .as_ref()
-                .and_then(|running| running.sent_at_tick);
-            if sent.is_some_and(|sent| self.tick - sent >= RESEND_TICKS) {
+            if let Some(running) = &self.migrations.running[thread]
+                && let Some(sent) = running.sent_at_tick
+                && self.tick - sent >= RESEND_TICKS
+            {
                 self.send_emigration(thread, ctx);
             }
         }
@@ -140,10 +165,8 @@ impl Aerospike {
         running.sent_at_tick = Some(self.tick);
         let partition = self.layout.partitions[running.task.index];
         if !self.stuck_partitions.contains(&partition) {
-            ctx.send(
-                running.task.to,
-                Fabric::Migration(self.cluster.key, partition, running.message.clone()).into(),
-            );
+            let message = Fabric::Migration(self.cluster.key, partition, running.message.clone());
+            ctx.send(running.task.to, message.into());
         }
     }
 
@@ -169,10 +192,12 @@ impl Aerospike {
                 }
 
                 incoming.insert((index, from));
-                let has_data = !role.plan.empty.contains(self.id);
-                MigrationMessage::StartAck(
-                    has_data.then(|| self.storage.list_records(index).collect()),
-                )
+                if role.plan.empty.contains(self.id) {
+                    MigrationMessage::StartAck(None)
+                } else {
+                    let known = self.storage.list_records(index).collect();
+                    MigrationMessage::StartAck(Some(known))
+                }
             }
             MigrationMessage::Start => return,
             MigrationMessage::Records(records) => {
@@ -182,17 +207,15 @@ impl Aerospike {
                 MigrationMessage::RecordsAck
             }
             MigrationMessage::AllDone => {
-                self.storage
-                    .set_version(index, self.storage.versions()[index].dropped(), ctx);
+                let dropped = self.storage.versions()[index].dropped();
+                self.storage.set_version(index, dropped, ctx);
                 MigrationMessage::AllDoneAck
             }
             ack => return self.on_migration_ack(index, from, &ack, ctx),
         };
 
-        ctx.send(
-            from,
-            Fabric::Migration(self.cluster.key, partition, response).into(),
-        );
+        let response = Fabric::Migration(self.cluster.key, partition, response);
+        ctx.send(from, response.into());
     }
 
     fn on_migration_ack(
@@ -203,13 +226,7 @@ impl Aerospike {
         ctx: &mut Ctx,
     ) {
         use MigrationMessage::{AllDone, AllDoneAck, Records, RecordsAck, Start, StartAck};
-        let is_match =
-            |running: &Emigration| running.task.index == index && running.task.to == from;
-        let mut threads = self.migrations.running.iter().enumerate();
-        let found = threads.find_map(|(thread, running)| {
-            Some((thread, running.as_ref().filter(|one| is_match(one))?))
-        });
-        let Some((thread, running)) = found else {
+        let Some((thread, running)) = self.migrations.find_emigration(index, from) else {
             return;
         };
 
@@ -218,19 +235,13 @@ impl Aerospike {
                 return self.start_transfer(thread, running.task, known.as_deref(), ctx);
             }
             (Records(records), RecordsAck) => {
-                let partition = self.layout.partitions[index];
-                let records = records.len();
-                let is_complete = self
-                    .roles
-                    .get(index)
-                    .is_some_and(|role| role.plan.final_master == self.id);
-                let is_delta = running.is_delta;
+                let role = self.roles.get(index);
                 ctx.observe(Event::Migrated {
-                    partition,
+                    partition: self.layout.partitions[index],
                     to: from,
-                    records,
-                    is_delta,
-                    is_complete,
+                    records: records.len(),
+                    is_delta: running.is_delta,
+                    is_complete: role.is_some_and(|role| role.plan.final_master == self.id),
                 });
                 self.count_filled_replica(index, from);
             }
@@ -250,75 +261,68 @@ impl Aerospike {
         known: Option<&[(u32, Record)]>,
         ctx: &mut Ctx,
     ) {
-        let config = &self.config;
-        let regime = self.storage.versions()[task.index].regime;
-        let is_needed = |(key, record): &(u32, Record)| {
-            let is_replicated =
-                record.is_replicated || config.has_bug(Bug::SkipsUnreplicatedRecord);
-            let was_sent = config.is_consistent() && record.regime >= regime && is_replicated;
-            let theirs = known.and_then(|known| {
-                Some(known[known.binary_search_by_key(key, |(key, _)| *key).ok()?].1)
-            });
-            !was_sent && theirs.is_none_or(|theirs| record.compare(&theirs, config).is_gt())
-        };
+        let is_delta = known.is_some();
+        let records = self.select_records(task.index, known.unwrap_or_default());
 
-        let records: Records = self
-            .storage
-            .list_records(task.index)
-            .filter(is_needed)
-            .collect();
-        let cold_size = if known.is_some() {
-            FINGERPRINT_BYTES.min(config.record_size)
-        } else {
-            config.record_size
-        };
-        let bytes = records.len() as u64 * config.record_size + config.cold_records * cold_size;
-        let ns = u128::from(bytes) * 1_000_000_000 / u128::from(config.migrate_rate);
-        ctx.set_timer(
-            Timer::Transfer(thread),
-            SimDuration::from_ns(ns.min(1 << 60) as u64),
-        );
+        let duration = calculate_transfer_time(&self.config, records.len(), is_delta);
+        ctx.set_timer(Timer::Transfer(thread), duration);
 
-        let message = MigrationMessage::Records(records);
         self.migrations.running[thread] = Some(Emigration {
             task,
-            message,
+            message: MigrationMessage::Records(records),
             sent_at_tick: None,
-            is_delta: known.is_some(),
+            is_delta,
         });
+    }
+
+    /// Selects the records of a partition that a receiver with the records `known` needs.
+    fn select_records(&self, index: usize, known: &[(u32, Record)]) -> Records {
+        let config = &self.config;
+        let regime = self.storage.versions()[index].regime;
+
+        let is_needed = |(key, record): &(u32, Record)| {
+            // A replicated write of the current regime has already reached all replicas.
+            let is_replicated =
+                record.is_replicated || config.has_bug(Bug::SkipsUnreplicatedRecord);
+            if config.is_consistent() && record.regime >= regime && is_replicated {
+                return false;
+            }
+
+            match known.binary_search_by_key(key, |(key, _)| *key) {
+                Ok(position) => record.compare(&known[position].1, config).is_gt(),
+                Err(_) => true,
+            }
+        };
+
+        self.storage.list_records(index).filter(is_needed).collect()
     }
 
     /// An acting master steps down before the final master can take over.
     pub(super) fn finish_transfer(&mut self, thread: usize, ctx: &mut Ctx) {
-        let Some(Some(Emigration {
-            task,
-            sent_at_tick: None,
-            ..
-        })) = self.migrations.running.get(thread)
-        else {
+        // A cluster change may have discarded the transfer that has set the timer.
+        let Some(Some(running)) = self.migrations.running.get(thread) else {
             return;
         };
+        if running.sent_at_tick.is_some() {
+            return;
+        }
 
-        let Task { index, to, .. } = *task;
-        if let Some(role) = self
-            .roles
-            .get_own_mut(index)
-            .filter(|role| role.master == self.id && role.plan.final_master == to)
+        let Task { index, to, .. } = running.task;
+        if let Some(role) = self.roles.get_own_mut(index)
+            && role.master == self.id
+            && role.plan.final_master == to
         {
             role.master = to;
             self.map_changes += 1;
-            let mut version = Version {
-                is_master: false,
-                ..self.storage.versions()[index]
-            };
 
+            let mut version = self.storage.versions()[index];
+            version.is_master = false;
             if !role.plan.replicas.contains(self.id) {
                 version.content = Content::Subset;
                 ctx.observe(Event::Subset {
                     partition: self.layout.partitions[index],
                 });
             }
-
             self.storage.set_version(index, version, ctx);
         }
 
@@ -326,30 +330,31 @@ impl Aerospike {
     }
 
     fn immigrate(&mut self, index: usize, from: NodeId, records: &[(u32, Record)], ctx: &mut Ctx) {
-        for &(key, mut record) in records {
-            record.is_replicated |= self.config.has_bug(Bug::MigratesAsReplicated);
-            match self.config.has_bug(Bug::MigrationOverwrites) {
-                true => self.storage.put(key, record, ctx),
-                false => self.storage.merge(key, record, ctx),
-            }
-        }
-
+        self.store_migrated_records(records, ctx);
         self.migrations.incoming.remove(&(index, from));
+
         let Some(role) = self.roles.get_own_mut(index) else {
             return;
         };
-
         role.sources = role.sources.without_node(from);
+
         let plan = role.plan;
         let mut version = self.storage.versions()[index];
         if self.id != plan.final_master {
             role.master = plan.final_master;
         } else if from == plan.working_master {
+            // The acting master has stepped down, so the final master takes over.
             role.master = self.id;
-            role.regime += u32::from(!self.config.has_bug(Bug::HandoverKeepsRegime));
+            if !self.config.has_bug(Bug::HandoverKeepsRegime) {
+                role.regime += 1;
+            }
             self.map_changes += 1;
-            (version.is_master, version.is_evading) =
-                (true, version.is_evading && self.config.is_consistent());
+
+            version.is_master = true;
+            if !self.config.is_consistent() {
+                version.is_evading = false;
+            }
+
             ctx.observe(Event::Master {
                 partition: self.layout.partitions[index],
                 regime: role.regime,
@@ -358,12 +363,9 @@ impl Aerospike {
 
         let is_full = role.sources.is_empty();
         if is_full {
-            version = Version {
-                content: Content::Full,
-                lineage: (self.cluster.key, 0),
-                is_evading: false,
-                ..version
-            };
+            version.content = Content::Full;
+            version.lineage = (self.cluster.key, 0);
+            version.is_evading = false;
         }
 
         self.storage.set_version(index, version, ctx);
@@ -371,35 +373,54 @@ impl Aerospike {
 
         if is_full {
             self.observe_full_replica(index, ctx);
-        }
-
-        if is_full && self.id == plan.final_master {
-            for to in plan.immigrants.without_node(self.id).iter() {
-                self.queue_migration(index, &plan, to);
+            if self.id == plan.final_master {
+                self.fill_other_replicas(index, &plan, ctx);
             }
-            self.count_filled_replica(index, self.id);
-            self.start_migrations(ctx);
         }
     }
 
+    fn store_migrated_records(&mut self, records: &[(u32, Record)], ctx: &mut Ctx) {
+        for &(key, mut record) in records {
+            if self.config.has_bug(Bug::MigratesAsReplicated) {
+                record.is_replicated = true;
+            }
+
+            if self.config.has_bug(Bug::MigrationOverwrites) {
+                self.storage.put(key, record, ctx);
+            } else {
+                self.storage.merge(key, record, ctx);
+            }
+        }
+    }
+
+    /// The final master has all records, and passes them on.
+    fn fill_other_replicas(&mut self, index: usize, plan: &Plan, ctx: &mut Ctx) {
+        for to in plan.immigrants.without_node(self.id).iter() {
+            self.queue_migration(index, plan, to);
+        }
+
+        self.count_filled_replica(index, self.id);
+        self.start_migrations(ctx);
+    }
+
+    /// After the last replica, the final master signals the witnesses to drop the partition.
     fn count_filled_replica(&mut self, index: usize, replica: NodeId) {
-        let Some(role) = self
-            .roles
-            .get_own_mut(index)
-            .filter(|role| role.plan.final_master == self.id)
-        else {
+        let Some(role) = self.roles.get_own_mut(index) else {
             return;
         };
+        if role.plan.final_master != self.id {
+            return;
+        }
 
         role.unfilled = role.unfilled.without_node(replica);
         if role.unfilled.is_empty() {
-            self.migrations
-                .queue
-                .extend(role.plan.witnesses.iter().map(|to| Task {
+            for to in role.plan.witnesses.iter() {
+                self.migrations.queue.push_back(Task {
                     index,
                     to,
                     is_signal: true,
-                }));
+                });
+            }
         }
     }
 
@@ -414,4 +435,17 @@ impl Aerospike {
             });
         }
     }
+}
+
+/// The time in which one thread sends `records` records and the cold records of a partition.
+fn calculate_transfer_time(config: &Config, records: usize, is_delta: bool) -> SimDuration {
+    let cold_size = if is_delta {
+        FINGERPRINT_BYTES.min(config.record_size)
+    } else {
+        config.record_size
+    };
+    let bytes = records as u64 * config.record_size + config.cold_records * cold_size;
+
+    let ns = u128::from(bytes) * 1_000_000_000 / u128::from(config.migrate_rate);
+    SimDuration::from_ns(ns.min(1 << 60) as u64)
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use super::balance::{Census, Version};
+use super::balance::Census;
 use super::clustering::Clustering;
 use super::config::{Bug, Config, RESEND_TICKS};
 use super::exchange::{Exchange, REGIME_STEP, Rebalance};
@@ -25,30 +25,57 @@ const MAX_CLOCK_SKEW: SimDuration = SimDuration::from_secs(20);
 
 pub(super) type Ctx<'a> = Context<'a, Aerospike>;
 
+/// One node. A restart keeps only `storage`, and the tables that all nodes share.
 pub(super) struct Aerospike {
     pub(super) id: NodeId,
+    /// The settings of this node. Some of them, such as timeouts, may differ between nodes.
     pub(super) config: Config,
+    /// The succession lists of the roster. All nodes and clients share them, and they never change.
     pub(super) layout: Rc<Layout>,
+    /// The plans of the latest rebalance of any cluster, which all nodes share as a cache.
     pub(super) planner: Rc<Planner>,
+    /// The writes from which each version descends. Only the accounts of lost writes depend on
+    /// them.
     pub(super) lineages: Lineages,
+    /// Increases with each restart. The node executes only requests for this incarnation.
     incarnation: u64,
+    /// Number of ticks since the start of this incarnation. All timeouts of the node count ticks.
     pub(super) tick: u64,
+    /// The failure detector, from which `clustering` chooses the members.
     heartbeats: Heartbeats,
+    /// True if the latest measurement of the clock skew exceeded `MAX_CLOCK_SKEW`. The node then
+    /// rejects writes and re-replications. Always false in AP.
     pub(super) has_stopped_writes: bool,
+    /// Decides the members. Each decision passes from `clustering.cluster` to `exchange.cluster` at
+    /// once, and to `cluster` when the exchange commits.
     pub(super) clustering: Clustering,
+    /// The exchange of the latest decided cluster. While it runs, `transactions` and `migrations`
+    /// are empty, and the node rejects all commands.
     pub(super) exchange: Exchange,
-    /// The public view: the cluster of the last rebalance.
+    /// The public view: the cluster of the last rebalance, or `Cluster::ORPHAN` from a restart to
+    /// the next rebalance. Equals `exchange.cluster` unless an exchange is running.
     pub(super) cluster: Cluster,
+    /// The plans of the rebalance that formed `cluster`, and this node's progress in them. Before
+    /// the first rebalance of an incarnation, no partition has a plan.
     pub(super) roles: Roles,
     /// True from a `revive` until the next rebalance.
     pub(super) is_revived: bool,
+    /// Counts the rebalances and handovers of this incarnation. It increases whenever the node's
+    /// claims may have changed, so clients need no new map while it stays the same.
     pub(super) map_changes: u64,
+    /// The records, the partition versions and the regime.
     pub(super) storage: Storage,
+    /// The migrations of the current plans. A cluster change discards them.
     pub(super) migrations: Migrations,
+    /// The transaction of each key that waits for other nodes. All of them have started in
+    /// `cluster`, because a cluster change aborts them.
     pub(super) transactions: BTreeMap<u32, Transaction>,
+    /// The latest `Transaction::round` of this incarnation. It only increases.
     pub(super) rounds: u64,
-    /// The latest write attempt of each client and lane.
+    /// The highest write attempt of each client and lane that this incarnation has received. The
+    /// node ignores a write with the same or a lower attempt.
     attempts: HashTable<(ClientId, u32), u64>,
+    /// The partitions for which the node rejects commands and sends no migration until it restarts.
     /// Empty without the bug `stays-re-replicating`.
     pub(super) stuck_partitions: BTreeSet<PartitionId>,
 }
@@ -83,6 +110,7 @@ impl Process for Aerospike {
         } else {
             Cluster::ORPHAN
         };
+
         let mut node = Aerospike {
             id,
             config: *config,
@@ -108,15 +136,12 @@ impl Process for Aerospike {
         };
 
         if is_first {
-            let plans = Rc::clone(&planner.initial);
-            node.rebalance(
-                &Rebalance {
-                    regime: REGIME_STEP,
-                    previous: None,
-                    plans,
-                },
-                ctx,
-            );
+            let first = Rebalance {
+                regime: REGIME_STEP,
+                previous: None,
+                plans: Rc::clone(&planner.initial),
+            };
+            node.rebalance(&first, ctx);
         }
 
         let phase = ctx.random().between(1, config.tick().as_ns());
@@ -143,25 +168,12 @@ impl Process for Aerospike {
         match request {
             Request::Tend { known } => {
                 let serial = Serial(self.incarnation, self.map_changes);
-                let claims = self
-                    .roles
-                    .list_own()
-                    .filter(|(_, role)| role.master == self.id);
-
-                let list_claims = || {
-                    claims
-                        .map(|(index, role)| (self.layout.partitions[index], role.regime))
-                        .collect()
+                let claims = if known == Some(serial) {
+                    None
+                } else {
+                    Some(self.list_claims())
                 };
-
-                ctx.reply(
-                    client,
-                    id,
-                    Response::Map {
-                        serial,
-                        claims: (known != Some(serial)).then(list_claims),
-                    },
-                );
+                ctx.reply(client, id, Response::Map { serial, claims });
             }
             Request::Execute { incarnation, .. } if incarnation != self.incarnation => {
                 ctx.reply(client, id, Response::ConnectionReset);
@@ -169,16 +181,14 @@ impl Process for Aerospike {
             Request::Execute {
                 command, attempt, ..
             } => {
-                self.accept_command(
-                    ClientCommand {
-                        client,
-                        id,
-                        attempt,
-                        command,
-                        proxy: None,
-                    },
-                    ctx,
-                );
+                let request = ClientCommand {
+                    client,
+                    id,
+                    attempt,
+                    command,
+                    proxy: None,
+                };
+                self.accept_command(request, ctx);
             }
         }
     }
@@ -194,74 +204,43 @@ impl Process for Aerospike {
         self.is_principal().then(|| self.storage.regime().into())
     }
 
-    /// In SC, clients need a majority of the roster for which the rules make every partition
-    /// available.
     fn quorums(available: &[(NodeId, &Self)]) -> Option<Vec<Quorum>> {
         let (_, first) = available.first()?;
-        if !first.config.is_consistent() {
-            // In AP, each side of a split claims all partitions, so clients may choose a side that
-            // still has faults.
-            let all: NodeSet = available.iter().map(|(id, _)| *id).collect();
-            let hears_all = |(id, node): &(NodeId, &Self)| {
-                node.heartbeats
-                    .list_neighbours(*id)
-                    .with_node(*id)
-                    .contains_all(all)
-            };
-
-            let quorum = Quorum {
-                role: "nodes of a cluster without a split",
-                members: Vec::new(),
-                needed: 1,
-            };
-            return (!available.iter().all(hears_all)).then(|| vec![quorum]);
+        if first.config.is_consistent() {
+            return Some(first.list_consistent_quorums(available));
         }
 
-        let needed = first.config.nodes as usize / 2 + 1;
-        let can_serve = !available.iter().any(|(_, node)| node.is_revived)
-            && first.can_serve_all_partitions(available);
-        let members = available
-            .iter()
-            .map(|(id, _)| *id)
-            .filter(|_| can_serve)
-            .collect();
-        let role = if can_serve {
-            "nodes"
-        } else {
-            "nodes of a cluster without unavailable partitions"
-        };
-        let mut quorums = vec![Quorum {
-            role,
-            members,
-            needed,
-        }];
-
-        if available.iter().any(|(_, node)| node.has_stopped_writes) {
-            quorums.push(Quorum {
-                role: "nodes of a cluster without clock skew",
-                members: Vec::new(),
-                needed,
-            });
+        if Self::are_fully_connected(available) {
+            return None;
         }
 
-        Some(quorums)
+        // In AP, each side of a split claims all partitions, so clients may choose a side that
+        // still has faults.
+        Some(vec![create_unmet_quorum(
+            "nodes of a cluster without a split",
+            1,
+        )])
     }
 
     fn waits_for(&self) -> Option<String> {
-        let members = self.cluster.members;
-        let unavailable = self.roles.plans.unavailable.len();
         if self.clustering.cluster == Cluster::ORPHAN {
-            Some("is an orphan".to_owned())
-        } else if self.exchange.is_running() {
-            Some(format!(
-                "exchanges partition versions with {:?}",
-                self.exchange.cluster.members
-            ))
-        } else {
-            (unavailable > 0).then(|| {
-                format!("has {unavailable} unavailable partitions in the cluster {members:?}")
-            })
+            return Some("is an orphan".to_owned());
         }
+
+        if self.exchange.is_running() {
+            let members = self.exchange.cluster.members;
+            return Some(format!("exchanges partition versions with {members:?}"));
+        }
+
+        let unavailable = self.roles.plans.unavailable.len();
+        if unavailable == 0 {
+            return None;
+        }
+
+        let members = self.cluster.members;
+        Some(format!(
+            "has {unavailable} unavailable partitions in the cluster {members:?}"
+        ))
     }
 }
 
@@ -276,12 +255,55 @@ impl Aerospike {
             .is_some_and(|role| role.master == self.id)
     }
 
+    /// The partitions of which this node is the working master, each with its regime.
+    fn list_claims(&self) -> Rc<[(PartitionId, u32)]> {
+        self.roles
+            .list_own()
+            .filter(|(_, role)| role.master == self.id)
+            .map(|(index, role)| (self.layout.partitions[index], role.regime))
+            .collect()
+    }
+
+    fn are_fully_connected(nodes: &[(NodeId, &Self)]) -> bool {
+        let all: NodeSet = nodes.iter().map(|(id, _)| *id).collect();
+        nodes.iter().all(|(id, node)| {
+            let neighbours = node.heartbeats.list_neighbours(*id);
+            neighbours.with_node(*id).contains_all(all)
+        })
+    }
+
+    /// In SC, clients need a majority of the roster for which the rules make every partition
+    /// available.
+    fn list_consistent_quorums(&self, available: &[(NodeId, &Self)]) -> Vec<Quorum> {
+        let needed = self.config.nodes as usize / 2 + 1;
+        let awaits_rebalance = available.iter().any(|(_, node)| node.is_revived);
+
+        let majority = if !awaits_rebalance && self.can_serve_all_partitions(available) {
+            Quorum {
+                role: "nodes",
+                members: available.iter().map(|(id, _)| *id).collect(),
+                needed,
+            }
+        } else {
+            create_unmet_quorum("nodes of a cluster without unavailable partitions", needed)
+        };
+
+        let mut quorums = vec![majority];
+        if available.iter().any(|(_, node)| node.has_stopped_writes) {
+            quorums.push(create_unmet_quorum(
+                "nodes of a cluster without clock skew",
+                needed,
+            ));
+        }
+        quorums
+    }
+
     /// Predicts the result of a rebalance in which `nodes` are the members.
     fn can_serve_all_partitions(&self, nodes: &[(NodeId, &Self)]) -> bool {
         let members: NodeSet = nodes.iter().map(|(id, _)| *id).collect();
         (0..self.layout.partitions.len()).all(|index| {
             let mut census = Census::default();
-            for (id, node) in nodes.iter() {
+            for (id, node) in nodes {
                 census.add(*id, &node.storage.versions()[index]);
             }
 
@@ -304,35 +326,30 @@ impl Aerospike {
         self.cluster.members == self.layout.roster && !self.roles.plans.unavailable.is_empty()
     }
 
+    /// Ends the evasion of this node in the dead partitions. The next rebalance then trusts its
+    /// data.
     fn revive(&mut self, ctx: &mut Ctx) {
-        let is_evading =
-            |id: &PartitionId| self.storage.versions()[self.layout.index_of(*id)].is_evading;
-        let partitions: Vec<_> = self
-            .roles
-            .plans
-            .unavailable
-            .iter()
-            .copied()
-            .filter(is_evading)
-            .collect();
+        if !self.has_dead_partitions() || self.exchange.is_running() {
+            return;
+        }
 
-        if partitions.is_empty() || !self.has_dead_partitions() || self.exchange.is_running() {
+        let mut partitions = Vec::new();
+        let mut changes = Vec::new();
+        for &partition in self.roles.plans.unavailable.iter() {
+            let index = self.layout.index_of(partition);
+            let mut version = self.storage.versions()[index];
+            if version.is_evading {
+                version.is_evading = false;
+                partitions.push(partition);
+                changes.push((index, version));
+            }
+        }
+
+        if partitions.is_empty() {
             return;
         }
 
         self.is_revived = true;
-        let trust = |id: &PartitionId| {
-            let index = self.layout.index_of(*id);
-            (
-                index,
-                Version {
-                    is_evading: false,
-                    ..self.storage.versions()[index]
-                },
-            )
-        };
-
-        let changes = partitions.iter().map(trust).collect();
         ctx.observe(Event::Revived { partitions });
         self.storage
             .update_versions(self.storage.regime(), changes, ctx);
@@ -360,13 +377,11 @@ impl Aerospike {
             // An earlier incarnation may have executed a command of another cluster, so a rejection
             // would be unsafe.
             Fabric::Proxy(key, request) if key == self.cluster.key => {
-                self.accept_command(
-                    ClientCommand {
-                        proxy: Some(from),
-                        ..request
-                    },
-                    ctx,
-                );
+                let forwarded = ClientCommand {
+                    proxy: Some(from),
+                    ..request
+                };
+                self.accept_command(forwarded, ctx);
             }
             Fabric::ProxyResponse(client, id, response) => ctx.reply(client, id, response),
             _ => {}
@@ -391,18 +406,17 @@ impl Aerospike {
     fn on_tick(&mut self, ctx: &mut Ctx) {
         let config = self.config;
         ctx.set_timer(Timer::Tick, config.tick());
+
         let ignores_clocks =
             config.has_bug(Bug::CountsSkewOfOrphans) && self.cluster == Cluster::ORPHAN;
         self.heartbeats.apply_pulses(self.tick, !ignores_clocks);
         self.tick += 1;
 
+        // A tick is half of the heartbeat interval.
         if self.tick % 2 == 1 {
-            self.heartbeats.send_pulses(
-                &config,
-                Serial(self.incarnation, self.tick),
-                self.clustering.cluster,
-                ctx,
-            );
+            let serial = Serial(self.incarnation, self.tick);
+            self.heartbeats
+                .send_pulses(&config, serial, self.clustering.cluster, ctx);
         }
 
         self.clustering.on_tick(&mut self.heartbeats, ctx);
@@ -415,23 +429,34 @@ impl Aerospike {
             self.exchange.send_pending_messages(ctx);
         }
 
-        if self
-            .tick
-            .is_multiple_of(config.count_ticks(config.flush_interval))
-        {
+        let flush_ticks = config.count_ticks(config.flush_interval);
+        if self.tick.is_multiple_of(flush_ticks) {
             self.storage.flush(ctx);
         }
 
-        if config.is_consistent()
-            && self
-                .tick
-                .is_multiple_of(config.count_ticks(config.quantum()) / 2)
-        {
-            let (skew, between) = self.heartbeats.measure_skew(&config, self.cluster);
-            if skew > MAX_CLOCK_SKEW && !self.has_stopped_writes {
-                ctx.observe(Event::StoppedWrites { skew, between });
+        if config.is_consistent() {
+            let half_quantum = config.count_ticks(config.quantum()) / 2;
+            if self.tick.is_multiple_of(half_quantum) {
+                self.check_clock_skew(ctx);
             }
-            self.has_stopped_writes = skew > MAX_CLOCK_SKEW;
         }
+    }
+
+    fn check_clock_skew(&mut self, ctx: &mut Ctx) {
+        let (skew, between) = self.heartbeats.measure_skew(&self.config, self.cluster);
+        let must_stop = skew > MAX_CLOCK_SKEW;
+        if must_stop && !self.has_stopped_writes {
+            ctx.observe(Event::StoppedWrites { skew, between });
+        }
+        self.has_stopped_writes = must_stop;
+    }
+}
+
+/// A quorum without members is never met. Its `role` describes the condition that is missing.
+fn create_unmet_quorum(role: &'static str, needed: usize) -> Quorum {
+    Quorum {
+        role,
+        members: Vec::new(),
+        needed,
     }
 }

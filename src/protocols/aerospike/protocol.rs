@@ -18,28 +18,22 @@ use crate::check::{CheckInput, ConsistencyPromise, ModelName, Register, Selected
 use crate::concat_slices;
 use crate::history::Value;
 use crate::run::{self, Measures, Outcome, Protocol, Simulation, Watcher};
-use crate::scenario::{
-    Effects, LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext,
-};
+use crate::scenario::{Effects, LINEARIZABLE, LINEARIZABLE_WRITES, Scenario, ValidationContext};
 
-pub(in crate::protocols) const PROTOCOL: Protocol = Protocol::from_spec(
-    ProtocolSpec {
-        name: "aerospike",
-        doc: "Aerospike: records in 4,096 replicated partitions, either strongly consistent or always available.",
-        section: config::SECTION,
-        varies: config::VARIATIONS,
-        bugs: config::BUGS,
-        survives: config::TOLERATED_FAULTS,
-        validate,
-        admin_commands: &[RECLUSTER, REVIVE],
-        idle: |_| None,
-        promises: list_promises,
-        checks: concat_slices![monitor::CHECKS, run::CHECKS],
-        message_kinds: MESSAGE_KINDS,
-        stragglers: STRAGGLERS,
-    },
-    run_cluster,
-);
+pub(in crate::protocols) const PROTOCOL: Protocol =
+    Protocol::new("aerospike", DESCRIPTION, run_cluster)
+        .with_section(config::SECTION)
+        .with_variations(config::VARIATIONS)
+        .with_bugs(config::BUGS)
+        .with_tolerated_faults(config::TOLERATED_FAULTS)
+        .with_validation(validate)
+        .with_admin_commands(&[RECLUSTER, REVIVE])
+        .with_consistency(list_promises)
+        .with_checks(concat_slices![monitor::CHECKS, run::CHECKS])
+        .with_message_kinds(MESSAGE_KINDS, STRAGGLERS);
+
+const DESCRIPTION: &str = "Aerospike: records in 4,096 replicated partitions, either strongly \
+                           consistent or always available.";
 
 const RECLUSTER: AdminCommand = AdminCommand {
     name: "recluster",
@@ -60,8 +54,11 @@ const REVIVE: AdminCommand = AdminCommand {
 
 fn list_promises(settings: &Settings) -> &'static [ConsistencyPromise] {
     let config = Config::from_settings(settings, 1, &[]);
+    if !config.is_consistent() {
+        return &[];
+    }
+
     match config.read_mode_sc {
-        _ if !config.is_consistent() => &[],
         ReadModeSc::Linearize => LINEARIZABLE,
         ReadModeSc::Session => LINEARIZABLE_WRITES,
     }
@@ -76,38 +73,37 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
     let mut problems = config.problems();
     problems.extend(config.list_unused_settings());
 
-    if config.racks_from_topology
-        && around
-            .network
-            .is_some_and(|network| network.topology.is_none())
-    {
+    let lacks_topology = around
+        .network
+        .is_some_and(|network| network.topology.is_none());
+    if config.racks_from_topology && lacks_topology {
         let message = "the scenario has no `[topology]`: add one, or set `racks`";
         problems.push(KeyProblem::new("racks_from_topology", message));
     }
 
-    let late = [
-        ("restore_at", config.restore_at),
-        ("backup_at", config.backup_at),
-    ]
-    .into_iter()
-    .find_map(|(key, at)| {
-        Some((
-            key,
-            around.duration.filter(|duration| at >= Some(*duration))?,
-        ))
-    });
-
-    if let Some((key, duration)) = late {
-        problems.push(KeyProblem::new(
-            key,
-            format!("the run ends at {duration}: set an earlier time"),
-        ));
+    if let Some(duration) = around.duration
+        && let Some(key) = find_late_key(&config, duration)
+    {
+        let message = format!("the run ends at {duration}: set an earlier time");
+        problems.push(KeyProblem::new(key, message));
     }
 
     let client_timeout = around.client_timeout.unwrap_or_default();
-    problems.extend(around.check_recovery_time(estimate_recovery_time(&config, client_timeout)));
+    let recovery_time = estimate_recovery_time(&config, client_timeout);
+    problems.extend(around.check_recovery_time(recovery_time));
     problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
     problems
+}
+
+/// Returns the key of a restore or a backup that would not start before the end of the run.
+fn find_late_key(config: &Config, duration: SimDuration) -> Option<&'static str> {
+    if config.restore_at.is_some_and(|at| at >= duration) {
+        Some("restore_at")
+    } else if config.backup_at.is_some_and(|at| at >= duration) {
+        Some("backup_at")
+    } else {
+        None
+    }
 }
 
 fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
@@ -199,17 +195,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
     let config = read_config(&scenario.protocol_settings);
     assert_eq!(config.problems(), [], "a validated scenario");
 
-    let keys = (!config.all_partitions).then_some(scenario.clients.keys);
-    let racks = match config.racks_from_topology {
-        true => Racks::from_topology(config.nodes, scenario.network.topology.as_deref()),
-        false => Racks::modulo(config.nodes, config.racks),
-    };
-    let layout = Rc::new(Layout::new(
-        config.nodes,
-        config.replication_factor,
-        racks,
-        keys,
-    ));
+    let layout = Rc::new(create_layout(&config, scenario));
     let planner = Rc::new(Planner::new(&layout));
     let rollbacks = Rollbacks::default();
     let backup = Rc::default();
@@ -228,25 +214,14 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         estimate_recovery_time(&read_config(settings), scenario.clients.timeout)
             + scenario.estimate_slow_round_trip() * 8
     });
+    let clients = AerospikeClient::all(config, &layout, &scenario.clients, &rollbacks, &backup);
+    let monitor = AerospikeMonitor::new(config, Rc::clone(&layout), rollbacks.clone());
+
     let mut outcome = Simulation::<Aerospike, _, _>::new(configure(config))
         .with_node_settings(scenario, |own| configure(read_config(own)))
-        .with_clients(AerospikeClient::all(
-            config,
-            &layout,
-            &scenario.clients,
-            &rollbacks,
-            &backup,
-        ))
-        .with_monitor(AerospikeMonitor::new(
-            config,
-            Rc::clone(&layout),
-            rollbacks.clone(),
-        ))
-        .with_admin_commands(|text| match text.trim() {
-            "recluster" => Some(Admin::Recluster),
-            "revive" => Some(Admin::Revive),
-            _ => None,
-        })
+        .with_clients(clients)
+        .with_monitor(monitor)
+        .with_admin_commands(parse_admin_command)
         .with_max_damaged_disks(config.replication_factor - 1)
         .with_quorum(1)
         .with_shards("partition", |key| PartitionId::of_key(key).0.into())
@@ -256,10 +231,11 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .run(scenario, seed, watcher);
 
     exclude_rollbacks(scenario, rollbacks.count_recorded(), &mut outcome);
-    outcome.protocol_counters.push((
-        "writes_discarded",
-        outcome.losses.map_or(0, |losses| losses.lost),
-    ));
+
+    let discarded = outcome.losses.map_or(0, |losses| losses.lost);
+    outcome
+        .protocol_counters
+        .push(("writes_discarded", discarded));
 
     if config.backup_at.is_some() {
         outcome
@@ -268,6 +244,29 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
     }
 
     outcome
+}
+
+fn create_layout(config: &Config, scenario: &Scenario) -> Layout {
+    let racks = if config.racks_from_topology {
+        Racks::from_topology(config.nodes, scenario.network.topology.as_deref())
+    } else {
+        Racks::modulo(config.nodes, config.racks)
+    };
+    let keys = if config.all_partitions {
+        None
+    } else {
+        Some(scenario.clients.keys)
+    };
+
+    Layout::new(config.nodes, config.replication_factor, racks, keys)
+}
+
+fn parse_admin_command(text: &str) -> Option<Admin> {
+    match text.trim() {
+        "recluster" => Some(Admin::Recluster),
+        "revive" => Some(Admin::Revive),
+        _ => None,
+    }
 }
 
 /// Counts and measures only the operations of the clients, so that a rollback shows as a loss.

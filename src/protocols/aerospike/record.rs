@@ -14,11 +14,13 @@ pub(super) struct Record {
     pub(super) value: i64,
     /// The regime of the master that wrote or re-replicated this version.
     pub(super) regime: u32,
-    /// Number of writes to the record.
+    /// Number of writes to the record: 1 more than in the version that the master has replaced.
     pub(super) generation: u32,
-    /// The time of the write on the clock of the master.
+    /// The time of the write on the clock of the master, but always later than in the replaced
+    /// version.
     pub(super) updated: SimTime,
-    /// In SC, true if this node knows that all replicas have stored this version.
+    /// In SC, true if this node knows that all replicas have stored this version. A restart clears
+    /// the flag.
     pub(super) is_replicated: bool,
 }
 
@@ -38,10 +40,9 @@ impl Record {
             };
         }
 
-        let distance = self
-            .updated
-            .max(other.updated)
-            .since(self.updated.min(other.updated));
+        let earlier = self.updated.min(other.updated);
+        let later = self.updated.max(other.updated);
+        let distance = later.since(earlier);
         if config.has_bug(Bug::LongPauseBeatsRegime) && distance > MAX_SAFE_PAUSE {
             return by_time;
         }

@@ -19,6 +19,7 @@ use crate::base::{Digest, NodeId};
 pub(super) struct Plans {
     /// Indexed like `Layout::partitions`. An unavailable partition has no plan.
     all: Vec<Option<Plan>>,
+    /// The partitions without a plan, sorted by id.
     pub(super) unavailable: Rc<[PartitionId]>,
     /// For each node, the partitions in which the node is a replica, the working master or a
     /// duplicate.
@@ -28,18 +29,15 @@ pub(super) struct Plans {
 impl Plans {
     fn new(layout: &Layout, plan: impl Fn(usize) -> Option<Plan>) -> Self {
         let all: Vec<_> = (0..layout.partitions.len()).map(plan).collect();
-        let unavailable = all
-            .iter()
-            .zip(&layout.partitions)
-            .filter(|(plan, _)| plan.is_none());
-        let unavailable = unavailable.map(|(_, partition)| *partition).collect();
-        let mut by_node = vec![Vec::new(); layout.roster.len() as usize];
 
-        for (index, plan) in all
-            .iter()
-            .enumerate()
-            .filter_map(|(index, plan)| Some((index, plan.as_ref()?)))
-        {
+        let mut unavailable = Vec::new();
+        let mut by_node = vec![Vec::new(); layout.roster.len() as usize];
+        for (index, plan) in all.iter().enumerate() {
+            let Some(plan) = plan else {
+                unavailable.push(layout.partitions[index]);
+                continue;
+            };
+
             let nodes = (plan.replicas | plan.duplicates).with_node(plan.working_master);
             for node in nodes.iter() {
                 by_node[node.index()].push(index);
@@ -48,7 +46,7 @@ impl Plans {
 
         Plans {
             all,
-            unavailable,
+            unavailable: unavailable.into(),
             by_node,
         }
     }
@@ -60,17 +58,18 @@ impl Plans {
 
 /// Remembers the latest plans, and the digest of the reports from which they follow.
 pub(super) struct Planner {
+    /// The plans at the start of a run: the roster replicas hold each partition, and nothing
+    /// migrates.
     pub(super) initial: Rc<Plans>,
+    /// A cache with one entry. The plans depend only on the reports, so a miss costs only time.
     latest: RefCell<Option<(u64, Rc<Plans>)>>,
 }
 
 impl Planner {
     pub(super) fn new(layout: &Layout) -> Self {
         let plan = |index| {
-            Some(Plan::settled(
-                layout.roster_replicas(index),
-                layout.roster_master(index),
-            ))
+            let replicas = layout.roster_replicas(index);
+            Some(Plan::settled(replicas, layout.roster_master(index)))
         };
 
         Planner {
@@ -88,10 +87,11 @@ impl Planner {
     ) -> Rc<Plans> {
         let mut digest = Digest::new();
         reports.hash(&mut digest);
+        let digest = digest.value();
+
         let mut latest = self.latest.borrow_mut();
-        if let Some((_, plans)) = latest
-            .as_ref()
-            .filter(|(known, _)| *known == digest.value())
+        if let Some((known, plans)) = &*latest
+            && *known == digest
         {
             return Rc::clone(plans);
         }
@@ -112,23 +112,22 @@ impl Planner {
         }
 
         let plan = |index: usize| {
-            Plan::new(config, layout, index, members, censuses[index], &|node| {
-                versions(node).get(index)
-            })
+            let version = |node| versions(node).get(index);
+            Plan::new(config, layout, index, members, censuses[index], &version)
         };
 
-        Rc::clone(
-            &latest
-                .insert((digest.value(), Rc::new(Plans::new(layout, plan))))
-                .1,
-        )
+        let plans = Rc::new(Plans::new(layout, plan));
+        *latest = Some((digest, Rc::clone(&plans)));
+        plans
     }
 }
 
 /// The roles of one node, indexed like `Layout::partitions`. An unavailable partition has no role.
 #[derive(Default)]
 pub(super) struct Roles {
+    /// The plans of the node's last rebalance.
     pub(super) plans: Rc<Plans>,
+    /// The regime of that rebalance. Each role starts with it.
     regime: u32,
     /// The roles in the partitions of `Plans::by_node`. Other roles never change.
     own: BTreeMap<usize, Role>,
@@ -137,23 +136,20 @@ pub(super) struct Roles {
 impl Roles {
     pub(super) fn new(plans: Rc<Plans>, id: NodeId, regime: u32) -> Self {
         let create = |&index: &usize| Some((index, Role::new(*plans.get(index)?, id, regime)));
-        Roles {
-            own: plans.by_node[id.index()]
-                .iter()
-                .filter_map(create)
-                .collect(),
-            plans,
-            regime,
-        }
+        let own = plans.by_node[id.index()]
+            .iter()
+            .filter_map(create)
+            .collect();
+        Roles { plans, regime, own }
     }
 
     pub(super) fn get(&self, index: usize) -> Option<Role> {
-        let bystander = || {
-            self.plans
-                .get(index)
-                .map(|plan| Role::of_bystander(*plan, self.regime))
-        };
-        self.own.get(&index).copied().or_else(bystander)
+        if let Some(own) = self.own.get(&index) {
+            return Some(*own);
+        }
+
+        let plan = self.plans.get(index)?;
+        Some(Role::of_bystander(*plan, self.regime))
     }
 
     pub(super) fn get_own_mut(&mut self, index: usize) -> Option<&mut Role> {
@@ -168,13 +164,20 @@ impl Roles {
 /// The progress of a partition's plan, as far as this node knows it.
 #[derive(Clone, Copy)]
 pub(super) struct Role {
+    /// The plan as the rebalance has made it. The other fields record the progress.
     pub(super) plan: Plan,
-    /// The node that serves clients, or that will forward their requests.
+    /// The node that serves clients, or that will forward their requests. It is the working master
+    /// or the final master, and changes only from the first to the second.
     pub(super) master: NodeId,
+    /// The regime of the rebalance, or one more after a handover. Other replicas learn the higher
+    /// regime from a write, and then reject the writes and regime checks of the acting master. It
+    /// never decreases.
     pub(super) regime: u32,
-    /// The nodes from which this node still needs records.
+    /// The nodes from which this node still needs records. The set only shrinks, and the node
+    /// becomes a full replica when the last source leaves it.
     pub(super) sources: NodeSet,
-    /// At the final master, the replicas that still wait for records.
+    /// At the final master, the immigrants that still wait for records. At other nodes, the set
+    /// stays equal to `plan.immigrants`.
     pub(super) unfilled: NodeSet,
 }
 

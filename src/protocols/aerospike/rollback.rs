@@ -20,7 +20,10 @@ pub(super) struct Rollbacks(Rc<RefCell<Queue>>);
 
 #[derive(Default)]
 struct Queue {
+    /// Each key with the value to which it has returned, in the order of the reads. `None` is an
+    /// absent record.
     rollbacks: Vec<(u32, Option<i64>)>,
+    /// The history contains the first `recorded` entries of `rollbacks`.
     recorded: usize,
 }
 
@@ -40,14 +43,12 @@ impl Rollbacks {
             queue.recorded += 1;
             let process = (FIRST_PROCESS + queue.recorded as u64) * clients + u64::from(ctx.id().0);
             for kind in [Kind::Invoke, Kind::Info] {
-                let key = Some(Value::Int(key.into()));
-                let value = value.map_or(Value::Nil, Value::Int);
                 ctx.record(Event {
                     process,
                     kind,
                     f: Function::Write,
-                    key,
-                    value,
+                    key: Some(Value::Int(key.into())),
+                    value: value.map_or(Value::Nil, Value::Int),
                     time: Some(ctx.now()),
                 });
             }

@@ -12,7 +12,7 @@ use super::node::Ctx;
 use super::record::Record;
 use super::versions::{VersionRuns, Versions};
 use crate::base::JournalId;
-use crate::process::{Boot, BootKind, Payload};
+use crate::process::{Boot, BootKind, OnCorruption, Payload};
 
 /// The journal is compacted after so many appends, plus one for each record.
 const MIN_COMPACTION_APPENDS: usize = 1_024;
@@ -31,10 +31,18 @@ impl Payload for DiskRecord {}
 pub(super) struct Storage {
     config: Config,
     layout: Rc<Layout>,
+    /// The highest regime for which the node was ready to commit. It is 0 only on an empty disk,
+    /// and never decreases on an intact one.
     regime: u32,
+    /// The version of each partition. Each change is durable before the node sends a message that
+    /// depends on it.
     versions: Versions,
+    /// The winning version of each record, by partition index and key. Tombstones stay.
     records: BTreeMap<(usize, u32), Record>,
+    /// The keys that have changed since the last flush. Always empty with `commit_to_device`.
     unflushed: BTreeSet<u32>,
+    /// Number of appends that the journal may still take. At 0, the next append or flush replaces
+    /// the journal with the current state.
     appends_until_compaction: usize,
 }
 
@@ -45,67 +53,74 @@ impl Storage {
         mut boot: Boot<DiskRecord>,
         ctx: &mut Ctx,
     ) -> Self {
-        let versions = Versions::new(layout.partitions.len());
-        let records = BTreeMap::new();
         let mut storage = Storage {
             config,
-            layout,
             regime: 0,
-            versions,
-            records,
+            versions: Versions::new(layout.partitions.len()),
+            layout,
+            records: BTreeMap::new(),
             unflushed: BTreeSet::new(),
             appends_until_compaction: 0,
         };
 
-        // A torn record was never acknowledged.
-        for record in boot.take(JournalId::default()).into_iter().flatten() {
+        // The model does not tolerate corrupt records, so it has no reaction to them.
+        let journal = boot.recover(JournalId::default(), OnCorruption::Ignore);
+        for record in journal.records {
             storage.replay(record);
         }
 
-        let is_empty = storage.regime == 0;
-        let may_have_lost_data = match is_empty {
-            true => boot.kind != BootKind::First && !config.has_bug(Bug::TrustsEmptyDisk),
-            false => !config.commit_to_device && !config.has_bug(Bug::TrustsUnflushedNode),
+        storage.demote_recovered_versions(boot.kind, ctx);
+        storage.compact(ctx);
+        storage
+    }
+
+    /// A restarted node is the master of no partition. It stays a full replica only in SC, and only
+    /// if it cannot have lost data.
+    fn demote_recovered_versions(&mut self, boot: BootKind, ctx: &mut Ctx) {
+        let config = self.config;
+        let is_empty = self.regime == 0;
+        let may_have_lost_data = if is_empty {
+            boot != BootKind::First && !config.has_bug(Bug::TrustsEmptyDisk)
+        } else {
+            !config.commit_to_device && !config.has_bug(Bug::TrustsUnflushedNode)
         };
-        let evades = config.is_consistent() && may_have_lost_data;
 
         if may_have_lost_data {
             ctx.observe(Event::Untrusted);
         } else if !config.is_consistent() && !is_empty {
-            let partitions = storage
-                .layout
-                .partitions
-                .iter()
-                .zip(storage.versions.iter());
-            let with_data = partitions.filter(|(_, version)| version.content != Content::Nothing);
-            ctx.observe(Event::Recovered {
-                partitions: with_data.map(|(partition, _)| *partition).collect(),
-            });
+            let partitions = self.list_partitions_with_data();
+            ctx.observe(Event::Recovered { partitions });
         }
 
-        storage.versions.change_all(|version| {
+        let evades = config.is_consistent() && may_have_lost_data;
+        self.versions.change_all(|version| {
             version.is_master = false;
             version.is_evading |= evades;
             if evades || !config.is_consistent() {
                 version.content = version.content.min(Content::Subset);
             }
         });
-        storage.compact(ctx);
+    }
 
-        storage
+    fn list_partitions_with_data(&self) -> Vec<PartitionId> {
+        self.layout
+            .partitions
+            .iter()
+            .zip(self.versions.iter())
+            .filter(|(_, version)| version.content != Content::Nothing)
+            .map(|(partition, _)| *partition)
+            .collect()
     }
 
     fn replay(&mut self, stored: DiskRecord) {
         match stored {
             DiskRecord::Record { key, record } => {
                 // The flag changes without a write, so the disk does not have a reliable flag.
-                self.records.insert(
-                    self.locate(key),
-                    Record {
-                        is_replicated: false,
-                        ..record
-                    },
-                );
+                let record = Record {
+                    is_replicated: false,
+                    ..record
+                };
+                self.records.insert(self.locate(key), record);
             }
             DiskRecord::Version { index, version } => self.apply_version(index, version),
             DiskRecord::AllVersions { regime, versions } => {
@@ -121,7 +136,7 @@ impl Storage {
         if self.drops_records(index, version) {
             let keys: Vec<u32> = self.list_records(index).map(|(key, _)| key).collect();
             for key in keys {
-                _ = self.records.remove(&(index, key));
+                self.records.remove(&(index, key));
             }
         }
         self.versions.set(index, version);
@@ -167,6 +182,7 @@ impl Storage {
             (index, self.versions[index])
         };
         let unchanged: Vec<_> = unavailable.iter().map(old).collect();
+
         self.versions
             .change_all(|version| version.promised = regime);
         self.update_versions(regime, unchanged, ctx);
@@ -185,13 +201,14 @@ impl Storage {
             self.apply_version(index, version);
         }
 
-        self.append(
-            DiskRecord::AllVersions {
-                regime,
-                versions: self.versions.encode(),
-            },
-            ctx,
-        );
+        self.append(self.encode_all_versions(), ctx);
+    }
+
+    fn encode_all_versions(&self) -> DiskRecord {
+        DiskRecord::AllVersions {
+            regime: self.regime,
+            versions: self.versions.encode(),
+        }
     }
 
     fn observe_drop(&self, index: usize, version: Version, ctx: &mut Ctx) {
@@ -207,9 +224,12 @@ impl Storage {
     /// Stores `record` if it wins against the stored version. Of equal versions, the replicated one
     /// wins.
     pub(super) fn merge(&mut self, key: u32, record: Record, ctx: &mut Ctx) {
-        match self.get(key).map_or(Ordering::Greater, |stored| {
-            record.compare(&stored, &self.config)
-        }) {
+        let order = match self.get(key) {
+            Some(stored) => record.compare(&stored, &self.config),
+            None => Ordering::Greater,
+        };
+
+        match order {
             Ordering::Greater => self.put(key, record, ctx),
             Ordering::Equal if record.is_replicated => self.mark_replicated(key, record),
             _ => {}
@@ -217,8 +237,8 @@ impl Storage {
     }
 
     pub(super) fn mark_replicated(&mut self, key: u32, record: Record) {
-        let stored = self.records.get_mut(&self.locate(key));
-        if let Some(stored) = stored.filter(|stored| stored.compare(&record, &self.config).is_eq())
+        if let Some(stored) = self.records.get_mut(&self.locate(key))
+            && stored.compare(&record, &self.config).is_eq()
         {
             stored.is_replicated = true;
         }
@@ -245,6 +265,7 @@ impl Storage {
                 self.appends_until_compaction = self.appends_until_compaction.saturating_sub(1);
             }
         }
+
         if self.appends_until_compaction == 0 {
             self.compact(ctx);
         }
@@ -259,15 +280,12 @@ impl Storage {
     }
 
     fn compact(&mut self, ctx: &mut Ctx) {
-        let mut all = vec![DiskRecord::AllVersions {
-            regime: self.regime,
-            versions: self.versions.encode(),
-        }];
-        all.extend(
-            self.records
-                .iter()
-                .map(|(&(_, key), &record)| DiskRecord::Record { key, record }),
-        );
+        let mut all = Vec::with_capacity(1 + self.records.len());
+        all.push(self.encode_all_versions());
+        for (&(_, key), &record) in &self.records {
+            all.push(DiskRecord::Record { key, record });
+        }
+
         self.appends_until_compaction = MIN_COMPACTION_APPENDS + all.len();
         ctx.compact(all);
     }

@@ -67,12 +67,16 @@ pub(super) fn list_surviving_writes(state: &FinalState<Aerospike>) -> Vec<Lineag
 /// master's version, even if another node has a later one.
 fn find_settled_master<'a>(nodes: &[&'a Aerospike], key: u32) -> Option<&'a Aerospike> {
     let is_settled_master = |master: &&Aerospike| {
-        let role = master.roles.get(master.layout.index_of_key(key));
-        role.is_some_and(|role| {
-            role.master == master.id && role.list_duplicates(master.id).is_empty()
-        }) && nodes
-            .iter()
-            .all(|node| node.cluster.key == master.cluster.key)
+        let Some(role) = master.roles.get(master.layout.index_of_key(key)) else {
+            return false;
+        };
+
+        role.master == master.id
+            && role.list_duplicates(master.id).is_empty()
+            && nodes
+                .iter()
+                .all(|node| node.cluster.key == master.cluster.key)
     };
+
     nodes.iter().copied().find(is_settled_master)
 }

@@ -23,53 +23,64 @@ use super::node_set::NodeSet;
 use super::record::Record;
 use super::roles::Role;
 use super::survivors::identify_version;
-use crate::base::{NodeId, SimDuration};
+use crate::base::{NodeId, SimDuration, SimTime};
 use crate::workload::Answer;
 
 /// `transaction-pending-limit` of a namespace.
 const MAX_QUEUED: usize = 20;
 
+/// One phase of a command at the working master. The next phase is a new `Transaction`.
 pub(super) struct Transaction {
+    /// The command. It gets exactly one response, when the transaction ends or is aborted.
     request: ClientCommand,
+    /// The tick at which the first phase has started. `transaction_timeout` counts from here.
     started_at_tick: u64,
+    /// The tick at which the master has last sent the message of this phase. At least
+    /// `started_at_tick`.
     sent_at_tick: u64,
+    /// Identifies this phase among all phases of the master's incarnation. The master ignores
+    /// responses with another round.
     round: u64,
+    /// Determines the message to the nodes in `waiting_for`, and the step after their responses.
     phase: Phase,
+    /// The nodes that have not responded in this phase. The set never contains the master, and is
+    /// not empty while the transaction is in `Aerospike::transactions`.
     waiting_for: NodeSet,
-    /// Later commands for the same key.
+    /// Later commands for the same key, at most `MAX_QUEUED`. None of them has had an effect.
     queue: VecDeque<ClientCommand>,
 }
 
 #[derive(Clone, Copy)]
 enum Phase {
+    /// The master asks the duplicates for their versions.
     ResolvingDuplicates,
+    /// The master replicates the version of an earlier write, before it executes the command.
     ReReplicating(Record),
+    /// The master has stored the command's write. From here on, an abort leaves the write in doubt.
     Replicating(Record),
+    /// The command writes nothing. The master has its answer, and the replicas may have to confirm
+    /// the regime.
     CheckingRegime(u32, Answer),
 }
 
 impl Aerospike {
     pub(super) fn on_command(&mut self, request: ClientCommand, ctx: &mut Ctx) {
-        let partition = request.command.partition();
         let command = request.command;
+        let partition = command.partition();
         let index = self.layout.index_of(partition);
-        let role = match self.roles.get(index) {
-            _ if self.exchange.is_running() => {
-                return reject(request, Rejection::ClusterChange, ctx);
-            }
-            _ if self.stuck_partitions.contains(&partition) => {
-                return reject(request, Rejection::KeyBusy, ctx);
-            }
-            None => return reject(request, Rejection::PartitionUnavailable, ctx),
-            Some(role) if role.master == self.id => role,
-            Some(_) if request.proxy.is_some() => {
-                return reject(request, Rejection::ClusterChange, ctx);
-            }
-            Some(role) => {
-                ctx.observe(Event::Proxied);
-                return ctx.send(role.master, Fabric::Proxy(self.cluster.key, request).into());
-            }
+
+        if self.exchange.is_running() {
+            return reject(request, Rejection::ClusterChange, ctx);
+        }
+        if self.stuck_partitions.contains(&partition) {
+            return reject(request, Rejection::KeyBusy, ctx);
+        }
+        let Some(role) = self.roles.get(index) else {
+            return reject(request, Rejection::PartitionUnavailable, ctx);
         };
+        if role.master != self.id {
+            return self.forward(request, role.master, ctx);
+        }
 
         let Some(key) = command.key() else {
             return self.scan(request, index, &role, ctx);
@@ -77,15 +88,7 @@ impl Aerospike {
 
         let is_local = !self.config.is_consistent() && self.config.read_mode_ap == ReadModeAp::One;
         if is_local && !command.is_write() {
-            let record = self.storage.get(key);
-            if role.list_duplicates(self.id).is_empty() {
-                ctx.observe(Event::Read { key, record });
-            }
-            return respond(
-                request,
-                Response::Done(Answer::Value(record.map(|record| record.value))),
-                ctx,
-            );
+            return self.read_locally(request, key, &role, ctx);
         }
 
         match self.transactions.get_mut(&key) {
@@ -95,6 +98,28 @@ impl Aerospike {
             Some(running) => running.queue.push_back(request),
             None => self.advance(key, request, false, self.tick, ctx),
         }
+    }
+
+    /// A command passes through at most one proxy, so it cannot circle during a handover.
+    fn forward(&self, request: ClientCommand, master: NodeId, ctx: &mut Ctx) {
+        if request.proxy.is_some() {
+            return reject(request, Rejection::ClusterChange, ctx);
+        }
+
+        ctx.observe(Event::Proxied);
+        ctx.send(master, Fabric::Proxy(self.cluster.key, request).into());
+    }
+
+    fn read_locally(&self, request: ClientCommand, key: u32, role: &Role, ctx: &mut Ctx) {
+        let record = self.storage.get(key);
+
+        // A read that skips duplicates may be stale by design, so the monitor does not check it.
+        if role.list_duplicates(self.id).is_empty() {
+            ctx.observe(Event::Read { key, record });
+        }
+
+        let value = record.map(|record| record.value);
+        respond(request, Response::Done(Answer::Value(value)), ctx);
     }
 
     fn scan(&self, request: ClientCommand, index: usize, role: &Role, ctx: &mut Ctx) {
@@ -122,11 +147,8 @@ impl Aerospike {
         started_at_tick: u64,
         ctx: &mut Ctx,
     ) {
-        let Some(role) = self
-            .roles
-            .get(self.layout.index_of_key(key))
-            .filter(|role| role.master == self.id)
-        else {
+        let role = self.roles.get(self.layout.index_of_key(key));
+        let Some(role) = role.filter(|role| role.master == self.id) else {
             return reject(request, Rejection::ClusterChange, ctx);
         };
 
@@ -144,20 +166,17 @@ impl Aerospike {
         };
 
         self.rounds += 1;
-        let round = self.rounds;
-        let sent_at_tick = self.tick;
-        let queue = VecDeque::new();
         let transaction = Transaction {
             request,
             started_at_tick,
-            sent_at_tick,
-            round,
+            sent_at_tick: self.tick,
+            round: self.rounds,
             phase,
             waiting_for,
-            queue,
+            queue: VecDeque::new(),
         };
-
         transaction.send(self.cluster.key, key, ctx);
+
         let is_asynchronous =
             self.config.commit_level == CommitLevel::Master && !self.config.is_consistent();
         if waiting_for.is_empty() || is_asynchronous && matches!(phase, Phase::Replicating(_)) {
@@ -214,47 +233,48 @@ impl Aerospike {
             record: stored,
         });
 
-        let value = match self.evaluate(command, stored) {
-            Ok(value) => value,
-            Err(answer) => return Ok(Phase::CheckingRegime(role.regime, answer)),
-        };
-        let generation = stored.map_or(1, |record| record.generation + 1);
+        match self.evaluate(command, stored) {
+            Ok(value) => {
+                let record = create_next_version(stored, value, role.regime, ctx.now());
+                self.store_write(key, command, record, stored, ctx);
+                Ok(Phase::Replicating(record))
+            }
+            Err(answer) => Ok(Phase::CheckingRegime(role.regime, answer)),
+        }
+    }
 
-        // The update time of a record never decreases, even if the clock of the master does.
-        let updated = stored.map_or(ctx.now(), |record| {
-            ctx.now().max(record.updated + SimDuration::from_ns(1))
-        });
-        let record = Record {
-            value,
-            regime: role.regime,
-            generation,
-            updated,
-            is_replicated: false,
-        };
-
+    /// Replaces `stored` with `record`, which is the result of `command`.
+    fn store_write(
+        &mut self,
+        key: u32,
+        command: Command,
+        record: Record,
+        stored: Option<Record>,
+        ctx: &mut Ctx,
+    ) {
         ctx.observe(Event::Written {
             key,
             record,
             parent: stored,
         });
 
-        let parent = match command {
+        if let Command::Restore {
+            value, generation, ..
+        } = command
+        {
             // A restore brings back the writes up to the backup, and discards the writes that it
             // overwrites.
-            Command::Restore {
-                value, generation, ..
-            } => Some((key, find_backed_up_value(value), generation)),
-            _ => stored.map(|stored| identify_version(key, stored)),
-        };
+            let backed_up = (key, find_backed_up_value(value), generation);
+            self.lineages.add_version(key, record, Some(backed_up));
 
-        self.lineages.add_version(key, record, parent);
-        if matches!(command, Command::Restore { .. }) {
             let was_deleted = stored.is_some_and(|record| record.is_tombstone());
             ctx.observe(Event::RestoredRecord { key, was_deleted });
+        } else {
+            let parent = stored.map(|stored| identify_version(key, stored));
+            self.lineages.add_version(key, record, parent);
         }
 
         self.storage.put(key, record, ctx);
-        Ok(Phase::Replicating(record))
     }
 
     /// Returns the value to write, or the answer if the command writes nothing.
@@ -263,9 +283,8 @@ impl Aerospike {
         match command {
             Command::Read { .. } | Command::Scan(_) => Err(Answer::Value(current)),
             Command::Write { value, .. } => Ok(value),
-            Command::Cas { old, new, .. } => (current == Some(old))
-                .then_some(new)
-                .ok_or(Answer::CasFailed),
+            Command::Cas { old, new, .. } if current == Some(old) => Ok(new),
+            Command::Cas { .. } => Err(Answer::CasFailed),
             Command::Restore {
                 value, generation, ..
             } => {
@@ -277,9 +296,12 @@ impl Aerospike {
                     RestorePolicy::Unique => false,
                 };
 
-                (overwrites || stored.is_none_or(|record| record.is_tombstone()))
-                    .then_some(value)
-                    .ok_or(Answer::CasFailed)
+                let is_absent = stored.is_none_or(|record| record.is_tombstone());
+                if overwrites || is_absent {
+                    Ok(value)
+                } else {
+                    Err(Answer::CasFailed)
+                }
             }
         }
     }
@@ -347,11 +369,14 @@ impl Aerospike {
         ctx: &mut Ctx,
     ) {
         let TransactionMessage { key, round, step } = message;
+        let is_current = cluster == self.cluster.key && !self.exchange.is_running();
         let is_old_write =
             matches!(step, Step::ReplicaWrite(_)) && self.config.has_bug(Bug::AcceptsOldRegime);
-        let role = self.roles.get_own_mut(self.layout.index_of_key(key));
-        let is_current = cluster == self.cluster.key && !self.exchange.is_running();
-        let Some(role) = role.filter(|_| is_current || is_old_write) else {
+        if !is_current && !is_old_write {
+            return;
+        }
+
+        let Some(role) = self.roles.get_own_mut(self.layout.index_of_key(key)) else {
             return;
         };
 
@@ -369,14 +394,11 @@ impl Aerospike {
                 // With two replicas, the master is the only other replica.
                 let is_replicated =
                     self.config.is_consistent() && role.plan.replicas.with_node(from).len() == 2;
-                self.storage.merge(
-                    key,
-                    Record {
-                        is_replicated,
-                        ..record
-                    },
-                    ctx,
-                );
+                let received = Record {
+                    is_replicated,
+                    ..record
+                };
+                self.storage.merge(key, received, ctx);
 
                 if is_replicated {
                     ctx.observe(Event::committed(key, record));
@@ -386,25 +408,23 @@ impl Aerospike {
             _ => return self.on_transaction_response(from, message, ctx),
         };
 
-        ctx.send(
-            from,
-            Fabric::Transaction(cluster, TransactionMessage { key, round, step }).into(),
-        );
+        let response = TransactionMessage { key, round, step };
+        ctx.send(from, Fabric::Transaction(cluster, response).into());
     }
 
     fn on_transaction_response(
         &mut self,
         from: NodeId,
-        TransactionMessage { key, round, step }: TransactionMessage,
+        response: TransactionMessage,
         ctx: &mut Ctx,
     ) {
-        let Some(running) = self
-            .transactions
-            .get_mut(&key)
-            .filter(|running| running.round == round)
-        else {
+        let TransactionMessage { key, round, step } = response;
+        let Some(running) = self.transactions.get_mut(&key) else {
             return;
         };
+        if running.round != round {
+            return;
+        }
 
         running.waiting_for = running.waiting_for.without_node(from);
         let is_complete = running.waiting_for.is_empty();
@@ -448,24 +468,18 @@ impl Aerospike {
     }
 
     fn abort(&mut self, key: u32, reason: Rejection, ctx: &mut Ctx) {
-        let Some(Transaction {
-            request,
-            phase,
-            queue,
-            ..
-        }) = self.transactions.remove(&key)
-        else {
+        let Some(transaction) = self.transactions.remove(&key) else {
             return;
         };
 
-        match phase {
-            Phase::Replicating(_) if !self.config.has_bug(Bug::FailsWriteInDoubt) => {
-                respond(request, Response::InDoubt, ctx);
-            }
-            _ => reject(request, reason, ctx),
+        let has_written = matches!(transaction.phase, Phase::Replicating(_));
+        if has_written && !self.config.has_bug(Bug::FailsWriteInDoubt) {
+            respond(transaction.request, Response::InDoubt, ctx);
+        } else {
+            reject(transaction.request, reason, ctx);
         }
 
-        for request in queue {
+        for request in transaction.queue {
             reject(request, reason, ctx);
         }
     }
@@ -479,42 +493,46 @@ impl Transaction {
             Phase::CheckingRegime(regime, _) => Step::RegimeCheck(regime),
         };
 
+        let message = TransactionMessage {
+            key,
+            round: self.round,
+            step,
+        };
         for node in self.waiting_for.iter() {
-            ctx.send(
-                node,
-                Fabric::Transaction(
-                    cluster,
-                    TransactionMessage {
-                        key,
-                        round: self.round,
-                        step,
-                    },
-                )
-                .into(),
-            );
+            ctx.send(node, Fabric::Transaction(cluster, message).into());
         }
     }
 }
 
-fn reject(request: ClientCommand, reason: Rejection, ctx: &mut Ctx) {
-    respond(
-        request,
-        Response::Rejected {
-            attempt: request.attempt,
-            reason,
-        },
-        ctx,
-    );
+fn create_next_version(stored: Option<Record>, value: i64, regime: u32, now: SimTime) -> Record {
+    let mut record = Record {
+        value,
+        regime,
+        generation: 1,
+        updated: now,
+        is_replicated: false,
+    };
+
+    if let Some(stored) = stored {
+        record.generation = stored.generation + 1;
+        // The update time of a record never decreases, even if the clock of the master does.
+        record.updated = now.max(stored.updated + SimDuration::from_ns(1));
+    }
+
+    record
 }
 
-fn respond(
-    ClientCommand {
-        client, id, proxy, ..
-    }: ClientCommand,
-    response: Response,
-    ctx: &mut Ctx,
-) {
-    match proxy {
+fn reject(request: ClientCommand, reason: Rejection, ctx: &mut Ctx) {
+    let response = Response::Rejected {
+        attempt: request.attempt,
+        reason,
+    };
+    respond(request, response, ctx);
+}
+
+fn respond(request: ClientCommand, response: Response, ctx: &mut Ctx) {
+    let ClientCommand { client, id, .. } = request;
+    match request.proxy {
         Some(proxy) => ctx.send(proxy, Fabric::ProxyResponse(client, id, response).into()),
         None => ctx.reply(client, id, response),
     }

@@ -8,9 +8,10 @@ use super::balance::Version;
 
 /// The versions of a node, indexed like `Layout::partitions`.
 pub(super) struct Versions {
-    /// The position of each partition's version in `values`.
+    /// The position of each partition's version in `values`. Only the position 0 is shared.
     positions: Vec<u16>,
-    /// Partitions share the first version until `set` gives them another one.
+    /// Partitions share the first version until `set` gives them another one. A partition keeps its
+    /// own entry from then on, so there is at most one more entry than partitions.
     values: Vec<Version>,
 }
 
@@ -20,10 +21,6 @@ impl Versions {
             positions: vec![0; partitions],
             values: vec![Version::default()],
         }
-    }
-
-    pub(super) fn len(&self) -> usize {
-        self.positions.len()
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Version> {
@@ -44,7 +41,9 @@ impl Versions {
     }
 
     pub(super) fn change_all(&mut self, change: impl Fn(&mut Version)) {
-        self.values.iter_mut().for_each(change);
+        for version in &mut self.values {
+            change(version);
+        }
     }
 
     pub(super) fn encode(&self) -> VersionRuns {
@@ -82,13 +81,17 @@ impl VersionRuns {
     }
 
     pub(super) fn get(&self, index: usize) -> Version {
-        self.0[self.0.partition_point(|(end, _)| *end <= index)].1
+        let run = self.0.partition_point(|(end, _)| *end <= index);
+        let (_, version) = self.0[run];
+        version
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Version> {
         let mut start = 0;
         self.0.iter().flat_map(move |(end, version)| {
-            std::iter::repeat_n(version, end - std::mem::replace(&mut start, *end))
+            let length = end - start;
+            start = *end;
+            std::iter::repeat_n(version, length)
         })
     }
 }
@@ -112,7 +115,7 @@ mod tests {
                     old.regime = number;
                     versions.set(index, *old);
                 } else {
-                    for version in plain.iter_mut() {
+                    for version in &mut plain {
                         version.promised = number;
                     }
                     versions.change_all(|version| version.promised = number);

@@ -15,13 +15,16 @@ use crate::base::{HashTable, NodeId, SimTime};
 use crate::monitor::{Evidence, ObservationId, Observations};
 
 pub(super) struct Commits {
-    /// The key contains the partition, its number of revivals, and the regime. Lost disks can reset
-    /// regimes.
+    /// The first working master of each regime. The key contains the partition, its number of
+    /// revivals, and the regime. Lost disks can reset regimes.
     masters: HashTable<(PartitionId, u32, u32), NodeId>,
+    /// Counts the reports of nodes that have revived each partition.
     revivals: HashTable<PartitionId, u32>,
-    /// The latest committed version of each key.
+    /// The latest committed version of each key. Only `revive` removes an entry.
     committed: BTreeMap<(PartitionId, u32), Commit>,
+    /// The keys whose commit `revive` has given up, until a transaction reads a later commit.
     revived: HashTable<u32, RevivedRecord>,
+    /// Receives each return of a revived record to an earlier value.
     pub(super) rollbacks: Rollbacks,
 }
 
@@ -30,6 +33,7 @@ pub(super) struct Commit {
     pub(super) regime: u32,
     pub(super) generation: u32,
     pub(super) value: i64,
+    /// The time of the first report of this commit.
     pub(super) at: SimTime,
 }
 
@@ -42,14 +46,11 @@ struct RevivedRecord {
 
 impl Commits {
     pub(super) fn new(rollbacks: Rollbacks) -> Self {
-        let masters = HashTable::new();
-        let revivals = HashTable::new();
-        let revived = HashTable::new();
         Commits {
-            masters,
-            revivals,
+            masters: HashTable::new(),
+            revivals: HashTable::new(),
             committed: BTreeMap::new(),
-            revived,
+            revived: HashTable::new(),
             rollbacks,
         }
     }
@@ -58,32 +59,26 @@ impl Commits {
     /// later.
     pub(super) fn revive(&mut self, partition: PartitionId, dead_since: SimTime) {
         *self.revivals.get_or_insert_with(partition, || 0) += 1;
-        let range = (partition, 0)..=(partition, u32::MAX);
-        let lost = self
-            .committed
-            .range(range)
-            .filter(|(_, commit)| commit.at <= dead_since);
 
-        for (key, value) in lost
+        let lost: Vec<(u32, i64)> = self
+            .committed
+            .range((partition, 0)..=(partition, u32::MAX))
+            .filter(|(_, commit)| commit.at <= dead_since)
             .map(|(&(_, key), commit)| (key, commit.value))
-            .collect::<Vec<_>>()
-        {
+            .collect();
+
+        for (key, committed) in lost {
             self.committed.remove(&(partition, key));
 
             // After an earlier revival, a re-replication can commit an old value that no client has
             // read yet.
-            let unread = self
-                .revived
-                .get(&key)
-                .filter(|revived| !revived.written.contains(&value));
-            let value = unread.map_or(Some(value), |revived| revived.value);
-            self.revived.insert(
-                key,
-                RevivedRecord {
-                    value,
-                    written: Vec::new(),
-                },
-            );
+            let value = match self.revived.get(&key) {
+                Some(earlier) if !earlier.written.contains(&committed) => earlier.value,
+                _ => Some(committed),
+            };
+
+            let written = Vec::new();
+            self.revived.insert(key, RevivedRecord { value, written });
         }
     }
 
@@ -139,11 +134,10 @@ impl Commits {
         } else {
             (commit, known)
         };
-
         *latest = newer;
-        if newer.generation > older.generation
-            || (newer.generation, newer.value) == (older.generation, older.value)
-        {
+
+        let is_same_write = newer.generation == older.generation && newer.value == older.value;
+        if newer.generation > older.generation || is_same_write {
             return Ok(());
         }
 
@@ -200,32 +194,34 @@ impl Commits {
             .map(|commit| commit.order());
         let read = record.map(|record| (record.regime, record.generation));
 
-        if let Some(revived) = self.revived.get_mut(&key).filter(|_| read >= commit) {
+        if read >= commit
+            && let Some(revived) = self.revived.get_mut(&key)
+        {
             let value = record.map(|record| record.value);
             let is_new = value.is_some_and(|value| revived.written.contains(&value));
-            if std::mem::replace(&mut revived.value, value) != value && !is_new {
+            if revived.value != value && !is_new {
                 self.rollbacks.add(key, value);
             }
+            revived.value = value;
+
+            // Until its next commit, a revived record may have any earlier version.
             if commit.is_none() {
                 return Ok(());
             }
             self.revived.remove(&key);
         }
 
-        let Some(Record {
-            regime,
-            generation,
-            value,
-            ..
-        }) = record.filter(|_| read > commit)
-        else {
+        let Some(record) = record else {
             return Ok(());
         };
+        if read <= commit {
+            return Ok(());
+        }
 
         let version = Commit {
-            regime,
-            generation,
-            value,
+            regime: record.regime,
+            generation: record.generation,
+            value: record.value,
             at: SimTime::ZERO,
         };
         let message = format!(

@@ -6,20 +6,27 @@ use crate::base::{SimDuration, SimTime};
 
 #[derive(Default)]
 pub(super) struct Counters {
+    /// The time of the latest observation of any node.
     latest_event: SimTime,
     rounds_timed_out: u64,
     min_cluster_size: u64,
+    /// The most unavailable partitions in a cluster with at least half of the roster.
     max_unavailable: u64,
+    /// The most unavailable partitions in a cluster with the whole roster.
     max_dead: u64,
+    /// Completed migrations to a node without data of the partition.
     fill_migrations: u64,
+    /// Completed migrations to a node that had data of the partition.
     delta_migrations: u64,
     records_migrated: u64,
+    /// The longest time from the first rebalance of a cluster to the end of one of its migrations.
     max_migration_time: SimDuration,
     duplicate_resolutions: u64,
     proxied: u64,
     write_stops: u64,
     backed_up: u64,
     restored: u64,
+    /// Restored records that have replaced a tombstone.
     resurrected: u64,
 }
 
@@ -51,11 +58,11 @@ impl Counters {
             Event::Migrated {
                 records, is_delta, ..
             } => {
-                *(if is_delta {
-                    &mut self.delta_migrations
+                if is_delta {
+                    self.delta_migrations += 1;
                 } else {
-                    &mut self.fill_migrations
-                }) += 1;
+                    self.fill_migrations += 1;
+                }
                 self.records_migrated += records as u64;
                 self.max_migration_time = self.max_migration_time.max(at.since(view.cluster_start));
             }
@@ -73,11 +80,15 @@ impl Counters {
 
     /// An unfinished migration counts with its duration until the latest observation of the run.
     pub(super) fn list(&self, nodes: &[NodeView]) -> [(&'static str, u64); 15] {
-        let unfinished = nodes.iter().filter(|view| view.emigrations > 0);
-        let durations = unfinished
-            .clone()
-            .map(|view| self.latest_event.since(view.cluster_start));
-        let max_migration_time = durations.fold(self.max_migration_time, SimDuration::max);
+        let mut unfinished = 0;
+        let mut max_migration_time = self.max_migration_time;
+        for view in nodes {
+            if view.emigrations > 0 {
+                unfinished += u64::from(view.emigrations);
+                let duration = self.latest_event.since(view.cluster_start);
+                max_migration_time = max_migration_time.max(duration);
+            }
+        }
 
         [
             ("paxos_rounds_timed_out", self.rounds_timed_out),
@@ -86,10 +97,7 @@ impl Counters {
             ("max_dead_partitions", self.max_dead),
             ("fill_migrations", self.fill_migrations),
             ("delta_migrations", self.delta_migrations),
-            (
-                "migrations_unfinished",
-                unfinished.map(|view| u64::from(view.emigrations)).sum(),
-            ),
+            ("migrations_unfinished", unfinished),
             ("records_migrated", self.records_migrated),
             ("max_migration_ms", max_migration_time.as_ns() / 1_000_000),
             ("duplicate_resolutions", self.duplicate_resolutions),

@@ -111,20 +111,12 @@ pub(in super::super) enum Event {
 }
 
 impl Event {
-    pub(in super::super) fn committed(
-        key: u32,
-        Record {
-            regime,
-            generation,
-            value,
-            ..
-        }: Record,
-    ) -> Self {
+    pub(in super::super) fn committed(key: u32, record: Record) -> Self {
         Event::Committed {
             key,
-            regime,
-            generation,
-            value,
+            regime: record.regime,
+            generation: record.generation,
+            value: record.value,
         }
     }
 }

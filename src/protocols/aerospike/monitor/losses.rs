@@ -31,12 +31,16 @@ pub(super) struct Losses {
     /// The step at which a node reported its versions to a cluster. The first cluster has the
     /// step 0.
     joined: HashTable<(NodeId, ClusterKey), u64>,
+    /// The latest step at which a node has dropped or lost its data of a partition.
     released: HashTable<(NodeId, PartitionId), u64>,
+    /// For each key, the latest acknowledged write of at most `MAX_CLUSTERS` clusters. The newest
+    /// is the first.
     writes: BTreeMap<(PartitionId, u32), Vec<Write>>,
 }
 
 struct Write {
     record: Record,
+    /// The cluster of the master that has acknowledged the write.
     cluster: ClusterKey,
     /// Each holder, with the step at which it joined the cluster in which it received the write.
     holders: Vec<(NodeId, u64)>,
@@ -45,45 +49,29 @@ struct Write {
 impl Losses {
     pub(super) fn track(&mut self, layout: &Layout, node: NodeId, view: &NodeView, event: &Event) {
         self.step += 1;
-        let mut release =
-            |partition: &PartitionId| _ = self.released.insert((node, *partition), self.step);
+
         match *event {
             Event::ClusterChanged { cluster, .. } => {
-                _ = self.joined.insert((node, cluster), self.step);
+                self.joined.insert((node, cluster), self.step);
             }
-            Event::Dropped { partition, .. } => release(&partition),
-            Event::Untrusted => layout.partitions.iter().for_each(release),
+            Event::Dropped { partition, .. } => self.release(node, partition),
+            Event::Untrusted => {
+                for &partition in &layout.partitions {
+                    self.release(node, partition);
+                }
+            }
             Event::Recovered { ref partitions } => {
-                layout
-                    .partitions
-                    .iter()
-                    .filter(|id| partitions.binary_search(id).is_err())
-                    .for_each(release);
+                for &partition in &layout.partitions {
+                    if partitions.binary_search(&partition).is_err() {
+                        self.release(node, partition);
+                    }
+                }
             }
             Event::Acknowledged {
                 key,
                 record,
                 holders,
-            } => {
-                let holders = holders
-                    .iter()
-                    .map(|holder| (holder, self.find_step(holder, view)))
-                    .collect();
-                let writes = self
-                    .writes
-                    .entry((PartitionId::of_key(key), key))
-                    .or_default();
-                writes.retain(|write| write.cluster != view.cluster);
-                writes.insert(
-                    0,
-                    Write {
-                        record,
-                        cluster: view.cluster,
-                        holders,
-                    },
-                );
-                writes.truncate(MAX_CLUSTERS);
-            }
+            } => self.add_write(key, record, holders, view),
             Event::Migrated {
                 partition,
                 to,
@@ -101,6 +89,29 @@ impl Losses {
         }
     }
 
+    fn release(&mut self, node: NodeId, partition: PartitionId) {
+        self.released.insert((node, partition), self.step);
+    }
+
+    /// The write replaces the previous write of its key in the cluster of `view`.
+    fn add_write(&mut self, key: u32, record: Record, holders: NodeSet, view: &NodeView) {
+        let holders = holders
+            .iter()
+            .map(|holder| (holder, self.find_step(holder, view)))
+            .collect();
+        let write = Write {
+            record,
+            cluster: view.cluster,
+            holders,
+        };
+
+        let partition = PartitionId::of_key(key);
+        let writes = self.writes.entry((partition, key)).or_default();
+        writes.retain(|earlier| earlier.cluster != view.cluster);
+        writes.insert(0, write);
+        writes.truncate(MAX_CLUSTERS);
+    }
+
     /// `receiver` becomes a holder of the writes that `senders` hold.
     fn add_holder(
         &mut self,
@@ -110,15 +121,15 @@ impl Losses {
         view: &NodeView,
     ) {
         let mut writes = std::mem::take(&mut self.writes);
-        for write in writes
-            .range_mut((partition, 0)..=(partition, u32::MAX))
-            .flat_map(|(_, all)| all)
-        {
-            let holders = self.list_holders(partition, write, view);
-            if !holders.contains(receiver) && !(holders & senders).is_empty() {
-                write
-                    .holders
-                    .push((receiver, self.find_step(receiver, view)));
+        let keys = (partition, 0)..=(partition, u32::MAX);
+
+        for (_, writes_of_key) in writes.range_mut(keys) {
+            for write in writes_of_key {
+                let holders = self.list_holders(partition, write, view);
+                if !holders.contains(receiver) && !(holders & senders).is_empty() {
+                    let step = self.find_step(receiver, view);
+                    write.holders.push((receiver, step));
+                }
             }
         }
 
@@ -147,46 +158,60 @@ impl Losses {
     pub(super) fn check_read(
         &self,
         config: &Config,
-        (node, view): (NodeId, &NodeView),
+        node: NodeId,
+        view: &NodeView,
         key: u32,
         read: Option<Record>,
         earlier: &Observations<Event>,
     ) -> Check {
-        let rank = |Record {
-                        generation,
-                        updated,
-                        ..
-                    }: Record| match config.conflict_resolution {
-            ConflictResolution::Generation => (u64::from(generation), updated.as_ns()),
-            ConflictResolution::LastUpdateTime => (updated.as_ns(), u64::from(generation)),
+        let partition = PartitionId::of_key(key);
+        let Some(writes) = self.writes.get(&(partition, key)) else {
+            return Ok(());
         };
 
-        let partition = PartitionId::of_key(key);
-        let writes = self.writes.get(&(partition, key)).into_iter().flatten();
-        for write in writes.filter(|write| read.map(rank) < Some(rank(write.record))) {
+        for write in writes {
+            if read.is_some_and(|read| rank(config, read) >= rank(config, write.record)) {
+                continue;
+            }
+
             let is_recent = view.cluster == write.cluster || view.previous == Some(write.cluster);
             let holders = self.list_holders(partition, write, view);
-            if !holders.is_empty() && (is_recent || config.commit_level == CommitLevel::All) {
-                let message = format!(
-                    "{node} has generation {} of key {key}, although {holders:?} must have the \
-                     acknowledged generation {}",
-                    read.map_or(0, |record| record.generation),
-                    write.record.generation
-                );
-                let acknowledged = earlier.find_last(|_, event| match *event {
-                    Event::Acknowledged {
-                        key: own, record, ..
-                    } => own == key && record == write.record,
-                    _ => false,
-                });
-
-                let evidence = Evidence::new("lost-write", message)
-                    .with_nodes([node])
-                    .with_nodes(holders.iter());
-                return Err(evidence.with_clash(acknowledged));
+            let must_survive =
+                !holders.is_empty() && (is_recent || config.commit_level == CommitLevel::All);
+            if !must_survive {
+                continue;
             }
+
+            let message = format!(
+                "{node} has generation {} of key {key}, although {holders:?} must have the \
+                 acknowledged generation {}",
+                read.map_or(0, |record| record.generation),
+                write.record.generation
+            );
+            let acknowledged = earlier.find_last(|_, event| match *event {
+                Event::Acknowledged {
+                    key: own, record, ..
+                } => own == key && record == write.record,
+                _ => false,
+            });
+
+            let evidence = Evidence::new("lost-write", message)
+                .with_nodes([node])
+                .with_nodes(holders.iter());
+            return Err(evidence.with_clash(acknowledged));
         }
 
         Ok(())
+    }
+}
+
+/// The version with the higher rank wins a conflict. The monitor does not use `Record::compare`,
+/// which is part of the code that it checks.
+fn rank(config: &Config, record: Record) -> (u64, u64) {
+    let generation = u64::from(record.generation);
+    let updated = record.updated.as_ns();
+    match config.conflict_resolution {
+        ConflictResolution::Generation => (generation, updated),
+        ConflictResolution::LastUpdateTime => (updated, generation),
     }
 }

@@ -70,8 +70,11 @@ pub(super) struct AerospikeMonitor {
     config: Config,
     layout: Rc<Layout>,
     violations: Violations,
+    /// The observations from which a violation takes its evidence.
     earlier: Observations<Event>,
+    /// Indexed by node. A crash resets the view of the node.
     nodes: Vec<NodeView>,
+    /// The nodes that may have lost data at any time of the run. A node never leaves the set.
     untrusted: NodeSet,
     /// The time and the unavailable partitions of the first rebalance in each cluster.
     clusters: HashTable<ClusterKey, (SimTime, Rc<[PartitionId]>)>,
@@ -80,14 +83,20 @@ pub(super) struct AerospikeMonitor {
     counters: Counters,
 }
 
+/// The state of a node's current incarnation, as its observations show it.
 #[derive(Default)]
 struct NodeView {
+    /// The cluster of the node's last rebalance.
     cluster: ClusterKey,
+    /// The time at which the first member of `cluster` has rebalanced.
     cluster_start: SimTime,
+    /// The cluster before `cluster`, if it was the same for all members.
     previous: Option<ClusterKey>,
+    /// The members of `cluster`.
     members: NodeSet,
     /// Number of partitions that the node must still send.
     emigrations: u32,
+    /// The version of each key that the node has last stored, unless it has dropped the partition.
     records: HashTable<u32, Record>,
     /// The regime in which the node was last a full replica.
     full: HashTable<PartitionId, u32>,
@@ -107,6 +116,7 @@ impl Monitor<Event> for AerospikeMonitor {
             self.losses.track(&self.layout, node, view, event);
         }
 
+        let earlier = &self.earlier;
         let (check, result) = match *event {
             Event::Rebalanced {
                 cluster,
@@ -116,55 +126,47 @@ impl Monitor<Event> for AerospikeMonitor {
                 emigrations,
                 ref unavailable,
             } => {
-                let is_checked = self
-                    .clusters
-                    .get(&cluster)
-                    .is_some_and(|(_, known)| known == unavailable);
-                view.cluster_start = self
-                    .clusters
-                    .get_or_insert_with(cluster, || (at, Rc::clone(unavailable)))
-                    .0;
+                // All members report the same result, so one check is enough.
+                let known = self.clusters.get(&cluster);
+                let is_checked = known.is_some_and(|(_, known)| known == unavailable);
+
+                let first_rebalance = || (at, Rc::clone(unavailable));
+                let (start, _) = self.clusters.get_or_insert_with(cluster, first_rebalance);
+                view.cluster_start = *start;
                 view.cluster = cluster;
                 view.previous = previous;
                 view.members = members;
                 view.emigrations = emigrations;
+
                 if is_checked {
                     return;
                 }
 
-                (
-                    AVAILABILITY,
-                    self.check_availability(node, members, regime, unavailable),
-                )
+                let result = self.check_availability(node, members, regime, unavailable);
+                (AVAILABILITY, result)
             }
-            Event::StoppedWrites { skew, between } => (
-                AVAILABILITY,
-                check_write_stop(node, view, skew, between, &self.earlier),
-            ),
+            Event::StoppedWrites { skew, between } => {
+                let result = check_write_stop(node, view, skew, between, earlier);
+                (AVAILABILITY, result)
+            }
             Event::Stored { key, record } => {
-                (MONOTONICITY, self.check_monotonicity(node, key, record))
+                let result = self.check_monotonicity(node, key, record);
+                (MONOTONICITY, result)
             }
-            Event::Master { partition, regime } if is_consistent => (
-                ONE_MASTER,
-                self.commits
-                    .check_master(node, partition, regime, &self.earlier),
-            ),
+            Event::Master { partition, regime } if is_consistent => {
+                let result = self.commits.check_master(node, partition, regime, earlier);
+                (ONE_MASTER, result)
+            }
             Event::Full {
                 partition,
                 regime,
                 ref records,
             } => {
                 view.full.insert(partition, regime);
-                (
-                    WRITES_SURVIVE,
-                    self.commits.check_full_replica(
-                        node,
-                        partition,
-                        regime,
-                        records,
-                        &self.earlier,
-                    ),
-                )
+                let result = self
+                    .commits
+                    .check_full_replica(node, partition, regime, records, earlier);
+                (WRITES_SURVIVE, result)
             }
             Event::Committed {
                 key,
@@ -178,21 +180,19 @@ impl Monitor<Event> for AerospikeMonitor {
                     value,
                     at,
                 };
-
-                (
-                    WRITES_SURVIVE,
-                    self.commits.check_commit(node, key, commit, &self.earlier),
-                )
+                let result = self.commits.check_commit(node, key, commit, earlier);
+                (WRITES_SURVIVE, result)
             }
-            Event::Read { key, record } if is_consistent => (
-                READS_COMMITTED,
-                self.commits.check_read(node, key, record, &self.earlier),
-            ),
-            Event::Read { key, record } => (
-                NO_UNEXPECTED_LOSS,
-                self.losses
-                    .check_read(&self.config, (node, view), key, record, &self.earlier),
-            ),
+            Event::Read { key, record } if is_consistent => {
+                let result = self.commits.check_read(node, key, record, earlier);
+                (READS_COMMITTED, result)
+            }
+            Event::Read { key, record } => {
+                let result = self
+                    .losses
+                    .check_read(&self.config, node, view, key, record, earlier);
+                (NO_UNEXPECTED_LOSS, result)
+            }
             _ => return self.track(node, event),
         };
 
@@ -234,15 +234,16 @@ impl Monitor<Event> for AerospikeMonitor {
 
 impl AerospikeMonitor {
     pub(super) fn new(config: Config, layout: Rc<Layout>, rollbacks: Rollbacks) -> Self {
-        let checks: &[CheckSpec] = match config.is_consistent() {
-            true => &[
+        let checks: &[CheckSpec] = if config.is_consistent() {
+            &[
                 ONE_MASTER,
                 AVAILABILITY,
                 MONOTONICITY,
                 WRITES_SURVIVE,
                 READS_COMMITTED,
-            ],
-            false => &[AVAILABILITY, MONOTONICITY, NO_UNEXPECTED_LOSS],
+            ]
+        } else {
+            &[AVAILABILITY, MONOTONICITY, NO_UNEXPECTED_LOSS]
         };
 
         AerospikeMonitor {
@@ -263,15 +264,17 @@ impl AerospikeMonitor {
     fn track(&mut self, node: NodeId, event: &Event) {
         let view = &mut self.nodes[node.index()];
         match *event {
-            Event::Subset { partition } => _ = view.full.remove(&partition),
+            Event::Subset { partition } => {
+                view.full.remove(&partition);
+            }
             Event::Dropped { ref keys, .. } => {
-                for key in keys.iter() {
-                    _ = view.records.remove(key);
+                for key in keys {
+                    view.records.remove(key);
                 }
             }
             Event::Untrusted => self.untrusted = self.untrusted.with_node(node),
             Event::Revived { ref partitions } => {
-                for partition in partitions.iter() {
+                for partition in partitions {
                     self.commits.revive(*partition, view.cluster_start);
                 }
             }
@@ -322,14 +325,14 @@ impl AerospikeMonitor {
                 } else {
                     "unavailable"
                 };
-                let subject =
-                    format!("partition {partition:?} with the roster replicas {replicas:?}");
-                return Err(Evidence::new(
-                    state,
-                    format!("{subject} is {state} in the cluster {members:?}"),
-                )
-                .with_nodes(members.iter())
-                .with_clash(find_cluster_change(&self.earlier, node)));
+                let message = format!(
+                    "partition {partition:?} with the roster replicas {replicas:?} is {state} in \
+                     the cluster {members:?}"
+                );
+
+                return Err(Evidence::new(state, message)
+                    .with_nodes(members.iter())
+                    .with_clash(find_cluster_change(&self.earlier, node)));
             }
         }
 
@@ -353,12 +356,10 @@ impl AerospikeMonitor {
             return Ok(());
         }
 
-        Err(Evidence::new(
-            "older-version",
-            format!("{node} replaces {old:?} of key {key} with {record:?}"),
-        )
-        .with_nodes([node])
-        .with_clash(find_stored_record(&self.earlier, node, key)))
+        let message = format!("{node} replaces {old:?} of key {key} with {record:?}");
+        Err(Evidence::new("older-version", message)
+            .with_nodes([node])
+            .with_clash(find_stored_record(&self.earlier, node, key)))
     }
 }
 
@@ -374,14 +375,15 @@ fn check_write_stop(
         return Ok(());
     }
 
-    let stops = format!("{node} stops writes for a clock skew of {skew} with {outsiders:?}");
-    Err(Evidence::new(
-        "skew-outside-cluster",
-        format!("{stops}, outside its cluster {:?}", view.members),
-    )
-    .with_nodes([node])
-    .with_nodes(outsiders.iter())
-    .with_clash(find_cluster_change(earlier, node)))
+    let message = format!(
+        "{node} stops writes for a clock skew of {skew} with {outsiders:?}, outside its cluster \
+         {:?}",
+        view.members
+    );
+    Err(Evidence::new("skew-outside-cluster", message)
+        .with_nodes([node])
+        .with_nodes(outsiders.iter())
+        .with_clash(find_cluster_change(earlier, node)))
 }
 
 fn find_cluster_change(earlier: &Observations<Event>, node: NodeId) -> Option<ObservationId> {
