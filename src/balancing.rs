@@ -45,6 +45,7 @@ choices! {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct BalancingSettings {
+    /// The rule that chooses among the candidates of a request.
     pub policy: BalancingPolicy,
     /// In this time, the weight of a measured latency falls to 1/e.
     pub decay: SimDuration,
@@ -73,22 +74,29 @@ pub struct Balancer {
     settings: BalancingSettings,
     /// The index is the node id.
     servers: Vec<ServerMetrics>,
+    /// Number of requests so far. The first request has the number 1.
     requests: u64,
+    /// The time at which `old_load` was last renewed.
     refreshed_at: SimTime,
 }
 
 /// An outstanding request. Pass it to [`Balancer::end_request`] exactly once.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BalancedRequest {
+    /// The candidate to which the caller must send the request.
     pub server: NodeId,
+    /// The time that the caller passed to [`Balancer::start_request`]. The latency counts from
+    /// here.
     pub sent_at: SimTime,
 }
 
 #[derive(Clone, Copy, Default, Debug)]
 struct ServerMetrics {
+    /// Number of requests that have started and not ended.
     outstanding: u32,
     /// The number of the latest request to the server, or 0.
     latest_request: u64,
+    /// The moving average of the latency at the time `measured_at`. Only peak EWMA measures it.
     latency_ns: f64,
     measured_at: SimTime,
     /// The load at the latest refresh.
@@ -99,6 +107,8 @@ struct ServerMetrics {
 const UNKNOWN_LATENCY_NS: f64 = 1e13;
 
 impl Balancer {
+    /// Creates a balancer that has sent no request. It learns the servers from the candidates of
+    /// each request.
     pub const fn new(settings: BalancingSettings) -> Self {
         Balancer {
             settings,
@@ -124,14 +134,34 @@ impl Balancer {
             .iter()
             .max()
             .expect("a request needs a candidate");
-        self.servers.resize(
-            self.servers.len().max(last.index() + 1),
-            ServerMetrics::default(),
-        );
-        self.refresh_loads_if_due(now);
+        if last.index() >= self.servers.len() {
+            self.servers
+                .resize(last.index() + 1, ServerMetrics::default());
+        }
 
+        self.refresh_loads_if_due(now);
+        let server = self.choose_server(candidates, key, now, draws);
+
+        self.requests += 1;
+        let metrics = &mut self.servers[server.index()];
+        metrics.outstanding += 1;
+        metrics.latest_request = self.requests;
+
+        BalancedRequest {
+            server,
+            sent_at: now,
+        }
+    }
+
+    fn choose_server(
+        &mut self,
+        candidates: &[NodeId],
+        key: u64,
+        now: SimTime,
+        draws: &mut impl Draw,
+    ) -> NodeId {
         let count = candidates.len() as u64;
-        let server = match self.settings.policy {
+        match self.settings.policy {
             BalancingPolicy::Random => candidates[draws.below(count) as usize],
             // With the same candidates each time, the least recently used server is the next one in
             // turn.
@@ -146,24 +176,18 @@ impl Balancer {
                 })
             }
             BalancingPolicy::TwoChoices | BalancingPolicy::PeakEwma => {
-                let first = draws.below(count);
-                let second = (first + 1 + draws.below((count - 1).max(1))) % count;
-                let [first, second] = [first, second].map(|at| candidates[at as usize]);
+                // The second candidate differs from the first, unless there is only one.
+                let position = draws.below(count);
+                let distance = 1 + draws.below((count - 1).max(1));
+                let first = candidates[position as usize];
+                let second = candidates[((position + distance) % count) as usize];
+
                 if self.look_up_load(second, now) < self.look_up_load(first, now) {
                     second
                 } else {
                     first
                 }
             }
-        };
-
-        self.requests += 1;
-        let metrics = &mut self.servers[server.index()];
-        metrics.outstanding += 1;
-        metrics.latest_request = self.requests;
-        BalancedRequest {
-            server,
-            sent_at: now,
         }
     }
 
@@ -179,10 +203,12 @@ impl Balancer {
 
     fn refresh_loads_if_due(&mut self, now: SimTime) {
         let interval = self.settings.refresh_interval;
+        if interval.is_zero() {
+            return;
+        }
+
         // A clock that was set back must not prevent refreshes.
-        if !interval.is_zero()
-            && (now < self.refreshed_at || now.since(self.refreshed_at) >= interval)
-        {
+        if now < self.refreshed_at || now.since(self.refreshed_at) >= interval {
             self.refreshed_at = now;
             for metrics in &mut self.servers {
                 metrics.old_load = metrics.calculate_load(self.settings, now);
@@ -224,8 +250,9 @@ impl ServerMetrics {
     /// that has passed.
     fn add_latency(&mut self, latency: SimDuration, now: SimTime, decay: SimDuration) {
         let latency = latency.as_ns() as f64;
-        let weight =
-            libm::exp(-(now.since(self.measured_at).as_ns() as f64) / decay.as_ns() as f64);
+        let elapsed = now.since(self.measured_at).as_ns() as f64;
+        let weight = libm::exp(-elapsed / decay.as_ns() as f64);
+
         self.latency_ns = latency.max(self.latency_ns * weight + latency * (1.0 - weight));
         self.measured_at = now;
     }
@@ -238,10 +265,8 @@ fn choose_lowest(
     mut load: impl FnMut(NodeId) -> u64,
 ) -> NodeId {
     let rank = |node: &NodeId| {
-        (
-            load(*node),
-            mix_bits(tie_breaker ^ mix_bits(u64::from(node.0) + 1)),
-        )
+        let score = mix_bits(tie_breaker ^ mix_bits(u64::from(node.0) + 1));
+        (load(*node), score)
     };
 
     candidates

@@ -250,6 +250,7 @@ fn add_random_disk_fault(draw: &mut SettingsSampler<'_>) {
 ///
 /// The simulator cannot detect when lost records are restored, so a disk with lost records stays
 /// damaged.
+#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct DamagedDisks {
     max_damaged: usize,

@@ -6,14 +6,20 @@ use crate::base::keys::{Key, KeyKind, ScenarioItem, SettingValue, Settings, Targ
 use crate::base::{NodeId, SimDuration};
 use crate::concat_slices;
 
+/// Drops, delays or duplicates a number of consecutive messages that match a filter.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct MessageFault {
+    /// The [kind](crate::process::Payload::kind) of message. `None` matches all kinds.
     pub message: Option<String>,
+    /// The sender. `None` matches messages from all nodes and clients.
     pub from: Option<NodeId>,
+    /// The receiver. `None` matches messages to all nodes and clients.
     pub to: Option<NodeId>,
     /// The fault skips the first `nth - 1` matching messages.
     pub nth: u64,
+    /// Number of matching messages that the fault affects before it ends.
     pub count: u64,
+    /// The effect on each of these messages.
     pub effect: MessageEffect,
 }
 
@@ -51,6 +57,7 @@ impl MessageFault {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct TargetedMessageFault {
+    /// The [kind](crate::process::Payload::kind) of message. `None` matches all kinds.
     pub message: Option<String>,
     /// `None` matches messages from all nodes and clients.
     pub from: Option<Target>,
@@ -58,37 +65,34 @@ pub struct TargetedMessageFault {
     pub to: Option<Target>,
     /// The fault skips the first `nth - 1` matching messages.
     pub nth: u64,
+    /// Number of matching messages that the fault affects before it ends.
     pub count: u64,
+    /// The effect on each of these messages.
     pub effect: MessageEffect,
 }
 
 impl From<MessageFault> for TargetedMessageFault {
-    fn from(
-        MessageFault {
-            message,
-            from,
-            to,
-            nth,
-            count,
-            effect,
-        }: MessageFault,
-    ) -> Self {
-        let [from, to] = [from, to].map(|node| Some(Target::Nodes(vec![node?])));
+    fn from(fault: MessageFault) -> Self {
+        let as_target = |node| Target::Nodes(vec![node]);
         TargetedMessageFault {
-            message,
-            from,
-            to,
-            nth,
-            count,
-            effect,
+            message: fault.message,
+            from: fault.from.map(as_target),
+            to: fault.to.map(as_target),
+            nth: fault.nth,
+            count: fault.count,
+            effect: fault.effect,
         }
     }
 }
 
+/// The effect of a [`MessageFault`] on a message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum MessageEffect {
+    /// The message never arrives.
     Drop,
+    /// The message arrives later by this duration.
     Delay(SimDuration),
+    /// The message arrives twice.
     Duplicate,
 }
 

@@ -1,8 +1,10 @@
 //! Declarations of faults, and the fault schedule.
 //!
-//! * [`FaultKind`] declares a kind of fault, with its keys and counters.
+//! * [`ToleratedFaults`] lists the kinds of fault that a protocol must survive.
 //! * [`Fault`] is an entry of the fault schedule, which the simulator executes.
 //! * [`swarm`] draws a fault schedule for each seed.
+//!
+//! A `FaultKind` declares each kind of fault, with its keys and counters.
 
 mod clocks;
 mod disks;
@@ -32,9 +34,12 @@ pub use crate::deprecated::MessageVerb;
 type ActionParser = fn(&Settings) -> Result<Action, KeyProblem>;
 
 /// Scenarios schedule faults in `[[faults]]` tables, or set the probability of a fault.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct FaultKind {
+    /// The value of the key `kind`.
     pub name: &'static str,
+    /// The description in the reference.
     pub doc: &'static str,
     /// All kinds of fault share the keys in [`SECTION`].
     pub keys: &'static [Key],
@@ -58,6 +63,8 @@ pub struct FaultKind {
     generators: &'static [FaultGenerator],
 }
 
+/// The scenario section that contains the probability of a fault, and the counter of its effects.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct ProbabilitySetting {
     pub section: &'static str,
@@ -80,6 +87,7 @@ const COMMON: FaultKind = FaultKind {
 };
 
 /// The reference documentation lists the kinds of fault in the order of `KINDS`.
+#[doc(hidden)]
 pub const KINDS: &[FaultKind] = concat_slices![
     nodes::KINDS,
     disks::KINDS,
@@ -90,6 +98,7 @@ pub const KINDS: &[FaultKind] = concat_slices![
     &[nodes::ADMIN],
 ];
 
+#[doc(hidden)]
 pub fn list_schedulable_fault_kinds() -> impl Iterator<Item = &'static FaultKind> {
     KINDS.iter().filter(|kind| kind.parse.is_some())
 }
@@ -113,6 +122,7 @@ const PERIOD: KeyKind = KeyKind::DurationOrLatency {
     max: YEAR,
 };
 
+#[doc(hidden)]
 pub const SECTION: Section = Section {
     name: "faults",
     doc: "The fault schedule. Each `[[faults]]` table describes one fault and the times at which it occurs.",
@@ -197,13 +207,15 @@ pub struct ToleratedFaults {
 }
 
 impl ToleratedFaults {
+    /// Returns the kinds of fault that a correct protocol is expected to survive. Remove the
+    /// exceptions of your protocol with [`Self::without_fault`].
     pub const fn tolerated_by_default() -> Self {
         let mut tolerated = ToleratedFaults {
             names: [""; 64],
             count: 0,
         };
-        let mut i = 0;
 
+        let mut i = 0;
         while i < KINDS.len() {
             if KINDS[i].is_tolerated {
                 tolerated.names[tolerated.count] = KINDS[i].name;
@@ -234,6 +246,8 @@ impl ToleratedFaults {
         self
     }
 
+    /// Returns the list for
+    /// [`Protocol::with_tolerated_faults`](crate::run::Protocol::with_tolerated_faults).
     pub const fn names(&self) -> &[&'static str] {
         self.names.split_at(self.count).0
     }

@@ -13,12 +13,14 @@ use crate::base::{Latency, NodeId, Probability, SimDuration, SimTime};
 pub struct FaultTrigger {
     /// Index of the fault in the schedule.
     pub fault: u32,
+    /// The moment, and which of its occurrences inject the fault.
     pub condition: MomentCondition,
 }
 
 impl FaultTrigger {
     /// Returns the trigger of a fault that will be appended to `schedule`. Faults without the key
     /// `when` have no trigger.
+    #[doc(hidden)]
     pub fn from_settings(schedule: &[Fault], settings: &Settings) -> Option<Self> {
         Some(FaultTrigger {
             fault: schedule.len() as u32,
@@ -27,6 +29,7 @@ impl FaultTrigger {
     }
 }
 
+#[doc(hidden)]
 pub const MOMENT_CONDITION: &[Key] = keys! {
     /// Name of the moment, such as "elected".
     moment = None, KeyKind::Name(ScenarioItem::Moment);
@@ -145,12 +148,13 @@ fn choose_moment_condition(draw: &mut SettingsSampler<'_>, since: SimTime) -> Mo
     } else {
         (2, 2)
     };
-    let nth = (draw.random_below(nth_odds) == 0).then(|| draw.random_below(max_nth) + 1);
-    let chance = if nth.is_some() {
-        1.0
+    let mut nth = None;
+    let mut chance = 1.0;
+    if draw.random_below(nth_odds) == 0 {
+        nth = Some(draw.random_below(max_nth) + 1);
     } else {
-        draw.sample_log_uniform(0.1, 1.0)
-    };
+        chance = draw.sample_log_uniform(0.1, 1.0);
+    }
     let chance = Probability::new(chance).unwrap_or(Probability::ALWAYS);
 
     MomentCondition {
@@ -187,9 +191,12 @@ fn add_combination(
 
 fn set_random_fault_parameters(draw: &mut SettingsSampler<'_>, kind: &str) {
     let target = choose_target_at_critical_moment(draw);
-    // A node has no link to itself.
-    let other = Some(choose_target_at_critical_moment(draw)).filter(|other| *other != target);
-    let other = other.unwrap_or(Target::Random);
+    let mut other = choose_target_at_critical_moment(draw);
+    if other == target {
+        // A node has no link to itself.
+        other = Target::Random;
+    }
+
     match kind {
         "crash" => draw
             .set_target("target", target)

@@ -33,14 +33,12 @@ pub(super) const KINDS: &[FaultKind] = &[
                 // Fast restarts expose protocols that do not persist a vote or promise.
                 draw.add_repeated_fault(10.0, 500.0);
                 let several = draw.swarm.nodes > 2 && draw.random_below(3) == 0;
-                draw.set_target(
-                    "target",
-                    if several {
-                        Target::Minority
-                    } else {
-                        Target::Random
-                    },
-                );
+                let target = if several {
+                    Target::Minority
+                } else {
+                    Target::Random
+                };
+                draw.set_target("target", target);
                 draw.set_random_fault_duration(0.5, 20.0);
             }),
             FaultGenerator::new(31, ClusterRequirement::Nodes(1), |draw| {

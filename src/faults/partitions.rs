@@ -8,6 +8,8 @@ use crate::base::{NodeId, Probability};
 use crate::concat_slices;
 use crate::network::Shape;
 
+/// The links that a partition blocks.
+///
 /// [`PartialPartition`](crate::network::PartialPartition) explains `Star`, `Ring`, `Chain` and
 /// `Mesh`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -17,20 +19,29 @@ pub enum PartitionShape {
     Groups(Vec<Vec<NodeId>>),
     /// Blocks messages from the first target to the second target.
     OneWay(Target, Target),
+    /// Blocks the links between the target and all other nodes, in both directions.
     Isolate(Target),
     /// Blocks the links between the two targets, in both directions.
     Between(Target, Target),
     /// Splits the cluster into two halves, but keeps all links of the target.
     Bridge(Target),
+    /// Keeps the links of the target, and blocks the links between all other nodes.
     Star(Target),
+    /// Each node of the target receives messages from a different majority of these nodes. The
+    /// target is a list of nodes, or all nodes.
     Ring(Target),
+    /// Among the listed nodes, each reaches only its neighbours in the list. A chain has at least
+    /// three nodes.
     Chain(Vec<NodeId>),
+    /// Of exactly five nodes, the first three reach each other. The fourth reaches only the second,
+    /// and the fifth only the third.
     Mesh(Vec<NodeId>),
     /// Blocks each directed link with the given probability.
     Random(Probability),
 }
 
 impl PartitionShape {
+    #[doc(hidden)]
     pub fn toml_key(&self) -> &'static str {
         match self {
             PartitionShape::Groups(_) => "groups",

@@ -11,10 +11,14 @@ use crate::base::{Draw, Latency, NodeId, Probability, SimDuration, SimTime};
 use crate::network::LinkEffect;
 use crate::storage::DiskFault;
 
+/// An entry of the fault schedule, like a `[[faults]]` table of a scenario.
+///
 /// In new programs, use [`Fault::new`] instead of a literal with all fields.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Fault {
+    /// The times at which the fault occurs.
     pub when: When,
+    /// The effect of each occurrence.
     pub action: Action,
     /// Without a duration, the effect of a crash or a partition does not end by itself.
     pub lasts: Option<Latency>,
@@ -22,6 +26,8 @@ pub struct Fault {
     pub max_down: Option<u32>,
 }
 
+/// The times at which a [`Fault`] occurs.
+///
 /// In new programs, use [`When::once`] or [`When::repeat_every`] instead of a literal with all
 /// fields.
 #[derive(Clone, PartialEq, Debug)]
@@ -29,6 +35,8 @@ pub struct When {
     /// If `first` is `None`, the fault occurs for the first time after one interval. If `every` is
     /// also `None`, only a [`FaultTrigger`](super::FaultTrigger) injects the fault.
     pub first: Option<SimTime>,
+    /// The interval between occurrences. A distribution gives each interval a random length. With
+    /// `None`, the fault does not repeat.
     pub every: Option<Latency>,
     /// The fault occurs only before `until`.
     pub until: SimTime,
@@ -37,50 +45,83 @@ pub struct When {
 /// Ends all faults, so that the check `liveness` can test whether operations complete.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Healing {
+    /// The time at which all faults end.
     pub at: SimTime,
     /// Probability that only a random majority of the nodes recovers.
     pub core: Probability,
 }
 
-/// The declaration of each [`FaultKind`](super::FaultKind) describes its action.
+/// The effect of a [`Fault`]. `atropos explain` describes each kind of fault in detail.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Action {
+    /// The nodes lose their memory and a random part of their unsynced writes. They restart after
+    /// [`Fault::lasts`].
     Crash(Target),
+    /// Starts the crashed nodes among the target.
     Restart(Target),
+    /// The nodes handle no event. Messages to them wait, and their timers fire late.
     Pause(Target),
+    /// The nodes crash, and start with an empty disk.
     Replace(Target),
+    /// The nodes crash several times, and stay down for [`Fault::lasts`] each time.
     CrashLoop {
+        /// The nodes that crash.
         target: Target,
+        /// Number of crashes of each node.
         times: u64,
+        /// Time from a restart to the next crash.
         up: SimDuration,
     },
+    /// The nodes restart one after another, and each stays down for [`Fault::lasts`].
     RollingRestart {
+        /// The nodes that restart.
         target: Target,
+        /// Time from the restart of a node to the crash of the next node.
         up: SimDuration,
     },
+    /// The nodes need more time for each event, and further events wait.
     SlowNode {
+        /// The nodes that become slow.
         target: Target,
+        /// Time added to each event.
         service_time: SimDuration,
     },
+    /// The disks of the nodes become slow, fail or lose data.
     Disk {
+        /// The behaviour of each affected disk.
         ailment: DiskFault,
+        /// The nodes whose disks are affected.
         target: Target,
     },
+    /// Blocks links between nodes.
     Partition(PartitionShape),
+    /// Ends all partitions.
     Heal,
+    /// Changes the local clocks of the nodes.
     Clock {
+        /// The nodes whose clocks change.
         target: Target,
+        /// The change of each affected clock.
         change: ClockChange,
     },
+    /// Degrades the directed links from one set of nodes to another.
     Links {
+        /// The senders. `None` selects all senders.
         from: Option<Target>,
+        /// The receivers. `None` selects all receivers.
         to: Option<Target>,
+        /// The effect on the messages of each affected link.
         effect: LinkEffect,
     },
+    /// Drops, delays or duplicates single messages between fixed nodes.
     Messages(MessageFault),
+    /// Like [`Action::Messages`], but selects the nodes with targets such as the leader.
     TargetedMessages(TargetedMessageFault),
+    /// Sends an admin command of the protocol.
     Admin {
+        /// The name of the command, followed by node ids if the command needs them.
         command: String,
+        /// The nodes that receive the command.
         target: Target,
     },
 }
@@ -107,6 +148,8 @@ impl Fault {
         }
     }
 
+    /// Ends each occurrence after `duration`, which is constant or a distribution. For example, a
+    /// crashed node then restarts.
     #[must_use]
     pub fn with_duration(self, duration: impl Into<Latency>) -> Self {
         Fault {
@@ -115,6 +158,7 @@ impl Fault {
         }
     }
 
+    #[doc(hidden)]
     pub fn from_settings(kind: &str, table: &Settings) -> Result<Self, KeyProblem> {
         let unknown = || KeyProblem::new("kind", format!("unknown fault `{kind}`"));
         let known = KINDS
@@ -122,16 +166,12 @@ impl Fault {
             .find(|known| known.name == kind)
             .ok_or_else(unknown)?;
         let parse = known.parse.ok_or_else(unknown)?;
-        let is_in_all_forms = |key: &&&str| known.forms.iter().all(|form| form.contains(key));
-        let mut required = known
-            .forms
-            .iter()
-            .copied()
-            .flatten()
-            .filter(is_in_all_forms);
 
-        if let Some(key) = required.find(|key| !table.has_key(key)) {
-            return Err(KeyProblem::new(key, format!("`{kind}` needs `{key}`")));
+        for key in known.forms.iter().copied().flatten() {
+            let is_required = known.forms.iter().all(|form| form.contains(key));
+            if is_required && !table.has_key(key) {
+                return Err(KeyProblem::new(key, format!("`{kind}` needs `{key}`")));
+            }
         }
 
         let action = parse(table)?;
@@ -145,6 +185,7 @@ impl Fault {
         })
     }
 
+    #[doc(hidden)]
     pub fn explain_missing_effect(&self, nodes: u32) -> Option<KeyProblem> {
         if let Action::Partition(shape) = &self.action
             && let Some(problem) = explain_ineffective_partition(shape, nodes)
@@ -174,10 +215,8 @@ impl Fault {
                     .target()
                     .is_some_and(|target| selects_no_node(target, nodes)) =>
             {
-                let message = format!(
-                    "`{}` selects no node in a {nodes}-node cluster",
-                    action.target()?
-                );
+                let target = action.target()?;
+                let message = format!("`{target}` selects no node in a {nodes}-node cluster");
                 let key = if let Action::Partition(shape) = action {
                     shape.toml_key()
                 } else {
@@ -199,6 +238,7 @@ impl Fault {
 
     /// Returns `None` if the fault may last until the end of the run. A sync takes at most
     /// `max_sync`.
+    #[doc(hidden)]
     pub fn find_time_of_last_effect(&self, nodes: u32, max_sync: SimDuration) -> Option<SimTime> {
         let last = match (&self.when.every, self.when.until) {
             (None, _) => self.when.first?,
@@ -249,6 +289,7 @@ pub(super) fn selects_no_link(from: Option<&Target>, to: Option<&Target>) -> boo
 }
 
 impl When {
+    /// The fault occurs only at the time `first`.
     pub fn once(first: SimTime) -> Self {
         When {
             first: Some(first),
@@ -257,6 +298,7 @@ impl When {
         }
     }
 
+    /// The fault occurs at each multiple of `interval` after the start, until the end of the run.
     pub fn repeat_every(interval: SimDuration) -> Self {
         When {
             every: Some(interval.into()),
@@ -269,12 +311,12 @@ impl When {
         let every = table.latency("every");
         let until = table.duration("until");
         let at_moment = table.has_key("when");
-        if let Some(key) = ["at", "every"]
-            .into_iter()
-            .find(|key| at_moment && table.has_key(key))
-        {
-            let message = "a fault occurs either at a moment of the protocol or at a time";
-            return Err(KeyProblem::new("when", message).conflicting_with(key));
+
+        for key in ["at", "every"] {
+            if at_moment && table.has_key(key) {
+                let message = "a fault occurs either at a moment of the protocol or at a time";
+                return Err(KeyProblem::new("when", message).conflicting_with(key));
+            }
         }
 
         let first = match (at, &every) {
@@ -284,10 +326,8 @@ impl When {
             (None, None) if at_moment => None,
             (None, None) if is_optional => Some(SimTime::ZERO),
             (None, None) => {
-                return Err(KeyProblem::new(
-                    "at",
-                    format!("`{kind}` needs `at`, `every` or `when`"),
-                ));
+                let message = format!("`{kind}` needs `at`, `every` or `when`");
+                return Err(KeyProblem::new("at", message));
             }
         };
 
@@ -305,31 +345,30 @@ impl When {
         Ok(when)
     }
 
+    #[doc(hidden)]
     pub fn first_fault_time(&self, draws: &mut impl Draw) -> Option<SimTime> {
         self.first.or_else(|| self.next(SimTime::ZERO, draws))
     }
 
+    #[doc(hidden)]
     pub fn next(&self, now: SimTime, draws: &mut impl Draw) -> Option<SimTime> {
-        let next = now
-            + self
-                .every
-                .as_ref()?
-                .sample(draws)
-                .max(SimDuration::from_ns(1));
+        let interval = self.every.as_ref()?.sample(draws);
+        let next = now + interval.max(SimDuration::from_ns(1));
         (next < self.until).then_some(next)
     }
 
+    #[doc(hidden)]
     pub fn find_earliest_occurrence(&self) -> SimTime {
-        let every = || {
-            self.every
-                .as_ref()
-                .map_or(SimDuration::ZERO, Latency::min_sample)
-        };
-        self.first.unwrap_or_else(|| SimTime::ZERO + every())
+        match (self.first, &self.every) {
+            (Some(first), _) => first,
+            (None, Some(every)) => SimTime::ZERO + every.min_sample(),
+            (None, None) => SimTime::ZERO,
+        }
     }
 }
 
 impl Action {
+    /// Returns the name of the fault in scenarios, such as `crash`.
     pub fn kind(&self) -> &'static str {
         KINDS
             .iter()
@@ -338,6 +377,8 @@ impl Action {
             .name
     }
 
+    /// Returns the nodes that the action hits, if one target describes them. Faults of links and
+    /// messages, and some partitions, have no such target.
     pub fn target(&self) -> Option<&Target> {
         match self {
             Action::Crash(target)
@@ -389,6 +430,7 @@ impl Action {
 
     /// Replaces targets such as `"leader"` with the nodes that `resolve(target, is_sender)`
     /// returns.
+    #[doc(hidden)]
     pub fn resolve_link_endpoints(
         &mut self,
         mut resolve: impl FnMut(&Target, bool) -> Vec<NodeId>,
@@ -411,6 +453,7 @@ impl Action {
     }
 
     /// [`DamagedDisks`](super::DamagedDisks) limits faults that damage durable data.
+    #[doc(hidden)]
     pub fn damages_durable_data(&self) -> bool {
         match self {
             Action::Disk { ailment, .. } => ailment.damages_durable_data(),

@@ -16,6 +16,7 @@ use crate::base::{
     SimTime,
 };
 
+#[doc(hidden)]
 pub const SECTION: Section = Section {
     name: "swarm",
     doc: "Swarm testing: each seed adds different random faults, and varies the latency of messages and \
@@ -54,16 +55,21 @@ settings! {
 /// Draws the faults and settings of each seed.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Swarm {
+    /// The keys of the scenario's table `[swarm]`.
     pub settings: SwarmSettings,
     /// Probability that a seed uses a fault generator.
     pub chance: Probability,
+    /// The kinds of fault from which each seed selects.
     pub kinds: Vec<&'static str>,
+    /// Number of nodes. Some generators need a minimum size of the cluster.
     pub nodes: u32,
+    /// The admin commands that random faults of the kind `admin` send.
     pub commands: &'static [AdminCommand],
     /// Kinds of message that often reveal bugs if they arrive late.
     pub stragglers: &'static [&'static str],
     /// All kinds of message that nodes and clients send.
     pub message_kinds: &'static [&'static str],
+    /// The protocol settings that seeds vary, each with its possible values.
     pub variations: &'static [Variation],
     /// The critical moments of the protocol. Random faults occur more often at the first moments in
     /// the list.
@@ -71,6 +77,7 @@ pub struct Swarm {
 }
 
 /// The scenario settings that influence random faults and random settings.
+#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct ScenarioSettings<'a> {
     pub protocol: &'a Settings,
@@ -82,6 +89,8 @@ pub struct ScenarioSettings<'a> {
     pub think: bool,
 }
 
+/// The random values of a seed for each section of the scenario, and its `[[faults]]` tables.
+#[doc(hidden)]
 #[derive(Clone, PartialEq, Default, Debug)]
 pub struct GeneratedSettings {
     pub network: Settings,
@@ -133,6 +142,7 @@ const MOMENTS: u32 = 1 << 18;
 const FORK: u32 = MOMENTS + 1;
 const ADDED_FAULTS: u32 = MOMENTS + 2;
 
+#[doc(hidden)]
 pub fn list_random_fault_kinds() -> Vec<&'static FaultKind> {
     let mut seen = BTreeSet::new();
     list_fault_generators()
@@ -143,12 +153,13 @@ pub fn list_random_fault_kinds() -> Vec<&'static FaultKind> {
 }
 
 fn list_fault_generators() -> Vec<(&'static FaultKind, &'static FaultGenerator)> {
-    let pairs = |kind: &'static FaultKind| {
-        kind.generators
-            .iter()
-            .map(move |generator| (kind, generator))
-    };
-    let mut generators: Vec<_> = KINDS.iter().flat_map(pairs).collect();
+    let mut generators = Vec::new();
+    for kind in KINDS {
+        for generator in kind.generators {
+            generators.push((kind, generator));
+        }
+    }
+
     generators.sort_unstable_by_key(|(_, generator)| generator.stream);
     generators
 }
@@ -185,6 +196,8 @@ impl Swarm {
             .map(|kind| kind.name)
     }
 
+    /// Returns true if `kinds` contains the fault, and the cluster meets the needs of one of its
+    /// generators.
     pub fn may_select_fault_kind(&self, kind: &str) -> bool {
         self.list_usable_fault_generators()
             .iter()
@@ -202,6 +215,7 @@ impl Swarm {
         kinds
     }
 
+    /// Returns true if `seed` injects additional faults at critical moments of the protocol.
     pub fn selects_faults_at_moments(&self, seed: Seed) -> bool {
         let mut stream = RandomStream::new(seed, RandomStreamId::Swarm(MOMENTS));
         stream.chance(self.settings.moment_chance) && !self.moments.is_empty()
@@ -223,12 +237,12 @@ impl Swarm {
 
     fn select_faults_and_settings(&self, seed: Seed) -> SelectedFaultsAndSettings {
         let selection = self.select_faults_and_settings_including(seed, Vec::new());
+        if !self.selects_faults_at_moments(seed) {
+            return selection;
+        }
+
         let mut added = Vec::new();
-        for (variation, value) in selection
-            .settings
-            .iter()
-            .filter(|_| self.selects_faults_at_moments(seed))
-        {
+        for (variation, value) in &selection.settings {
             if let VariedValue::WithFaults(_, kinds) = variation.values[*value] {
                 added.extend(kinds);
             }
@@ -315,17 +329,13 @@ impl Swarm {
             .set_toml_key("fifo", SettingValue::Bool(is_fifo));
 
         if self.settings.varies_clients {
-            generate_client_settings(
-                &mut SettingsSampler::new(stream(CLIENTS), self, &mut drawn),
-                baseline,
-            );
+            let mut sampler = SettingsSampler::new(stream(CLIENTS), self, &mut drawn);
+            generate_client_settings(&mut sampler, baseline);
         }
 
-        for (variation, value) in selection.settings.iter().copied() {
-            overwrite_settings(
-                &mut drawn.protocol,
-                &baseline.create_variation_settings(variation, value),
-            );
+        for &(variation, value) in &selection.settings {
+            let varied = baseline.create_variation_settings(variation, value);
+            overwrite_settings(&mut drawn.protocol, &varied);
         }
 
         for (kind, generator) in self.list_usable_fault_generators() {
@@ -365,21 +375,22 @@ impl Swarm {
         baseline: &ScenarioSettings<'_>,
         drawn: &mut GeneratedSettings,
     ) -> Option<SimTime> {
-        forks.first()?;
-        let selection = self.select_without_unsafe_leases(seed, baseline.protocol);
-        let add_faults = |fork: &Fork| {
-            let stream = RandomStream::new(fork.seed, RandomStreamId::Swarm(FORK));
-            let mut sampler = SettingsSampler::new(stream, self, drawn);
-            moments::add_faults_of_fork(&mut sampler, fork.at, |kind| {
-                self.can_add_fault(&selection, kind)
-            })
-        };
+        if forks.is_empty() {
+            return None;
+        }
 
-        forks
-            .iter()
-            .filter(|fork| fork.at < healing)
-            .map(add_faults)
-            .fold(None, |_, end| Some(end))
+        let selection = self.select_without_unsafe_leases(seed, baseline.protocol);
+        let can_use = |kind: &str| self.can_add_fault(&selection, kind);
+
+        let mut end = None;
+        for fork in forks {
+            if fork.at < healing {
+                let stream = RandomStream::new(fork.seed, RandomStreamId::Swarm(FORK));
+                let mut sampler = SettingsSampler::new(stream, self, drawn);
+                end = Some(moments::add_faults_of_fork(&mut sampler, fork.at, can_use));
+            }
+        }
+        end
     }
 
     /// Leases are unsafe if clocks drift by more than `drift_bound`.
@@ -406,6 +417,7 @@ impl Swarm {
     ///
     /// If a protocol setting conflicts, the swarm tries other values, and finally the value of the
     /// scenario.
+    #[doc(hidden)]
     pub fn generate_settings_without_conflicts(
         &self,
         seed: Seed,
@@ -424,22 +436,7 @@ impl Swarm {
         let selection = self.select_without_unsafe_leases(seed, baseline.protocol);
 
         for (variation, drawn) in selection.settings {
-            let indices = (drawn..variation.values.len()).chain(0..drawn);
-            let whole: Vec<_> = indices
-                .map(|i| baseline.create_variation_settings(variation, i))
-                .collect();
-
-            // If one of several settings conflicts with the scenario, the swarm omits only this
-            // setting.
-            let mut candidates = whole.clone();
-            for settings in &whole {
-                for (key, _) in settings.iter().filter(|(key, _)| *key != variation.key) {
-                    let mut part = settings.clone();
-                    part.remove_setting(key);
-                    candidates.push(part);
-                }
-            }
-
+            let candidates = baseline.list_candidate_settings(variation, drawn);
             let with = |settings: &Settings| {
                 let mut with = fitted.clone();
                 overwrite_settings(&mut with.protocol, settings);
@@ -449,9 +446,8 @@ impl Swarm {
             // Barely valid timeouts can prevent elections, so values 10 % lower or higher must be
             // valid too.
             let fits_well = |settings: &Settings| {
-                [90, 110]
-                    .iter()
-                    .all(|percent| fits(&with(&scale_durations(settings, *percent))))
+                fits(&with(&scale_durations(settings, 90)))
+                    && fits(&with(&scale_durations(settings, 110)))
                     && fits(&with(settings))
             };
 
@@ -465,6 +461,29 @@ impl Swarm {
 }
 
 impl ScenarioSettings<'_> {
+    /// Lists the settings to try for `variation`, beginning with the value at the index `drawn`.
+    fn list_candidate_settings(&self, variation: &Variation, drawn: usize) -> Vec<Settings> {
+        let indices = (drawn..variation.values.len()).chain(0..drawn);
+        let whole: Vec<_> = indices
+            .map(|i| self.create_variation_settings(variation, i))
+            .collect();
+
+        // If one of several settings conflicts with the scenario, the swarm omits only this
+        // setting.
+        let mut candidates = whole.clone();
+        for settings in &whole {
+            for (key, _) in settings.iter() {
+                if key != variation.key {
+                    let mut part = settings.clone();
+                    part.remove_setting(key);
+                    candidates.push(part);
+                }
+            }
+        }
+
+        candidates
+    }
+
     /// If the scenario sets a key, the swarm does not choose another value for this key.
     fn create_variation_settings(&self, variation: &Variation, value: usize) -> Settings {
         let mut settings = Settings::default();
@@ -484,6 +503,7 @@ impl ScenarioSettings<'_> {
 }
 
 /// Returns the clock faults that make leases with these `settings` unsafe.
+#[doc(hidden)]
 pub fn find_clock_faults_unsafe_for_leases(
     varies: &[Variation],
     settings: &Settings,
@@ -508,13 +528,19 @@ pub(crate) fn find_unsafe_clock_faults(
     variations: &[Variation],
     settings: &Settings,
 ) -> Vec<&'static str> {
-    let set = variations
-        .iter()
-        .filter(|one| settings.is_set_by_scenario(one.key));
-    let kinds = set
-        .filter(|one| !has_scenario_value(one, settings))
-        .flat_map(|one| one.requiring_faults);
-    kinds.copied().filter(|kind| is_clock_fault(kind)).collect()
+    let mut kinds = Vec::new();
+    for variation in variations {
+        if !settings.is_set_by_scenario(variation.key) || has_scenario_value(variation, settings) {
+            continue;
+        }
+
+        for &kind in variation.requiring_faults {
+            if is_clock_fault(kind) {
+                kinds.push(kind);
+            }
+        }
+    }
+    kinds
 }
 
 /// Leases are unsafe if a clock steps or stops.
@@ -652,10 +678,8 @@ impl<'a> SettingsSampler<'a> {
         high: f64,
     ) -> &mut Self {
         let probability = Probability::new(self.sample_log_uniform(low, high) * self.strength);
-        self.set_toml_key(
-            key,
-            SettingValue::Probability(probability.unwrap_or(Probability::ALWAYS)),
-        )
+        let probability = probability.unwrap_or(Probability::ALWAYS);
+        self.set_toml_key(key, SettingValue::Probability(probability))
     }
 
     /// The random duration is between `low` and `high` milliseconds.
@@ -710,14 +734,11 @@ impl<'a> SettingsSampler<'a> {
 
     /// In a Poisson process, the intervals between events have an exponential distribution.
     fn set_exponential_latency(&mut self, key: &'static str, mean: SimDuration) -> &mut Self {
-        let mean = mean.max(SimDuration::from_ns(1));
-        self.set_toml_key(
-            key,
-            SettingValue::Latency(Latency::Exponential {
-                min: SimDuration::ZERO,
-                mean,
-            }),
-        )
+        let latency = Latency::Exponential {
+            min: SimDuration::ZERO,
+            mean: mean.max(SimDuration::from_ns(1)),
+        };
+        self.set_toml_key(key, SettingValue::Latency(latency))
     }
 
     /// With probability 1/2, the fault must leave a majority of the nodes available.

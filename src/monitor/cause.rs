@@ -9,6 +9,7 @@ use crate::base::NodeId;
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Cause {
+    /// The name of the check that has found the violation.
     pub check: &'static str,
     /// Distinguishes the ways in which the check can fail, such as `no-leader`.
     pub kind: &'static str,
@@ -21,6 +22,7 @@ pub struct Cause {
 }
 
 impl Cause {
+    /// Creates a cause without nodes and without clashing observations.
     pub fn new(check: &'static str, kind: &'static str) -> Self {
         Cause {
             check,
@@ -38,6 +40,7 @@ impl Cause {
         }
     }
 
+    /// Sets the nodes that the violation is about, with their ids in the cluster.
     #[must_use]
     pub fn with_nodes(self, nodes: Vec<NodeId>) -> Self {
         Cause { nodes, ..self }
@@ -126,13 +129,11 @@ impl Evidence {
             clashes,
         } = *self.0;
 
-        (
-            message,
-            Cause {
-                nodes,
-                clashes,
-                ..Cause::new(check, kind)
-            },
-        )
+        let cause = Cause {
+            nodes,
+            clashes,
+            ..Cause::new(check, kind)
+        };
+        (message, cause)
     }
 }

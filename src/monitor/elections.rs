@@ -4,6 +4,8 @@ use super::log::RemovedEntry;
 use super::{LogEvent, Role};
 use crate::base::{NodeId, SimDuration, SimTime};
 
+/// The duration and the result of one election.
+///
 /// The measurement starts at the first leader crash, or at the start of the run if no leader
 /// crashes.
 ///
@@ -18,10 +20,15 @@ use crate::base::{NodeId, SimDuration, SimTime};
 /// Elections after a partition are not measured, because nodes lose the leader at different times.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct Election {
+    /// True if the measurement has started at the crash of a leader.
     pub after_crash: bool,
+    /// The start of the measurement.
     pub since: SimTime,
+    /// The first node that has won an election after `since`, if any.
     pub leader: Option<NodeId>,
+    /// Time from `since` until `leader` has won.
     pub elected: Option<SimDuration>,
+    /// Time from `since` until all running nodes have followed one running leader.
     pub followed: Option<SimDuration>,
     /// An election is split if the first term with a candidate ends without a leader.
     pub split: Option<bool>,
@@ -30,7 +37,9 @@ pub struct Election {
 #[derive(Clone, Default, Debug)]
 pub(super) struct ElectionTracker {
     pub(super) election: Election,
+    /// The first term with a candidate since the start of the measurement.
     first_term: Option<u64>,
+    /// The leader of the highest term so far, and this term. A crash does not clear it.
     leader: Option<(NodeId, u64)>,
     is_running: Vec<bool>,
     /// `leaders` has the leader that each node follows, and the term of this leader.
@@ -61,9 +70,10 @@ impl ElectionTracker {
                 role: Role::Candidate,
                 term,
             } => {
-                let is_split =
-                    term > *self.first_term.get_or_insert(term) && self.election.elected.is_none();
-                self.election.split = self.election.split.or(is_split.then_some(true));
+                let first_term = *self.first_term.get_or_insert(term);
+                if term > first_term && self.election.elected.is_none() {
+                    self.election.split = Some(true);
+                }
             }
             LogEvent::Role {
                 role: Role::Leader,
@@ -124,6 +134,7 @@ impl ElectionTracker {
 
 macro_rules! protocol_events {
     ($($(#[$doc:meta])+ $counter:ident $(/ $other_name:ident)?,)+) => {
+        /// Counts the elections and the changes of logs in a run, over all nodes.
         #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
         pub struct ProtocolEvents {
             $($(#[$doc])+ pub $counter: u64,)+
@@ -136,10 +147,12 @@ macro_rules! protocol_events {
             pub const NAMES: [&[&str]; Self::COUNT] =
                 [$(&[stringify!($counter) $(, stringify!($other_name))?]),+];
 
+            /// Returns each counter with its name in JSON and CSV.
             pub fn list_counters(&self) -> [(&'static str, u64); Self::COUNT] {
                 [$((stringify!($counter), self.$counter)),+]
             }
 
+            #[doc(hidden)]
             pub fn values_mut(&mut self) -> [&mut u64; Self::COUNT] {
                 [$(&mut self.$counter),+]
             }
@@ -165,7 +178,9 @@ protocol_events! {
 #[derive(Clone, Default, Debug)]
 pub(super) struct EventCounter {
     pub(super) events: ProtocolEvents,
+    /// The latest role of each node. A restart resets it to `Follower`.
     roles: Vec<Role>,
+    /// For each node, true if its latest event is `Recovered`.
     has_just_started: Vec<bool>,
 }
 

@@ -12,45 +12,94 @@ use super::{
 use crate::base::keys::CheckSpec;
 use crate::base::{Digest, HashTable, NodeId, SimTime};
 
+/// The role of a node in a protocol with elections.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Role {
+    /// The node neither leads nor campaigns.
     Follower,
+    /// The node has started an election, and requests votes.
     Candidate,
+    /// The node has won the election of its term.
     Leader,
     /// A node stops if its disk is unreadable.
     Stopped,
 }
 
-/// Log indices start at 1. `digest` is a hash of a command. `state` is a hash of a state machine.
+/// The observations from which [`LogMonitors`] reconstructs the log of each node. Log indices start
+/// at 1.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum LogEvent {
     /// After `Recovered`, a node reports an `Appended` event for each entry on its disk.
     Recovered,
-    /// A node reports the role `Leader` when it wins an election.
-    Role { role: Role, term: u64 },
+    /// A node changed its role or its term. It reports the role `Leader` when it wins an election.
+    Role {
+        /// The role from now on.
+        role: Role,
+        /// The node's current term.
+        term: u64,
+    },
     /// A node received its first message from the leader of `term`.
-    Follows { leader: NodeId, term: u64 },
+    Follows {
+        /// The sender of the message.
+        leader: NodeId,
+        /// The term of the leader.
+        term: u64,
+    },
     /// The appended entry replaces all entries from `index` on.
-    Appended { index: u64, term: u64, digest: u64 },
+    Appended {
+        /// The position of the entry, at most one after the end of the log.
+        index: u64,
+        /// The term in which a leader has created the entry.
+        term: u64,
+        /// A hash of the entry's command, which must be equal on all nodes.
+        digest: u64,
+    },
     /// A node removed all entries after `last_index`, and appended no other entries.
-    Truncated { last_index: u64 },
+    Truncated {
+        /// The index of the last entry that stays.
+        last_index: u64,
+    },
     /// The leader of `term` advanced its commit index to `index`.
-    Committed { index: u64, term: u64 },
+    Committed {
+        /// The new commit index. The entry must be in the leader's log or snapshot.
+        index: u64,
+        /// The leader's current term.
+        term: u64,
+    },
     /// A node applied an entry to its state machine.
     Applied {
+        /// The position of the entry, directly after the last applied or restored one.
         index: u64,
+        /// The term in which a leader has created the entry.
         term: u64,
+        /// A hash of the entry's command.
         digest: u64,
+        /// A hash of the state machine after the entry.
         state: u64,
     },
-    /// A node appended a membership change. `committed` is the commit index of the node.
-    Configured { index: u64, committed: u64 },
+    /// A node appended a membership change.
+    Configured {
+        /// The position of the entry that contains the change.
+        index: u64,
+        /// The commit index of the node at this time.
+        committed: u64,
+    },
     /// A snapshot replaced the state machine and the entire log of a node.
-    Restored { index: u64, term: u64, state: u64 },
+    Restored {
+        /// The index of the last entry that the snapshot covers.
+        index: u64,
+        /// The term of that entry.
+        term: u64,
+        /// A hash of the state machine after that entry.
+        state: u64,
+    },
 }
 
+/// Checks the invariants of a replicated log, such as election safety and log matching, from the
+/// [`LogEvent`]s of all nodes.
 #[derive(Clone, Debug)]
 pub struct LogMonitors {
+    /// The reconstructed log of each node.
     pub(super) logs: Vec<NodeLog>,
     pub(super) invariants: Invariants,
     pub(super) violations: Violations,
@@ -75,8 +124,11 @@ struct UnreportedEntry {
 }
 
 impl LogMonitors {
+    /// The checks of this monitor, for
+    /// [`Protocol::with_checks`](crate::run::Protocol::with_checks).
     pub const CHECKS: &'static [CheckSpec] = Invariants::CHECKS;
 
+    /// Creates the monitor for the nodes `0..nodes`, whose logs are empty.
     pub fn new(nodes: u32) -> Self {
         let logs = vec![NodeLog::default(); nodes as usize];
         let invariants = Invariants::new(nodes);
@@ -94,6 +146,30 @@ impl LogMonitors {
             earlier: Observations::default(),
             unreported: Vec::new(),
         }
+    }
+
+    /// Returns the first entry that `event` will remove from the log of `node`.
+    #[inline]
+    fn find_removed_entry(&self, node: NodeId, event: &LogEvent) -> Option<RemovedEntry> {
+        let index = match *event {
+            LogEvent::Appended { index, .. } => index,
+            LogEvent::Truncated { last_index } => last_index + 1,
+            LogEvent::Restored { index, .. } => index + 1,
+            _ => return None,
+        };
+
+        let ObservedEntry { term, prefix } = self.logs[node.index()].entry(index)?;
+        let commits = &self.invariants.leader_completeness;
+        let committed_in = match commits.find_committed_entry(index) {
+            Some(committed) if committed.prefix == prefix => Some(committed.term),
+            _ => None,
+        };
+
+        Some(RemovedEntry {
+            index,
+            term,
+            committed_in,
+        })
     }
 
     /// Updates the reconstructed log of `node`.
@@ -146,10 +222,12 @@ impl LogMonitors {
             election_safety,
             ..
         } = &self.invariants;
-        let committed = leader_completeness
-            .find_committed_entry(index)
-            .filter(|_| !self.may_lose_commits);
 
+        let committed = if self.may_lose_commits {
+            None
+        } else {
+            leader_completeness.find_committed_entry(index)
+        };
         let appended = log_matching.find_first_holder(index, term);
         let unreported = self
             .unreported
@@ -193,28 +271,7 @@ impl Monitor<LogEvent> for LogMonitors {
     fn observe(&mut self, at: SimTime, node: NodeId, event: &LogEvent) {
         self.earlier.record(node, event);
 
-        let removed_from = match *event {
-            LogEvent::Appended { index, .. } => Some(index),
-            LogEvent::Truncated { last_index: index } | LogEvent::Restored { index, .. } => {
-                Some(index + 1)
-            }
-            _ => None,
-        };
-
-        let removed = removed_from.and_then(|index| {
-            let ObservedEntry { term, prefix } = self.logs[node.index()].entry(index)?;
-            let committed = self
-                .invariants
-                .leader_completeness
-                .find_committed_entry(index);
-            let committed = committed.filter(|entry| entry.prefix == prefix);
-
-            Some(RemovedEntry {
-                index,
-                term,
-                committed_in: committed.map(|committed| committed.term),
-            })
-        });
+        let removed = self.find_removed_entry(node, event);
         let last_index_before = self.logs[node.index()].last_index();
         let updated = self.update_log(node, event);
 
@@ -366,12 +423,10 @@ impl Invariant for ElectionSafety {
 
         let first = *self.leaders.get_or_insert_with(term, || step.node);
         ensure(first == step.node, || {
-            Evidence::new(
-                "two-leaders",
-                format!("term {term} has two leaders: {first} and {}", step.node),
-            )
-            .with_nodes([first, step.node])
-            .with_clash(step.find_election(first, term))
+            let message = format!("term {term} has two leaders: {first} and {}", step.node);
+            Evidence::new("two-leaders", message)
+                .with_nodes([first, step.node])
+                .with_clash(step.find_election(first, term))
         })
     }
 }
@@ -409,7 +464,10 @@ impl Invariant for LogMatching {
     };
 
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
-        step.updated.as_ref().map_err(Evidence::clone)?;
+        if let Err(evidence) = &step.updated {
+            return Err(evidence.clone());
+        }
+
         let node = step.node;
         let LogEvent::Appended { index, term, .. } = *step.event else {
             return Ok(());
@@ -438,12 +496,10 @@ impl Invariant for LogMatching {
                     && matches!(*event, LogEvent::Appended { index: i, term: t, .. } if (i, t) == (index, term))
             });
 
-            Evidence::new(
-                "logs-differ",
-                format!("{both}, but their logs differ up to it"),
-            )
-            .with_nodes([first.node, node])
-            .with_clash(appended)
+            let message = format!("{both}, but their logs differ up to it");
+            Evidence::new("logs-differ", message)
+                .with_nodes([first.node, node])
+                .with_clash(appended)
         })
     }
 }
@@ -499,10 +555,10 @@ impl LeaderCompleteness {
             |entry: &Option<CommittedEntry>| entry.is_some_and(|entry| entry.term < term);
 
         // By log matching, a leader with the last committed entry has all earlier entries.
-        let last = self.committed.iter().rposition(is_earlier);
-        last.map_or(Ok(()), |place| {
-            self.check_leader_log(step, node, term, place as u64 + 1)
-        })
+        match self.committed.iter().rposition(is_earlier) {
+            Some(last) => self.check_leader_log(step, node, term, last as u64 + 1),
+            None => Ok(()),
+        }
     }
 
     fn on_log_commit(
@@ -545,8 +601,13 @@ impl LeaderCompleteness {
             }
         }
 
-        let mut later = self.leaders.iter().filter(|(elected, _)| *elected > term);
-        later.try_for_each(|&(elected, leader)| self.check_leader_log(step, leader, elected, index))
+        for &(elected, leader) in &self.leaders {
+            if elected > term {
+                self.check_leader_log(step, leader, elected, index)?;
+            }
+        }
+
+        Ok(())
     }
 
     fn check_leader_log(
@@ -636,12 +697,10 @@ impl Invariant for LeaderAppendOnly {
             _ => return Ok(()),
         };
 
-        Err(Evidence::new(
-            kind,
-            format!("{} leads term {} and {change}", step.node, log.term),
-        )
-        .with_nodes([step.node])
-        .with_clash(step.find_election(step.node, log.term)))
+        let message = format!("{} leads term {} and {change}", step.node, log.term);
+        Err(Evidence::new(kind, message)
+            .with_nodes([step.node])
+            .with_clash(step.find_election(step.node, log.term)))
     }
 }
 
@@ -678,7 +737,9 @@ impl Invariant for CommitDurability {
 /// Two uncommitted membership changes can have disjoint majorities (Ongaro's dissertation, §4.1).
 #[derive(Clone, Default, Debug)]
 pub(super) struct OnePendingMembershipChange {
+    /// For each node, the indices of the membership changes in its log, in ascending order.
     changes: Vec<Vec<u64>>,
+    /// The highest commit index that any node has reported.
     committed: u64,
 }
 
@@ -733,11 +794,15 @@ impl Invariant for OnePendingMembershipChange {
 
 #[derive(Clone, Default, Debug)]
 pub(super) struct NodeLog {
+    /// The term of the node's latest `Role` event. It survives a restart.
     term: u64,
     /// Index of the leader's first entry in `term`, or `None` if the node is not a leader.
     pub(super) first_own_index: Option<u64>,
+    /// The last index that the node's latest restored snapshot covers, or 0.
     snapshot_index: u64,
+    /// The entry at `snapshot_index`, or `None` without a snapshot.
     snapshot_entry: Option<ObservedEntry>,
+    /// The entries after `snapshot_index`.
     entries: Vec<ObservedEntry>,
 }
 
@@ -787,10 +852,8 @@ impl NodeLog {
                 let first = self.snapshot_index + 1;
                 let last = self.last_index();
                 if !(first..=last + 1).contains(&index) {
-                    return Err((
-                        "append-outside-log",
-                        format!("appended index {index} to a log from {first} to {last}"),
-                    ));
+                    let problem = format!("appended index {index} to a log from {first} to {last}");
+                    return Err(("append-outside-log", problem));
                 }
 
                 self.entries.truncate((index - first) as usize);
@@ -824,7 +887,8 @@ impl NodeLog {
     pub(super) fn entry(&self, index: u64) -> Option<ObservedEntry> {
         match index.checked_sub(self.snapshot_index + 1) {
             Some(place) => self.entries.get(place as usize).copied(),
-            None => self.snapshot_entry.filter(|_| index == self.snapshot_index),
+            None if index == self.snapshot_index => self.snapshot_entry,
+            None => None,
         }
     }
 

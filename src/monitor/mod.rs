@@ -63,10 +63,16 @@ use crate::base::{NodeId, SimTime};
 ///
 /// The example of [`Observations`] also gives a violation its kind and its clashing observations.
 pub trait Monitor<O> {
+    /// Receives an observation that `node` has reported. `at` is the simulated time, not the local
+    /// clock of the node.
     fn observe(&mut self, at: SimTime, node: NodeId, event: &O);
 
+    /// Receives the crash of a node, so that the monitor can forget the state that the node had in
+    /// memory.
     fn on_crash(&mut self, _at: SimTime, _node: NodeId) {}
 
+    /// Returns the checks of this monitor and their violations so far.
+    ///
     /// If a monitor does not implement this function, the checks that the protocol declares are
     /// `unknown`.
     fn violations(&self) -> &Violations {
@@ -79,14 +85,17 @@ pub trait Monitor<O> {
         &NONE
     }
 
+    /// Returns the names of the checks that this monitor performs.
     fn names(&self) -> &[&'static str] {
         &self.violations().names
     }
 
+    /// Returns true if any check has found a violation.
     fn is_violated(&self) -> bool {
         !self.violations().found.is_empty()
     }
 
+    /// Returns the first violation of the check with the name `invariant`.
     fn violation(&self, invariant: &str) -> Option<&Violation> {
         self.violations()
             .found
@@ -124,10 +133,13 @@ pub trait Monitor<O> {
         0
     }
 
+    /// Counts how often a new leader has followed an earlier one. By default, this is each term
+    /// with a leader except the first.
     fn leader_changes(&self) -> u64 {
         self.leader_terms().saturating_sub(1)
     }
 
+    /// Returns the counters that all protocols with leaders share. By default, all are 0.
     fn protocol_events(&self) -> ProtocolEvents {
         ProtocolEvents::default()
     }
@@ -138,6 +150,7 @@ pub trait Monitor<O> {
         Vec::new()
     }
 
+    /// Returns the measured election of the run, or `None` if the monitor measures none.
     fn election(&self) -> Option<Election> {
         None
     }
@@ -148,10 +161,14 @@ impl<O> Monitor<O> for () {
     fn observe(&mut self, _: SimTime, _: NodeId, _: &O) {}
 }
 
+/// The first observation or crash of a run that breaks an invariant.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Violation {
+    /// The name of the check, as in its [`CheckSpec`].
     pub invariant: &'static str,
+    /// The simulated time at which the monitor has found the violation.
     pub at: SimTime,
+    /// The message for people. Programs use the [`Cause`] instead.
     pub detail: String,
 }
 
@@ -184,6 +201,8 @@ impl Violations {
         }
     }
 
+    /// Records an `Err` as a violation of `check` at the time `at`, unless the check already has
+    /// one.
     #[inline]
     pub fn record(&mut self, at: SimTime, check: CheckSpec, result: Result<(), Evidence>) {
         if let Err(evidence) = result {
@@ -200,24 +219,19 @@ impl Violations {
         check: CheckSpec,
         result: Result<(), String>,
     ) {
-        self.record(
-            at,
-            check,
-            result.map_err(|detail| Evidence::new(check.name, detail)),
-        );
+        let result = result.map_err(|detail| Evidence::new(check.name, detail));
+        self.record(at, check, result);
     }
 
     #[cold]
     fn record_evidence(&mut self, at: SimTime, invariant: &'static str, evidence: Evidence) {
         let (detail, cause) = evidence.into_message_and_cause(invariant);
-        self.add(
-            Violation {
-                invariant,
-                at,
-                detail,
-            },
-            cause,
-        );
+        let violation = Violation {
+            invariant,
+            at,
+            detail,
+        };
+        self.add(violation, cause);
     }
 
     /// Copies the violations of the monitor of a role or group. `translate` converts its node ids
@@ -229,22 +243,21 @@ impl Violations {
         prefix: &str,
         translate: impl Fn(NodeId) -> NodeId,
     ) {
-        for violation in monitor
-            .names()
-            .iter()
-            .filter_map(|name| monitor.violation(name))
-        {
-            let mut cause = find_cause(monitor, violation);
-            cause.nodes = cause.nodes.iter().copied().map(&translate).collect();
+        for name in monitor.names() {
+            let Some(violation) = monitor.violation(name) else {
+                continue;
+            };
 
-            let detail = format!("{prefix}{}", violation.detail);
-            self.add(
-                Violation {
-                    detail,
-                    ..*violation
-                },
-                cause,
-            );
+            let mut cause = find_cause(monitor, violation);
+            for node in &mut cause.nodes {
+                *node = translate(*node);
+            }
+
+            let copy = Violation {
+                detail: format!("{prefix}{}", violation.detail),
+                ..*violation
+            };
+            self.add(copy, cause);
         }
     }
 

@@ -13,17 +13,20 @@ use crate::base::keys::CheckSpec;
 use crate::base::{NodeId, SimDuration, SimTime};
 use crate::concat_slices;
 
-/// `clock` is the local time of a supervisor.
+/// The observations of replicas and supervisors that [`PrimarySecondaryMonitors`] checks.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum PrimarySecondaryEvent {
     /// In the log events of a replica, terms are epochs and the leader is the primary.
     Log(LogEvent),
-    /// A node learned the current primary and in-sync set. Bit `i` of `in_sync` is 1 if node `i` is
-    /// in sync.
+    /// A node learned the current primary and in-sync set.
     Assigned {
+        /// The epoch of the primary, which is its term in log events.
         epoch: u64,
+        /// Orders the assignments. The first has the revision 1, and the monitor keeps the highest.
         revision: u64,
+        /// The primary, if there is one. It must be in sync.
         primary: Option<NodeId>,
+        /// Bit `i` is 1 if node `i` is in sync.
         in_sync: u64,
     },
     /// A replica reports `false` when it detects lost data, and `true` when it has recovered all
@@ -31,32 +34,48 @@ pub enum PrimarySecondaryEvent {
     Whole(bool),
     /// A node became the leading supervisor.
     Supervises {
+        /// The local time of the supervisor.
         clock: SimTime,
+        /// The time for which the supervisor must wait for the first heartbeat of a primary.
         first_grace: SimDuration,
     },
     /// The leading supervisor received a heartbeat.
     Heard {
+        /// The replica that sent the heartbeat.
         node: NodeId,
+        /// The local time of the supervisor.
         clock: SimTime,
+        /// False if the replica has lost data. The supervisor may then replace it at once.
         has_all_data: bool,
     },
     /// The leading supervisor replaces the primary.
     Deposes {
+        /// The primary that is replaced.
         node: NodeId,
+        /// The local time of the supervisor.
         clock: SimTime,
+        /// The time that must have passed since the last heartbeat of the primary.
         grace: SimDuration,
     },
 }
 
-/// With `InSync`, each acknowledged write is on all in-sync replicas, and on at least `min_in_sync`
-/// replicas.
+/// The guarantee that an acknowledged write has, which selects the checks of
+/// [`PrimarySecondaryMonitors`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum AcknowledgementMode {
+    /// A failover may lose acknowledged writes.
     Lossy,
+    /// Each later primary has every acknowledged write.
     Durable,
-    InSync { min_in_sync: u32 },
+    /// Like `Durable`, and each acknowledged write is on all in-sync replicas.
+    InSync {
+        /// Minimum number of replicas that hold each acknowledged write.
+        min_in_sync: u32,
+    },
 }
 
+/// Checks the logs of the replicas, the in-sync set and the timing of failovers, from
+/// [`PrimarySecondaryEvent`]s.
 #[derive(Clone, Debug)]
 pub struct PrimarySecondaryMonitors {
     log: LogMonitors,
@@ -91,9 +110,11 @@ impl PrimarySecondaryMonitors {
     pub(crate) const FAILOVER_CHECKS: &'static [CheckSpec] =
         &[FailoverGracePeriod::CHECK, InSyncReplicaCompleteness::CHECK];
 
+    /// The checks of all acknowledgement modes. A run lists only those of its own mode.
     pub const CHECKS: &'static [CheckSpec] =
         concat_slices![Self::DURABLE_CHECKS, &[InSyncReplicaCompleteness::CHECK]];
 
+    /// Creates the monitor for `nodes` nodes. The first `replicas` of them are the replicas.
     pub fn new(nodes: u32, replicas: u32, acknowledgement: AcknowledgementMode) -> Self {
         let (checks, in_sync) = match acknowledgement {
             AcknowledgementMode::Lossy => (Self::LOSSY_CHECKS, None),
@@ -188,8 +209,11 @@ impl Monitor<PrimarySecondaryEvent> for PrimarySecondaryMonitors {
 ///   replicas can rejoin the in-sync set.
 #[derive(Clone, Debug)]
 struct InSyncReplicaCompleteness {
+    /// The highest revision that any node has reported.
     revision: u64,
+    /// The in-sync set of `revision`, with one bit for each replica.
     in_sync: u64,
+    /// The replicas that have reported lost data and have not recovered yet, with one bit for each.
     incomplete: u64,
     min_in_sync: u32,
     /// For each replica, `last_lost` has the highest log index that may have been lost with the
@@ -231,7 +255,9 @@ impl InSyncReplicaCompleteness {
                 primary,
                 ..
             } if revision > latest => {
-                if let Some(primary) = primary.filter(|primary| in_sync & node_bit(*primary) == 0) {
+                if let Some(primary) = primary
+                    && in_sync & node_bit(primary) == 0
+                {
                     let message =
                         format!("{primary} is the primary of revision {revision}, but not in sync");
                     let evidence =
@@ -322,7 +348,10 @@ impl InSyncReplicaCompleteness {
         earlier: &EarlierEvents,
     ) -> Result<(), Evidence> {
         let required = self.min_in_sync;
-        let Some(entry) = logs[primary.index()].entry(index).filter(|_| required > 1) else {
+        if required <= 1 {
+            return Ok(());
+        }
+        let Some(entry) = logs[primary.index()].entry(index) else {
             return Ok(());
         };
 
@@ -391,7 +420,7 @@ impl FailoverGracePeriod {
                 clock,
                 has_all_data,
             } => {
-                for own in heartbeats.iter_mut() {
+                if let Some(own) = heartbeats {
                     own.last[replica.index()] = Some((clock, has_all_data));
                 }
             }

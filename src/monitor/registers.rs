@@ -19,10 +19,13 @@ impl Incarnation {
     /// starts.
     const NODE_BITS: u32 = 6;
 
+    /// Returns the incarnation of `node` after `earlier` earlier starts. The id of the node must be
+    /// below 64.
     pub const fn new(node: NodeId, earlier: u64) -> Self {
         Incarnation((earlier as u32) << Incarnation::NODE_BITS | node.0)
     }
 
+    /// Returns the node that has this incarnation.
     pub const fn node(self) -> NodeId {
         NodeId(self.0 & ((1 << Incarnation::NODE_BITS) - 1))
     }
@@ -44,12 +47,15 @@ impl fmt::Debug for Incarnation {
 pub struct Tag(pub u64);
 
 impl Tag {
+    /// The tag of a register that was never written. It is lower than all other tags.
     pub const NONE: Tag = Tag(0);
 
+    /// Returns the tag that `writer` assigns. `counter` must fit into 32 bits.
     pub const fn new(counter: u64, writer: Incarnation) -> Self {
         Tag(counter << 32 | writer.0 as u64)
     }
 
+    /// Returns the counter without the writer.
     pub const fn tag_counter(self) -> u64 {
         self.0 >> 32
     }
@@ -64,6 +70,7 @@ impl fmt::Debug for Tag {
     }
 }
 
+/// The observations of replicas and coordinators that [`RegisterMonitors`] checks.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum RegisterEvent {
     /// After `Started`, a node reports a `Holds` event for each register on its disk.
@@ -73,11 +80,30 @@ pub enum RegisterEvent {
     /// A node has recovered its registers and serves requests.
     Whole,
     /// A node stored a value durably.
-    Holds { key: u32, tag: Tag, value: u64 },
+    Holds {
+        /// The register.
+        key: u32,
+        /// The tag of the write that produced the value.
+        tag: Tag,
+        /// The value, or a hash of it.
+        value: u64,
+    },
     /// A coordinator assigned a tag to a write.
-    Tagged { key: u32, tag: Tag, write: u64 },
-    /// A coordinator answered a client. `tag` belongs to the value that the client read or wrote.
-    Answered { key: u32, tag: Tag },
+    Tagged {
+        /// The register.
+        key: u32,
+        /// The new tag.
+        tag: Tag,
+        /// Identifies the client's write. All retries of the write have the same number.
+        write: u64,
+    },
+    /// A coordinator answered a client.
+    Answered {
+        /// The register.
+        key: u32,
+        /// The tag of the value that the client read or wrote.
+        tag: Tag,
+    },
 }
 
 const ONE_VALUE: CheckSpec = CheckSpec {
@@ -102,11 +128,15 @@ const HELD_BY_QUORUM: CheckSpec = CheckSpec {
           replica that recovers from a lost disk counts as a member of this quorum.",
 };
 
+/// Checks the tags of replicated registers, and that a quorum holds each answered value, from
+/// [`RegisterEvent`]s.
 #[derive(Clone, Default, Debug)]
 pub struct RegisterMonitors {
     write_quorum: usize,
     replicas: Vec<ReplicaTags>,
+    /// The first value that a node has stored under each key and tag.
     values: HashTable<(u32, Tag), u64>,
+    /// The first tag of each write.
     writes: HashTable<u64, Tag>,
     /// For each key, `answered` has the highest tag that a client has read or written.
     answered: BTreeMap<u32, Tag>,
@@ -120,14 +150,21 @@ pub(crate) type WriteLog = Arc<Mutex<Vec<RegisterEvent>>>;
 
 #[derive(Clone, Default, Debug)]
 struct ReplicaTags {
+    /// The tag of each register. During a recovery, these are the tags from before the restart.
     tags: BTreeMap<u32, Tag>,
+    /// From `Started` to `Whole`, the tags that the node has reported since its start.
     recovered: Option<BTreeMap<u32, Tag>>,
+    /// True from `Blank` to `Whole`. The node then counts as a holder of every tag.
     has_lost_disk: bool,
 }
 
 impl RegisterMonitors {
+    /// The checks of this monitor, for
+    /// [`Protocol::with_checks`](crate::run::Protocol::with_checks).
     pub const CHECKS: &'static [CheckSpec] = &[ONE_VALUE, ONE_TAG, MONOTONE_TAGS, HELD_BY_QUORUM];
 
+    /// Creates the monitor for the nodes `0..nodes`. At least `write_quorum` of them must hold each
+    /// answered value or a later one.
     pub fn new(nodes: u32, write_quorum: u32) -> Self {
         let write_quorum = write_quorum as usize;
         let replicas = vec![ReplicaTags::default(); nodes as usize];
@@ -149,43 +186,34 @@ impl RegisterMonitors {
         }
     }
 
-    fn on_value_stored(&mut self, at: SimTime, node: NodeId, (key, tag): (u32, Tag), new: u64) {
+    fn on_value_stored(&mut self, at: SimTime, node: NodeId, key: u32, tag: Tag, new: u64) {
         let old = *self.values.get_or_insert_with((key, tag), || new);
         let has_one_value = ensure(old == new, || {
             let holds = format!("{node} holds value {new} under tag {tag:?} of key {key}");
-            Evidence::new(
-                "two-values",
-                format!("{holds}, but this tag belongs to value {old}"),
-            )
-            .with_nodes([node])
-            .with_clash(self.find_holder(key, tag, |_| true))
+            let message = format!("{holds}, but this tag belongs to value {old}");
+            Evidence::new("two-values", message)
+                .with_nodes([node])
+                .with_clash(self.find_holder(key, tag, |_| true))
         });
-
         self.violations.record(at, ONE_VALUE, has_one_value);
+
         let replica = &mut self.replicas[node.index()];
-        let before = replica
-            .recovered
-            .as_mut()
-            .unwrap_or(&mut replica.tags)
-            .insert(key, tag)
-            .unwrap_or_default();
-        self.violations.record(
-            at,
-            MONOTONE_TAGS,
-            self.check_tag_order(node, key, before, tag),
-        );
+        let tags = replica.recovered.as_mut().unwrap_or(&mut replica.tags);
+        let before = tags.insert(key, tag).unwrap_or_default();
+
+        let is_ordered = self.check_tag_order(node, key, before, tag);
+        self.violations.record(at, MONOTONE_TAGS, is_ordered);
     }
 
     /// After a disk loss, a write quorum must still hold the newest value that clients have read or
     /// written.
     fn on_replica_recovered(&mut self, at: SimTime, node: NodeId) {
         let replica = &mut self.replicas[node.index()];
-        let before = std::mem::replace(
-            &mut replica.tags,
-            replica.recovered.take().unwrap_or_default(),
-        );
+        let recovered = replica.recovered.take().unwrap_or_default();
+        let before = std::mem::replace(&mut replica.tags, recovered);
 
-        if std::mem::take(&mut replica.has_lost_disk) {
+        if replica.has_lost_disk {
+            replica.has_lost_disk = false;
             for (key, tag) in &self.answered {
                 let is_held = self.check_quorum_holds_tag(*key, *tag);
                 self.violations.record(at, HELD_BY_QUORUM, is_held);
@@ -194,16 +222,10 @@ impl RegisterMonitors {
         }
 
         for (key, before) in before {
-            let now = self.replicas[node.index()]
-                .tags
-                .get(&key)
-                .copied()
-                .unwrap_or_default();
-            self.violations.record(
-                at,
-                MONOTONE_TAGS,
-                self.check_tag_order(node, key, before, now),
-            );
+            let tags = &self.replicas[node.index()].tags;
+            let now = tags.get(&key).copied().unwrap_or_default();
+            let is_ordered = self.check_tag_order(node, key, before, now);
+            self.violations.record(at, MONOTONE_TAGS, is_ordered);
         }
     }
 
@@ -243,12 +265,11 @@ impl RegisterMonitors {
                 Tag::NONE => ("lost-register", "nothing".to_owned()),
                 _ => ("lower-tag", format!("tag {now:?}")),
             };
-            Evidence::new(
-                kind,
-                format!("{node} holds {held} of key {key}, but held tag {before:?} before"),
-            )
-            .with_nodes([node])
-            .with_clash(self.find_holder(key, before, |holder| holder == node))
+            let message =
+                format!("{node} holds {held} of key {key}, but held tag {before:?} before");
+            Evidence::new(kind, message)
+                .with_nodes([node])
+                .with_clash(self.find_holder(key, before, |holder| holder == node))
         })
     }
 
@@ -280,7 +301,7 @@ impl Monitor<RegisterEvent> for RegisterMonitors {
             RegisterEvent::Blank => self.replicas[node.index()].has_lost_disk = true,
             RegisterEvent::Whole => self.on_replica_recovered(at, node),
             RegisterEvent::Holds { key, tag, value } => {
-                self.on_value_stored(at, node, (key, tag), value);
+                self.on_value_stored(at, node, key, tag, value);
             }
             RegisterEvent::Tagged { key, tag, write } => {
                 let first = *self.writes.get_or_insert_with(write, || tag);
@@ -289,12 +310,10 @@ impl Monitor<RegisterEvent> for RegisterMonitors {
                     let tagged = self.earlier.find_first(
                         |_, event| matches!(*event, RegisterEvent::Tagged { write: own, .. } if own == write),
                     );
-                    Evidence::new(
-                        "two-tags",
-                        format!("{repeats}, but the write already has tag {first:?}"),
-                    )
-                    .with_nodes([node])
-                    .with_clash(tagged)
+                    let message = format!("{repeats}, but the write already has tag {first:?}");
+                    Evidence::new("two-tags", message)
+                        .with_nodes([node])
+                        .with_clash(tagged)
                 });
 
                 self.violations.record(at, ONE_TAG, has_one_tag);

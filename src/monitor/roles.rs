@@ -73,12 +73,11 @@ impl<E, F, A: Monitor<E>, B: Monitor<F>> Monitor<Either<E, F>> for RoleMonitors<
     fn names(&self) -> &[&'static str] {
         self.names.get_or_init(|| {
             let mut names = self.first.names().to_vec();
-            names.extend(
-                self.second
-                    .names()
-                    .iter()
-                    .filter(|name| !self.first.names().contains(name)),
-            );
+            for name in self.second.names() {
+                if !self.first.names().contains(name) {
+                    names.push(name);
+                }
+            }
             names
         })
     }
@@ -104,11 +103,10 @@ impl<E, F, A: Monitor<E>, B: Monitor<F>> Monitor<Either<E, F>> for RoleMonitors<
         let second =
             name_nodes_of_role(self.first_nodes, || self.second.convergence(since, &second));
 
-        self.first
-            .convergence(since, &first)
-            .into_iter()
-            .chain(second)
-            .reduce(Result::and)
+        match (self.first.convergence(since, &first), second) {
+            (Some(first), Some(second)) => Some(first.and(second)),
+            (first, second) => first.or(second),
+        }
     }
 
     fn leader_terms(&self) -> u64 {
@@ -129,11 +127,9 @@ impl<E, F, A: Monitor<E>, B: Monitor<F>> Monitor<Either<E, F>> for RoleMonitors<
     }
 
     fn protocol_counters(&self) -> Vec<(&'static str, u64)> {
-        [
-            self.first.protocol_counters(),
-            self.second.protocol_counters(),
-        ]
-        .concat()
+        let mut counters = self.first.protocol_counters();
+        counters.extend(self.second.protocol_counters());
+        counters
     }
 
     fn election(&self) -> Option<Election> {

@@ -11,39 +11,76 @@ use crate::base::keys::CheckSpec;
 use crate::base::{Ballot, HashTable, NodeId, SimTime};
 use crate::concat_slices;
 
+/// The observations of Paxos nodes that [`SlotMonitors`] checks.
+///
 /// The log of Multi-Paxos starts at slot 1. In Paxos, each slot is an independent instance, and the
-/// first slot is 0. In Multi-Paxos, `value` is the hash of a command.
+/// first slot is 0.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum SlotEvent {
     /// After `Recovered`, a node reports each promise and acceptance on its disk.
     Recovered,
     /// A `Candidate` requests promises. A `Leader` has promises from a quorum.
-    Role { role: Role, ballot: Ballot },
-    /// An acceptor promised to reject all ballots below `ballot`. In Multi-Paxos, a promise covers
-    /// all slots, and `slot` is 0.
-    Promised { slot: u64, ballot: Ballot },
+    Role {
+        /// The role from now on.
+        role: Role,
+        /// The ballot in which the node has this role.
+        ballot: Ballot,
+    },
+    /// An acceptor promised to reject all ballots below `ballot`.
+    Promised {
+        /// The slot of the promise. In Multi-Paxos, a promise covers all slots, and `slot` is 0.
+        slot: u64,
+        /// The lowest ballot that the acceptor may still accept.
+        ballot: Ballot,
+    },
     /// An acceptor accepted a value.
     Accepted {
+        /// The slot of the proposal.
         slot: u64,
+        /// The ballot of the proposal. The acceptance also counts as a promise of this ballot.
         ballot: Ballot,
+        /// The proposed value. In Multi-Paxos, this is the hash of a command.
         value: u64,
     },
-    /// A node counted a quorum of acceptances. Bit `i` of `by` is set if node `i` accepted the
-    /// value.
+    /// A node counted a quorum of acceptances.
     Chosen {
+        /// The slot that is decided.
         slot: u64,
+        /// The ballot in which the quorum accepted the value.
         ballot: Ballot,
+        /// The chosen value, as in `Accepted`.
         value: u64,
+        /// Bit `i` is set if node `i` accepted the value.
         by: u64,
     },
     /// A node learned that a value is chosen.
-    Learned { slot: u64, value: u64 },
+    Learned {
+        /// The slot that is decided.
+        slot: u64,
+        /// The chosen value, as in `Accepted`.
+        value: u64,
+    },
     /// A node applied a value to its state machine.
-    Applied { slot: u64, value: u64, state: u64 },
+    Applied {
+        /// The slot directly after the last applied or restored one.
+        slot: u64,
+        /// The chosen value, as in `Accepted`.
+        value: u64,
+        /// A hash of the state machine after the slot.
+        state: u64,
+    },
     /// The leader proposed a membership change.
-    Configured { slot: u64 },
+    Configured {
+        /// The slot that contains the change.
+        slot: u64,
+    },
     /// A node installed a snapshot.
-    Restored { slot: u64, state: u64 },
+    Restored {
+        /// The last slot that the snapshot covers.
+        slot: u64,
+        /// A hash of the state machine after that slot.
+        state: u64,
+    },
 }
 
 const ONE_VALUE: CheckSpec = CheckSpec {
@@ -71,6 +108,8 @@ const MONOTONE_ACCEPTORS: CheckSpec = CheckSpec {
     doc: "An acceptor never promises or accepts a ballot below its promise, even after a restart.",
 };
 
+/// Checks that each slot has one chosen value, and that acceptors keep their promises, from
+/// [`SlotEvent`]s.
 #[derive(Clone, Default, Debug)]
 pub struct SlotMonitors {
     slots: Vec<SlotState>,
@@ -92,7 +131,9 @@ pub struct SlotMonitors {
 struct SlotState {
     /// `chosen` has the chosen value, and the lowest known ballot in which it was chosen.
     chosen: Option<(Ballot, u64)>,
+    /// The first value that a node has learned, and this node.
     learned: Option<(u64, NodeId)>,
+    /// One entry for each ballot in which an acceptor has accepted a value.
     votes: Vec<BallotAcceptances>,
 }
 
@@ -104,6 +145,7 @@ struct BallotAcceptances {
 }
 
 impl SlotMonitors {
+    /// The checks of [`Self::new_for_independent_slots`], which need no state machine.
     pub const DECISION_CHECKS: &'static [CheckSpec] = &[
         ONE_VALUE,
         ONE_PROPOSAL,
@@ -112,11 +154,13 @@ impl SlotMonitors {
         MONOTONE_ACCEPTORS,
     ];
 
+    /// The checks of [`Self::new`]: those of decisions, and those of the state machine.
     pub const CHECKS: &'static [CheckSpec] = concat_slices![
         Self::DECISION_CHECKS,
         &[StateMachineSafety::CHECK, ReplicaEquality::CHECK]
     ];
 
+    /// Creates the monitor of a log on the nodes `0..nodes`, in which a promise covers all slots.
     pub fn new(nodes: u32) -> Self {
         let safety = StateMachineSafety::new(nodes);
         let counter = EventCounter::new(nodes);
@@ -194,7 +238,8 @@ impl SlotMonitors {
         let bit = 1 << (node.0 & 63);
         if let Some(votes) = votes.iter_mut().find(|votes| votes.ballot == ballot) {
             if votes.value == value {
-                return votes.by |= bit;
+                votes.by |= bit;
+                return;
             }
 
             let detail =
@@ -328,10 +373,13 @@ impl SlotMonitors {
             updated: Ok(()),
             earlier: &self.earlier_as_log,
         };
+
+        let safety = self.safety.check(&step);
         self.violations
-            .record(at, StateMachineSafety::CHECK, self.safety.check(&step));
-        self.violations
-            .record(at, ReplicaEquality::CHECK, self.equality.check(&step));
+            .record(at, StateMachineSafety::CHECK, safety);
+
+        let equality = self.equality.check(&step);
+        self.violations.record(at, ReplicaEquality::CHECK, equality);
     }
 }
 
@@ -393,15 +441,12 @@ impl Monitor<SlotEvent> for SlotMonitors {
             SlotEvent::Configured { .. } => self.counter.events.member_changes += 1,
             SlotEvent::Restored { slot, state } => {
                 self.counter.events.snapshots_installed += u64::from(!is_first);
-                self.check_state_machine(
-                    at,
-                    node,
-                    LogEvent::Restored {
-                        index: slot,
-                        term: 0,
-                        state,
-                    },
-                );
+                let event = LogEvent::Restored {
+                    index: slot,
+                    term: 0,
+                    state,
+                };
+                self.check_state_machine(at, node, event);
             }
         }
     }

@@ -159,6 +159,7 @@ pub(super) fn entry_or_default<T: Default>(list: &mut Vec<T>, index: u64) -> &mu
     &mut list[place]
 }
 
+/// The check whose result [`Monitor::convergence`](super::Monitor::convergence) returns.
 pub const CONVERGENCE: CheckSpec = CheckSpec {
     name: "convergence-after-heal",
     doc: "After all faults end, every running replica catches up with the other replicas. In the sharded service, every move ends.",
@@ -248,7 +249,8 @@ impl ReplicaConvergence {
 impl AppliedEntries {
     fn record_applied_entry(&mut self, at: SimTime, index: u64, state: u64) {
         let Some(before) = index.checked_sub(1) else {
-            return *self = AppliedEntries::default();
+            *self = AppliedEntries::default();
+            return;
         };
 
         if !(self.skipped..=self.last_index()).contains(&before) {

@@ -6,9 +6,11 @@ use super::{Placement, PlacementMethod, PlacementSettings, Server, hash_pair};
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct PlacementExperiment {
+    /// The method and the keys. Each trial derives its own salt from `settings.salt`.
     pub settings: PlacementSettings,
     /// Number of servers before the change. There are more servers than replicas.
     pub servers: u32,
+    /// Number of servers that store each key.
     pub replicas: u32,
     /// Server `i` is in the zone `i % zones`.
     pub zones: u32,
@@ -30,12 +32,14 @@ pub struct PlacementMeasurement {
     pub deviation: f64,
     /// The closed form of `deviation`, for one replica and equal weights.
     pub expected_deviation: Option<f64>,
+    /// The load of the fullest server, as a multiple of its fair share of keys.
     pub max_load: f64,
 }
 
 /// A share of the stored replicas, between 0 and 1.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct MeasuredShare {
+    /// The share that has moved in the trials.
     pub measured: f64,
     /// The closed form of the method, for one replica and equal weights.
     pub expected: Option<f64>,
@@ -76,7 +80,9 @@ pub fn measure_placement(experiment: &PlacementExperiment) -> PlacementMeasureme
     let joining = experiment.create_server(count);
     let total_weight: f64 = servers.iter().map(|server| f64::from(server.weight)).sum();
     let stored = settings.keys as f64 * f64::from(replicas);
-    let mut moved = [0.0; 2];
+
+    let mut moved_at_join = 0.0;
+    let mut moved_at_leave = 0.0;
     let mut needed_leave = 0.0;
     let mut variance = 0.0;
     let mut max_load = 0.0;
@@ -84,23 +90,31 @@ pub fn measure_placement(experiment: &PlacementExperiment) -> PlacementMeasureme
     for trial in 0..trials {
         let salt = hash_pair(settings.salt, u64::from(trial));
         let before = Placement::new(PlacementSettings { salt, ..settings }, servers.clone());
+        let mut enlarged = servers.clone();
+        enlarged.push(joining);
         let mut remaining = servers.clone();
         let leaving = remaining.remove((trial % count) as usize);
-        let after =
-            [[&servers[..], &[joining]].concat(), remaining].map(|list| before.with_servers(list));
-        let (keys_by_server, copied) = count_replicas(&before, &after, experiment);
-        let load = |(server, keys): (&Server, u64)| {
-            keys as f64 / (stored * f64::from(server.weight) / total_weight)
-        };
-        let loads: Vec<f64> = servers.iter().zip(keys_by_server).map(load).collect();
-        variance += loads
-            .iter()
-            .map(|load| (load - 1.0) * (load - 1.0))
-            .sum::<f64>()
-            / f64::from(count);
-        max_load += loads.iter().copied().fold(0.0, f64::max);
+
+        let after = [
+            before.with_servers(enlarged),
+            before.with_servers(remaining),
+        ];
+        let (keys_by_server, [copied_at_join, copied_at_leave]) =
+            count_replicas(&before, &after, experiment);
+        moved_at_join += copied_at_join as f64 / stored;
+        moved_at_leave += copied_at_leave as f64 / stored;
         needed_leave += f64::from(leaving.weight) / total_weight;
-        moved = [0, 1].map(|change| moved[change] + copied[change] as f64 / stored);
+
+        let mut squared_errors = 0.0;
+        let mut highest_load: f64 = 0.0;
+        for (server, keys) in servers.iter().zip(keys_by_server) {
+            let fair_share = stored * f64::from(server.weight) / total_weight;
+            let load = keys as f64 / fair_share;
+            squared_errors += (load - 1.0) * (load - 1.0);
+            highest_load = highest_load.max(load);
+        }
+        variance += squared_errors / f64::from(count);
+        max_load += highest_load;
     }
 
     let mean = |sum: f64| sum / f64::from(trials);
@@ -109,17 +123,19 @@ pub fn measure_placement(experiment: &PlacementExperiment) -> PlacementMeasureme
     let expected = has_closed_form.then(|| calculate_closed_forms(settings, count, joining.weight));
     let needed_join = f64::from(joining.weight) / (total_weight + f64::from(joining.weight));
 
-    let share = |change: usize, needed| MeasuredShare {
-        measured: mean(moved[change]),
-        expected: expected.map(|expected| expected[change]),
-        needed,
-    };
-
     PlacementMeasurement {
-        join: share(0, needed_join),
-        leave: share(1, mean(needed_leave)),
+        join: MeasuredShare {
+            measured: mean(moved_at_join),
+            expected: expected.map(|[join, _, _]| join),
+            needed: needed_join,
+        },
+        leave: MeasuredShare {
+            measured: mean(moved_at_leave),
+            expected: expected.map(|[_, leave, _]| leave),
+            needed: mean(needed_leave),
+        },
         deviation: libm::sqrt(mean(variance)),
-        expected_deviation: expected.map(|expected| expected[2]),
+        expected_deviation: expected.map(|[_, _, deviation]| deviation),
         max_load: mean(max_load),
     }
 }
@@ -135,7 +151,7 @@ fn count_replicas(
     let mut copied = [0; 2];
     for key in 0..experiment.settings.keys {
         let old = before.find_replicas(key, experiment.replicas as usize);
-        for id in old.iter() {
+        for id in &old {
             keys_by_server[*id as usize] += 1;
         }
         for (placement, copied) in after.iter().zip(&mut copied) {

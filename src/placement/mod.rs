@@ -60,6 +60,7 @@ choices! {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct PlacementSettings {
+    /// Decides how many keys move when the servers change. See the [table](self) of methods.
     pub method: PlacementMethod,
     /// The keys are the numbers `0..keys`. Only ranges depend on this number.
     pub keys: u64,
@@ -110,6 +111,8 @@ enum Lookup {
 const BLOCKS: u128 = 1 << 16;
 
 impl Placement {
+    /// Creates a placement without a history. The order of `servers` does not matter.
+    ///
     /// # Panics
     /// The function panics if there is no server, if an id occurs twice, or if a weight or a
     /// setting is 0.
@@ -148,13 +151,13 @@ impl Placement {
 
         let lookup = match settings.method {
             PlacementMethod::Modulo => {
-                let add = |sum: &mut u64, server: &Server| {
-                    *sum += u64::from(server.weight);
-                    Some(*sum)
-                };
-                Lookup::Modulo {
-                    weight_sums: servers.iter().scan(0, add).collect(),
+                let mut weight_sums = Vec::with_capacity(servers.len());
+                let mut sum = 0;
+                for server in &servers {
+                    sum += u64::from(server.weight);
+                    weight_sums.push(sum);
                 }
+                Lookup::Modulo { weight_sums }
             }
             PlacementMethod::ConsistentHashing => Lookup::Ring {
                 points: create_ring(settings, &servers),
@@ -235,11 +238,8 @@ impl Placement {
         match &self.lookup {
             Lookup::Modulo { .. } => order.rotate_left(self.find_first_position(key)),
             Lookup::Ring { points } => {
-                let (before, after) = points.split_at(find_next_point(points, self.hash_key(key)));
-                let mut is_listed = vec![false; order.len()];
-                let walk = after.iter().chain(before).map(|(_, at)| *at as usize);
-                let new = walk.filter(|at| !std::mem::replace(&mut is_listed[*at], true));
-                order = new.take(order.len()).collect();
+                let start = find_next_point(points, self.hash_key(key));
+                order = walk_ring(points, start, self.servers.len());
             }
             Lookup::Rendezvous { has_equal_weights } => {
                 let hash = self.hash_key(key);
@@ -285,6 +285,28 @@ fn create_ring(settings: PlacementSettings, servers: &[Server]) -> Vec<(u64, u32
 
 fn find_next_point(points: &[(u64, u32)], hash: u64) -> usize {
     points.partition_point(|(point, _)| *point < hash) % points.len()
+}
+
+/// Lists the positions of all `servers` servers in the order of their first point from `start` on.
+fn walk_ring(points: &[(u64, u32)], start: usize, servers: usize) -> Vec<usize> {
+    let (before, after) = points.split_at(start);
+    let mut order = Vec::with_capacity(servers);
+    let mut is_listed = vec![false; servers];
+
+    for &(_, position) in after.iter().chain(before) {
+        let position = position as usize;
+        if is_listed[position] {
+            continue;
+        }
+
+        is_listed[position] = true;
+        order.push(position);
+        if order.len() == servers {
+            break;
+        }
+    }
+
+    order
 }
 
 /// The server with the lowest rank wins. The rank `-ln(u) / weight` has an exponential

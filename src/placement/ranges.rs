@@ -26,9 +26,10 @@ impl RangeTable {
         }
 
         for (range, server) in &self.0 {
-            let end = missing
-                .get_mut(server)
-                .map_or(range.start, |missing| take_keys(range, missing));
+            let end = match missing.get_mut(server) {
+                Some(missing) => take_keys(range, missing),
+                None => range.start,
+            };
             kept.push((range.start..end, *server));
             free.push(end..range.end);
         }
@@ -47,15 +48,23 @@ impl RangeTable {
             }
         }
 
-        kept.retain(|(range, _)| !range.is_empty());
-        kept.sort_unstable_by_key(|(range, _)| range.start);
-        kept.dedup_by(|(next, next_server), (range, server)| {
-            let is_same = server == next_server;
-            range.end = if is_same { next.end } else { range.end };
-            is_same
-        });
+        RangeTable::from_pieces(kept)
+    }
 
-        RangeTable(kept)
+    /// Sorts the pieces, drops the empty ones, and joins neighbours of the same server.
+    fn from_pieces(mut pieces: Vec<(Range<u64>, u32)>) -> Self {
+        pieces.retain(|(range, _)| !range.is_empty());
+        pieces.sort_unstable_by_key(|(range, _)| range.start);
+
+        let mut ranges: Vec<(Range<u64>, u32)> = Vec::new();
+        for (piece, server) in pieces {
+            match ranges.last_mut() {
+                Some((last, last_server)) if *last_server == server => last.end = piece.end,
+                _ => ranges.push((piece, server)),
+            }
+        }
+
+        RangeTable(ranges)
     }
 
     /// Shares are rounded down. The remaining keys go to servers that already have more keys than

@@ -8,12 +8,19 @@ use crate::network::topology::{PlaceLevel, Topology};
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Server {
+    /// Identifies the server in the results of a [`Placement`](super::Placement). Each server needs
+    /// its own id.
     pub id: u32,
     /// A server with twice the weight stores twice as many keys.
     pub weight: u32,
+    /// The machine that runs the server. Replicas avoid a shared host before all else.
     pub host: u32,
+    /// The number of the server's region.
     pub region: u32,
+    /// The number of the zone within `region`. Equal numbers in different regions are different
+    /// zones.
     pub zone: u32,
+    /// The number of the rack within `zone`. Equal numbers in different zones are different racks.
     pub rack: u32,
 }
 
@@ -39,42 +46,46 @@ impl Server {
         };
 
         let own = topology.find_place_of_node(node);
+
         // The number of a zone is the position of the first place in that zone.
-        let [region, zone, rack] = PlaceLevel::ALL.map(|level| {
+        let find_number = |level: PlaceLevel| {
             let enclose = |place| {
                 level
                     .find_enclosing_place(place)
                     .unwrap_or_else(|| place.clone())
             };
             let mut places = topology.list_places().iter();
-            places
-                .position(|place| enclose(place) == enclose(own))
-                .unwrap_or(0) as u32
-        });
+            let first = places.position(|place| enclose(place) == enclose(own));
+            first.unwrap_or(0) as u32
+        };
 
         Server {
-            region,
-            zone,
-            rack,
+            region: find_number(PlaceLevel::Region),
+            zone: find_number(PlaceLevel::Zone),
+            rack: find_number(PlaceLevel::Rack),
             ..Server::new(node.0)
         }
     }
 
+    /// Sets the server's relative share of the keys. A placement needs a weight above 0.
     #[must_use]
     pub const fn with_weight(self, weight: u32) -> Self {
         Server { weight, ..self }
     }
 
+    /// Puts the server on a machine that other servers may share.
     #[must_use]
     pub const fn on_host(self, host: u32) -> Self {
         Server { host, ..self }
     }
 
+    /// Puts the server into a zone of its region.
     #[must_use]
     pub const fn in_zone(self, zone: u32) -> Self {
         Server { zone, ..self }
     }
 
+    /// Puts the server into a rack of its zone.
     #[must_use]
     pub const fn in_rack(self, rack: u32) -> Self {
         Server { rack, ..self }
