@@ -1,9 +1,10 @@
-// Writes the pictures of docs/timeline.md to the folder in the first argument, by default docs/images.
+// Writes the pictures of README.md and docs/timeline.md to the folder in the first argument, by default docs/images.
 
 import path from "node:path";
 import { createPage, launchBrowser, openPage, repository, waitForFrame } from "./pages.js";
 
 const pictures = {
+  "timeline-forgotten-vote": [createPage("run", "canary/raft-forgets-vote", "--seed", "0x9"), ""],
   "timeline-invalid": [createPage("run", "bugs/raft/vote-not-persisted"), ""],
   "timeline-stale-read": [createPage("run", "bugs/raft/reads-unconfirmed"), ""],
   "timeline-valid": [createPage("run", "raft/leader-partition", "--set", 'duration="12s"', "--timeline"), "#from=10.148&to=10.222"],
