@@ -7,6 +7,7 @@ mod faults;
 mod reference;
 mod schema;
 mod schema_exceptions;
+mod tables;
 mod tidy;
 
 use support::golden;
