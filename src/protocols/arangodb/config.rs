@@ -18,8 +18,8 @@ use crate::replication::NodeSet;
 
 pub(super) const SECTION: Section = Section {
     name: "arangodb",
-    doc: "Settings of an ArangoDB cluster. The coordinators have the lowest node ids. The agents, the DB \
-          servers, the secondaries and the scheduler follow in this order.",
+    doc: "Settings of an ArangoDB cluster. The coordinators have the lowest node ids. The agents, \
+          the DB servers, the secondaries and the scheduler follow in this order.",
     keys: concat_slices![Config::KEYS, &[Key::moments(MOMENTS)]],
 };
 
@@ -399,22 +399,23 @@ pub(super) const VARIATIONS: &[Variation] = &[
 
 pub(super) const TAKING_OVER: Moment = Moment {
     name: "taking-over",
-    doc: "A DB server asks the Agency to record it as the leader of a shard. The target `peer` is the \
-          previous leader.",
+    doc: "A DB server asks the Agency to record it as the leader of a shard. The target `peer` is \
+          the previous leader.",
 };
 pub(super) const LEADER_REPLACED: Moment = Moment {
     name: "leader-replaced",
-    doc: "The Agency leader proposes a new leader for a shard. The target `peer` is the new leader.",
+    doc: "The Agency leader proposes a new leader for a shard. The target `peer` is the new \
+          leader.",
 };
 pub(super) const FOLLOWER_DROPPED: Moment = Moment {
     name: "follower-dropped",
-    doc: "A shard leader drops an in-sync follower, which the Agency still lists. The target `peer` is \
-          the follower.",
+    doc: "A shard leader drops an in-sync follower, which the Agency still lists. The target \
+          `peer` is the follower.",
 };
 pub(super) const SHARD_SYNCED: Moment = Moment {
     name: "shard-synced",
-    doc: "A follower has received a copy of a shard, which may not be durable yet. The target `peer` is the \
-          leader.",
+    doc: "A follower has received a copy of a shard, which may not be durable yet. The target \
+          `peer` is the leader.",
 };
 
 /// The agents use Raft, so the list also contains moments of Raft, such as [`VOTED`].

@@ -31,6 +31,7 @@ impl fmt::Debug for ServerId {
 /// The position of a shard in the Plan.
 pub(super) type ShardId = usize;
 
+/// A set of servers that iterates in the order of their ids.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub(crate) struct ServerSet(NodeSet);
 

@@ -13,7 +13,8 @@
 //! | DB servers | `db_server`, `leader`, `follower`, `secondary`, `storage` |
 //! | operators | `admin`, `operator`, `dump`, `scheduler` |
 //! | placement | `hosts` |
-//! | invariants and counters | `monitor`, `measures` |
+//! | invariants and counters | `monitor` |
+//! | lost writes | `survivors` |
 //!
 //! A client's write starts at `Coordinator::on_request`, and continues at `Leadership::on_request`.
 

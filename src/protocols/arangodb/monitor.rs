@@ -135,15 +135,18 @@ pub(crate) enum Event {
 
 const ONE_LEADER: CheckSpec = CheckSpec {
     name: "one-shard-leader",
-    doc: "In each version of the Plan, only the planned leader of a shard accepts writes, and only until it must resign.",
+    doc: "In each version of the Plan, only the planned leader of a shard accepts writes, and only \
+          until it must resign.",
 };
 const IN_SYNC: CheckSpec = CheckSpec {
     name: "current-has-writes",
-    doc: "Every server that Current names as in sync or as a failover candidate has all acknowledged writes, unless it has lost its disk.",
+    doc: "Every server that Current names as in sync or as a failover candidate has all \
+          acknowledged writes, unless it has lost its disk.",
 };
 const PRECONDITIONS: CheckSpec = CheckSpec {
     name: "plan-preconditions",
-    doc: "Each change of the Plan builds on the latest Plan. A new leader is a failover candidate, and a move removes only its source.",
+    doc: "Each change of the Plan builds on the latest Plan. A new leader is a failover candidate, \
+          and a move removes only its source.",
 };
 const DEPOSED_READS: CheckSpec = CheckSpec {
     name: "no-deposed-reads",
@@ -151,19 +154,23 @@ const DEPOSED_READS: CheckSpec = CheckSpec {
 };
 const KEEPS_FOLLOWERS: CheckSpec = CheckSpec {
     name: "no-needless-drop",
-    doc: "A follower leaves Current only after its leader has dropped it. A follower accepts the writes of its leader, or resynchronises.",
+    doc: "A follower leaves Current only after its leader has dropped it. A follower accepts the \
+          writes of its leader, or resynchronises.",
 };
 const HEALTH: CheckSpec = CheckSpec {
     name: "good-needs-heartbeat",
-    doc: "An Agency leader declares a server GOOD only after it has received a heartbeat of that server.",
+    doc: "An Agency leader declares a server GOOD only after it has received a heartbeat of that \
+          server.",
 };
 const SECONDARY: CheckSpec = CheckSpec {
     name: "secondary-matches-primary",
-    doc: "At each position of the primary's log, the secondary has the same documents as the primary.",
+    doc: "At each position of the primary's log, the secondary has the same documents as the \
+          primary.",
 };
 const ISOLATION: CheckSpec = CheckSpec {
     name: "isolation-limit",
-    doc: "A primary that has a secondary accepts no write after `isolation_limit` without contact to the Agency.",
+    doc: "A primary that has a secondary accepts no write after `isolation_limit` without contact \
+          to the Agency.",
 };
 const AGREEMENT: CheckSpec = CheckSpec {
     name: "agency-agreement",
