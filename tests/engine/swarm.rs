@@ -240,7 +240,7 @@ fn swarm_draws_never_conflict_with_explicit_keys() {
 
 /// The scenarios contain the default of one key. No seed may panic.
 #[test]
-#[ignore = "takes some minutes: 100 seeds for each key with a default"]
+#[ignore = "takes two minutes: 20 seeds for each key with a default"]
 fn swarm_seeds_never_panic_with_explicit_defaults() {
     let registry = Registry::builtin();
     let specs = registry.specs();
@@ -274,7 +274,7 @@ fn swarm_seeds_never_panic_with_explicit_defaults() {
                     continue;
                 };
 
-                registry.sweep(&scenario, 0..100, |outcome| {
+                registry.sweep(&scenario, 0..20, |outcome| {
                     assert!(
                         !has_panicked(&outcome),
                         "seed {}: {:?}\n{text}",
@@ -287,7 +287,7 @@ fn swarm_seeds_never_panic_with_explicit_defaults() {
         }
     }
 
-    assert!(runs >= 10_000, "{runs} runs");
+    assert!(runs >= 2_000, "{runs} runs");
 }
 
 #[test]

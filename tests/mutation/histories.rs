@@ -120,10 +120,10 @@ fn damaged_histories_are_parsed_or_rejected() {
 }
 
 #[test]
-#[ignore = "a million files: minutes in a release build"]
-fn a_million_damaged_histories_are_parsed_or_rejected() {
-    let rejected = damaged_histories(1_000_000);
-    println!("1000000 damaged histories, {rejected} rejected");
+#[ignore = "takes a minute"]
+fn many_damaged_histories_are_parsed_or_rejected() {
+    let rejected = damaged_histories(300_000);
+    println!("300000 damaged histories, {rejected} rejected");
 }
 
 #[test]

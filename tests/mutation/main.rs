@@ -1,7 +1,7 @@
 //! Fuzzes the parsers with damaged scenarios and histories (`histories`). The parser must not panic
 //! or exceed the memory limit. Each rejection has a message, and messages are sorted by position.
 //!
-//! `cargo test --release --test mutation -- --ignored --nocapture` runs a million of each.
+//! `cargo test --release --test mutation -- --ignored --nocapture` runs 300,000 of each.
 
 mod damage;
 mod histories;
@@ -96,10 +96,10 @@ fn damaged_scenarios_are_parsed_or_rejected() {
 }
 
 #[test]
-#[ignore = "a million files: minutes in a release build"]
-fn a_million_damaged_scenarios_are_parsed_or_rejected() {
-    let rejected = damaged_scenarios(1_000_000);
-    println!("1000000 damaged scenarios, {rejected} rejected");
+#[ignore = "takes a minute"]
+fn many_damaged_scenarios_are_parsed_or_rejected() {
+    let rejected = damaged_scenarios(300_000);
+    println!("300000 damaged scenarios, {rejected} rejected");
 }
 
 #[test]

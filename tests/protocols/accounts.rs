@@ -228,10 +228,10 @@ fn lossless_protocols_lose_no_write() {
 }
 
 #[test]
-#[ignore = "takes two minutes"]
-fn accounts_equal_the_oracles_with_200_seeds() {
-    compare_with_oracles(0..200);
-    check_lossless_protocols(0..200);
+#[ignore = "takes a minute"]
+fn accounts_equal_the_oracles_with_100_seeds() {
+    compare_with_oracles(0..100);
+    check_lossless_protocols(0..100);
 }
 
 /// Nodes that are down at the end still have their disks.

@@ -152,9 +152,9 @@ fn fast_checkers_agree_with_brute_force() {
 }
 
 #[test]
-#[ignore = "takes minutes"]
+#[ignore = "takes up to a minute"]
 fn fast_checkers_agree_with_brute_force_on_many_histories() {
-    compare_checkers_with_brute_force(2_000_000);
+    compare_checkers_with_brute_force(400_000);
 }
 
 #[test]

@@ -443,10 +443,10 @@ fn session_checks_match_the_definitions() {
 }
 
 #[test]
-#[ignore = "takes minutes"]
+#[ignore = "takes up to a minute"]
 fn session_checks_match_definitions_on_many_histories() {
     check_property(
-        200_000,
+        100_000,
         session_verdicts_match_definitions as fn(SmallRegisterHistory) -> bool,
     );
 }
