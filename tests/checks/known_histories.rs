@@ -1,11 +1,30 @@
-//! Compares verdicts with those of known histories. The histories are not part of this repository:
-//! `ATROPOS_HISTORIES` names their folder. Files with an unsupported model are skipped.
+//! Histories of other tools, with known verdicts and event counts. They are not part of this
+//! repository: `ATROPOS_HISTORIES` names their folder, and CONTRIBUTING.md describes its layout.
 
 use std::fs;
-use std::path::Path;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
 
 use atropos::check::{Budget, ModelName, Specification, Verdict, judge};
-use atropos::history::{Map, ReadOptions, Value, read};
+use atropos::history::{Format, Map, ReadOptions, Value, read};
+
+use crate::history_formats::{count_by_kind, load};
+
+/// The folder of the histories. Without one, reports that the test is skipped.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the variable only names the folder of the histories"
+)]
+fn find_folder() -> Option<PathBuf> {
+    let folder = std::env::var_os("ATROPOS_HISTORIES").filter(|folder| !folder.is_empty());
+    if folder.is_none() {
+        // The test harness would hide the output of `eprintln!`.
+        let notice = b"skipped a test of known_histories: ATROPOS_HISTORIES is not set\n";
+        io::stderr().write_all(notice).unwrap();
+    }
+
+    folder.map(PathBuf::from)
+}
 
 /// The initial value, which the manifest gives in parentheses after the model. The default of
 /// Knossos' files is 0.
@@ -43,16 +62,12 @@ fn verdict(folder: &Path, file: &str, specification: &Specification) -> Verdict 
     report.verdict
 }
 
+/// Files with an unsupported model are skipped.
 #[test]
-#[expect(
-    clippy::disallowed_methods,
-    reason = "reads ATROPOS_HISTORIES from the environment"
-)]
-#[ignore = "needs the folder ATROPOS_HISTORIES"]
 fn verdicts_match_known_histories() {
-    let folder = std::env::var_os("ATROPOS_HISTORIES")
-        .expect("ATROPOS_HISTORIES names the folder of histories");
-    let folder = Path::new(&folder);
+    let Some(folder) = find_folder() else {
+        return;
+    };
     let manifest = fs::read_to_string(folder.join("MANIFEST.tsv")).unwrap();
     let mut checked = 0;
 
@@ -80,7 +95,7 @@ fn verdicts_match_known_histories() {
         };
 
         assert_eq!(
-            verdict(folder, file, &Specification::new(name, initial)),
+            verdict(&folder, file, &Specification::new(name, initial)),
             known,
             "{file}"
         );
@@ -88,4 +103,78 @@ fn verdicts_match_known_histories() {
     }
 
     assert!(checked > 120, "only {checked} files checked");
+}
+
+/// A row of the manifest.
+struct Known {
+    file: String,
+    format: Format,
+    /// invoke, ok, fail, info
+    counts: [usize; 4],
+}
+
+fn manifest(folder: &Path) -> Vec<Known> {
+    let text = fs::read_to_string(folder.join("MANIFEST.tsv")).expect("the manifest");
+    let rows = text.lines().skip(1).map(|line| {
+        let fields: Vec<&str> = line.split('\t').collect();
+        let format = match fields[1] {
+            "jepsen-log" => Format::JepsenLog,
+            "json" => Format::ElleJson,
+            "edn-lines with :key" => Format::Porcupine,
+            edn => Format::parse(&edn[..3]).expect("EDN"),
+        };
+
+        let count = |field: usize| fields[field].parse().expect("a count");
+        Known {
+            file: fields[0].to_owned(),
+            format,
+            counts: [count(3), count(4), count(5), count(6)],
+        }
+    });
+
+    rows.collect()
+}
+
+#[test]
+fn known_histories_have_expected_event_counts() {
+    let Some(folder) = find_folder() else {
+        return;
+    };
+    let known = manifest(&folder);
+    assert!(known.len() >= 100, "only {} histories", known.len());
+
+    let mut wrong = Vec::new();
+    for Known {
+        file,
+        format,
+        counts,
+    } in &known
+    {
+        let bytes = fs::read(folder.join(file)).expect("a file of the manifest");
+        let detected = Format::detect(&bytes);
+
+        // The format of an empty file cannot be detected from its content.
+        if !bytes.is_empty() && detected != Some(*format) {
+            wrong.push(format!("{file}: detected {detected:?}, but it is {format}"));
+        }
+
+        let history = load(&folder.join(file));
+        if count_by_kind(&history) != *counts {
+            wrong.push(format!(
+                "{file}: {:?} instead of {counts:?}",
+                count_by_kind(&history)
+            ));
+        }
+
+        match history.operations() {
+            Ok(operations) if operations.len() != counts[0] => {
+                wrong.push(format!("{file}: not all are operations"));
+            }
+            Ok(_) => {}
+            Err(error) => wrong.push(format!("{file}: {error}")),
+        }
+    }
+
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    println!("{} histories", known.len());
 }

@@ -8,9 +8,7 @@ use atropos::faults::list_schedulable_fault_kinds;
 use atropos::reference::{NameCategory, Reference};
 use atropos::registry;
 
-fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-}
+use crate::support::root;
 
 fn read_page() -> String {
     fs::read_to_string(root().join("docs/faults/tests.md")).unwrap()

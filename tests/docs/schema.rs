@@ -14,6 +14,7 @@ use atropos::scenario::{
 use boon::{Compiler, SchemaIndex, Schemas};
 
 use crate::schema_exceptions::ACCEPTED_BY_SCHEMA;
+use crate::support::root;
 
 /// The compiled schema.
 struct Validator {
@@ -73,10 +74,6 @@ fn toml_files(folder: &Path) -> Vec<PathBuf> {
 
     found.sort();
     found
-}
-
-fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
 /// Whether the reader accepts `text`. Every extended file contains only a protocol, and

@@ -12,6 +12,7 @@ mod clocks;
 mod determinism;
 mod example_protocols;
 mod fault_independence;
+mod fault_traces;
 mod guarantees;
 mod links;
 mod message_fast_path;

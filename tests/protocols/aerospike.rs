@@ -1,43 +1,22 @@
-//! Aerospike under faults: the expected verdicts, the planted bugs, and the tables of its
-//! documentation.
-//!
-//! `ATROPOS_BLESS=1 cargo test --release --test aerospike -- --ignored` updates the tables.
+//! Aerospike under faults: the expected verdicts and the planted bugs.
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::ops::Range;
-use std::path::Path;
 
 use atropos::base::{Seed, SimDuration};
 use atropos::check::{Durability, ModelName, Specification, Verdict};
 use atropos::history::{Function, Kind, Value};
 use atropos::protocols::aerospike::{BUGS, PARTITIONS, measure_movement};
 use atropos::registry;
-use atropos::run::{Outcome, TraceLine, Watcher};
+use atropos::run::{TraceLine, Watcher};
 use atropos::scenario::{Scenario, Source, read};
 
 use crate::golden;
 use crate::shipped;
-
-const MANUAL: &str = "docs/systems/aerospike.md";
-const BUG_PAGE: &str = "docs/faults/aerospike-bugs.md";
-const BUG_TABLE: &str = "results/reference/aerospike-bugs.csv";
-
-fn run(scenario: &Scenario, seed: u64) -> Outcome {
-    registry::run(scenario, Seed(seed), &mut ())
-}
-
-fn run_valid(scenario: &Scenario, seed: u64) -> Outcome {
-    let outcome = run(scenario, seed);
-    assert_eq!(
-        outcome.verdict,
-        Verdict::Valid,
-        "{}, seed {seed}: {:?}",
-        scenario.name,
-        outcome.checks
-    );
-    outcome
-}
+use crate::tables::aerospike::{
+    MANUAL, Totals, check_bug_scenario, counter, find_violated_check, measure_faults, run,
+    run_valid,
+};
 
 fn parse(text: &str) -> Result<Scenario, String> {
     let text = format!("protocol = 'aerospike'\n{text}");
@@ -57,163 +36,9 @@ fn read_beside(text: &str) -> Scenario {
         .scenario
 }
 
-fn find_violated_check(scenario: &Scenario, seed: u64) -> Option<&'static str> {
-    run(scenario, seed).violation().map(|check| check.name)
-}
-
-fn counter(outcome: &Outcome, name: &str) -> u64 {
-    outcome
-        .protocol_counters
-        .iter()
-        .find(|(known, _)| *known == name)
-        .unwrap()
-        .1
-}
-
-fn read_page(page: &str) -> String {
-    fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(page)).unwrap()
-}
-
-/// Sums over the runs of one mode under one fault.
-#[derive(Default, Debug)]
-struct Totals {
-    operations: u64,
-    unanswered: u64,
-    lost: u64,
-    stale: u64,
-    dirty: u64,
-    dead: u64,
-    partitions: u64,
-    duplicate_resolutions: u64,
-    single_node_clusters: u64,
-    skew_stops: u64,
-}
-
-impl Totals {
-    fn measure(scenario: &Scenario, seeds: Range<u64>) -> Self {
-        let mut totals = Totals::default();
-        for outcome in seeds.map(|seed| run_valid(scenario, seed)) {
-            let losses = outcome
-                .measures
-                .durability
-                .as_ref()
-                .and_then(|one| one.found.as_ref())
-                .unwrap();
-            let staleness = outcome
-                .measures
-                .staleness
-                .as_ref()
-                .and_then(|one| one.found.as_ref())
-                .unwrap();
-
-            totals.operations +=
-                outcome.operations.ok + outcome.operations.fail + outcome.operations.info;
-            totals.unanswered += outcome.operations.info;
-            totals.lost += losses.lost;
-            totals.dirty += losses.dirty_reads;
-            totals.stale += staleness.stale;
-            assert_eq!(counter(&outcome, "writes_discarded"), losses.lost);
-            totals.dead += counter(&outcome, "max_dead_partitions");
-            totals.partitions += counter(&outcome, "partitions_simulated");
-            totals.duplicate_resolutions += counter(&outcome, "duplicate_resolutions");
-
-            let has_timeouts = counter(&outcome, "paxos_rounds_timed_out") > 0;
-            totals.single_node_clusters +=
-                u64::from(has_timeouts && counter(&outcome, "min_cluster_size") == 1);
-            totals.skew_stops += counter(&outcome, "clock_skew_stops");
-        }
-
-        totals
-    }
-
-    fn answered_percent(&self) -> f64 {
-        100.0 - self.unanswered as f64 * 100.0 / self.operations as f64
-    }
-}
-
-/// Each fault, and whether AP loses writes and SC has dead partitions.
-const FAULTS: [(&str, bool, bool); 13] = [
-    ("calm", false, false),
-    ("crash", false, false),
-    ("disk-lost", false, false),
-    ("clock-skew", false, false),
-    ("pause", true, false),
-    ("split", true, false),
-    ("split-busy", true, false),
-    ("skewed-split", true, false),
-    ("fabric-blocked", true, false),
-    ("majority-down", true, false),
-    ("hasty-restarts", true, false),
-    ("two-disks-lost", true, true),
-    ("power-loss", true, true),
-];
-
-/// Asserts the expected verdicts, and returns the rows of the table. Valid runs of SC are
-/// linearizable.
-fn measure_faults(seeds: u64) -> String {
-    let mut rows = String::new();
-    let mut all = BTreeMap::new();
-    for (fault, may_lose, has_dead) in FAULTS {
-        let modes = shipped::contestants(&format!("aerospike/{fault}"), &[]);
-        let [sc, ap] = [0, 1].map(|mode| Totals::measure(&modes[mode].scenario, 0..seeds));
-        assert_eq!([sc.stale, ap.dead, ap.skew_stops], [0; 3], "{fault}");
-
-        // A dead partition is unavailable because its disks may have lost writes.
-        assert_eq!(
-            (sc.lost > 0, sc.dirty > 0 && !has_dead),
-            (has_dead, false),
-            "{fault}: {sc:?}"
-        );
-        assert_eq!(
-            (sc.dead > 0, sc.skew_stops > 0),
-            (has_dead, fault == "clock-skew"),
-            "{fault}"
-        );
-        assert!(may_lose || ap.lost == 0, "{fault}: {ap:?}");
-        assert!(
-            !may_lose || fault == "pause" || ap.lost > 0,
-            "{fault}: {ap:?}"
-        );
-
-        let percent = [&sc, &ap].map(|mode| format!("{:.1} %", mode.answered_percent()));
-        let dead = sc.dead as f64 * 100.0 / sc.partitions as f64;
-        let [sc_lost, lost, stale, dirty] =
-            [sc.lost, ap.lost, ap.stale, ap.dirty].map(|sum| sum as f64 / seeds as f64);
-        rows += &format!(
-            "| `{fault}` | {} | {dead:.0} % | {sc_lost:.1} | {} | {lost:.1} | {stale:.1} | \
-             {dirty:.1} |\n",
-            percent[0], percent[1]
-        );
-        all.insert(fault, (sc, ap));
-    }
-
-    for fault in ["split", "majority-down", "clock-skew"] {
-        let (sc, ap) = &all[fault];
-        assert!(
-            ap.answered_percent() > sc.answered_percent() + 15.0,
-            "{fault}: {sc:?} {ap:?}"
-        );
-    }
-
-    let split = &all["split"].1;
-    assert!(split.lost > 0 && split.stale > 0, "{split:?}");
-
-    let busy = &all["split-busy"].1;
-    let blocked = &all["fabric-blocked"].1;
-    assert!(busy.duplicate_resolutions > 50 * seeds, "{busy:?}");
-    assert_eq!(blocked.single_node_clusters, seeds, "{blocked:?}");
-    rows
-}
-
 #[test]
 fn both_modes_have_their_expected_verdicts() {
     measure_faults(1);
-}
-
-#[test]
-#[ignore = "takes two minutes"]
-fn fault_table_matches_200_seeds() {
-    golden::check_rows(MANUAL, "| scenario | SC: answered", &measure_faults(200));
 }
 
 #[test]
@@ -357,39 +182,10 @@ fn joins_and_leaves_move_nearly_the_minimum() {
     golden::check_rows(MANUAL, "| nodes | one joins", &rows);
 }
 
-/// Returns the scenario of `bug`. The scenario must detect the bug with the documented check, and
-/// pass without it.
-fn check_bug_scenario(bug: &str, correct_seeds: Range<u64>) -> Scenario {
-    let scenario = shipped::scenario(&format!("bugs/{bug}"), &[]);
-    assert_eq!(scenario.bugs, [bug]);
-
-    let name = format!("| `{}` |", bug.split_once('/').unwrap().1);
-    let row = read_page(BUG_PAGE)
-        .lines()
-        .find(|line| line.starts_with(&name))
-        .expect(bug)
-        .to_owned();
-    let check = find_violated_check(&scenario, scenario.seed.0)
-        .unwrap_or_else(|| panic!("{bug} is not detected"));
-    assert!(
-        row.contains(&format!("`{check}`")),
-        "{bug} is detected by {check}"
-    );
-
-    let correct = Scenario {
-        bugs: Vec::new(),
-        ..scenario.clone()
-    };
-    for seed in correct_seeds {
-        drop(run_valid(&correct, seed));
-    }
-    scenario
-}
-
 #[test]
 fn each_bug_is_detected_by_its_scenario() {
     for bug in BUGS.iter() {
-        drop(check_bug_scenario(bug.name, 0..1));
+        check_bug_scenario(bug.name, 0..1);
     }
     assert_eq!(
         fs::read_dir(shipped::home().join("bugs/aerospike"))
@@ -397,48 +193,6 @@ fn each_bug_is_detected_by_its_scenario() {
             .count(),
         BUGS.len()
     );
-}
-
-/// The median is the number of seeds after which half of all searches would have found the bug.
-#[test]
-#[ignore = "takes a minute: 300 seeds for each bug"]
-fn table_of_bug_detections_is_up_to_date() {
-    let measure = |scenario: &Scenario, seeds: u64| {
-        let found = (0..seeds)
-            .filter(|seed| find_violated_check(scenario, *seed).is_some())
-            .count();
-        let miss = 1.0 - found as f64 / seeds as f64;
-        let median = (1..=seeds as i32).find(|tries| miss.powi(*tries) <= 0.5);
-
-        (
-            found,
-            format!(
-                "{seeds},{found},{}",
-                median.map_or(String::new(), |median| median.to_string())
-            ),
-        )
-    };
-
-    let mut table =
-        "bug,own_seeds,own_failures,own_median,hunt_seeds,hunt_failures,hunt_median\n".to_owned();
-    for bug in BUGS.iter().map(|bug| bug.name) {
-        let (found, own) = measure(&check_bug_scenario(bug, 0..50), 50);
-        assert!(found >= 5, "{bug}: caught by {found} of 50 seeds");
-
-        let mode = if bug == "aerospike/skips-replication" {
-            "ap"
-        } else {
-            "sc"
-        };
-        let set = [
-            format!("bugs=['{bug}']"),
-            format!("aerospike.mode='{mode}'"),
-        ];
-        let (_, hunt) = measure(&shipped::scenario("hunt/aerospike", &set), 200);
-        table += &format!("{bug},{own},{hunt}\n");
-    }
-
-    golden::check_file(BUG_TABLE, &table);
 }
 
 /// Clients read only after the faults. Migrations outlast the run, so a restarted master gets no
@@ -615,7 +369,7 @@ fn restore_fills_an_empty_cluster() {
 #[test]
 fn restore_loses_the_deletes_that_it_undoes() {
     for contestant in shipped::contestants("aerospike/restore-running", &[]) {
-        let totals = Totals::measure(&contestant.scenario, 0..1);
+        let totals = Totals::measure(&contestant.scenario, 1);
         let resurrected = counter(&run_valid(&contestant.scenario, 0), "records_resurrected");
         // A resurrected record also loses the writes between the backup and its delete.
         assert!(

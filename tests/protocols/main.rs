@@ -2,6 +2,8 @@
 
 #[path = "../support/mod.rs"]
 mod support;
+#[path = "../../benches/reference/tables/mod.rs"]
+mod tables;
 
 mod abd_transcripts;
 mod accounts;

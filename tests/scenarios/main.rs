@@ -2,11 +2,14 @@
 
 #[path = "../support/mod.rs"]
 mod support;
+#[path = "../../benches/reference/tables/mod.rs"]
+mod tables;
 
 mod all;
+mod bugs;
 mod hunts;
 mod losses;
 mod papers;
 mod raft_fault_tolerance;
 
-use support::{folder, shipped};
+use support::{golden, shipped};

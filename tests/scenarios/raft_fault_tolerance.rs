@@ -1,21 +1,8 @@
 //! Raft tolerates each fault in its declared list, one at a time and at high intensity. The
-//! scenarios are in `scenarios/faults/`. The default tests run a few seeds. The following command
-//! runs 5,000 seeds of each scenario and compares the results with `results/reference/faults.csv`:
-//!
-//! ```sh
-//! cargo test --release --test raft_fault_tolerance -- --ignored
-//! ```
-//!
-//! It takes 15 minutes of processor time. `ATROPOS_BLESS=1` updates the file.
-#![expect(
-    clippy::disallowed_methods,
-    reason = "reads ATROPOS_BLESS from the environment"
-)]
+//! scenarios are in `scenarios/faults/`. The tests run a few seeds.
+//! `cargo bench --bench reference -- faults` runs 5,000 seeds of each scenario.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::path::Path;
-use std::process::Command;
 
 use atropos::base::Seed;
 use atropos::check::Verdict;
@@ -26,35 +13,12 @@ use atropos::registry;
 use atropos::report::RunResults;
 use atropos::scenario::Scenario;
 use atropos::sweep::FaultCoverage;
-use serde_json::Value;
 
-use crate::folder::Folder;
-use crate::shipped;
+use crate::support::read_file;
+use crate::tables::faults::{HEADER, TABLE, scenarios};
 
-const SEEDS: u64 = 5_000;
-/// The minimum share of valid runs. The others are undecided.
-const MIN_VALID: f64 = 0.95;
 /// Scenarios without faults, which the others extend.
 const BASES: [&str; 3] = ["calm", "hasty", "idle"];
-
-fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-}
-
-/// All scenarios in `scenarios/faults/`, sorted by name.
-fn scenarios() -> Vec<(String, Scenario)> {
-    let names = shipped::names()
-        .into_iter()
-        .filter(|name| name.starts_with("faults/"));
-    let load = |name: String| {
-        (
-            name["faults/".len()..].to_owned(),
-            shipped::scenario(&name, &[]),
-        )
-    };
-
-    names.map(load).collect()
-}
 
 fn scenarios_with_faults() -> Vec<(String, Scenario)> {
     scenarios()
@@ -161,57 +125,9 @@ fn every_fault_that_raft_tolerates_has_a_scenario() {
     assert_eq!(settings, ["offset", "drift", "poll", "buffer"].into());
 }
 
-/// Converts the summary of a sweep to a row of the CSV file.
-fn row(name: &str, summary: &Value) -> String {
-    let number = |value: &Value| value.as_u64().unwrap_or_else(|| panic!("{name}: {value}"));
-    let median = |of: &str| number(&summary["coverage"][of]["median"]);
-    let valid = number(&summary["valid"]);
-    assert_eq!(
-        (number(&summary["invalid"]), number(&summary["panics"])),
-        (0, 0),
-        "{name}: {summary}"
-    );
-    assert!(
-        valid as f64 >= MIN_VALID * SEEDS as f64,
-        "{name}: only {valid} are valid"
-    );
-
-    let sight = &summary["sometimes"][0];
-    let (effect, hits, runs) = match sight["sight"].as_str() {
-        None => ("", String::new(), String::new()),
-        Some(effect) => {
-            let runs = number(&sight["runs"]);
-            assert!(
-                runs as f64 >= FaultCoverage::MIN_SHARE * SEEDS as f64,
-                "{name}: {effect} in {runs} runs"
-            );
-
-            let hits = summary["coverage"][effect]["median"].as_u64();
-            (
-                effect,
-                hits.map_or_else(String::new, |hits| hits.to_string()),
-                runs.to_string(),
-            )
-        }
-    };
-
-    let events = [
-        "operations_ok",
-        "leader_terms",
-        "leaders_deposed",
-        "conflicts",
-    ]
-    .map(median);
-    let [ok, terms, deposed, conflicts] = events;
-
-    format!("{name},{SEEDS},{valid},{ok},{terms},{deposed},{conflicts},{effect},{hits},{runs}\n")
-}
-
-const HEADER: &str = "scenario,seeds,valid,operations_ok,leader_terms,leaders_deposed,conflicts,effect,hits,runs_with_effect\n";
-
 #[test]
 fn faults_csv_has_a_row_for_each_scenario() {
-    let table = fs::read_to_string(root().join("results/reference/faults.csv")).unwrap();
+    let table = read_file(TABLE);
     let rows: Vec<&str> = table.strip_prefix(HEADER).unwrap().lines().collect();
     let names: Vec<&str> = rows
         .iter()
@@ -225,40 +141,4 @@ fn faults_csv_has_a_row_for_each_scenario() {
             .map(|(name, _)| &**name)
             .collect::<Vec<_>>()
     );
-}
-
-#[test]
-#[ignore = "slow: 5,000 seeds of each fault take 15 minutes"]
-fn raft_fault_sweeps_match_reference_results() {
-    let results = Folder::new("survival");
-    let seeds = format!("0..{SEEDS}");
-    let out = results.0.to_str().unwrap();
-    let swept = Command::new(env!("CARGO_BIN_EXE_atropos"))
-        .current_dir(root())
-        .args([
-            "sweep",
-            "scenarios/faults",
-            "--quiet",
-            "--require-coverage",
-            "--seeds",
-            &seeds,
-            "--out",
-            out,
-        ])
-        .output()
-        .unwrap();
-    let stdout = String::from_utf8(swept.stdout).unwrap();
-    assert_eq!(swept.status.code(), Some(0), "{stdout}");
-
-    let mut table = HEADER.to_owned();
-    for (name, _) in scenarios() {
-        let summary = results.read(&format!("faults/{name}/sweep.json"));
-        table += &row(&name, &serde_json::from_str(&summary).unwrap());
-    }
-
-    let path = root().join("results/reference/faults.csv");
-    if std::env::var_os("ATROPOS_BLESS").is_some() {
-        fs::write(&path, &table).unwrap();
-    }
-    assert_eq!(table, fs::read_to_string(&path).unwrap());
 }

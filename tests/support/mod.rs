@@ -7,6 +7,7 @@
 
 pub mod folder;
 pub mod golden;
+pub mod parallel;
 pub mod shipped;
 pub mod wan;
 

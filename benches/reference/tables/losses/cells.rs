@@ -3,7 +3,7 @@
 
 use atropos::scenario::Scenario;
 
-use crate::shipped;
+use crate::support::shipped;
 
 /// Forms of replication, in the order of the table.
 pub(crate) const FORMS: [&str; 8] = [

@@ -1,93 +1,23 @@
-//! Data loss of each form of primary-secondary replication under each fault. By default each cell
-//! of the table runs with a few seeds. This command runs 1,000 seeds of each cell:
-//!
-//! ```sh
-//! cargo test --release --test losses -- --ignored
-//! ```
-//!
-//! It takes 20 minutes of CPU time and compares the results with
-//! `results/reference/primary-secondary.csv`. `ATROPOS_BLESS=1` writes that file instead.
-//! `scenarios/losses/` contains the forms and faults, with the expectations for single runs.
-//! `expected.rs` contains the expectations for each cell.
-#![expect(
-    clippy::disallowed_methods,
-    reason = "the environment says whether to bless"
-)]
-
-mod cells;
-mod expected;
-mod row;
-mod tables;
-
-use std::fs;
-use std::path::PathBuf;
+//! Data loss of each form of primary-secondary replication under each fault. Each cell of the table
+//! runs with a few seeds. `cargo bench --bench reference -- losses` runs 1,000 seeds of each cell.
 
 use atropos::base::{Seed, SimTime};
 use atropos::history::{Function, Kind};
 use atropos::registry;
 use atropos::report::RunResults;
-use cells::{FAULTS, FORMS, column, scenario};
-use expected::COVERED;
-use row::{Row, header};
 
+use crate::golden::{self, Mode};
 use crate::shipped;
+use crate::tables::losses::cells::{FAULTS, FORMS, column, scenario};
+use crate::tables::losses::expected::{self, COVERED};
+use crate::tables::losses::row::Row;
+use crate::tables::losses::{SEEDS, measure, page, read_committed_rows, unmet_expectations};
 
-const SEEDS: u64 = 1_000;
 const FEW_SEEDS: u64 = 3;
-
-fn table() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("results/reference/primary-secondary.csv")
-}
-
-/// The rows of the committed table.
-fn recorded() -> Vec<Row> {
-    let table = fs::read_to_string(table()).unwrap();
-    table
-        .strip_prefix(&header())
-        .unwrap()
-        .lines()
-        .map(Row::parse)
-        .collect()
-}
-
-/// Runs `seeds` seeds of every cell.
-fn rows(seeds: u64) -> Vec<Row> {
-    let columns = FAULTS.map(|fault| (fault, column(fault, &[])));
-    let row = |place: usize| {
-        columns
-            .iter()
-            .map(move |(fault, column)| (place, *fault, &column[place]))
-    };
-
-    let cells = (0..FORMS.len()).flat_map(row);
-    cells
-        .map(|(place, fault, scenario)| Row::of(FORMS[place], fault, scenario, seeds))
-        .collect()
-}
-
-/// Describes the expectations that `rows` do not meet.
-fn unmet_expectations(rows: &[Row]) -> Vec<String> {
-    let mut unmet = Vec::new();
-    for row in rows {
-        for expectation in expected::all().filter(|expectation| expectation.is_of(row)) {
-            let broken = expectation.claims.iter().filter(|claim| !claim.holds(row));
-            unmet.extend(broken.map(|claim| {
-                let Row { form, fault, .. } = row;
-                format!(
-                    "{form} × {fault}: {claim:?}, for “{}”\n  {}",
-                    expectation.says,
-                    row.line()
-                )
-            }));
-        }
-    }
-
-    unmet
-}
 
 #[test]
 fn every_cell_meets_its_expectations_with_few_seeds() {
-    let found = unmet_expectations(&rows(FEW_SEEDS));
+    let found = unmet_expectations(&measure(FEW_SEEDS));
     assert!(found.is_empty(), "{}", found.join("\n"));
 }
 
@@ -131,7 +61,7 @@ fn forced_failover_loses_acknowledged_writes() {
 /// The committed table has a row for each cell.
 #[test]
 fn committed_table_meets_the_expectations() {
-    let rows = recorded();
+    let rows = read_committed_rows();
     let cells = FORMS
         .iter()
         .flat_map(|form| FAULTS.iter().map(move |fault| (*form, *fault)));
@@ -144,13 +74,7 @@ fn committed_table_meets_the_expectations() {
 /// `docs/losses.md` matches the committed table. `ATROPOS_BLESS=1` updates its tables.
 #[test]
 fn losses_page_matches_the_committed_table() {
-    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("docs/losses.md");
-    let page = fs::read_to_string(&path).unwrap();
-    let right = tables::page(&page, &recorded());
-    if std::env::var_os("ATROPOS_BLESS").is_some() {
-        fs::write(&path, &right).unwrap();
-    }
-    assert_eq!(right, fs::read_to_string(&path).unwrap());
+    golden::assert_current(page::update(Mode::of_tests(), &read_committed_rows()));
 }
 
 /// The expectations detect a primary that serves reads without contacting other replicas.
@@ -225,22 +149,4 @@ fn every_cell_has_expectations() {
                 .all(|fault| FAULTS.contains(fault))
         );
     }
-}
-
-#[test]
-#[ignore = "twenty minutes: 1,000 seeds of each cell, compared with \
-     results/reference/primary-secondary.csv"]
-fn committed_table_is_reproducible_with_1000_seeds() {
-    let rows = rows(SEEDS);
-    let text: String = std::iter::once(header())
-        .chain(rows.iter().map(Row::line))
-        .collect();
-    if std::env::var_os("ATROPOS_BLESS").is_some() {
-        fs::write(table(), &text).unwrap();
-    }
-
-    assert_eq!(text, fs::read_to_string(table()).unwrap());
-
-    let found = unmet_expectations(&rows);
-    assert!(found.is_empty(), "{}", found.join("\n"));
 }

@@ -6,13 +6,13 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use super::root;
 use super::row::{Row, Tolerance};
-use crate::folder::Folder;
+use crate::support::folder::Folder;
+use crate::support::root;
 
 /// A statistic of the elections in a sweep.
 #[derive(Clone, Copy, PartialEq, Debug)]
-pub(super) enum Measure {
+pub(crate) enum Measure {
     /// The share of elections with a first term that ends without a leader.
     Split,
     /// The share of runs that end without a leader.
@@ -30,7 +30,7 @@ pub(super) enum Measure {
 
 /// The allowed difference between the measured and the expected value.
 #[derive(Clone, Copy, PartialEq, Debug)]
-pub(super) enum Allowed {
+pub(crate) enum Allowed {
     /// Standard deviations of a binomial share.
     Sigmas(f64),
     /// A fraction of the expected value.
@@ -43,14 +43,14 @@ pub(super) enum Allowed {
 
 /// A row of the table before its measurement.
 #[derive(Clone, Debug)]
-pub(super) struct Election {
-    pub(super) what: String,
-    pub(super) scenario: &'static str,
-    pub(super) set: Vec<String>,
-    pub(super) seeds: u64,
-    pub(super) measure: Measure,
-    pub(super) expected: f64,
-    pub(super) allowed: Allowed,
+pub(crate) struct Election {
+    pub(crate) what: String,
+    pub(crate) scenario: &'static str,
+    pub(crate) set: Vec<String>,
+    pub(crate) seeds: u64,
+    pub(crate) measure: Measure,
+    pub(crate) expected: f64,
+    pub(crate) allowed: Allowed,
 }
 
 /// The probability that the first term ends without a leader if `s` of `n` servers are running
@@ -282,20 +282,20 @@ fn computed() -> Vec<Election> {
 }
 
 /// All rows of elections, the published ones first.
-pub(super) fn all() -> Vec<Election> {
+pub(crate) fn all() -> Vec<Election> {
     published().into_iter().chain(computed()).collect()
 }
 
 impl Election {
     /// Whether a few runs suffice for an estimate.
-    pub(super) fn is_quick(&self) -> bool {
+    pub(crate) fn is_quick(&self) -> bool {
         !matches!(self.allowed, Allowed::AtMost | Allowed::AtLeast)
             && !matches!(self.measure, Measure::LongestFollowed)
     }
 
     /// The allowed difference after `seeds` runs. For a binomial share, this is `sigmas` standard
     /// deviations.
-    pub(super) fn tolerance(&self, seeds: u64, sigmas: f64) -> f64 {
+    pub(crate) fn tolerance(&self, seeds: u64, sigmas: f64) -> f64 {
         match self.allowed {
             Allowed::Sigmas(_) => {
                 sigmas * (self.expected * (1.0 - self.expected) / seeds as f64).sqrt()
@@ -308,7 +308,7 @@ impl Election {
 
     /// Measures the row over `seeds` runs. Also returns the standard error, or 0 if the tolerance
     /// includes it.
-    pub(super) fn measure(&self, seeds: u64) -> (Row, f64) {
+    pub(crate) fn measure(&self, seeds: u64) -> (Row, f64) {
         let elections = self.sweep(seeds);
         let number = |path: &str| {
             let value = elections.pointer(path).and_then(Value::as_f64);

@@ -1,14 +1,13 @@
 //! A cell of the table: results of many runs of one form of replication under one fault.
 
-use std::io;
-
 use atropos::base::{Seed, SimDuration};
 use atropos::check::{ConsistencyPromise, Verdict};
 use atropos::registry;
 use atropos::report::RunResults;
 use atropos::run::{LINEARIZABILITY, MeasurementResult, Outcome};
 use atropos::scenario::Scenario;
-use atropos::sweep::{count_available_threads, in_order};
+
+use crate::support::parallel;
 
 /// The columns after form and fault. `runs_…` count runs out of `seeds`; `…_ms` are milliseconds,
 /// rounded down.
@@ -132,13 +131,7 @@ impl Run {
 impl Row {
     /// Runs `scenario` with the seeds `0..seeds`.
     pub(crate) fn of(form: &str, fault: &str, scenario: &Scenario, seeds: u64) -> Row {
-        let mut runs = Vec::new();
-        let run = |seed| Run::of(scenario, Seed(seed));
-        let keep = |_, run| -> io::Result<()> {
-            runs.push(run);
-            Ok(())
-        };
-        in_order(seeds, count_available_threads(), run, keep).unwrap();
+        let runs = parallel::map_indices(seeds, &|seed| Run::of(scenario, Seed(seed)));
 
         let count = |is: &dyn Fn(&Run) -> bool| runs.iter().filter(|run| is(run)).count() as u64;
         let sorted = |number: &dyn Fn(&Run) -> u64| {

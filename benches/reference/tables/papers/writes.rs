@@ -9,12 +9,11 @@ use atropos::registry;
 use atropos::run::{Outcome, TraceLine, Watcher};
 use atropos::scenario::Scenario;
 
-use super::root;
 use super::row::{Row, Tolerance};
-use crate::shipped;
+use crate::support::{root, shipped};
 
 /// The scenarios of the rows, without the prefix `raft-`.
-pub(super) const SCENARIOS: [&str; 4] = [
+pub(crate) const SCENARIOS: [&str; 4] = [
     "wan-latency-ca-eu",
     "wan-latency-sa-ap",
     "wan-latency-three-regions",
@@ -22,7 +21,7 @@ pub(super) const SCENARIOS: [&str; 4] = [
 ];
 
 /// The names of the rows, in order.
-pub(super) const NAMES: [&str; 12] = [
+pub(crate) const NAMES: [&str; 12] = [
     "WAN write n=5: leader ca-central-1 client eu-west-1",
     "WAN write n=5: leader sa-east-1 client ap-southeast-1",
     "WAN write n=3: leader eu-west-1 client us-west-1",
@@ -220,7 +219,7 @@ fn messages(what: usize, n: u32) -> Row {
 }
 
 /// All rows of writes.
-pub(super) fn measure() -> Vec<Row> {
+pub(crate) fn measure() -> Vec<Row> {
     let three = ["ap-southeast-1", "eu-west-1", "sa-east-1"];
     let published: [(&str, &[&str], &str, &str); 3] = [
         (SCENARIOS[0], &REGIONS, "ca-central-1", "eu-west-1"),

@@ -2,15 +2,22 @@
 
 use super::cells::{FAULTS, FORMS};
 use super::row::Row;
+use crate::support::golden::Mode;
 
 /// Markers before and after the generated tables.
 const MARKERS: [&str; 2] = [
-    "<!-- made by tests/losses from the table -->\n",
-    "<!-- up to here -->\n",
+    "<!-- made by tests/losses from the table -->",
+    "<!-- up to here -->",
 ];
 
 /// Formats the text of a cell.
 type FormatCell = fn(&Row) -> String;
+
+/// Compares or writes the tables of the page.
+pub(crate) fn update(mode: Mode, rows: &[Row]) -> Result<(), String> {
+    let [begin, end] = MARKERS;
+    mode.block("docs/losses.md", begin, end, &tables(rows))
+}
 
 /// The tables, each with its heading.
 fn tables(rows: &[Row]) -> String {
@@ -40,17 +47,6 @@ fn tables(rows: &[Row]) -> String {
 
     text.push('\n');
     text
-}
-
-/// `page` with up-to-date tables.
-pub(crate) fn page(page: &str, rows: &[Row]) -> String {
-    let (before, rest) = page
-        .split_once(MARKERS[0])
-        .expect("the page has the first marker");
-    let (_, after) = rest
-        .split_once(MARKERS[1])
-        .expect("the page has the second marker");
-    [before, MARKERS[0], &tables(rows), MARKERS[1], after].concat()
 }
 
 /// The number of runs in `column`, or `always` for all runs.

@@ -1,38 +1,18 @@
-//! Compares election times and latencies with published numbers. By default the tests run few
-//! seeds. This command runs all of them:
-//!
-//! ```sh
-//! cargo test --release --test papers -- --ignored --nocapture
-//! ```
-//!
-//! It prints each measured and expected number, and compares them with
-//! `results/reference/papers.csv`. `ATROPOS_BLESS=1` writes that file instead. `elections.rs` and
-//! `writes.rs` define the rows. They also test each formula with settings that no paper has
-//! published.
-#![expect(
-    clippy::disallowed_methods,
-    reason = "the environment says whether to bless"
-)]
-
-mod elections;
-mod row;
-mod writes;
+//! Compares election times and latencies with published numbers. The tests run few seeds.
+//! `cargo bench --bench reference -- papers` runs all of them.
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::Path;
 
-use row::{HEADER, Row};
-
-fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-}
+use crate::support::{read_file, root};
+use crate::tables::papers::row::HEADER;
+use crate::tables::papers::{TABLE, elections, writes};
 
 /// The committed table has exactly the rows of the tests, and the tests use every Raft scenario of
 /// the folder.
 #[test]
 fn committed_table_has_a_row_for_each_scenario() {
-    let table = fs::read_to_string(root().join("results/reference/papers.csv")).unwrap();
+    let table = read_file(TABLE);
     let rows: Vec<&str> = table.strip_prefix(HEADER).unwrap().lines().collect();
     let elections = elections::all();
     let names = elections.iter().map(|election| election.what.clone());
@@ -86,34 +66,4 @@ fn write_latencies_match_the_round_trip_formula() {
         println!("{row}");
         assert!(row.passes(), "{row}");
     }
-}
-
-#[test]
-#[ignore = "takes minutes: 100,000 elections for most rows of results/reference/papers.csv"]
-fn all_measurements_match_published_numbers() {
-    let elections = elections::all();
-    let mut rows: Vec<Row> = Vec::new();
-    for election in &elections {
-        let (row, _) = election.measure(election.seeds);
-        println!("{row}");
-        rows.push(row);
-    }
-
-    for row in writes::measure() {
-        println!("{row}");
-        rows.push(row);
-    }
-
-    let failed = rows.iter().filter(|row| !row.passes()).count();
-    println!("{} of {} within tolerance", rows.len() - failed, rows.len());
-    let table: String = rows.iter().map(Row::csv).collect();
-    let table = HEADER.to_owned() + &table;
-    let path = root().join("results/reference/papers.csv");
-
-    if std::env::var_os("ATROPOS_BLESS").is_some() {
-        fs::write(&path, &table).unwrap();
-    }
-
-    assert_eq!(failed, 0, "measurements outside the tolerance");
-    assert_eq!(table, fs::read_to_string(&path).unwrap());
 }

@@ -3,11 +3,11 @@
 use std::fmt;
 
 /// The header of the CSV file.
-pub(super) const HEADER: &str = "what,scenario,set,runs,unit,measured,expected,tolerance,verdict\n";
+pub(crate) const HEADER: &str = "what,scenario,set,runs,unit,measured,expected,tolerance,verdict\n";
 
 /// The allowed deviation from the expected value.
 #[derive(Clone, Debug)]
-pub(super) enum Tolerance {
+pub(crate) enum Tolerance {
     /// Maximum absolute deviation, and its description.
     Within(f64, String),
     /// The expected value is an upper bound.
@@ -17,19 +17,19 @@ pub(super) enum Tolerance {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Row {
-    pub(super) what: String,
-    pub(super) scenario: String,
-    pub(super) set: Vec<String>,
-    pub(super) runs: u64,
-    pub(super) unit: &'static str,
-    pub(super) measured: f64,
-    pub(super) expected: f64,
-    pub(super) tolerance: Tolerance,
+pub(crate) struct Row {
+    pub(crate) what: String,
+    pub(crate) scenario: String,
+    pub(crate) set: Vec<String>,
+    pub(crate) runs: u64,
+    pub(crate) unit: &'static str,
+    pub(crate) measured: f64,
+    pub(crate) expected: f64,
+    pub(crate) tolerance: Tolerance,
 }
 
 impl Row {
-    pub(super) fn passes(&self) -> bool {
+    pub(crate) fn passes(&self) -> bool {
         let Row {
             measured, expected, ..
         } = *self;
@@ -52,7 +52,7 @@ impl Row {
         }
     }
 
-    pub(super) fn csv(&self) -> String {
+    pub(crate) fn csv(&self) -> String {
         let Row {
             what,
             scenario,

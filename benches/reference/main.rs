@@ -1,0 +1,80 @@
+//! Measures the tables in `results/reference/` and the measured tables of the manual.
+//!
+//! ```sh
+//! cargo bench --bench reference -- TABLE...           # writes the tables
+//! cargo bench --bench reference -- TABLE... --check   # only compares them
+//! ```
+//!
+//! The exit code is 1 if `--check` finds a difference, and 2 for wrong arguments.
+
+#[path = "../../tests/support/mod.rs"]
+mod support;
+mod tables;
+
+use std::process::ExitCode;
+
+use support::golden::Mode;
+use tables::{aerospike, arangodb, faults, hunts, losses, papers};
+
+/// Measures a table, and then compares or writes its files.
+type Update = fn(Mode) -> Result<(), String>;
+
+const TABLES: [(&str, Update); 14] = [
+    ("faults", faults::update),
+    ("papers", papers::update),
+    ("losses", losses::update),
+    ("raft-bugs", |mode| hunts::RAFT.update(mode)),
+    ("paxos-bugs", |mode| hunts::PAXOS.update(mode)),
+    ("multi-paxos-bugs", |mode| hunts::MULTI_PAXOS.update(mode)),
+    ("primary-secondary-bugs", |mode| {
+        hunts::PRIMARY_SECONDARY.update(mode)
+    }),
+    ("abd-bugs", |mode| hunts::ABD.update(mode)),
+    ("sharded-bugs", |mode| hunts::SHARDED.update(mode)),
+    ("aerospike-bugs", aerospike::update_bugs),
+    ("aerospike-faults", aerospike::update_faults),
+    ("arangodb-bugs", arangodb::update_bugs),
+    ("arangodb-faults", arangodb::update_faults),
+    ("arangodb-outages", arangodb::update_outages),
+];
+
+fn main() -> ExitCode {
+    let mut mode = Mode::Write;
+    let mut selected = Vec::new();
+    for argument in std::env::args().skip(1) {
+        match argument.as_str() {
+            // Cargo passes this flag to every benchmark.
+            "--bench" => {}
+            "--check" => mode = Mode::Compare,
+            name => match TABLES.iter().find(|(known, _)| *known == name) {
+                Some(table) => selected.push(table),
+                None => return reject(&format!("there is no table `{name}`")),
+            },
+        }
+    }
+
+    if selected.is_empty() {
+        return reject("name at least one table");
+    }
+
+    let mut code = ExitCode::SUCCESS;
+    for (name, update) in selected {
+        println!("{name}: measuring");
+        match update(mode) {
+            Ok(()) => println!("{name}: up to date"),
+            Err(problem) => {
+                eprintln!("{name}: {problem}");
+                code = ExitCode::FAILURE;
+            }
+        }
+    }
+
+    code
+}
+
+fn reject(problem: &str) -> ExitCode {
+    eprintln!("error: {problem}");
+    eprintln!("usage: cargo bench --bench reference -- TABLE... [--check]");
+    eprintln!("tables: {}", TABLES.map(|(name, _)| name).join(", "));
+    ExitCode::from(2)
+}

@@ -1,0 +1,19 @@
+//! The measurements behind the reference tables. The program `reference` runs them at full size.
+//! The tests run them with few seeds.
+//!
+//! A measurement panics if a run contradicts what the table is meant to show.
+#![allow(dead_code, reason = "each program uses a part of these modules")]
+
+pub(crate) mod aerospike;
+pub(crate) mod arangodb;
+pub(crate) mod faults;
+pub(crate) mod hunts;
+pub(crate) mod losses;
+pub(crate) mod papers;
+
+/// The number of seeds after which half of all searches would have found a bug, if `failures` of
+/// `seeds` runs find it. `None` if that takes more than `seeds`.
+fn estimate_median_seeds(failures: u64, seeds: u64) -> Option<i32> {
+    let miss = 1.0 - failures as f64 / seeds as f64;
+    (1..=seeds as i32).find(|tries| miss.powi(*tries) <= 0.5)
+}
