@@ -7,7 +7,6 @@ use serde::Serialize;
 
 use super::Progress;
 use super::describe::describe_fault;
-use super::draft::FAULTS;
 use super::edits::Edit;
 use super::search::{Case, Search};
 use crate::base::{Fork, ForkedSeed, Seed, SimTime};
@@ -56,31 +55,7 @@ fn serialize_time<S: serde::Serializer>(time: &SimTime, serializer: S) -> Result
 
 impl Ablation {
     pub(super) fn measure(search: &mut Search<'_>, original: &Case, shrunk: &Case) -> Self {
-        let tables = shrunk
-            .draft
-            .tables
-            .iter()
-            .enumerate()
-            .filter(|(_, table)| table.header == FAULTS);
-        let scheduled = tables.take(MAX_TESTED_FAULTS).map(|(index, table)| {
-            (
-                describe_fault(&table.settings),
-                Edit::RemoveTables(vec![index]).apply(&shrunk.draft),
-            )
-        });
-
-        let random = shrunk
-            .random_faults
-            .iter()
-            .map(|fault| (fault.describe(), fault.remove_from(&shrunk.draft)));
-
-        let faults = scheduled.chain(random).map_while(|(fault, without)| {
-            let needed =
-                has_time(search).then(|| search.reproduce(&without, &shrunk.seed).is_none())?;
-            // An interrupted run does not fail.
-            (!search.interrupt.is_interrupted()).then_some(FaultAblation { fault, needed })
-        });
-        let faults = faults.collect();
+        let faults = measure_faults(search, shrunk);
         let other_seeds: Vec<ForkedSeed> = (0..OTHER_SEEDS)
             .map(|i| Seed(FIRST_SEED + i).into())
             .collect();
@@ -94,6 +69,42 @@ impl Ablation {
     }
 }
 
+/// Runs `shrunk` without each of its faults in turn.
+fn measure_faults(search: &mut Search<'_>, shrunk: &Case) -> Vec<FaultAblation> {
+    let draft = &shrunk.draft;
+
+    let mut variants = Vec::new();
+    for index in draft
+        .list_fault_positions()
+        .into_iter()
+        .take(MAX_TESTED_FAULTS)
+    {
+        let fault = describe_fault(&draft.tables[index].settings);
+        variants.push((fault, Edit::RemoveTables(vec![index]).apply(draft)));
+    }
+    for fault in &shrunk.random_faults {
+        variants.push((fault.describe(), fault.remove_from(draft)));
+    }
+
+    let mut measured = Vec::new();
+    for (fault, without) in variants {
+        if !has_time(search) {
+            break;
+        }
+
+        let needed = search.reproduce(&without, &shrunk.seed).is_none();
+
+        // An interrupted run does not fail.
+        if search.interrupt.is_interrupted() {
+            break;
+        }
+
+        measured.push(FaultAblation { fault, needed });
+    }
+
+    measured
+}
+
 fn has_time(search: &Search<'_>) -> bool {
     (search.environment.elapsed_share)() < 1.0 && !search.interrupt.is_interrupted()
 }
@@ -103,47 +114,57 @@ fn measure_futures(search: &Search<'_>, case: &Case) -> Option<Vec<FailingFuture
 
     // A run that does not fail continues until its duration.
     let growth = case.scenario.duration.as_ns() / case.ended.as_ns().max(1);
-    let events = Some(case.size.events.saturating_mul(growth).max(1))
-        .filter(|n| *n <= MAX_EVENTS_OF_PLOTTED_RUN)?;
-    let runs = (MAX_EVENTS_OF_FUTURES / FORK_TIMES / events).clamp(5, 50);
-    let measure = |step: u64| {
-        let at =
-            SimTime::from_ns((u128::from(end) * u128::from(step) / u128::from(FORK_TIMES)) as u64);
-        let earlier: Vec<Fork> = case
-            .seed
-            .forks
-            .iter()
-            .copied()
-            .filter(|fork| fork.at < at)
-            .collect();
+    let events = case.size.events.saturating_mul(growth).max(1);
+    if events > MAX_EVENTS_OF_PLOTTED_RUN {
+        return None;
+    }
 
-        let continue_with = |seed: Seed| match at {
-            // A fork would keep the random choices of the start, such as the first election
-            // timeouts.
-            SimTime::ZERO => seed.into(),
-            _ => ForkedSeed::new(
-                case.seed.seed,
-                &[&earlier[..], &[Fork { at, seed }]].concat(),
-            ),
-        };
+    let runs = (MAX_EVENTS_OF_FUTURES / FORK_TIMES / events).clamp(5, 50);
+
+    let mut futures = Vec::new();
+    for step in 0..=FORK_TIMES {
+        let at_ns = u128::from(end) * u128::from(step) / u128::from(FORK_TIMES);
+        let at = SimTime::from_ns(at_ns as u64);
 
         let seeds: Vec<ForkedSeed> = (0..runs)
-            .map(|i| continue_with(Seed(FIRST_SEED + i)))
+            .map(|i| continue_with_seed(&case.seed, at, Seed(FIRST_SEED + i)))
             .collect();
-        Some(FailingFutures {
-            at,
-            runs,
-            failing: count_failures(search, &case.scenario, &seeds)?,
-        })
-    };
+        let failing = count_failures(search, &case.scenario, &seeds)?;
 
-    (0..=FORK_TIMES).map(measure).collect()
+        futures.push(FailingFutures { at, runs, failing });
+    }
+
+    Some(futures)
+}
+
+/// Returns the seed of a run that equals `original` until `at`, and then continues with `seed`.
+fn continue_with_seed(original: &ForkedSeed, at: SimTime, seed: Seed) -> ForkedSeed {
+    // A fork would keep the random choices of the start, such as the first election timeouts.
+    if at == SimTime::ZERO {
+        return seed.into();
+    }
+
+    let mut forks: Vec<Fork> = original
+        .forks
+        .iter()
+        .copied()
+        .filter(|fork| fork.at < at)
+        .collect();
+    forks.push(Fork { at, seed });
+
+    ForkedSeed::new(original.seed, &forks)
 }
 
 fn count_failures(search: &Search<'_>, scenario: &Scenario, seeds: &[ForkedSeed]) -> Option<u64> {
-    let run =
-        |i: u64| has_time(search).then(|| search.run(scenario, &seeds[i as usize], u64::MAX))?;
-    let fails = |i: u64| run(i).map(|outcome| search.has_same_reason(&outcome));
+    let fails = |i: u64| {
+        if !has_time(search) {
+            return None;
+        }
+
+        let outcome = search.run(scenario, &seeds[i as usize], u64::MAX)?;
+        Some(search.has_same_reason(&outcome))
+    };
+
     let mut failures = 0;
     let count = |_, fails: Option<bool>| {
         failures += u64::from(fails.ok_or(io::ErrorKind::Interrupted)?);

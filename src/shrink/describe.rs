@@ -5,95 +5,91 @@ use super::random_faults::RandomFault;
 use super::search::Case;
 use crate::base::keys::{SettingValue, Settings, Target};
 use crate::base::{NodeId, SimTime};
-use crate::faults::Healing;
 
 /// A description lists at most this number of faults.
 const MAX_FAULTS: usize = 8;
 
 /// Returns the `description` of a shrunk scenario.
 pub(super) fn describe_case(case: &Case) -> String {
-    let mut faults: Vec<String> = case.draft.list_faults().map(describe_fault).collect();
-    if faults.len() > MAX_FAULTS {
-        let more = format!("{} more faults", faults.len() - MAX_FAULTS);
-        faults.splice(MAX_FAULTS.., [more]);
-    }
-
-    faults.extend(case.random_faults.iter().map(RandomFault::describe));
-
-    let faults = match faults.is_empty() {
-        true => "No fault is injected.".to_owned(),
-        false => format!("Faults: {}.", faults.join("; ")),
-    };
-    let healing = case
-        .scenario
-        .liveness
-        .healing
-        .filter(|healing| healing.at <= case.ended);
-    let healing = healing.map_or(String::new(), |Healing { at, core }| {
-        let exception = if core.is_zero() {
-            ""
-        } else {
-            ", but a minority of the nodes may stay unavailable"
-        };
-        format!(" All faults end at {}{exception}.", at.since(SimTime::ZERO))
-    });
+    let faults = describe_all_faults(case);
+    let healing = describe_healing(case);
 
     let check = case.violation.name;
     let detail = case.violation.detail.as_deref().unwrap_or_default();
     let detail = detail.lines().next().unwrap_or_default();
     let separator = if detail.starts_with("at ") { " " } else { ": " };
-    format!(
-        "{faults}{healing} The check `{check}` fails{separator}{}.",
-        detail.trim_end_matches('.')
-    )
+    let detail = detail.trim_end_matches('.');
+
+    format!("{faults}{healing} The check `{check}` fails{separator}{detail}.")
+}
+
+fn describe_all_faults(case: &Case) -> String {
+    let mut faults: Vec<String> = case.draft.list_faults().map(describe_fault).collect();
+    if faults.len() > MAX_FAULTS {
+        let more = faults.len() - MAX_FAULTS;
+        faults.truncate(MAX_FAULTS);
+        faults.push(format!("{more} more faults"));
+    }
+
+    faults.extend(case.random_faults.iter().map(RandomFault::describe));
+
+    if faults.is_empty() {
+        "No fault is injected.".to_owned()
+    } else {
+        format!("Faults: {}.", faults.join("; "))
+    }
+}
+
+/// The text is empty if the run ends before its faults do.
+fn describe_healing(case: &Case) -> String {
+    let healing = match case.scenario.liveness.healing {
+        Some(healing) if healing.at <= case.ended => healing,
+        _ => return String::new(),
+    };
+
+    let at = healing.at.since(SimTime::ZERO);
+    if healing.core.is_zero() {
+        format!(" All faults end at {at}.")
+    } else {
+        format!(" All faults end at {at}, but a minority of the nodes may stay unavailable.")
+    }
 }
 
 /// Returns a phrase such as "the crash of n3 at 8.21s for 2ms".
 pub(super) fn describe_fault(fault: &Settings) -> String {
-    let kind = fault.text("kind").unwrap_or_default();
-    let value = |key: &str| {
-        fault
-            .iter()
-            .find(|(name, _)| *name == key)
-            .map(|(_, value)| format_value(value))
-    };
+    describe_subject(fault) + &describe_other_keys(fault) + &describe_times(fault)
+}
 
-    let phrase = |word: &str, key: &str| {
-        value(key).map_or(String::new(), |value| format!(" {word} {value}"))
-    };
-    let ends = phrase("from", "from") + &phrase("to", "to");
-    let subject = match kind.as_str() {
-        "drop" | "delay" | "duplicate" => {
-            let noun = [("drop", "loss"), ("duplicate", "duplication")]
-                .iter()
-                .find(|(name, _)| *name == kind);
-            format!(
-                "the {} of {}{ends}",
-                noun.map_or("delay", |(_, noun)| noun),
-                describe_messages(fault)
-            )
-        }
+fn describe_subject(fault: &Settings) -> String {
+    let kind = fault.text("kind").unwrap_or_default();
+    let target = format_phrase(fault, "of", "target");
+    let ends = format_phrase(fault, "from", "from") + &format_phrase(fault, "to", "to");
+
+    match kind.as_str() {
+        "drop" => format!("the loss of {}{ends}", describe_messages(fault)),
+        "delay" => format!("the delay of {}{ends}", describe_messages(fault)),
+        "duplicate" => format!("the duplication of {}{ends}", describe_messages(fault)),
         "admin" => {
-            format!(
-                "the command `{}`{}",
-                value("command").unwrap_or_default(),
-                phrase("at", "target")
-            )
+            let command = format_key(fault, "command").unwrap_or_default();
+            let receiver = format_phrase(fault, "at", "target");
+            format!("the command `{command}`{receiver}")
         }
         "partition" => {
-            let sides = phrase("that isolates", "isolate")
-                + &phrase("between", "between")
-                + &phrase("between", "groups");
-            format!(
-                "the partition{sides}{}{}",
-                phrase("that blocks messages from", "one_way_from"),
-                phrase("to", "one_way_to")
-            )
+            let mut text = "the partition".to_owned();
+            text += &format_phrase(fault, "that isolates", "isolate");
+            text += &format_phrase(fault, "between", "between");
+            text += &format_phrase(fault, "between", "groups");
+            text += &format_phrase(fault, "that blocks messages from", "one_way_from");
+            text += &format_phrase(fault, "to", "one_way_to");
+            text
         }
-        "crash" | "restart" | "pause" => format!("the {kind}{}", phrase("of", "target")),
-        _ => format!("the `{kind}`{}{ends}", phrase("of", "target")),
-    };
+        "crash" | "restart" | "pause" => format!("the {kind}{target}"),
+        _ => format!("the `{kind}`{target}{ends}"),
+    }
+}
 
+/// Lists the keys that neither the subject nor the times mention, in brackets.
+fn describe_other_keys(fault: &Settings) -> String {
     const NAMED: [&str; 17] = [
         "kind",
         "target",
@@ -114,80 +110,89 @@ pub(super) fn describe_fault(fault: &Settings) -> String {
         "every",
     ];
 
-    let others = fault.iter().filter(|(key, _)| !NAMED.contains(key));
-    let others: Vec<String> = others
-        .map(|(key, value)| {
-            format!(
-                "{key} = {}{}",
-                format_value(value),
-                if ["slow", "fast"].contains(&key) {
-                    " ppm"
-                } else {
-                    ""
-                }
-            )
-        })
-        .collect();
-    let others = if others.is_empty() {
+    let mut others = Vec::new();
+    for (key, value) in fault.iter() {
+        if !NAMED.contains(&key) {
+            let unit = if matches!(key, "slow" | "fast") {
+                " ppm"
+            } else {
+                ""
+            };
+            others.push(format!("{key} = {}{unit}", format_value(value)));
+        }
+    }
+
+    if others.is_empty() {
         String::new()
     } else {
         format!(" ({})", others.join(", "))
-    };
+    }
+}
 
-    let start = if fault.has_key("message") || !is_explicit(fault) {
-        "after"
-    } else {
-        "at"
-    };
-    let times = phrase("by", "by")
-        + &phrase(start, "at")
-        + &phrase("every", "every")
-        + &phrase("for", "for");
+fn describe_times(fault: &Settings) -> String {
+    let waits = fault.has_key("message") || !is_explicit(fault);
+    let start = if waits { "after" } else { "at" };
 
-    subject + &others + &times
+    format_phrase(fault, "by", "by")
+        + &format_phrase(fault, start, "at")
+        + &format_phrase(fault, "every", "every")
+        + &format_phrase(fault, "for", "for")
+}
+
+/// Returns a phrase such as " of n3", or an empty text if the fault lacks the key.
+fn format_phrase(fault: &Settings, word: &str, key: &str) -> String {
+    match format_key(fault, key) {
+        Some(value) => format!(" {word} {value}"),
+        None => String::new(),
+    }
+}
+
+fn format_key(fault: &Settings, key: &str) -> Option<String> {
+    let (_, value) = fault.iter().find(|(name, _)| *name == key)?;
+    Some(format_value(value))
 }
 
 fn describe_messages(fault: &Settings) -> String {
     let kind = fault
         .text("message")
         .map_or(String::new(), |kind| format!("{kind} "));
-    match [fault.count("nth"), fault.count("count")].map(|count| count.unwrap_or(1)) {
-        [1, 1] => format!("the first {kind}message"),
-        [1, count] => format!("the first {count} {kind}messages"),
-        [nth, 1] => format!("{kind}message number {nth}"),
-        [nth, count] => format!(
-            "the {kind}messages number {nth} to {}",
-            nth.saturating_add(count - 1)
-        ),
+    let nth = fault.count("nth").unwrap_or(1);
+    let count = fault.count("count").unwrap_or(1);
+
+    match (nth, count) {
+        (1, 1) => format!("the first {kind}message"),
+        (1, _) => format!("the first {count} {kind}messages"),
+        (_, 1) => format!("{kind}message number {nth}"),
+        _ => {
+            let last = nth.saturating_add(count - 1);
+            format!("the {kind}messages number {nth} to {last}")
+        }
     }
 }
 
 fn format_value(value: &SettingValue) -> String {
-    let list = |nodes: &[NodeId]| {
-        nodes
-            .iter()
-            .map(NodeId::to_string)
-            .collect::<Vec<_>>()
-            .join(", ")
-    };
-
-    let name = |target: &Target| {
-        if let Target::Nodes(nodes) = target {
-            list(nodes)
-        } else {
-            target.to_string()
-        }
-    };
-
     match value {
-        SettingValue::Target(target) => name(target),
-        SettingValue::TargetPair([one, other]) => format!("{} and {}", name(one), name(other)),
-        SettingValue::Nodes(nodes) => list(nodes),
-        SettingValue::NodeGroups(groups) => groups
-            .iter()
-            .map(|group| list(group))
-            .collect::<Vec<_>>()
-            .join(" and "),
+        SettingValue::Target(target) => format_target(target),
+        SettingValue::TargetPair([one, other]) => {
+            format!("{} and {}", format_target(one), format_target(other))
+        }
+        SettingValue::Nodes(nodes) => format_nodes(nodes),
+        SettingValue::NodeGroups(groups) => {
+            let groups: Vec<String> = groups.iter().map(|group| format_nodes(group)).collect();
+            groups.join(" and ")
+        }
         value => value.to_string().replace('"', ""),
     }
+}
+
+fn format_target(target: &Target) -> String {
+    match target {
+        Target::Nodes(nodes) => format_nodes(nodes),
+        target => target.to_string(),
+    }
+}
+
+fn format_nodes(nodes: &[NodeId]) -> String {
+    let names: Vec<String> = nodes.iter().map(NodeId::to_string).collect();
+    names.join(", ")
 }

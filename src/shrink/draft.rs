@@ -24,50 +24,52 @@ impl Draft {
         draft.section_mut(TOP);
 
         for table in &scenario.tables {
-            let SectionSettings {
-                header,
-                settings: all,
-            } = table;
+            let header = &table.header;
             if header.contains("[expect]") || header == "[compare]" {
                 continue;
             }
 
             if header.starts_with("[[") {
-                draft.tables.push(SectionSettings {
-                    header: header.clone(),
-                    settings: Settings::default(),
-                });
+                draft.add_table(header, Settings::default());
             }
 
-            for (key, value) in table
-                .list_merged_settings()
-                .filter(|(key, _)| all.is_set_by_scenario(key))
-            {
-                draft.section_mut(header).insert_setting(key, value.clone());
+            for (key, value) in table.list_merged_settings() {
+                if table.settings.is_set_by_scenario(key) {
+                    draft.section_mut(header).insert_setting(key, value.clone());
+                }
             }
         }
 
-        for key in ["description", "seed"].iter() {
-            draft.section_mut(TOP).remove_setting(key);
-        }
+        let top = draft.section_mut(TOP);
+        top.remove_setting("description");
+        top.remove_setting("seed");
+
         draft
     }
 
     /// Returns the last table with this header, and adds the table if it is missing.
     pub(super) fn section_mut(&mut self, header: &str) -> &mut Settings {
-        let index = self
-            .tables
-            .iter()
-            .rposition(|table| table.header == header)
-            .unwrap_or_else(|| {
-                self.tables.push(SectionSettings {
-                    header: header.to_owned(),
-                    settings: Settings::default(),
-                });
+        let index = match self.tables.iter().rposition(|table| table.header == header) {
+            Some(index) => index,
+            None => {
+                self.add_table(header, Settings::default());
                 self.tables.len() - 1
-            });
+            }
+        };
 
         &mut self.tables[index].settings
+    }
+
+    fn add_table(&mut self, header: &str, settings: Settings) {
+        let header = header.to_owned();
+        self.tables.push(SectionSettings { header, settings });
+    }
+
+    /// Returns the positions of the faults in `tables`.
+    pub(super) fn list_fault_positions(&self) -> Vec<usize> {
+        (0..self.tables.len())
+            .filter(|index| self.tables[*index].header == FAULTS)
+            .collect()
     }
 
     pub(super) fn list_faults(&self) -> impl Iterator<Item = &Settings> {
@@ -78,10 +80,7 @@ impl Draft {
     }
 
     pub(super) fn add_fault(&mut self, settings: Settings) {
-        self.tables.push(SectionSettings {
-            header: FAULTS.to_owned(),
-            settings,
-        });
+        self.add_table(FAULTS, settings);
     }
 
     pub(super) fn retain_faults(&mut self, keep: impl Fn(&Settings) -> bool) {
@@ -130,6 +129,7 @@ impl Draft {
 
         let mut tables: Vec<&SectionSettings> = self.tables.iter().collect();
         tables.sort_by_key(|table| (table.header == "[expect]", table.header == FAULTS));
+
         let mut text = String::new();
         for SectionSettings { header, settings } in tables {
             let mut entries: Vec<_> = settings.iter().collect();

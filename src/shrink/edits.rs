@@ -2,7 +2,7 @@
 
 use super::draft::{Draft, FAULTS, TOP, is_explicit};
 use super::search::Case;
-use crate::base::keys::{SettingValue, Target};
+use crate::base::keys::{SettingValue, Settings, Target};
 use crate::base::{
     Draw, Latency, NodeId, RandomStream, RandomStreamId, Seed, SimDuration, SimTime,
 };
@@ -42,8 +42,8 @@ impl Edit {
         match self {
             Edit::Nothing => {}
             Edit::RemoveTables(indices) => {
-                for i in indices.iter().rev() {
-                    drop(draft.tables.remove(*i));
+                for index in indices.iter().rev() {
+                    draft.tables.remove(*index);
                 }
             }
             Edit::Key {
@@ -66,19 +66,7 @@ impl Edit {
             }
             Edit::Nodes(count) => keep_first_nodes(&mut draft, *count),
             Edit::Duration(duration) => draft.set_duration(*duration),
-            Edit::Advance { since, by } => {
-                for SectionSettings { header, settings } in &mut draft.tables {
-                    let key = if header == "[liveness]" {
-                        "after"
-                    } else {
-                        "at"
-                    };
-                    let is_timed = header == "[liveness]" || header == FAULTS;
-                    if is_timed && let Some(at) = settings.duration(key).filter(|at| at >= since) {
-                        settings.insert_setting(key, SettingValue::Duration(at - *by));
-                    }
-                }
-            }
+            Edit::Advance { since, by } => advance_faults(&mut draft, *since, *by),
         }
 
         draft
@@ -107,10 +95,27 @@ impl Edit {
     }
 }
 
+fn advance_faults(draft: &mut Draft, since: SimDuration, by: SimDuration) {
+    for SectionSettings { header, settings } in &mut draft.tables {
+        let key = match header.as_str() {
+            "[liveness]" => "after",
+            FAULTS => "at",
+            _ => continue,
+        };
+
+        if let Some(at) = settings.duration(key)
+            && at >= since
+        {
+            settings.insert_setting(key, SettingValue::Duration(at - by));
+        }
+    }
+}
+
 /// At least one client must be able to write.
 fn remove_surplus_readers(draft: &mut Draft) {
     let clients = draft.section_mut("[clients]");
-    if let Some((count, readers)) = clients.count("count").zip(clients.count("readers"))
+    if let Some(count) = clients.count("count")
+        && let Some(readers) = clients.count("readers")
         && readers >= count
     {
         clients.insert_setting("readers", SettingValue::Count(count.saturating_sub(1)));
@@ -118,24 +123,29 @@ fn remove_surplus_readers(draft: &mut Draft) {
 }
 
 fn keep_first_nodes(draft: &mut Draft, count: u32) {
-    draft
-        .section_mut(TOP)
-        .insert_setting("nodes", SettingValue::Count(count.into()));
+    let top = draft.section_mut(TOP);
+    top.insert_setting("nodes", SettingValue::Count(count.into()));
+
     draft
         .tables
-        .retain_mut(|SectionSettings { header, settings }| {
-            let mut has_nodes = true;
-            for (key, value) in settings.clone().iter().filter(|_| header == FAULTS) {
-                let mut value = value.clone();
-                for nodes in list_node_lists(&mut value) {
-                    nodes.retain(|node| node.0 < count);
-                    has_nodes &= !nodes.is_empty();
-                }
-                settings.insert_setting(key, value);
-            }
+        .retain_mut(|table| table.header != FAULTS || restrict_fault(&mut table.settings, count));
+}
 
-            has_nodes
-        });
+/// Keeps only the first `count` nodes in each list of a fault. Returns false if a list is then empty.
+fn restrict_fault(fault: &mut Settings, count: u32) -> bool {
+    let mut has_nodes = true;
+
+    for (key, value) in fault.clone().iter() {
+        let mut value = value.clone();
+        for nodes in list_node_lists(&mut value) {
+            nodes.retain(|node| node.0 < count);
+            has_nodes &= !nodes.is_empty();
+        }
+
+        fault.insert_setting(key, value);
+    }
+
+    has_nodes
 }
 
 fn list_node_lists(value: &mut SettingValue) -> Vec<&mut Vec<NodeId>> {
@@ -162,20 +172,20 @@ pub(super) fn list_large_edits(case: &Case) -> Vec<Edit> {
     edits.extend(list_fault_removals(&case.draft));
     edits.extend(list_network_edits(case));
     edits.extend(list_workload_edits(case));
-    edits.extend(
-        list_smaller_counts(case.scenario.nodes.into())
-            .filter(|n| *n > 0)
-            .map(|n| Edit::Nodes(n as u32)),
-    );
+
+    for nodes in list_smaller_counts(case.scenario.nodes.into()) {
+        if nodes > 0 {
+            edits.push(Edit::Nodes(nodes as u32));
+        }
+    }
+
     edits.extend(list_advances(case));
 
-    let sections = case
-        .draft
-        .tables
-        .iter()
-        .enumerate()
-        .filter(|(_, table)| ![TOP, FAULTS].contains(&&*table.header));
-    edits.extend(sections.map(|(index, _)| Edit::RemoveTables(vec![index])));
+    for (index, table) in case.draft.tables.iter().enumerate() {
+        if table.header != TOP && table.header != FAULTS {
+            edits.push(Edit::RemoveTables(vec![index]));
+        }
+    }
 
     edits
 }
@@ -192,18 +202,23 @@ pub(super) fn list_small_edits(case: &Case) -> Vec<Edit> {
                 _ => key != "stop_at_violation",
             };
 
-            let is_fixed = header == TOP && key != "bugs";
-            let values = if is_fixed {
-                Vec::new()
-            } else {
-                list_simpler_values(value, header == FAULTS)
-            };
-            let values = is_removable
-                .then_some(None)
-                .into_iter()
-                .chain(values.into_iter().map(Some));
+            if is_removable {
+                edits.push(Edit::Key {
+                    table,
+                    key,
+                    value: None,
+                });
+            }
 
-            edits.extend(values.map(|value| Edit::Key { table, key, value }));
+            let is_fixed = header == TOP && key != "bugs";
+            if is_fixed {
+                continue;
+            }
+
+            for simpler in list_simpler_values(value, header == FAULTS) {
+                let value = Some(simpler);
+                edits.push(Edit::Key { table, key, value });
+            }
         }
     }
 
@@ -217,45 +232,50 @@ fn list_shorter_durations(case: &Case) -> Vec<Edit> {
         return Vec::new();
     }
 
-    let shares = [1, 4, 6, 7].map(|eighths| SimDuration::from_ns(duration.as_ns() / 8 * eighths));
-    let violation = case
-        .violation
-        .at
-        .map(|at| at.since(SimTime::ZERO) + SimDuration::from_ms(1));
+    let mut edits = Vec::new();
+    if let Some(at) = case.violation.at {
+        let shorter = at.since(SimTime::ZERO) + SimDuration::from_ms(1);
+        edits.push(Edit::Duration(round_up(shorter, 3)));
+    }
 
-    violation
-        .into_iter()
-        .chain(shares)
-        .map(|short| Edit::Duration(round_up(short, 3)))
-        .collect()
+    for eighths in [1, 4, 6, 7] {
+        let shorter = SimDuration::from_ns(duration.as_ns() / 8 * eighths);
+        edits.push(Edit::Duration(round_up(shorter, 3)));
+    }
+
+    edits
 }
 
 /// Removes all faults of a kind, and then ever smaller runs of faults (Zeller's delta debugging).
 pub(super) fn list_fault_removals(draft: &Draft) -> Vec<Edit> {
-    let faults: Vec<usize> = (0..draft.tables.len())
-        .filter(|i| draft.tables[*i].header == FAULTS)
-        .collect();
-    let kind = |index: &usize| draft.tables[*index].settings.text("kind");
-    let mut kinds: Vec<_> = faults.iter().map(kind).collect();
+    let faults = draft.list_fault_positions();
+    let kind_of = |index: &usize| draft.tables[*index].settings.text("kind");
+
+    let mut kinds: Vec<_> = faults.iter().map(kind_of).collect();
     kinds.sort();
     kinds.dedup();
 
-    let of_kind = |wanted| {
-        faults
-            .iter()
-            .copied()
-            .filter(|index| kind(index) == wanted)
-            .collect()
-    };
+    let mut edits = Vec::new();
+    for kind in kinds {
+        let mut of_kind = faults.clone();
+        of_kind.retain(|index| kind_of(index) == kind);
 
-    let mut groups: Vec<Vec<usize>> = kinds.into_iter().map(of_kind).collect();
-    groups.retain(|group| group.len() > 1);
-    let sizes = std::iter::successors(Some(faults.len()), |size| {
-        (*size > 1).then(|| size.div_ceil(2))
-    });
-    groups.extend(sizes.flat_map(|size| faults.chunks(size.max(1)).rev().map(<[usize]>::to_vec)));
+        if of_kind.len() > 1 {
+            edits.push(Edit::RemoveTables(of_kind));
+        }
+    }
 
-    groups.into_iter().map(Edit::RemoveTables).collect()
+    let mut size = faults.len().max(1);
+    loop {
+        for chunk in faults.chunks(size).rev() {
+            edits.push(Edit::RemoveTables(chunk.to_vec()));
+        }
+
+        if size == 1 {
+            return edits;
+        }
+        size = size.div_ceil(2);
+    }
 }
 
 /// With fixed latencies, a change of one message does not change the latency of all later messages.
@@ -264,16 +284,14 @@ fn list_network_edits(case: &Case) -> Vec<Edit> {
     let disk = &case.scenario.disk.sync;
     let mut edits = Vec::new();
     for (header, key, latency) in [("[network]", "latency", network), ("[disk]", "sync", disk)] {
-        if !matches!(latency, Latency::Constant(_)) {
-            let values = [
-                round_down(latency.median(), 1),
-                round_up(latency.median(), 2),
-            ];
-            edits.extend(values.map(|time| Edit::Setting {
-                header,
-                key,
-                value: SettingValue::Latency(time.into()),
-            }));
+        if matches!(latency, Latency::Constant(_)) {
+            continue;
+        }
+
+        let median = latency.median();
+        for time in [round_down(median, 1), round_up(median, 2)] {
+            let value = SettingValue::Latency(time.into());
+            edits.push(Edit::Setting { header, key, value });
         }
     }
 
@@ -281,23 +299,24 @@ fn list_network_edits(case: &Case) -> Vec<Edit> {
 }
 
 fn list_workload_edits(case: &Case) -> Vec<Edit> {
+    if case.size.operations == 0 {
+        return Vec::new();
+    }
+
     let clients = case.scenario.section_settings(&crate::workload::SECTION);
-    let set = |key, value| Edit::Setting {
-        header: "[clients]",
-        key,
-        value,
+    let mut edits = Vec::new();
+    let mut add_edit = |key, value| {
+        let header = "[clients]";
+        edits.push(Edit::Setting { header, key, value });
     };
 
-    let mut edits = Vec::new();
-    if case.size.operations == 0 {
-        return edits;
-    }
-
     for key in ["count", "keys", "reads", "writes", "cas"] {
-        let counts = list_smaller_counts(clients.count(key).unwrap_or(0));
-        edits.extend(counts.map(|count| set(key, SettingValue::Count(count))));
+        for count in list_smaller_counts(clients.count(key).unwrap_or(0)) {
+            add_edit(key, SettingValue::Count(count));
+        }
     }
 
+    // Clients that think longer, or stop earlier, start fewer operations.
     let ended = case.ended.since(SimTime::ZERO);
     let think = clients
         .latency("think")
@@ -305,21 +324,21 @@ fn list_workload_edits(case: &Case) -> Vec<Edit> {
     for factor in [32, 8, 3, 2] {
         let mean = round_up(think.max(SimDuration::from_ms(1)) * factor, 1);
         if mean < ended {
-            let values = [
-                Latency::Exponential {
-                    min: SimDuration::ZERO,
-                    mean,
-                },
-                Latency::Constant(mean),
-            ];
-            edits.extend(values.map(|think| set("think", SettingValue::Latency(think))));
+            let min = SimDuration::ZERO;
+            add_edit(
+                "think",
+                SettingValue::Latency(Latency::Exponential { min, mean }),
+            );
+            add_edit("think", SettingValue::Latency(Latency::Constant(mean)));
         }
     }
 
     let until = clients.duration("until").unwrap_or(ended).min(ended);
-    let shares =
-        [1, 8, 16, 24].map(|share| round_up(SimDuration::from_ns(until.as_ns() / 32 * share), 2));
-    edits.extend(shares.map(|until| set("until", SettingValue::Duration(until))));
+    for share in [1, 8, 16, 24] {
+        let earlier = SimDuration::from_ns(until.as_ns() / 32 * share);
+        add_edit("until", SettingValue::Duration(round_up(earlier, 2)));
+    }
+
     edits
 }
 
@@ -328,29 +347,34 @@ fn list_advances(case: &Case) -> Vec<Edit> {
     /// With many faults, removals gain more than advances.
     const MAX_FAULTS: usize = 16;
 
-    let faults = case.draft.list_faults().filter(|fault| is_explicit(fault));
-    let healing = case
-        .scenario
-        .liveness
-        .healing
-        .map(|healing| healing.at.since(SimTime::ZERO));
-    let mut times: Vec<SimDuration> = faults
-        .filter_map(|fault| fault.duration("at"))
-        .chain(healing)
-        .collect();
+    let mut times = vec![SimDuration::ZERO];
+    for fault in case.draft.list_faults() {
+        if is_explicit(fault)
+            && let Some(at) = fault.duration("at")
+        {
+            times.push(at);
+        }
+    }
+    if let Some(healing) = case.scenario.liveness.healing {
+        times.push(healing.at.since(SimTime::ZERO));
+    }
 
-    times.push(SimDuration::ZERO);
+    if times.len() > MAX_FAULTS {
+        return Vec::new();
+    }
     times.sort_unstable();
+
     let mut edits = Vec::new();
-    for pair in times.windows(2).filter(|_| times.len() <= MAX_FAULTS) {
+    for pair in times.windows(2) {
         let since = pair[1];
         let gap = (pair[1] - pair[0]).as_ns();
-        let steps =
-            [15, 12, 8, 4, 1].map(|share| round_down(SimDuration::from_ns(gap / 16 * share), 2));
-        let steps = steps
-            .into_iter()
-            .filter(|by| *by >= SimDuration::from_ms(1));
-        edits.extend(steps.map(|by| Edit::Advance { since, by }));
+
+        for sixteenths in [15, 12, 8, 4, 1] {
+            let by = round_down(SimDuration::from_ns(gap / 16 * sixteenths), 2);
+            if by >= SimDuration::from_ms(1) {
+                edits.push(Edit::Advance { since, by });
+            }
+        }
     }
 
     edits
@@ -376,21 +400,14 @@ fn list_smaller_counts(count: u64) -> impl Iterator<Item = u64> {
 /// Only faults get shorter times. Shorter timeouts and latencies would make the scenario less
 /// realistic.
 fn list_simpler_values(value: &SettingValue, is_fault: bool) -> Vec<SettingValue> {
-    let list_round_durations = |time: SimDuration| {
-        let shorter = [4, 2].map(|parts| round_down(SimDuration::from_ns(time.as_ns() / parts), 1));
-        let rounded =
-            (1..=5).flat_map(move |digits| [round_up(time, digits), round_down(time, digits)]);
-        shorter.into_iter().filter(move |_| is_fault).chain(rounded)
-    };
-
     let mut values: Vec<SettingValue> = match value {
         SettingValue::Count(count) => list_smaller_counts(*count)
             .map(SettingValue::Count)
             .collect(),
-        SettingValue::Duration(time) => list_round_durations(*time)
+        SettingValue::Duration(time) => list_round_durations(*time, is_fault)
             .map(SettingValue::Duration)
             .collect(),
-        SettingValue::Latency(latency) => list_round_durations(latency.median())
+        SettingValue::Latency(latency) => list_round_durations(latency.median(), is_fault)
             .map(|time| SettingValue::Latency(time.into()))
             .collect(),
         SettingValue::Target(Target::Nodes(nodes)) => list_without_one(nodes)
@@ -405,53 +422,66 @@ fn list_simpler_values(value: &SettingValue, is_fault: bool) -> Vec<SettingValue
     values
 }
 
+fn list_round_durations(time: SimDuration, may_shorten: bool) -> impl Iterator<Item = SimDuration> {
+    let mut durations = Vec::new();
+    if may_shorten {
+        for parts in [4, 2] {
+            durations.push(round_down(SimDuration::from_ns(time.as_ns() / parts), 1));
+        }
+    }
+
+    for digits in 1..=5 {
+        durations.push(round_up(time, digits));
+        durations.push(round_down(time, digits));
+    }
+
+    durations.into_iter()
+}
+
 /// The lists are not empty.
 fn list_without_one<T: Clone>(items: &[T]) -> impl Iterator<Item = Vec<T>> {
-    (0..items.len())
-        .filter(|_| items.len() > 1)
-        .map(|i| [&items[..i], &items[i + 1..]].concat())
+    let lists = if items.len() > 1 { items.len() } else { 0 };
+    (0..lists).map(|i| [&items[..i], &items[i + 1..]].concat())
 }
 
 /// Changes the times of about two explicit faults at random. Unlike a new seed, new times keep most
 /// of the run, such as the winners of elections.
 pub(super) fn perturb_faults(draft: &Draft, seed: Seed) -> Draft {
     let mut draws = RandomStream::new(seed, RandomStreamId::Swarm(0));
-    let (mut draft, count) = (draft.clone(), draft.list_faults().count() as u64);
+    let faults = draft.list_fault_positions();
+    let count = faults.len() as u64;
     let chosen = [draws.below(count), draws.below(count)];
-    let faults = draft
-        .tables
-        .iter_mut()
-        .filter(|table| table.header == FAULTS);
 
-    for (_, SectionSettings { settings, .. }) in (0..)
-        .zip(faults)
-        .filter(|(index, _)| chosen.contains(index))
-    {
-        let mut scale = |time: SimDuration, max_percent: u64| {
-            let spread = (time.as_ns() / 100 * max_percent) >> draws.below(5);
-            round_up(
-                SimDuration::from_ns(draws.between(time.as_ns() - spread, time.as_ns() + spread)),
-                4,
-            )
-        };
-
-        for (key, value) in settings.clone().iter() {
-            match (key, value) {
-                ("at", SettingValue::Duration(at)) => {
-                    settings.insert_setting(key, SettingValue::Duration(scale(*at, 30)));
-                }
-                ("by", SettingValue::Duration(by)) => {
-                    settings.insert_setting(key, SettingValue::Duration(scale(*by, 95)));
-                }
-                ("for", SettingValue::Latency(Latency::Constant(lasts))) => {
-                    settings.insert_setting(key, SettingValue::Latency(scale(*lasts, 95).into()));
-                }
-                _ => {}
-            }
+    let mut draft = draft.clone();
+    for (nth, index) in faults.into_iter().enumerate() {
+        if chosen.contains(&(nth as u64)) {
+            perturb_fault(&mut draft.tables[index].settings, &mut draws);
         }
     }
 
     draft
+}
+
+fn perturb_fault(fault: &mut Settings, draws: &mut RandomStream) {
+    let mut scale = |time: SimDuration, max_percent: u64| {
+        let ns = time.as_ns();
+        let spread = (ns / 100 * max_percent) >> draws.below(5);
+        let scaled = draws.between(ns - spread, ns + spread);
+        round_up(SimDuration::from_ns(scaled), 4)
+    };
+
+    for (key, value) in fault.clone().iter() {
+        let perturbed = match (key, value) {
+            ("at", SettingValue::Duration(at)) => SettingValue::Duration(scale(*at, 30)),
+            ("by", SettingValue::Duration(by)) => SettingValue::Duration(scale(*by, 95)),
+            ("for", SettingValue::Latency(Latency::Constant(lasts))) => {
+                SettingValue::Latency(scale(*lasts, 95).into())
+            }
+            _ => continue,
+        };
+
+        fault.insert_setting(key, perturbed);
+    }
 }
 
 /// Keeps the first `digits` significant digits.
@@ -464,6 +494,8 @@ pub(super) fn round_up(time: SimDuration, digits: u32) -> SimDuration {
     SimDuration::from_ns(time.as_ns().next_multiple_of(find_unit(time, digits)))
 }
 
+/// Returns the value of the last of `digits` significant digits, in nanoseconds.
 fn find_unit(time: SimDuration, digits: u32) -> u64 {
-    10u64.pow((time.as_ns().max(1).ilog10() + 1).saturating_sub(digits))
+    let all_digits = time.as_ns().max(1).ilog10() + 1;
+    10u64.pow(all_digits.saturating_sub(digits))
 }

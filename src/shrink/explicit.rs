@@ -33,26 +33,21 @@ pub(super) fn make_faults_explicit(draft: &Draft, log: &InjectionLog) -> Draft {
         let template = schedule[fault.index as usize];
 
         // A repeated fault of links or of a node's speed ends its previous occurrence.
-        if matches!(fault.action, Action::Links { .. } | Action::SlowNode { .. })
-            && let Some(next) = log.faults[position + 1..]
-                .iter()
-                .find(|next| next.index == fault.index)
-        {
+        let ends_previous = matches!(fault.action, Action::Links { .. } | Action::SlowNode { .. });
+        let later = &log.faults[position + 1..];
+        if ends_previous && let Some(next) = later.iter().find(|next| next.index == fault.index) {
             let gap = next.at.since(fault.at);
             fault.lasts = Some(fault.lasts.map_or(gap, |lasts| lasts.min(gap)));
         }
 
         // A fault at a fixed time precedes the other events of that instant, such as the critical
         // moment.
-        if template
-            .moment("when")
-            .is_some_and(|when| when.after.is_zero())
+        if let Some(when) = template.moment("when")
+            && when.after.is_zero()
         {
             let step = SimDuration::from_ns(1);
-            (fault.at, fault.lasts) = (
-                fault.at + step,
-                fault.lasts.map(|lasts| lasts.max(step * 2) - step),
-            );
+            fault.at = fault.at + step;
+            fault.lasts = fault.lasts.map(|lasts| lasts.max(step * 2) - step);
         }
 
         for table in create_fault_tables(template, &fault) {
@@ -80,18 +75,11 @@ pub(super) fn remove_rejected_faults(mut draft: Draft, is_valid: impl Fn(&Draft)
         return draft;
     }
 
-    let identify = |fault: &Settings| {
-        let keys = fault
-            .iter()
-            .filter(|(key, _)| !["at", "for", "by", "nth"].contains(key));
-        keys.map(|(key, value)| format!("{key} = {value}\n"))
-            .collect::<String>()
-    };
-
     let mut rejected: BTreeMap<String, &Settings> = draft
         .list_faults()
-        .map(|one| (identify(one), one))
+        .map(|fault| (identify_fault(fault), fault))
         .collect();
+
     let mut context = draft.clone();
     context.retain_faults(|_| false);
 
@@ -109,8 +97,21 @@ pub(super) fn remove_rejected_faults(mut draft: Draft, is_valid: impl Fn(&Draft)
     }
 
     let rejected: Vec<String> = rejected.into_keys().collect();
-    draft.retain_faults(|fault| rejected.binary_search(&identify(fault)).is_err());
+    draft.retain_faults(|fault| rejected.binary_search(&identify_fault(fault)).is_err());
+
     draft
+}
+
+/// Faults that differ only in their times have the same text.
+fn identify_fault(fault: &Settings) -> String {
+    let mut text = String::new();
+    for (key, value) in fault.iter() {
+        if !["at", "for", "by", "nth"].contains(&key) {
+            text += &format!("{key} = {value}\n");
+        }
+    }
+
+    text
 }
 
 fn create_fault_tables(template: &Settings, fault: &InjectedFault) -> Vec<Settings> {
@@ -128,30 +129,30 @@ fn create_fault_tables(template: &Settings, fault: &InjectedFault) -> Vec<Settin
 
     let targets = Target::Nodes(fault.targets.clone());
     for key in ["target", "isolate", "bridge", "star", "ring"] {
+        let Some(old) = table.target(key) else {
+            continue;
+        };
+
         // The isolation of a place also affects its clients.
-        if table
-            .target(key)
-            .is_some_and(|old| key != "isolate" || !matches!(old, Target::Place { .. }))
-        {
-            table.insert_setting(key, SettingValue::Target(targets.clone()));
+        let isolates_place = key == "isolate" && matches!(old, Target::Place { .. });
+        if !isolates_place {
+            set_target(&mut table, key, &targets);
         }
     }
-
-    let mut set_ends = |keys: [&'static str; 2], ends: [Option<&Target>; 2]| {
-        for (key, end) in keys.into_iter().zip(ends) {
-            if let Some(end) = end {
-                table.insert_setting(key, SettingValue::Target(end.clone()));
-            }
-        }
-    };
 
     match &fault.action {
         Action::Links { from, to, .. }
         | Action::TargetedMessages(TargetedMessageFault { from, to, .. }) => {
-            set_ends(["from", "to"], [from.as_ref(), to.as_ref()]);
+            if let Some(from) = from {
+                set_target(&mut table, "from", from);
+            }
+            if let Some(to) = to {
+                set_target(&mut table, "to", to);
+            }
         }
         Action::Partition(PartitionShape::OneWay(from, to)) => {
-            set_ends(["one_way_from", "one_way_to"], [Some(from), Some(to)]);
+            set_target(&mut table, "one_way_from", from);
+            set_target(&mut table, "one_way_to", to);
         }
         Action::Partition(PartitionShape::Between(
             one @ Target::Place { .. },
@@ -166,9 +167,8 @@ fn create_fault_tables(template: &Settings, fault: &InjectedFault) -> Vec<Settin
             return describe_blocked_links(&table, &fault.blocked);
         }
         Action::Crash(_) => {
-            for key in ["times", "up"].iter() {
-                table.remove_setting(key);
-            }
+            table.remove_setting("times");
+            table.remove_setting("up");
             table.insert_setting("kind", SettingValue::Text("crash".to_owned()));
             table.insert_setting("target", SettingValue::Target(targets));
         }
@@ -178,24 +178,26 @@ fn create_fault_tables(template: &Settings, fault: &InjectedFault) -> Vec<Settin
     vec![table]
 }
 
+fn set_target(table: &mut Settings, key: &'static str, target: &Target) {
+    table.insert_setting(key, SettingValue::Target(target.clone()));
+}
+
 /// Returns partitions that together block exactly the links in `blocked`.
 fn describe_blocked_links(base: &Settings, blocked: &[Vec<NodeId>]) -> Vec<Settings> {
     let mut senders_by_receivers: BTreeMap<&Vec<NodeId>, Vec<NodeId>> = BTreeMap::new();
-    for (sender, receivers) in (0..)
-        .map(NodeId)
-        .zip(blocked)
-        .filter(|(_, receivers)| !receivers.is_empty())
-    {
-        senders_by_receivers
-            .entry(receivers)
-            .or_default()
-            .push(sender);
+    for (sender, receivers) in blocked.iter().enumerate() {
+        if !receivers.is_empty() {
+            let senders = senders_by_receivers.entry(receivers).or_default();
+            senders.push(NodeId(sender as u32));
+        }
     }
 
     let mut tables = Vec::new();
     for (receivers, senders) in &senders_by_receivers {
         let is_two_way = senders_by_receivers.get(senders) == Some(receivers);
-        let [from, to] = [senders, *receivers].map(|nodes| Target::Nodes(nodes.clone()));
+        let from = Target::Nodes(senders.clone());
+        let to = Target::Nodes((*receivers).clone());
+
         let mut table = base.clone();
         if !is_two_way {
             table.insert_setting("one_way_from", SettingValue::Target(from));
@@ -203,6 +205,7 @@ fn describe_blocked_links(base: &Settings, blocked: &[Vec<NodeId>]) -> Vec<Setti
         } else if senders < *receivers {
             table.insert_setting("between", SettingValue::TargetPair([from, to]));
         } else {
+            // The table of the opposite direction covers these links.
             continue;
         }
 
@@ -213,11 +216,11 @@ fn describe_blocked_links(base: &Settings, blocked: &[Vec<NodeId>]) -> Vec<Setti
 }
 
 pub(super) fn has_random_losses(draft: &Draft) -> bool {
-    let mut tables = draft
+    draft
         .tables
         .iter()
-        .filter(|table| ["[network]", FAULTS].contains(&&*table.header));
-    tables.any(|table| has_random_loss(&table.settings))
+        .filter(|table| table.header == "[network]" || table.header == FAULTS)
+        .any(|table| has_random_loss(&table.settings))
 }
 
 fn has_random_loss(table: &Settings) -> bool {
@@ -228,16 +231,17 @@ fn has_random_loss(table: &Settings) -> bool {
 /// message.
 pub(super) fn make_losses_explicit(draft: &Draft, log: &InjectionLog) -> Draft {
     let mut explicit = draft.clone();
-    for key in RANDOM_LOSS.iter() {
+    for key in RANDOM_LOSS {
         explicit.section_mut("[network]").remove_setting(key);
     }
 
-    add_message_faults(explicit, log, |message| match message.latency {
+    let choose_fault = |message: &RoutedMessage| match message.latency {
         Err(Loss::Chance | Loss::Burst | Loss::Corrupted) => Some(("drop", None)),
         Ok(_) if message.is_duplicated => Some(("duplicate", None)),
         _ => None,
-    })
-    .unwrap_or_else(|| draft.clone())
+    };
+
+    add_message_faults(explicit, log, choose_fault).unwrap_or_else(|| draft.clone())
 }
 
 /// Gives all messages the same `latency`, and adds a `delay` fault for each message that took
@@ -250,22 +254,19 @@ pub(super) fn make_delays_explicit(
 ) -> Draft {
     let mut explicit = draft.clone();
     let network = explicit.section_mut("[network]");
-    for key in ["reorder", "reorder_by"].iter() {
-        network.remove_setting(key);
-    }
-
+    network.remove_setting("reorder");
+    network.remove_setting("reorder_by");
     network.insert_setting("latency", SettingValue::Latency(latency.into()));
 
     // The recorded latencies already contain the delays of slow links.
     explicit.retain_faults(|fault| fault.text("kind").as_deref() != Some("slow_link"));
-    add_message_faults(explicit, log, |message| {
-        message
-            .latency
-            .ok()
-            .filter(|own| *own > limit)
-            .map(|own| ("delay", Some(own - latency)))
-    })
-    .unwrap_or_else(|| draft.clone())
+
+    let choose_fault = |message: &RoutedMessage| match message.latency {
+        Ok(own) if own > limit => Some(("delay", Some(own - latency))),
+        _ => None,
+    };
+
+    add_message_faults(explicit, log, choose_fault).unwrap_or_else(|| draft.clone())
 }
 
 /// `choose_fault` returns the kind of fault for a message, and the added latency of a `delay`.
@@ -283,13 +284,15 @@ fn add_message_faults(
 
     // A fault cannot name a client, so `None` selects all nodes and clients.
     let mut counts: BTreeMap<(&str, Option<NodeId>, Option<NodeId>), u64> = BTreeMap::new();
-    // Nodes send their first messages before any fault begins.
-    for message in log
-        .messages
-        .iter()
-        .filter(|message| message.sent > SimTime::ZERO)
-    {
-        let [from, to] = [message.link.from, message.link.to].map(Address::as_node);
+
+    for message in &log.messages {
+        // Nodes send their first messages before any fault begins.
+        if message.sent == SimTime::ZERO {
+            continue;
+        }
+
+        let from = Address::as_node(message.link.from);
+        let to = Address::as_node(message.link.to);
         let mut selectors = vec![(from, to), (from, None), (None, to), (None, None)];
         selectors.sort_unstable();
         selectors.dedup();
@@ -311,15 +314,15 @@ fn add_message_faults(
         );
 
         for (key, node) in [("from", from), ("to", to)] {
-            let target = node.map(|node| SettingValue::Target(Target::Nodes(vec![node])));
-            if let Some(target) = target {
-                table.insert_setting(key, target);
+            if let Some(node) = node {
+                set_target(&mut table, key, &Target::Nodes(vec![node]));
             }
         }
 
         if let Some(by) = by {
             table.insert_setting("by", SettingValue::Duration(by));
         }
+
         draft.add_fault(table);
     }
 

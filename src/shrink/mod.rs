@@ -21,6 +21,7 @@ mod tests;
 
 use crate::base::keys::SettingValue;
 use crate::base::{Latency, SimDuration, SimTime};
+use crate::engine::InjectionLog;
 use crate::monitor::CONVERGENCE;
 use crate::run::{LINEARIZABILITY, LIVENESS, Outcome, create_scenario_for_seed};
 use crate::scenario::Scenario;
@@ -88,107 +89,123 @@ pub(crate) fn shrink(
 
     // A scenario with a fault that its protocol does not tolerate is valid only with `[expect]`.
     let draft = Draft::new(&unfolded);
-    let drafts = [
-        draft.clone(),
-        draft.expect_violation(outcome.violation()?.name),
-    ];
-    let original = drafts
-        .iter()
-        .find_map(|draft| search.reproduce(draft, &seed))?;
+    let expecting = draft.clone().expect_violation(outcome.violation()?.name);
+    let original = search
+        .reproduce(&draft, &seed)
+        .or_else(|| search.reproduce(&expecting, &seed))?;
+
     let first = stop_at_violation(&mut search, &original).unwrap_or_else(|| original.clone());
     let mut best = find_smallest_case(&mut search, first);
     remove_unused_settings(&mut search, &mut best);
-    search.ignore_earlier_interrupt();
 
+    search.ignore_earlier_interrupt();
     let best = finish_case(&mut search, best);
-    let kept: Vec<&str> = best
-        .scenario
-        .faults
-        .iter()
-        .map(|fault| fault.action.kind())
-        .collect();
-    let mut removed_kinds: Vec<&str> = outcome.strikes.iter().map(|fault| fault.kind).collect();
-    let stand_ins = [
+    let runs = search.runs;
+
+    // The measurements are optional, so an earlier interrupt also ends them.
+    search.interrupt = environment.interrupt.clone();
+    let ablation = Ablation::measure(&mut search, &original, &best);
+
+    let description = describe::describe_case(&best);
+    let text = best
+        .draft
+        .clone()
+        .expect_violation(best.violation.name)
+        .add_seed_and_description(&best.seed, &description)
+        .to_toml();
+
+    Some(ShrunkScenario {
+        text,
+        description,
+        original_size: RunSize::new(&draft, scenario, outcome),
+        size: best.size,
+        fault_sources: best.draft.list_faults().count() + best.random_faults.len(),
+        has_explicit_faults: has_explicit_faults(&best.draft) && best.random_faults.is_empty(),
+        removed_kinds: list_removed_kinds(outcome, &best),
+        ablation,
+        runs,
+    })
+}
+
+/// Returns the kinds of fault that `original` injected and that `shrunk` lacks, sorted.
+fn list_removed_kinds(original: &Outcome, shrunk: &Case) -> Vec<&'static str> {
+    /// A kind of fault, and a fault of single messages that the search replaces it with.
+    const STAND_INS: [(&str, &str); 4] = [
         ("degrade", "drop"),
         ("degrade", "duplicate"),
         ("slow_link", "delay"),
         ("degrade", "delay"),
     ];
 
-    removed_kinds.retain(|kind| {
-        !kept
-            .iter()
-            .any(|kept| kept == kind || stand_ins.contains(&(kind, kept)))
-    });
-    removed_kinds.sort_unstable();
-    removed_kinds.dedup();
-    search.interrupt = environment.interrupt.clone();
+    let is_kept = |kind: &'static str| {
+        shrunk.scenario.faults.iter().any(|fault| {
+            let kept = fault.action.kind();
+            kept == kind || STAND_INS.contains(&(kind, kept))
+        })
+    };
 
-    let runs = search.runs;
-    let description = describe::describe_case(&best);
-    Some(ShrunkScenario {
-        text: best
-            .draft
-            .clone()
-            .expect_violation(best.violation.name)
-            .add_seed_and_description(&best.seed, &description)
-            .to_toml(),
-        description,
-        original_size: RunSize::new(&drafts[0], scenario, outcome),
-        size: best.size,
-        fault_sources: best.draft.list_faults().count() + best.random_faults.len(),
-        has_explicit_faults: has_explicit_faults(&best.draft) && best.random_faults.is_empty(),
-        removed_kinds,
-        ablation: Ablation::measure(&mut search, &original, &best),
-        runs,
-    })
+    let mut kinds: Vec<&str> = original.strikes.iter().map(|fault| fault.kind).collect();
+    kinds.retain(|kind| !is_kept(kind));
+    kinds.sort_unstable();
+    kinds.dedup();
+
+    kinds
 }
 
 /// Returns the size of a run of a shrunk scenario, and the cost that the search minimizes.
 pub(crate) fn measure_run(scenario: &Scenario, outcome: &Outcome) -> (RunSize, f64) {
     let draft = Draft::new(scenario);
-    (
-        RunSize::new(&draft, scenario, outcome),
-        calculate_cost(&draft, scenario, outcome),
-    )
+    let size = RunSize::new(&draft, scenario, outcome);
+    let cost = calculate_cost(&draft, scenario, outcome);
+
+    (size, cost)
 }
 
 /// By default, a run checks linearizability only at its end. The check during a run is slow if many
 /// operations overlap.
 fn stop_at_violation(search: &mut Search<'_>, case: &Case) -> Option<Case> {
+    if case.violation.name != LINEARIZABILITY || case.scenario.clients.open.is_some() {
+        return None;
+    }
+
     let edit = Edit::Setting {
         header: "[check]",
         key: "stop_at_violation",
         value: SettingValue::Bool(true),
     };
-    let draft = (case.violation.name == LINEARIZABILITY && case.scenario.clients.open.is_none())
-        .then(|| edit.apply(&case.draft))?;
-    search.reproduce(&draft, &case.seed)
+
+    search.reproduce(&edit.apply(&case.draft), &case.seed)
 }
 
+/// Each step ends when the work of all steps so far reaches its share of the limit.
 fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Case {
     let max_work = search.environment.max_work;
     let share = |percent: u64| max_work / 100 * percent;
+
     if !has_explicit_faults(&best.draft) {
         improve(search, &mut best, share(45));
     }
 
     let random = best.clone();
-    best = search
-        .convert(&best, explicit::make_faults_explicit, share(60))
-        .unwrap_or(best);
+    if let Some(case) = search.convert(&best, explicit::make_faults_explicit, share(60)) {
+        best = case;
+    }
 
     if explicit::has_random_losses(&best.draft) {
         improve_with_same_seed(search, &mut best, share(65));
-        best = search
-            .convert(&best, explicit::make_losses_explicit, share(70))
-            .unwrap_or(best);
+
+        if let Some(case) = search.convert(&best, explicit::make_losses_explicit, share(70)) {
+            best = case;
+        }
     }
 
-    let has_converged = improve(search, &mut best, share(85));
-    let with_delays = replace_random_latency(search, &best, share(92));
-    if !has_converged || with_delays.is_some() {
-        best = with_delays.unwrap_or(best);
+    let mut has_converged = improve(search, &mut best, share(85));
+    if let Some(case) = replace_random_latency(search, &best, share(92)) {
+        best = case;
+        has_converged = false;
+    }
+
+    if !has_converged {
         improve(search, &mut best, share(97));
     }
 
@@ -219,9 +236,13 @@ fn remove_unused_settings(search: &mut Search<'_>, best: &mut Case) {
 }
 
 fn improve_with_same_seed(search: &mut Search<'_>, best: &mut Case, max_work: u64) {
-    while search.pass(best, list_large_edits, 0, max_work)
-        || search.pass(best, list_small_edits, 0, max_work)
-    {}
+    loop {
+        let has_improved = search.pass(best, list_large_edits, 0, max_work)
+            || search.pass(best, list_small_edits, 0, max_work);
+        if !has_improved {
+            return;
+        }
+    }
 }
 
 /// Whenever a round gains little, the next round tries each edit with more seeds. Returns false if
@@ -229,6 +250,7 @@ fn improve_with_same_seed(search: &mut Search<'_>, best: &mut Case, max_work: u6
 fn improve(search: &mut Search<'_>, best: &mut Case, max_work: u64) -> bool {
     const MAX_SEEDS: u64 = 256;
     const LARGE_GAIN: f64 = 0.3;
+
     let mut seeds = 1;
     while seeds <= MAX_SEEDS && !search.must_stop(max_work) {
         let cost = best.cost;
@@ -236,7 +258,10 @@ fn improve(search: &mut Search<'_>, best: &mut Case, max_work: u64) -> bool {
         search.pass(best, |_| vec![Edit::Nothing; 8], seeds, max_work);
         search.pass(best, list_large_edits, seeds, max_work);
         search.pass(best, list_small_edits, seeds / 8, max_work);
-        seeds *= if best.cost > cost - LARGE_GAIN { 4 } else { 1 };
+
+        if best.cost > cost - LARGE_GAIN {
+            seeds *= 4;
+        }
     }
 
     !search.must_stop(max_work)
@@ -244,46 +269,24 @@ fn improve(search: &mut Search<'_>, best: &mut Case, max_work: u64) -> bool {
 
 /// If the failure needs a certain order of messages, a few `delay` faults may produce this order.
 fn replace_random_latency(search: &mut Search<'_>, best: &Case, max_work: u64) -> Option<Case> {
-    const MAX_DELAYS: usize = 300;
     let network = best.scenario.section_settings(&crate::network::SECTION);
-    if matches!(network.latency("latency")?, Latency::Constant(_))
-        && !network.is_set_by_scenario("reorder")
-    {
+    let is_constant = matches!(network.latency("latency")?, Latency::Constant(_));
+    if is_constant && !network.is_set_by_scenario("reorder") {
         return None;
     }
 
     let log = search.record_injections(&best.scenario, &best.seed);
-    let mut latencies: Vec<SimDuration> = log
-        .messages
-        .iter()
-        .filter_map(|one| one.latency.ok())
-        .collect();
-    latencies.sort_unstable();
+    let list_removals = |case: &Case| list_fault_removals(&case.draft);
 
-    let median = round_down(*latencies.get(latencies.len() / 2)?, 2);
-
-    // The last variant delays all messages, and therefore repeats the run exactly.
-    let slowest = (0..)
-        .map(|power| 1 << power)
-        .take_while(|count| *count < latencies.len().min(MAX_DELAYS) / 2);
-    let variants =
-        slowest.map(|count| (median, latencies[latencies.len() - 1 - count].max(median)));
-    let exact = (latencies.len() <= MAX_DELAYS).then_some((latencies[0], latencies[0]));
-
-    for (latency, limit) in variants.chain(exact) {
+    for (latency, limit) in list_delay_variants(&log) {
         let draft = explicit::make_delays_explicit(&best.draft, &log, latency, limit);
         let Some(mut case) = search.reproduce(&draft, &best.seed) else {
             continue;
         };
 
-        while search.pass(
-            &mut case,
-            |case| list_fault_removals(&case.draft),
-            0,
-            max_work,
-        ) {}
-
+        while search.pass(&mut case, list_removals, 0, max_work) {}
         improve_with_same_seed(search, &mut case, max_work);
+
         if case.cost < best.cost {
             return Some(case);
         }
@@ -292,37 +295,75 @@ fn replace_random_latency(search: &mut Search<'_>, best: &Case, max_work: u64) -
     None
 }
 
+/// Each variant has a constant latency, and a limit above which a message gets a `delay` fault.
+/// Later variants delay more messages.
+fn list_delay_variants(log: &InjectionLog) -> Vec<(SimDuration, SimDuration)> {
+    const MAX_DELAYS: usize = 300;
+
+    let mut latencies: Vec<SimDuration> = log
+        .messages
+        .iter()
+        .filter_map(|one| one.latency.ok())
+        .collect();
+    if latencies.is_empty() {
+        return Vec::new();
+    }
+
+    latencies.sort_unstable();
+    let median = round_down(latencies[latencies.len() / 2], 2);
+
+    let mut variants = Vec::new();
+    let mut delayed = 1;
+    while delayed < latencies.len().min(MAX_DELAYS) / 2 {
+        let limit = latencies[latencies.len() - 1 - delayed];
+        variants.push((median, limit.max(median)));
+        delayed *= 2;
+    }
+
+    // The last variant delays all messages, and therefore repeats the run exactly.
+    if latencies.len() <= MAX_DELAYS {
+        variants.push((latencies[0], latencies[0]));
+    }
+
+    variants
+}
+
 /// Ends the scenario soon after its violation, and removes the settings that only the search
 /// needed.
-fn finish_case(search: &mut Search<'_>, mut best: Case) -> Case {
-    let seed = best.seed.clone();
+fn finish_case(search: &mut Search<'_>, best: Case) -> Case {
     let violation = best.ended.since(SimTime::ZERO);
-    if violation < best.scenario.duration {
-        let has_healed = best
-            .scenario
-            .liveness
-            .healing
-            .is_some_and(|healing| healing.at <= best.ended);
+    if violation >= best.scenario.duration {
+        return best;
+    }
 
-        // Other seeds may need a little longer to fail. Validation demands enough time for an
-        // election.
-        let margins = [5, 8, 16, 64]
-            .map(|quarters| SimDuration::from_ns(violation.as_ns() / 4 * quarters + 1));
-        let durations = margins
-            .into_iter()
-            .chain([SimDuration::from_secs(1), SimDuration::from_secs(5)]);
-        let durations = durations.map(|duration| round_up(duration, 2));
-        let shorter = durations
-            .filter(|duration| (violation..best.scenario.duration).contains(duration))
-            .find_map(|duration| {
-                let mut draft = Edit::Duration(duration).apply(&best.draft);
-                draft
-                    .tables
-                    .retain(|table| has_healed || table.header != "[liveness]");
-                search.reproduce(&draft, &seed)
-            });
+    let healing = best.scenario.liveness.healing;
+    let has_healed = healing.is_some_and(|healing| healing.at <= best.ended);
 
-        best = shorter.unwrap_or(best);
+    // Other seeds may need a little longer to fail. Validation demands enough time for an election.
+    let quarters = |count: u64| SimDuration::from_ns(violation.as_ns() / 4 * count + 1);
+    let durations = [
+        quarters(5),
+        quarters(8),
+        quarters(16),
+        quarters(64),
+        SimDuration::from_secs(1),
+        SimDuration::from_secs(5),
+    ];
+
+    for duration in durations {
+        let duration = round_up(duration, 2);
+        if !(violation..best.scenario.duration).contains(&duration) {
+            continue;
+        }
+
+        let mut draft = Edit::Duration(duration).apply(&best.draft);
+        if !has_healed {
+            draft.tables.retain(|table| table.header != "[liveness]");
+        }
+
+        if let Some(shorter) = search.reproduce(&draft, &best.seed) {
+            return shorter;
+        }
     }
 
     best

@@ -79,14 +79,9 @@ pub(super) fn list_random_faults(draft: &Draft, counters: &Counters) -> Vec<Rand
     let mut faults = Vec::new();
     for spec in SPECS {
         let count = (spec.count)(counters);
-        let is_set = || {
-            draft.tables.iter().any(|table| {
-                spec.is_in(table) && spec.keys.iter().any(|key| table.settings.has_key(key))
-            })
-        };
 
         // A scheduled fault of a disk increases the same counter as the probability.
-        if count > 0 && (spec.section != "disk" || is_set()) {
+        if count > 0 && (spec.section != "disk" || spec.is_set_in(draft)) {
             faults.push(RandomFault { spec, count });
         }
     }
@@ -95,6 +90,14 @@ pub(super) fn list_random_faults(draft: &Draft, counters: &Counters) -> Vec<Rand
 }
 
 impl RandomFaultSpec {
+    fn is_set_in(&self, draft: &Draft) -> bool {
+        draft
+            .tables
+            .iter()
+            .filter(|table| self.is_in(table))
+            .any(|table| self.keys.iter().any(|key| table.settings.has_key(key)))
+    }
+
     /// Tables such as `[[network.link]]` have the same probabilities as their section.
     fn is_in(&self, table: &SectionSettings) -> bool {
         table.header.trim_matches(['[', ']']).split('.').next() == Some(self.section)
@@ -104,27 +107,19 @@ impl RandomFaultSpec {
 impl RandomFault {
     /// Returns a phrase such as "1 failed sync (`disk.fail_sync`)".
     pub(super) fn describe(&self) -> String {
-        let RandomFaultSpec {
-            section,
-            keys,
-            nouns: [one, many],
-            ..
-        } = self.spec;
+        let [one, many] = self.spec.nouns;
+        let faults = pluralize(self.count, one, many);
 
-        format!(
-            "{} (`{section}.{}`)",
-            pluralize(self.count, one, many),
-            keys[0]
-        )
+        format!("{faults} (`{}.{}`)", self.spec.section, self.spec.keys[0])
     }
 
     pub(super) fn remove_from(&self, draft: &Draft) -> Draft {
         let mut draft = draft.clone();
-        for table in draft
-            .tables
-            .iter_mut()
-            .filter(|table| self.spec.is_in(table))
-        {
+        for table in &mut draft.tables {
+            if !self.spec.is_in(table) {
+                continue;
+            }
+
             for key in self.spec.keys {
                 table.settings.remove_setting(key);
             }

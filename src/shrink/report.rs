@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Write as _};
 
-use super::ablation::{Ablation, FailingFutures, OTHER_SEEDS};
+use super::ablation::{FailingFutures, OTHER_SEEDS};
 use super::{RunSize, ShrunkScenario};
 use crate::base::SimTime;
 use crate::report::Table;
@@ -13,23 +13,26 @@ impl fmt::Display for RunSize {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let faults = pluralize(self.faults, "fault", "faults");
         let operations = pluralize(self.operations, "operation", "operations");
-        write!(
-            f,
-            "{faults}, {operations}, {}",
-            pluralize(self.events, "event", "events")
-        )
+        let events = pluralize(self.events, "event", "events");
+
+        write!(f, "{faults}, {operations}, {events}")
     }
 }
 
 impl ShrunkScenario {
     /// Returns titled lists of sentences, for the terminal and for the timeline page.
     pub(crate) fn list_findings(&self) -> Vec<(String, Vec<String>)> {
-        let Ablation {
-            faults: tested,
-            failing_seeds,
-            futures,
-            original_futures,
-        } = &self.ablation;
+        let mut findings = vec![
+            ("faults".to_owned(), self.describe_needed_faults()),
+            ("chance".to_owned(), self.describe_chance()),
+        ];
+        findings.retain(|(_, sentences)| !sentences.is_empty());
+
+        findings
+    }
+
+    fn describe_needed_faults(&self) -> Vec<String> {
+        let tested = &self.ablation.faults;
         let mut faults = Vec::new();
 
         for fault in tested {
@@ -63,18 +66,26 @@ impl ShrunkScenario {
             );
         }
 
-        let mut chance = vec![match failing_seeds {
+        faults
+    }
+
+    fn describe_chance(&self) -> Vec<String> {
+        let ablation = &self.ablation;
+        let other_seeds = match ablation.failing_seeds {
             Some(count) => {
                 format!("The shrunk scenario also fails with {count} of {OTHER_SEEDS} other seeds.")
             }
             None => "No time was left to try other seeds.".to_owned(),
-        }];
-        chance.extend(describe_turning_point("shrunk", futures));
-        chance.extend(describe_turning_point("original", original_futures));
+        };
 
-        let mut findings = vec![("faults".to_owned(), faults), ("chance".to_owned(), chance)];
-        findings.retain(|(_, sentences)| !sentences.is_empty());
-        findings
+        let mut sentences = vec![other_seeds];
+        sentences.extend(describe_turning_point("shrunk", &ablation.futures));
+        sentences.extend(describe_turning_point(
+            "original",
+            &ablation.original_futures,
+        ));
+
+        sentences
     }
 
     pub(crate) fn list_failure_shares(&self) -> Vec<(SimTime, f64)> {
@@ -87,6 +98,32 @@ impl ShrunkScenario {
     /// `explanation` contains sentences about the violation. The search took `seconds` of real
     /// time.
     pub(crate) fn format_report(&self, explanation: &[String], seconds: f64) -> String {
+        let mut text = format!("{}\n{}\n", self.create_size_table(), self.description);
+
+        let mut sections = vec![("explanation".to_owned(), explanation.to_vec())];
+        sections.extend(self.list_findings());
+        for (title, sentences) in sections {
+            if !sentences.is_empty() {
+                let title = style_text(HEADING, title);
+                let _ = write!(text, "\n{title}\n  {}\n", sentences.join("\n  "));
+            }
+        }
+
+        let ablation = &self.ablation;
+        if !ablation.futures.is_empty() {
+            let title = "failing share of the runs that get a new seed at each time";
+            let _ = writeln!(text, "\n{}", style_text(HEADING, title));
+            text += &plot_futures("shrunk", &ablation.futures);
+            text += &plot_futures("original", &ablation.original_futures);
+        }
+
+        let runs = pluralize(self.runs, "run", "runs");
+        let _ = write!(text, "\ntook {seconds:.1} s for {runs}\n\n");
+
+        text
+    }
+
+    fn create_size_table(&self) -> Table {
         let mut table = Table::default();
         table.add_heading(
             "run",
@@ -104,74 +141,48 @@ impl ShrunkScenario {
             table.add_row(label, cells.map(|count| count.to_string()));
         }
 
-        let mut text = format!("{table}\n{}\n", self.description);
-        for (title, sentences) in [("explanation".to_owned(), explanation.to_vec())]
-            .into_iter()
-            .chain(self.list_findings())
-        {
-            if !sentences.is_empty() {
-                let _ = write!(
-                    text,
-                    "\n{}\n  {}\n",
-                    style_text(HEADING, title),
-                    sentences.join("\n  ")
-                );
-            }
-        }
-
-        let ablation = &self.ablation;
-        if !ablation.futures.is_empty() {
-            let _ = writeln!(
-                text,
-                "\n{}",
-                style_text(
-                    HEADING,
-                    "failing share of the runs that get a new seed at each time"
-                )
-            );
-            text += &plot_futures("shrunk", &ablation.futures);
-            text += &plot_futures("original", &ablation.original_futures);
-        }
-
-        text + &format!(
-            "\ntook {seconds:.1} s for {}\n\n",
-            pluralize(self.runs, "run", "runs")
-        )
+        table
     }
 }
 
+/// The turning point is the time from which most runs with a new seed fail.
 fn describe_turning_point(run: &str, futures: &[FailingFutures]) -> Option<String> {
-    futures.first()?;
-    let unlikely = futures
-        .iter()
-        .rposition(|point| 2 * point.failing <= point.runs);
-    Some(match unlikely.map(|last| futures.get(last + 1)) {
-        None => format!("The {run} run is likely to fail from its start."),
-        Some(Some(FailingFutures { at, runs, failing })) => {
-            let at = format_time(*at);
-            format!(
-                "The {run} run is likely to fail from {at} on: with new seeds from then, \
-                 {failing} of {runs} runs fail."
-            )
-        }
-        Some(None) => {
-            format!("The failure of the {run} run depends on chance until its last event.")
-        }
-    })
+    if futures.is_empty() {
+        return None;
+    }
+
+    let is_unlikely = |point: &FailingFutures| 2 * point.failing <= point.runs;
+    let Some(last_unlikely) = futures.iter().rposition(is_unlikely) else {
+        return Some(format!("The {run} run is likely to fail from its start."));
+    };
+
+    let Some(FailingFutures { at, runs, failing }) = futures.get(last_unlikely + 1) else {
+        return Some(format!(
+            "The failure of the {run} run depends on chance until its last event."
+        ));
+    };
+
+    let at = format_time(*at);
+    Some(format!(
+        "The {run} run is likely to fail from {at} on: with new seeds from then, {failing} of \
+         {runs} runs fail."
+    ))
 }
 
 fn plot_futures(run: &str, futures: &[FailingFutures]) -> String {
     const BLOCKS: [char; 9] = ['·', '▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
-    let block =
-        |point: &FailingFutures| [BLOCKS[(point.failing * 8).div_ceil(point.runs) as usize]; 2];
-    let Some(end) = futures.last().map(|last| format_time(last.at)) else {
+
+    let Some(last) = futures.last() else {
         return String::new();
     };
 
-    format!(
-        "  {run:<8}  0s {} {end}\n",
-        futures.iter().flat_map(block).collect::<String>()
-    )
+    let mut plot = String::new();
+    for point in futures {
+        let eighths = (point.failing * 8).div_ceil(point.runs);
+        plot.extend([BLOCKS[eighths as usize]; 2]);
+    }
+
+    format!("  {run:<8}  0s {plot} {}\n", format_time(last.at))
 }
 
 fn format_time(time: SimTime) -> String {

@@ -57,9 +57,11 @@ impl RunSize {
 
         // The replacement of a disk includes a crash.
         let is_part = |pair: &&[FaultOccurrence]| {
-            (pair[0].kind, pair[1].kind, pair[0].at) == ("replace", "crash", pair[1].at)
+            pair[0].kind == "replace" && pair[1].kind == "crash" && pair[0].at == pair[1].at
         };
-        let injected = outcome.strikes.len() - outcome.strikes.windows(2).filter(is_part).count();
+        let parts = outcome.strikes.windows(2).filter(is_part).count();
+        let injected = outcome.strikes.len() - parts;
+
         RunSize {
             faults: injected as u64 + by_chance,
             operations: outcome.operations.total(),
@@ -127,12 +129,12 @@ pub(super) fn calculate_cost(draft: &Draft, scenario: &Scenario, outcome: &Outco
 /// Two failures have the same reason if the same check fails first, with the same kind of
 /// violation.
 pub(crate) fn find_reason(outcome: &Outcome) -> Option<String> {
-    let check = outcome.violation()?.name;
-    Some(
-        outcome
-            .cause()
-            .map_or_else(|| check.to_owned(), Cause::name_failure_kind),
-    )
+    let violation = outcome.violation()?;
+
+    Some(match outcome.cause() {
+        Some(cause) => Cause::name_failure_kind(cause),
+        None => violation.name.to_owned(),
+    })
 }
 
 /// The start of a run costs about as much time as this number of events.
@@ -142,7 +144,9 @@ const MIN_GAIN: f64 = 0.001;
 
 pub(super) struct Search<'a> {
     pub(super) environment: &'a Environment<'a>,
+    /// Ends a run early. [`Search::ignore_earlier_interrupt`] detaches it from the environment.
     pub(super) interrupt: Interrupt,
+    /// The result of [`find_reason`] for the original run. Every case has this reason.
     reason: String,
     /// True if the original run passes without its planted bugs. All variants must then pass
     /// without them too.
@@ -151,15 +155,21 @@ pub(super) struct Search<'a> {
     /// an effect on the current run could have one after later edits, and its default could then
     /// cause another failure.
     pub(super) is_last_step: bool,
+    /// True if the original run damaged more disks than its protocol tolerates. Only then may a
+    /// variant do so.
     exceeds_disk_limit: bool,
     pub(super) runs: u64,
     /// The events of all runs so far. Unlike time, this measure is the same for all machines and
     /// thread counts.
     pub(super) work: u64,
+    /// The lowest seed that no counted task has received.
     next_seed: u64,
     /// The cases that the search has improved on, as long as their faults were random.
     random_cases: Vec<Case>,
 }
+
+/// Replaces random choices of a draft with the injections of one of its runs.
+pub(super) type Conversion = fn(&Draft, &InjectionLog) -> Draft;
 
 /// The result of one task of the search.
 #[derive(Default)]
@@ -196,6 +206,7 @@ impl<'a> Search<'a> {
             next_seed: 0,
             random_cases: Vec::new(),
         };
+
         let seed = outcome.forked_seed();
         search.has_control =
             !scenario.bugs.is_empty() && search.passes_without_bugs(scenario, &seed, u64::MAX);
@@ -214,14 +225,9 @@ impl<'a> Search<'a> {
     ) -> Option<Outcome> {
         let runner = self.environment.runner;
         let scenario = scenario.with_forks(seed);
-        run_guarded(
-            runner,
-            &scenario,
-            seed.seed,
-            &mut EventLimit { left: max_events },
-            &self.interrupt,
-        )
-        .ok()
+        let mut limit = EventLimit { left: max_events };
+
+        run_guarded(runner, &scenario, seed.seed, &mut limit, &self.interrupt).ok()
     }
 
     pub(super) fn has_same_reason(&self, outcome: &Outcome) -> bool {
@@ -283,23 +289,16 @@ impl<'a> Search<'a> {
 
             let events = outcome.counters.events;
             trial.runs += 1;
-            trial.work = trial.work + events + EVENTS_PER_START;
+            trial.work += events + EVENTS_PER_START;
 
             let is_complete = events < max_events;
-            let case = (is_complete && self.has_same_reason(&outcome))
-                .then(|| Case::new(draft, &scenario, &outcome));
-            let Some(case) = case.flatten().filter(&accepts) else {
+            if !is_complete || !self.has_same_reason(&outcome) {
                 continue;
-            };
+            }
 
-            let damages_disks = scenario
-                .faults
-                .iter()
-                .any(|fault| fault.action.damages_durable_data());
-            let checks_disks = damages_disks && !self.exceeds_disk_limit;
-
-            if !(checks_disks && self.record_injections(&scenario, seed).exceeds_disk_limit)
-                && (!self.has_control || self.passes_without_bugs(&scenario, seed, max_events))
+            if let Some(case) = Case::new(draft, &scenario, &outcome)
+                && accepts(&case)
+                && self.has_original_cause(&scenario, seed, max_events)
             {
                 trial.found = Some(case);
                 break;
@@ -307,6 +306,23 @@ impl<'a> Search<'a> {
         }
 
         trial
+    }
+
+    /// Returns false if the edits may have caused the failure: the variant damages too many disks,
+    /// or it also fails without its planted bugs.
+    fn has_original_cause(&self, scenario: &Scenario, seed: &ForkedSeed, max_events: u64) -> bool {
+        let damages_disks = scenario
+            .faults
+            .iter()
+            .any(|fault| fault.action.damages_durable_data());
+        if damages_disks
+            && !self.exceeds_disk_limit
+            && self.record_injections(scenario, seed).exceeds_disk_limit
+        {
+            return false;
+        }
+
+        !self.has_control || self.passes_without_bugs(scenario, seed, max_events)
     }
 
     /// Tries each edit of `list_edits` once, and applies each edit that lowers the cost. An edit
@@ -321,6 +337,7 @@ impl<'a> Search<'a> {
     ) -> bool {
         let cost_before = best.cost;
         let mut position = 0;
+
         while !self.must_stop(max_work) {
             let edits = list_edits(best);
             let edits = edits.get(position..).unwrap_or_default();
@@ -335,8 +352,10 @@ impl<'a> Search<'a> {
             };
 
             let earlier = std::mem::replace(best, smaller);
-            self.random_cases
-                .extend(Some(earlier).filter(|case| !has_explicit_faults(&case.draft)));
+            if !has_explicit_faults(&earlier.draft) {
+                self.random_cases.push(earlier);
+            }
+
             position += index;
         }
 
@@ -353,14 +372,23 @@ impl<'a> Search<'a> {
 
         let draft = edit.apply(&best.draft);
         let can_perturb = has_explicit_faults(&draft) && draft.list_faults().next().is_some();
-        let new_seeds = new_seeds.filter(|_| !must_keep_run).map(Seed);
-        let (perturbations, new_seeds): (Vec<Seed>, _) =
-            new_seeds.partition(|seed| can_perturb && seed.0 % 2 == 0);
-        let own_seed = (*edit != Edit::Nothing).then(|| best.seed.clone());
-        let seeds: Vec<ForkedSeed> = own_seed
-            .into_iter()
-            .chain(new_seeds.into_iter().map(Into::into))
-            .collect();
+
+        let mut seeds = Vec::new();
+        if *edit != Edit::Nothing {
+            seeds.push(best.seed.clone());
+        }
+
+        // If the faults are explicit, every second new seed changes their times instead of the run.
+        let mut perturbations = Vec::new();
+        if !must_keep_run {
+            for seed in new_seeds {
+                if can_perturb && seed % 2 == 0 {
+                    perturbations.push(Seed(seed));
+                } else {
+                    seeds.push(Seed(seed).into());
+                }
+            }
+        }
 
         let accepts = |case: &Case| {
             case.cost < best.cost - MIN_GAIN && (!must_keep_run || case.digest == best.digest)
@@ -375,17 +403,12 @@ impl<'a> Search<'a> {
             }
 
             let own_seed = std::slice::from_ref(&best.seed);
-            let next = self.try_seeds(
-                &perturb_faults(&draft, seed),
-                own_seed,
-                limit_events(best),
-                accepts,
-            );
-            trial = Trial {
-                runs: trial.runs + next.runs,
-                work: trial.work + next.work,
-                ..next
-            };
+            let perturbed = perturb_faults(&draft, seed);
+            let next = self.try_seeds(&perturbed, own_seed, limit_events(best), accepts);
+
+            trial.runs += next.runs;
+            trial.work += next.work;
+            trial.found = next.found;
         }
 
         trial
@@ -396,59 +419,55 @@ impl<'a> Search<'a> {
     pub(super) fn convert(
         &mut self,
         best: &Case,
-        convert: impl Fn(&Draft, &InjectionLog) -> Draft + Sync,
+        convert: Conversion,
         max_work: u64,
     ) -> Option<Case> {
         const MAX_SEEDS: usize = 10_000;
+
         self.ignore_earlier_interrupt();
         let earlier = std::mem::take(&mut self.random_cases);
-        let try_conversion = |search: &Self, case: &Case| {
-            let converted = convert(
-                &case.draft,
-                &search.record_injections(&case.scenario, &case.seed),
-            );
-            let is_valid = |draft: &Draft| (search.environment.read)(&draft.to_toml()).is_some();
-            let converted = remove_rejected_faults(converted, is_valid);
 
-            search.try_seeds(
-                &converted,
-                std::slice::from_ref(&case.seed),
-                u64::MAX,
-                |_| true,
-            )
-        };
+        if let Some(case) = self.try_conversion(best, convert).found {
+            return Some(case);
+        }
 
         let try_seed = |search: &Self, _, seed: u64| {
-            let trial = search.try_seeds(
-                &best.draft,
-                &[Seed(seed).into()],
-                limit_events(best),
-                |_| true,
-            );
-            let Some(case) = &trial.found else {
-                return trial;
-            };
+            search.try_conversion_with_seed(best, convert, Seed(seed))
+        };
+        if let Some((_, case)) = self.find_first(MAX_SEEDS, 1, max_work, best.size, try_seed) {
+            return Some(case);
+        }
 
-            let converted = try_conversion(search, case);
-            Trial {
-                runs: trial.runs + converted.runs,
-                work: 2 * trial.work + converted.work,
-                ..converted
-            }
+        earlier
+            .iter()
+            .rev()
+            .find_map(|case| self.try_conversion(case, convert).found)
+    }
+
+    fn try_conversion(&self, case: &Case, convert: Conversion) -> Trial {
+        let log = self.record_injections(&case.scenario, &case.seed);
+        let is_valid = |draft: &Draft| (self.environment.read)(&draft.to_toml()).is_some();
+        let converted = remove_rejected_faults(convert(&case.draft, &log), is_valid);
+
+        let own_seed = std::slice::from_ref(&case.seed);
+        self.try_seeds(&converted, own_seed, u64::MAX, |_| true)
+    }
+
+    /// Converts the run of `best` with `seed`, if this run fails too.
+    fn try_conversion_with_seed(&self, best: &Case, convert: Conversion, seed: Seed) -> Trial {
+        let trial = self.try_seeds(&best.draft, &[seed.into()], limit_events(best), |_| true);
+        let Some(case) = &trial.found else {
+            return trial;
         };
 
-        try_conversion(self, best)
-            .found
-            .or_else(|| {
-                self.find_first(MAX_SEEDS, 1, max_work, best.size, try_seed)
-                    .map(|(_, case)| case)
-            })
-            .or_else(|| {
-                earlier
-                    .iter()
-                    .rev()
-                    .find_map(|case| try_conversion(self, case).found)
-            })
+        let converted = self.try_conversion(case, convert);
+
+        // The conversion has repeated the run to record its injections.
+        Trial {
+            runs: trial.runs + converted.runs,
+            work: 2 * trial.work + converted.work,
+            found: converted.found,
+        }
     }
 
     /// After an interrupt, the search still needs a few runs to finish its scenario.
@@ -479,34 +498,30 @@ impl<'a> Search<'a> {
         } = *self.environment;
 
         let run_task = |index: u64| {
-            task(
-                self,
-                index as usize,
-                self.next_seed + index * seeds_per_task,
-            )
+            let first_seed = self.next_seed + index * seeds_per_task;
+            task(self, index as usize, first_seed)
         };
 
-        let _ = in_order_with_window(
-            count as u64,
-            threads,
-            4 * threads,
-            run_task,
-            |index, trial: Trial| {
-                runs += trial.runs;
-                work += trial.work;
-                tasks = index + 1;
-                report_progress(Progress::Searching { runs, work, size });
-                found = trial.found.map(|case| (index as usize, case));
+        let count_trial = |index, trial: Trial| {
+            runs += trial.runs;
+            work += trial.work;
+            tasks = index + 1;
+            report_progress(Progress::Searching { runs, work, size });
+            found = trial.found.map(|case| (index as usize, case));
 
-                if found.is_some() || work >= max_work || self.is_out_of_time(max_work) {
-                    Err(Done)
-                } else {
-                    Ok(())
-                }
-            },
-        );
-        (self.runs, self.work, self.next_seed) =
-            (runs, work, self.next_seed + tasks * seeds_per_task);
+            if found.is_some() || work >= max_work || self.is_out_of_time(max_work) {
+                Err(Done)
+            } else {
+                Ok(())
+            }
+        };
+
+        // `Done` only ends the tasks early. The result is in `found`.
+        let _ = in_order_with_window(count as u64, threads, 4 * threads, run_task, count_trial);
+
+        self.runs = runs;
+        self.work = work;
+        self.next_seed += tasks * seeds_per_task;
 
         found
     }
@@ -549,10 +564,11 @@ pub(super) fn has_explicit_faults(draft: &Draft) -> bool {
         SettingValue::Latency(latency) => matches!(latency, Latency::Constant(_)),
         _ => true,
     };
-    draft
+    let has_fixed_times = draft
         .list_faults()
-        .all(|fault| is_explicit(fault) && fault.iter().all(is_fixed))
-        && !has_random_losses(draft)
+        .all(|fault| is_explicit(fault) && fault.iter().all(is_fixed));
+
+    has_fixed_times && !has_random_losses(draft)
 }
 
 struct EventLimit {
