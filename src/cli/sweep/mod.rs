@@ -6,7 +6,8 @@ mod table;
 pub(super) use progress::{MIN_VALID, ScenarioSweep, StopReason, create_run_record};
 pub(super) use table::{ShardFile, ShardHeader, SweepTable};
 
-use std::path::PathBuf;
+use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use clap::Args;
@@ -81,26 +82,8 @@ pub(super) fn sweep_scenarios(args: &SweepArguments, session: &mut CommandContex
 
     let shard = args.shard.as_deref().map(str::parse::<Shard>).transpose();
     let shard = shard.map_err(|why| format!("invalid value for `--shard`: {why}"))?;
-    let min_seeds = |of: u64| {
-        if args.guided {
-            (of - 1) * Guide::BATCH + 1
-        } else {
-            of
-        }
-    };
-
-    if let Some(Shard { of, .. }) = shard.filter(|shard| min_seeds(shard.of) > all.count) {
-        let why = format!(
-            "; a guided sweep gives each shard whole batches of {} seeds",
-            Guide::BATCH
-        );
-        let why = if args.guided { &why } else { "" };
-        return Err(format!(
-            "{of} shards need at least {} seeds, found {}{why}",
-            min_seeds(of),
-            all.count
-        )
-        .into());
+    if let Some(shard) = shard {
+        check_shard_count(shard.of, all.count, args.guided)?;
     }
 
     let seeds = shard.map_or(all, |shard| all.select_seeds_of_shard(shard, args.guided));
@@ -119,6 +102,26 @@ pub(super) fn sweep_scenarios(args: &SweepArguments, session: &mut CommandContex
     run_sweep(&plan, session)
 }
 
+/// Each shard must get at least one seed.
+fn check_shard_count(shards: u64, seeds: u64, is_guided: bool) -> Result<()> {
+    let min_seeds = if is_guided {
+        (shards - 1) * Guide::BATCH + 1
+    } else {
+        shards
+    };
+    if seeds >= min_seeds {
+        return Ok(());
+    }
+
+    let mut message = format!("{shards} shards need at least {min_seeds} seeds, found {seeds}");
+    if is_guided {
+        let batch = Guide::BATCH;
+        message += &format!("; a guided sweep gives each shard whole batches of {batch} seeds");
+    }
+
+    Err(message.into())
+}
+
 fn load_sweep_scenarios(
     args: &SweepArguments,
     session: &mut CommandContext,
@@ -134,21 +137,15 @@ fn load_sweep_scenarios(
 
             for (named, mut scenario) in all {
                 scenario.records_states = args.guided;
-                if let Some(other) = subjects
-                    .iter()
-                    .find(|other| other.scenario.name == scenario.name)
-                {
-                    let names = format!(
-                        "`{named}` and `{}` both have the name {}",
-                        other.named, scenario.name
-                    );
-                    return Err(format!("{names}, and would use the same results folder").into());
-                }
+                check_name_is_unused(&named, &scenario, &subjects)?;
 
                 let dir = args.regressions.as_deref();
                 let regressions = regressions::find_regressions_file(dir, &file, &scenario);
-                let why = regressions::explain_missing_regressions_file(&scenario);
-                let why_no_regressions = why.filter(|_| regressions.is_none());
+                let why_no_regressions = match regressions {
+                    Some(_) => None,
+                    None => regressions::explain_missing_regressions_file(&scenario),
+                };
+
                 let folder =
                     results_folder::prepare_results_folder(&args.options.out, &scenario, session);
                 subjects.push(SweepScenario {
@@ -165,11 +162,24 @@ fn load_sweep_scenarios(
     Ok(subjects)
 }
 
+fn check_name_is_unused(named: &str, scenario: &Scenario, earlier: &[SweepScenario]) -> Result<()> {
+    let name = &scenario.name;
+    let Some(other) = earlier.iter().find(|other| other.scenario.name == *name) else {
+        return Ok(());
+    };
+
+    let names = format!("`{named}` and `{}` both have the name {name}", other.named);
+    Err(format!("{names}, and would use the same results folder").into())
+}
+
 pub(super) struct SweepPlan<'a> {
     options: &'a RunOptions,
     pub(super) scenarios: Vec<SweepScenario>,
+    /// The seeds that each scenario runs. In a shard, these are only the seeds of the shard.
     seeds: SeedRange,
+    /// The limit on real time, from `--for`.
     seconds: Option<f64>,
+    /// The shard, and the seeds of all shards together.
     shard: Option<(Shard, SeedRange)>,
     max_failures: Option<u64>,
     require_coverage: bool,
@@ -203,10 +213,13 @@ impl<'a> SweepPlan<'a> {
 }
 
 pub(super) struct SweepScenario {
+    /// The name or path by which a replay command finds the scenario.
     pub(super) named: String,
     pub(super) scenario: Scenario,
+    /// The results folder of the scenario.
     pub(super) folder: PathBuf,
     pub(super) regressions: Option<PathBuf>,
+    /// It is `Some` only if `regressions` is `None`.
     pub(super) why_no_regressions: Option<&'static str>,
 }
 
@@ -234,84 +247,104 @@ impl<E: Into<CommandError>> From<E> for SweepEarlyStop {
 pub(super) fn run_sweep(plan: &SweepPlan, session: &mut CommandContext) -> Result<()> {
     // If a regressions file is invalid, the sweep ends without writing any file.
     let first = read_regression_seeds(plan)?;
+
     let count = plan.seeds.count * plan.scenarios.len() as u64;
-    let refuse = |error: FileError| describe_save_error(&error, 0, count, &["all"]);
-    for folder in plan
-        .scenarios
-        .iter()
-        .filter_map(|subject| subject.regressions.as_ref()?.parent())
-    {
+    let mut sweeps = open_result_files(plan, session.verbose)
+        .map_err(|error| describe_save_error(&error, 0, count, &["all"]))?;
+
+    let known_count = plan.seconds.is_none().then_some(count);
+    let bar = create_progress_bar(known_count, "seeds", session.quiet);
+    let watch = Stopwatch::start();
+    let guides = SweepGuides::new(plan);
+
+    let result = run_all_seeds(plan, &first, &guides, &mut sweeps, (&bar, watch), session);
+    guides.describe_state_coverage(plan, &mut sweeps, session.protocols);
+    bar.finish_and_clear();
+
+    let stop = result.err().unwrap_or_default();
+    finish_sweep(plan, sweeps, stop, watch.elapsed_seconds(), session)
+}
+
+/// Finds a folder that cannot be written before any seed runs.
+fn open_result_files<'a>(
+    plan: &'a SweepPlan<'a>,
+    verbose: bool,
+) -> Result<Vec<ScenarioSweep<'a>>, FileError> {
+    for subject in &plan.scenarios {
+        let Some(folder) = subject.regressions.as_deref().and_then(Path::parent) else {
+            continue;
+        };
+
         crate::report::remove_abandoned_files(folder);
         if plan.requires_regressions {
-            FileBatch::new(folder)
-                .and_then(|mut draft| draft.open("seeds"))
-                .map_err(refuse)?;
+            FileBatch::new(folder)?.open("seeds")?;
         }
     }
 
-    let sweeps = plan.scenarios.iter().map(|subject| {
-        let mut sweep = ScenarioSweep::new(plan, subject, session.verbose);
+    let mut sweeps = Vec::new();
+    for subject in &plan.scenarios {
+        let mut sweep = ScenarioSweep::new(plan, subject, verbose);
         sweep.table = Some(SweepTable::new(plan, subject)?);
-        Ok(sweep)
-    });
-    let mut sweeps = sweeps.collect::<Result<Vec<_>, _>>().map_err(refuse)?;
-    let bar = create_progress_bar(
-        plan.seconds.is_none().then_some(count),
-        "seeds",
-        session.quiet,
-    );
+        sweeps.push(sweep);
+    }
 
-    let watch = Stopwatch::start();
-    let guides = SweepGuides::new(plan);
-    let result = run_all_seeds(plan, &first, &guides, &mut sweeps, (&bar, watch), session);
-    guides.describe_state_coverage(plan, &mut sweeps, session.protocols);
+    Ok(sweeps)
+}
 
-    let SweepEarlyStop {
-        reason,
-        mut failure,
-    } = result.err().unwrap_or_default();
-    bar.finish_and_clear();
-
-    let seconds = watch.elapsed_seconds();
+/// Results are printed even if they cannot be saved. Results are saved even if stdout is closed.
+fn finish_sweep(
+    plan: &SweepPlan,
+    sweeps: Vec<ScenarioSweep<'_>>,
+    stop: SweepEarlyStop,
+    seconds: f64,
+    session: &mut CommandContext,
+) -> Result<()> {
     let finished: u64 = sweeps.iter().map(|sweep| sweep.statistics.runs()).sum();
 
-    // Results are printed even if they cannot be saved. Results are saved even if stdout is closed.
+    // The scenarios run in parallel, so only the speed of the whole sweep is known.
+    let own_seconds = (!plan.has_several_scenarios).then_some(seconds);
+
+    let mut failure = stop.failure;
     let mut printed = Ok(());
-    session.exit_code = ExitCode::Success;
     let mut failed = 0;
     let mut notes = Vec::new();
     let mut unsaved = Vec::new();
+    session.exit_code = ExitCode::Success;
 
     for (mut sweep, subject) in sweeps.into_iter().zip(&plan.scenarios) {
-        sweep.stop_reason = reason;
-        let error = sweep.save_sweep_results().err();
-        if !matches!(failure, Some(CommandError::File(_))) {
-            failure = error.map(CommandError::File).or(failure);
+        sweep.stop_reason = stop.reason;
+
+        // The first error of a file takes precedence over all other errors.
+        if let Err(error) = sweep.save_sweep_results()
+            && !matches!(failure, Some(CommandError::File(_)))
+        {
+            failure = Some(CommandError::File(error));
         }
 
-        unsaved.extend(sweep.saved.is_none().then_some(&*subject.scenario.name));
-        failed += u64::from(sweep.choose_exit_code_and_verdict().0 != ExitCode::Success);
+        let (code, _) = sweep.choose_exit_code_and_verdict();
+        if code != ExitCode::Success {
+            failed += 1;
+        }
 
-        // The scenarios run in parallel, so only the speed of the whole sweep is known.
-        let own_seconds = (!plan.has_several_scenarios).then_some(seconds);
-        printed = sweep.print_report(own_seconds, session).and(printed);
-        notes.extend(sweep.saved.into_iter().flat_map(|saved| saved.notes));
+        if let Err(error) = sweep.print_report(own_seconds, session) {
+            printed = Err(error);
+        }
+
+        match sweep.saved {
+            Some(saved) => notes.extend(saved.notes),
+            None => unsaved.push(&*subject.scenario.name),
+        }
     }
 
     match failure {
         None => printed?,
         Some(CommandError::File(why)) => {
+            let count = plan.seeds.count * plan.scenarios.len() as u64;
             return Err(describe_save_error(&why, finished, count, &unsaved));
         }
         Some(failure) => {
-            if reason == Some(StopReason::OutputClosed) && !session.quiet {
-                let out = plan.options.out.display();
-                let seeds = pluralize(finished, "seed", "seeds");
-                let note =
-                    format!("the output was closed after {seeds}; the results are saved in {out}");
-                // With `--json`, `print_report` has already written the notes to stderr.
-                notes.retain(|_| !session.is_for_program);
-                let _ = writeln!(session.err, "{}", [&[note], &notes[..]].concat().join("\n"));
+            if stop.reason == Some(StopReason::OutputClosed) && !session.quiet {
+                report_closed_output(plan, finished, notes, session);
             }
 
             return Err(failure);
@@ -319,26 +352,85 @@ pub(super) fn run_sweep(plan: &SweepPlan, session: &mut CommandContext) -> Resul
     }
 
     if plan.has_several_scenarios {
-        let code = session.exit_code;
-        let scenarios = plan.scenarios.len();
-        let result = match code {
-            ExitCode::Interrupted | ExitCode::Usage => "interrupted".to_owned(),
-            _ if failed == 0 => "all valid or as expected".to_owned(),
-            _ => format!(
-                "{} not valid or not as expected",
-                pluralize(failed, "scenario", "scenarios")
-            ),
-        };
-
-        let total = format!("{scenarios} scenarios, {finished} runs in {seconds:.2} s: {result}");
-        let label = style_text(FAINT, "together ");
-        let total = style_text(code.choose_verdict_color(), total);
-        let text = session.choose_output_stream();
-        writeln!(text, "\n{label}{total}")?;
-        text.flush()?;
+        print_total(plan, finished, failed, seconds, session)?;
     }
 
     Ok(())
+}
+
+fn report_closed_output(
+    plan: &SweepPlan,
+    finished: u64,
+    notes: Vec<String>,
+    session: &mut CommandContext,
+) {
+    let out = plan.options.out.display();
+    let seeds = pluralize(finished, "seed", "seeds");
+    let mut lines = vec![format!(
+        "the output was closed after {seeds}; the results are saved in {out}"
+    )];
+
+    // With `--json`, `print_report` has already written the notes to stderr.
+    if !session.is_for_program {
+        lines.extend(notes);
+    }
+
+    let _ = writeln!(session.err, "{}", lines.join("\n"));
+}
+
+/// `finished` counts runs, and `failed` counts scenarios.
+fn print_total(
+    plan: &SweepPlan,
+    finished: u64,
+    failed: u64,
+    seconds: f64,
+    session: &mut CommandContext,
+) -> io::Result<()> {
+    let code = session.exit_code;
+    let result = match code {
+        ExitCode::Interrupted | ExitCode::Usage => "interrupted".to_owned(),
+        _ if failed == 0 => "all valid or as expected".to_owned(),
+        _ => pluralize(failed, "scenario", "scenarios") + " not valid or not as expected",
+    };
+
+    let scenarios = plan.scenarios.len();
+    let total = format!("{scenarios} scenarios, {finished} runs in {seconds:.2} s: {result}");
+    let total = style_text(code.choose_verdict_color(), total);
+    let label = style_text(FAINT, "together ");
+
+    let text = session.choose_output_stream();
+    writeln!(text, "\n{label}{total}")?;
+    text.flush()
+}
+
+/// One run of a sweep.
+struct SweepTask<'a> {
+    /// The position of the scenario in the plan.
+    subject: usize,
+    seed: Seed,
+    regression: Option<&'a RegressionSeed>,
+}
+
+impl<'a> SweepTask<'a> {
+    /// The regression seeds in `first` have the lowest indices. Then the scenarios take turns.
+    fn from_index(index: u64, plan: &SweepPlan, first: &'a [(usize, RegressionSeed)]) -> Self {
+        if let Some((subject, regression)) = first.get(index as usize) {
+            return SweepTask {
+                subject: *subject,
+                seed: regression.seed,
+                regression: Some(regression),
+            };
+        }
+
+        let index = index - first.len() as u64;
+        let turns = plan.scenarios.len() as u64;
+
+        SweepTask {
+            subject: (index % turns) as usize,
+            seed: plan.seeds.seed(index / turns),
+            regression: None,
+        }
+    }
 }
 
 /// The regression seeds in `first` run before the other seeds.
@@ -356,49 +448,77 @@ fn run_all_seeds(
         .options
         .threads
         .map_or_else(count_available_threads, usize::from);
-    let turns = plan.scenarios.len() as u64;
 
-    let task = |index: u64| match first.get(index as usize) {
-        Some((subject, regression)) => (*subject, regression.seed, Some(regression)),
-        None => {
-            let index = index - first.len() as u64;
-            (
-                (index % turns) as usize,
-                plan.seeds.seed(index / turns),
-                None,
-            )
-        }
-    };
-
-    bar.inc_length(first.len() as u64);
     let work = |index| {
         // After the time limit, started runs still finish, so that the seeds in the table have no
         // gap.
-        if plan
-            .seconds
-            .is_some_and(|seconds| watch.elapsed_seconds() >= seconds)
+        if let Some(seconds) = plan.seconds
+            && watch.elapsed_seconds() >= seconds
         {
             return Ok(None);
         }
 
-        let (subject, seed, regression) = task(index);
-        let seed = regression.map_or_else(
-            || guides.choose_run(subject, seed),
-            RegressionSeed::forked_seed,
-        );
-        let scenario = &plan.scenarios[subject].scenario;
-        let run = FinishedRun::run_seed(
-            runner,
-            scenario,
-            &seed,
-            plan.options.check_determinism,
-            &interrupt,
-        )?;
+        let task = SweepTask::from_index(index, plan, first);
+        let seed = match task.regression {
+            Some(regression) => regression.forked_seed(),
+            None => guides.choose_run(task.subject, task.seed),
+        };
+
+        let scenario = &plan.scenarios[task.subject].scenario;
+        let runs_twice = plan.options.check_determinism;
+        let run = FinishedRun::run_seed(runner, scenario, &seed, runs_twice, &interrupt)?;
 
         Ok(Some(Box::new(run.discard_history_unless_failed())))
     };
 
     let mut failed = 0;
+    let deliver = |index, execution: Result<Option<Box<FinishedRun>>, Interrupted>| {
+        let Some(mut execution) = execution? else {
+            return Err(SweepEarlyStop::default());
+        };
+
+        let task = SweepTask::from_index(index, plan, first);
+        let is_regression = task.regression.is_some();
+        execution.results.regression = is_regression.then_some(true);
+        if !is_regression {
+            execution.results.new_states = guides.add_run(task.subject, &execution.outcome);
+        }
+
+        let record = progress::create_run_record(&execution);
+        failed += u64::from(record.ending.is_failure());
+        bar.inc(1);
+        bar.set_message(format_progress(plan, failed, watch));
+
+        let sweep = &mut sweeps[task.subject];
+        let similar = match task.regression {
+            Some(known) => {
+                sweep.add_regression_run(&record, !known.has_same_digest(&record.digest))
+            }
+            None => sweep.add_run(&record),
+        };
+
+        let mut printed = Ok(());
+        if similar == 1 || plan.options.json || session.verbose {
+            printed = bar.suspend(|| {
+                sweep.print_run_result(&record, Some(&execution), is_regression, similar, session)
+            });
+        }
+
+        // A finished run is saved even if its output line could not be printed.
+        sweep.save_run_data(&record, &execution, similar)?;
+        printed?;
+
+        if plan.max_failures.is_some_and(|max| failed >= max) {
+            return Err(SweepEarlyStop {
+                reason: Some(StopReason::MaxFailures),
+                failure: None,
+            });
+        }
+
+        Ok(())
+    };
+
+    let turns = plan.scenarios.len() as u64;
     let count = first.len() as u64 + plan.seeds.count * turns;
     let window = if plan.is_guided {
         (Guide::LAG * turns) as usize
@@ -406,71 +526,18 @@ fn run_all_seeds(
         MAX_UNDELIVERED * threads
     };
 
-    in_order_with_window(
-        count,
-        threads,
-        window,
-        work,
-        |index, execution: Result<Option<Box<FinishedRun>>, Interrupted>| {
-            let Some(mut execution) = execution? else {
-                return Err(SweepEarlyStop::default());
-            };
+    bar.inc_length(first.len() as u64);
+    in_order_with_window(count, threads, window, work, deliver)
+}
 
-            let (subject, _, regression) = task(index);
-            let sweep = &mut sweeps[subject];
-            execution.results.regression = regression.map(|_| true);
-
-            if regression.is_none() {
-                execution.results.new_states = guides.add_run(subject, &execution.outcome);
-            }
-
-            let record = progress::create_run_record(&execution);
-            failed += u64::from(record.ending.is_failure());
-            bar.inc(1);
-            bar.set_message(match plan.seconds {
-                None => format!("{failed} failed"),
-                Some(max) => {
-                    format!(
-                        "{failed} failed  {:.0}s left",
-                        (max - watch.elapsed_seconds()).max(0.0)
-                    )
-                }
-            });
-
-            let similar = match regression {
-                Some(known) => {
-                    sweep.add_regression_run(&record, !known.has_same_digest(&record.digest))
-                }
-                None => sweep.add_run(&record),
-            };
-
-            let is_shown = similar == 1 || plan.options.json || session.verbose;
-            let print = || {
-                sweep.print_run_result(
-                    &record,
-                    Some(&execution),
-                    regression.is_some(),
-                    similar,
-                    session,
-                )
-            };
-
-            let printed = is_shown.then(|| bar.suspend(print)).transpose();
-
-            // A finished run is saved even if its output line could not be printed.
-            sweep.save_run_data(&record, &execution, similar)?;
-            printed?;
-
-            if plan.max_failures.is_some_and(|max| failed >= max) {
-                return Err(SweepEarlyStop {
-                    reason: Some(StopReason::MaxFailures),
-                    failure: None,
-                });
-            }
-
-            Ok(())
-        },
-    )
+fn format_progress(plan: &SweepPlan, failed: u64, watch: Stopwatch) -> String {
+    match plan.seconds {
+        None => format!("{failed} failed"),
+        Some(max) => {
+            let left = (max - watch.elapsed_seconds()).max(0.0);
+            format!("{failed} failed  {left:.0}s left")
+        }
+    }
 }
 
 /// Contains a guide for each scenario of a guided sweep. An unguided sweep has no guides.
@@ -478,12 +545,12 @@ struct SweepGuides(Vec<Mutex<Guide>>);
 
 impl SweepGuides {
     fn new(plan: &SweepPlan) -> Self {
-        let scenarios = plan.scenarios.iter().filter(|_| plan.is_guided);
-        SweepGuides(
-            scenarios
-                .map(|_| Mutex::new(Guide::new(plan.seeds.seed(0))))
-                .collect(),
-        )
+        if !plan.is_guided {
+            return SweepGuides(Vec::new());
+        }
+
+        let create_guide = |_| Mutex::new(Guide::new(plan.seeds.seed(0)));
+        SweepGuides(plan.scenarios.iter().map(create_guide).collect())
     }
 
     fn choose_run(&self, scenario: usize, seed: Seed) -> ForkedSeed {
@@ -503,40 +570,40 @@ impl SweepGuides {
         protocols: &[ProtocolSpec],
     ) {
         for (index, (sweep, subject)) in sweeps.iter_mut().zip(&plan.scenarios).enumerate() {
-            let protocol = protocols
+            let Some(guide) = self.lock_guide(index) else {
+                continue;
+            };
+
+            let moments: Vec<&str> = protocols
                 .iter()
-                .filter(|protocol| protocol.name == subject.scenario.protocol);
-            let moments: Vec<&str> = protocol
+                .filter(|protocol| protocol.name == subject.scenario.protocol)
                 .flat_map(ProtocolSpec::list_moments)
-                .map(|one| one.name)
+                .map(|moment| moment.name)
                 .collect();
-            sweep.state_coverage = self
-                .lock_guide(index)
-                .map(|guide| guide.coverage.format_summary(&moments));
+            sweep.state_coverage = Some(guide.coverage.format_summary(&moments));
         }
     }
 
     fn lock_guide(&self, scenario: usize) -> Option<MutexGuard<'_, Guide>> {
-        Some(
-            self.0
-                .get(scenario)?
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner),
-        )
+        let guide = self.0.get(scenario)?;
+        Some(guide.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
+/// Returns each seed with the position of its scenario. Of several shards, only shard 0 runs them.
 fn read_regression_seeds(plan: &SweepPlan) -> Result<Vec<(usize, RegressionSeed)>> {
-    let is_first = plan.shard.is_none_or(|(shard, _)| shard.index == 0);
+    if plan.shard.is_some_and(|(shard, _)| shard.index != 0) {
+        return Ok(Vec::new());
+    }
+
     let mut all = Vec::new();
-    for (place, subject) in plan.scenarios.iter().enumerate().filter(|_| is_first) {
-        if let Some(path) = &subject.regressions {
-            all.extend(
-                regressions::read(path)?
-                    .iter()
-                    .map(|regression| (place, regression.clone())),
-            );
-        }
+    for (place, subject) in plan.scenarios.iter().enumerate() {
+        let Some(path) = &subject.regressions else {
+            continue;
+        };
+
+        let file = regressions::read(path)?;
+        all.extend(file.iter().map(|regression| (place, regression.clone())));
     }
 
     Ok(all)

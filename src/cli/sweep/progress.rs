@@ -19,26 +19,33 @@ use crate::report::{FileError, Table as TextTable, convert_warning_to_json};
 use crate::scenario::RequiredEvent;
 use crate::sweep::{Ending, EventCoverage, FailureKinds, FaultCoverage, Record, Statistics};
 
+/// Only this number of failures of a scenario get a result folder.
 const MAX_FOLDERS: u64 = 100;
+/// A sweep adds at most this number of similar failures to a regressions file.
 const MAX_REGRESSIONS_OF_KIND: u64 = 10;
+/// A sweep adds at most this number of seeds to a regressions file.
 const MAX_REGRESSIONS: u64 = 100;
 /// Minimum share of valid runs in a valid sweep.
 pub(in crate::cli) const MIN_VALID: f64 = 0.95;
+/// A table of the report lists at most this number of kinds of failures.
 const MAX_KINDS: usize = 20;
 /// In a smaller sweep, low coverage only means that a fault affected no run at all.
 const MIN_COVERED_RUNS: u64 = 20;
 
+/// The results of one scenario of a sweep so far.
 pub(crate) struct ScenarioSweep<'a> {
     plan: &'a SweepPlan<'a>,
     subject: &'a SweepScenario,
     /// If a shard is missing, `atropos merge` saves no table.
     pub(crate) table: Option<SweepTable>,
+    /// `None` until the table has been saved.
     pub(super) saved: Option<SavedSweep>,
     pub(crate) stop_reason: Option<StopReason>,
     verbose: bool,
     /// In a guided sweep, describes the abstract states that the runs reached.
     pub(super) state_coverage: Option<String>,
     pub(super) statistics: Statistics,
+    /// Counts the runs that have a row in the table.
     seeds: SeedCounts,
     /// True if a run lost writes, and no check found a violation in it.
     has_loss_without_violation: bool,
@@ -50,8 +57,11 @@ pub(crate) struct ScenarioSweep<'a> {
     regressions: SeedCounts,
     /// The failed regression seeds that have no row in the table.
     failed_outside_table: BTreeSet<ForkedSeed>,
+    /// The number of regression seeds whose digest differs from the recorded one.
     changed_regressions: u64,
+    /// The number of seeds that this sweep has added to the regressions file.
     added_regressions: u64,
+    /// The reason why the regressions file cannot be written. After an error, no seed is added.
     regressions_error: Option<String>,
     /// For each seed with a result folder from an earlier sweep: true if the seed passed in this
     /// sweep.
@@ -72,20 +82,28 @@ struct SeedCounts {
 }
 
 impl SeedCounts {
+    /// Returns the number of similar failures, including this failure, or 0 if the run passed.
     fn add_run(&mut self, record: &Record) -> u64 {
         self.runs += 1;
         self.panics += u64::from(record.has_panicked());
         self.lost_histories += u64::from(record.has_lost_history());
         self.sim_seconds += record.ended.as_ns() as f64 / 1e9;
-        self.expected_violations += u64::from(record.ending == Ending::Wanted);
-        self.failures += u64::from(record.ending == Ending::Failed);
-        self.mismatches += u64::from(record.ending == Ending::Differs);
+
+        match record.ending {
+            Ending::Passed => {}
+            Ending::Wanted => self.expected_violations += 1,
+            Ending::Failed => self.failures += 1,
+            Ending::Differs => self.mismatches += 1,
+        }
+
         if !record.ending.is_failure() {
             return 0;
         }
 
-        self.first_failure
-            .get_or_insert_with(|| (record.forked_seed(), record.violation_time));
+        if self.first_failure.is_none() {
+            self.first_failure = Some((record.forked_seed(), record.violation_time));
+        }
+
         self.kinds
             .add_with_kind(record.forked_seed(), &record.failure_kind, &record.reason)
     }
@@ -98,6 +116,23 @@ pub(crate) enum StopReason {
     Failed,
     MaxFailures,
     ShardsMissing,
+}
+
+fn convert_observation_to_json(coverage: &EventCoverage) -> Value {
+    let RequiredEvent {
+        sight,
+        check,
+        target,
+    } = &coverage.sometimes;
+    let first = coverage.first.as_ref().map(ToString::to_string);
+
+    let mut observation =
+        json!({ "sight": sight, "check": check, "runs": coverage.runs, "first": first });
+    if let Some(target) = target {
+        observation["target"] = target.to_string().into();
+    }
+
+    observation
 }
 
 pub(in crate::cli) fn create_run_record(execution: &FinishedRun) -> Record {
@@ -118,11 +153,14 @@ pub(in crate::cli) fn create_run_record(execution: &FinishedRun) -> Record {
         _ => Ending::Passed,
     };
 
-    let reason = match outcome.violation() {
-        _ if !ending.is_failure() => String::new(),
-        _ if mismatch.is_some() => "not deterministic".to_owned(),
-        Some(check) => format_violation_reason(check),
-        None => format!("{}, not as expected", outcome.verdict),
+    let reason = if !ending.is_failure() {
+        String::new()
+    } else if mismatch.is_some() {
+        "not deterministic".to_owned()
+    } else if let Some(check) = outcome.violation() {
+        format_violation_reason(check)
+    } else {
+        format!("{}, not as expected", outcome.verdict)
     };
 
     Record::new(outcome, results, ending, &reason)
@@ -132,6 +170,8 @@ impl<'a> ScenarioSweep<'a> {
     pub(crate) fn new(plan: &'a SweepPlan<'a>, subject: &'a SweepScenario, verbose: bool) -> Self {
         let earlier =
             results_folder::list_run_folders(&subject.folder).map(|(seed, _)| (seed, false));
+        let observations = subject.scenario.sometimes.iter().map(EventCoverage::new);
+
         ScenarioSweep {
             plan,
             subject,
@@ -143,12 +183,7 @@ impl<'a> ScenarioSweep<'a> {
             statistics: Statistics::default(),
             seeds: SeedCounts::default(),
             has_loss_without_violation: false,
-            observations: subject
-                .scenario
-                .sometimes
-                .iter()
-                .map(EventCoverage::new)
-                .collect(),
+            observations: observations.collect(),
             regressions: SeedCounts::default(),
             failed_outside_table: BTreeSet::new(),
             changed_regressions: 0,
@@ -165,6 +200,7 @@ impl<'a> ScenarioSweep<'a> {
         if record.ending == Ending::Failed {
             self.failed_outside_table.insert(record.forked_seed());
         }
+
         self.regressions.add_run(record)
     }
 
@@ -172,10 +208,11 @@ impl<'a> ScenarioSweep<'a> {
         // With `[expect]`, an unknown verdict can be the expected result.
         let is_conclusive =
             record.verdict != Verdict::Unknown || self.subject.scenario.expect.is_some();
-        if record.ending == Ending::Passed && is_conclusive {
-            self.earlier_folders
-                .entry(record.forked_seed())
-                .and_modify(|has_passed| *has_passed = true);
+        if record.ending == Ending::Passed
+            && is_conclusive
+            && let Some(has_passed) = self.earlier_folders.get_mut(&record.forked_seed())
+        {
+            *has_passed = true;
         }
     }
 
@@ -187,22 +224,7 @@ impl<'a> ScenarioSweep<'a> {
             self.failed_outside_table.remove(&record.forked_seed());
         }
 
-        let mut work = vec![
-            ("operations ok", record.operations.ok),
-            ("leader terms", record.leader_terms),
-        ];
-        if self.verbose {
-            work.extend(record.counters.list_non_fault_counters());
-        }
-
-        let mut events = vec![("liveness_demanded", record.liveness_demanded)];
-        events.extend(record.protocol_events.list_counters());
-        let mut faults: Vec<_> = record.counters.faults().collect();
-        if record.has_lost_history() {
-            (work, events, faults) = Default::default();
-        }
-
-        self.statistics.add(record.verdict, &work, &events, &faults);
+        self.add_verdict_and_counters(record);
         if let Some(election) = &record.election {
             self.statistics.elections.add(election);
         }
@@ -215,16 +237,35 @@ impl<'a> ScenarioSweep<'a> {
         let lost = record.figures.get(FigureGroup::Losses, FigureField::Lost);
         self.has_loss_without_violation |= lost > Some(0) && record.verdict != Verdict::Invalid;
 
-        for (count, _) in self
-            .observations
-            .iter_mut()
-            .zip(&record.seen)
-            .filter(|(_, seen)| **seen)
-        {
-            count.add(record.forked_seed());
+        for (observation, is_seen) in self.observations.iter_mut().zip(&record.seen) {
+            if *is_seen {
+                observation.add(record.forked_seed());
+            }
         }
 
         self.seeds.add_run(record)
+    }
+
+    fn add_verdict_and_counters(&mut self, record: &Record) {
+        // The counters of such a run were lost with its history, and would distort the medians.
+        if record.has_lost_history() {
+            self.statistics.add(record.verdict, &[], &[], &[]);
+            return;
+        }
+
+        let mut work = vec![
+            ("operations ok", record.operations.ok),
+            ("leader terms", record.leader_terms),
+        ];
+        if self.verbose {
+            work.extend(record.counters.list_non_fault_counters());
+        }
+
+        let mut events = vec![("liveness_demanded", record.liveness_demanded)];
+        events.extend(record.protocol_events.list_counters());
+        let faults: Vec<_> = record.counters.faults().collect();
+
+        self.statistics.add(record.verdict, &work, &events, &faults);
     }
 
     /// The argument `execution` is `None` for a record that was read from a shard.
@@ -236,7 +277,9 @@ impl<'a> ScenarioSweep<'a> {
         similar: u64,
         session: &mut CommandContext,
     ) -> io::Result<()> {
-        if let Some(execution) = execution.filter(|_| self.plan.options.json) {
+        if self.plan.options.json
+            && let Some(execution) = execution
+        {
             session.write_json(&execution.results)?;
             session.out.flush()?;
         }
@@ -246,48 +289,44 @@ impl<'a> ScenarioSweep<'a> {
         }
 
         let text = session.choose_output_stream();
-        let seed = record.forked_seed();
-        let Record {
-            verdict,
-            digest,
-            reason,
-            ..
-        } = record;
-
         if !record.ending.is_failure() {
-            let name = self.format_scenario_prefix();
-            let ok = pluralize(record.operations.ok, "operation", "operations");
-            let terms = match record.figures.reports(OptionalFigure::LeaderTerms) {
-                true => pluralize(record.leader_terms, "leader term", "leader terms") + ", ",
-                false => String::new(),
-            };
-            let verdict = style_text(
-                palette::choose_verdict_style(*verdict),
-                format!("{verdict:7}"),
-            );
-
-            return writeln!(
-                text,
-                "seed {seed}  {verdict}  {name}{ok} ok, {terms}{digest}"
-            );
+            return writeln!(text, "{}", self.format_passed_run(record));
         }
 
+        let seed = record.forked_seed();
         let label = if is_regression {
             "regression seed"
         } else {
             "seed"
         };
+        let reason = style_text(BAD, &record.reason);
         let replay = self.format_replay_command(&seed, record.violation_time);
-        writeln!(
-            text,
-            "{label} {seed}  {}  {replay}",
-            style_text(BAD, reason)
-        )?;
+        writeln!(text, "{label} {seed}  {reason}  {replay}")?;
 
         if let Some(mismatch) = execution.and_then(|execution| execution.mismatch.as_ref()) {
             report_nondeterminism(mismatch, text)?;
         }
+
         text.flush()
+    }
+
+    fn format_passed_run(&self, record: &Record) -> String {
+        let seed = record.forked_seed();
+        let style = palette::choose_verdict_style(record.verdict);
+        let verdict = style_text(style, format!("{:7}", record.verdict));
+        let name = self.format_scenario_prefix();
+        let ok = pluralize(record.operations.ok, "operation", "operations");
+
+        let terms = if record.figures.reports(OptionalFigure::LeaderTerms) {
+            pluralize(record.leader_terms, "leader term", "leader terms") + ", "
+        } else {
+            String::new()
+        };
+
+        format!(
+            "seed {seed}  {verdict}  {name}{ok} ok, {terms}{}",
+            record.digest
+        )
     }
 
     fn format_scenario_prefix(&self) -> String {
@@ -322,6 +361,7 @@ impl<'a> ScenarioSweep<'a> {
 
         // The table is saved with this row even if another file of the run cannot be written.
         self.add_table_row(record, is_regression)?;
+
         if is_failed && self.seeds.failures <= MAX_FOLDERS {
             let folder = self.subject.folder.join(record.forked_seed().to_string());
             results_folder::save_run_results(&folder, scenario, run)?;
@@ -330,7 +370,7 @@ impl<'a> ScenarioSweep<'a> {
         let has_room =
             similar <= MAX_REGRESSIONS_OF_KIND && self.added_regressions < MAX_REGRESSIONS;
         let is_added = is_failed && !is_regression && has_room && self.regressions_error.is_none();
-        if let Some(path) = self.subject.regressions.as_ref().filter(|_| is_added) {
+        if is_added && let Some(path) = &self.subject.regressions {
             match regressions::add(path, record, scenario) {
                 Ok(is_new) => self.added_regressions += u64::from(is_new),
                 // If the default folder of regressions files is read-only, the sweep continues.
@@ -353,47 +393,62 @@ impl<'a> ScenarioSweep<'a> {
         let Some(table) = &mut self.table else {
             return Ok(());
         };
+
         let added = if is_regression {
             table.add_regression_row(record)
         } else {
             table.add_run_row(record)
         };
-        added.inspect_err(|_| self.table = None)
+
+        if added.is_err() {
+            self.table = None;
+        }
+
+        added
     }
 
     pub(crate) fn save_sweep_results(&mut self) -> Result<(), FileError> {
-        let summary = self.summary();
-        let Some(table) = self.table.take().filter(|_| self.seeds.runs > 0) else {
+        let Some(table) = self.table.take() else {
             return Ok(());
         };
+        if self.seeds.runs == 0 {
+            return Ok(());
+        }
 
-        let mut saved = table.save_sweep_table(&summary)?;
+        let mut saved = table.save_sweep_table(&self.summary())?;
         if saved.is_table {
-            let (count, remaining) =
-                results_folder::remove_old_failures(self.subject, &self.earlier_folders);
-            let what = |count| {
-                pluralize(count, "result folder", "result folders") + " of earlier failures"
-            };
-            let removed =
-                (count > 0).then(|| format!("removed {}: fixed or outdated", what(count)));
-            let first = self.plan.seeds.first;
-            let rows = self.seeds.runs;
-
-            let is_in_table = |seed: &ForkedSeed| {
-                seed.last_seed()
-                    .0
-                    .checked_sub(first)
-                    .is_some_and(|index| index < rows)
-            };
-
-            let kept = remaining.iter().filter(|seed| !is_in_table(seed)).count() as u64;
-            let kept = (kept > 0)
-                .then(|| format!("kept {} that are not in the new sweep.csv", what(kept)));
-            saved.notes.extend([removed, kept].into_iter().flatten());
+            saved.notes.extend(self.remove_old_failures());
         }
 
         self.saved = Some(saved);
         Ok(())
+    }
+
+    /// Removes the outdated result folders of earlier sweeps. Returns notes for the report.
+    fn remove_old_failures(&self) -> Vec<String> {
+        let (removed, remaining) =
+            results_folder::remove_old_failures(self.subject, &self.earlier_folders);
+        let kept = remaining.iter().filter(|seed| !self.has_row(seed)).count() as u64;
+        let folders =
+            |count| pluralize(count, "result folder", "result folders") + " of earlier failures";
+
+        let mut notes = Vec::new();
+        if removed > 0 {
+            notes.push(format!("removed {}: fixed or outdated", folders(removed)));
+        }
+        if kept > 0 {
+            notes.push(format!(
+                "kept {} that are not in the new sweep.csv",
+                folders(kept)
+            ));
+        }
+
+        notes
+    }
+
+    fn has_row(&self, seed: &ForkedSeed) -> bool {
+        let index = seed.last_seed().0.checked_sub(self.plan.seeds.first);
+        index.is_some_and(|index| index < self.seeds.runs)
     }
 
     /// The content of `sweep.json` is the same for any number of threads or shards.
@@ -405,6 +460,7 @@ impl<'a> ScenarioSweep<'a> {
             unknown,
             ..
         } = self.statistics;
+
         let coverage = self
             .statistics
             .summarize_counters()
@@ -417,27 +473,8 @@ impl<'a> ScenarioSweep<'a> {
             let seeds: Vec<String> = kind.seeds.iter().map(ToString::to_string).collect();
             json!({ "failure_kind": name, "kind": kind.shape, "count": kind.count, "seeds": seeds })
         });
-        let sometimes = self.observations.iter().map(
-            |EventCoverage {
-                 sometimes,
-                 runs,
-                 first,
-             }| {
-                let first = first.as_ref().map(ToString::to_string);
-                let RequiredEvent {
-                    sight,
-                    check,
-                    target,
-                } = sometimes;
-                let mut observation =
-                    json!({ "sight": sight, "check": check, "runs": runs, "first": first });
+        let sometimes = self.observations.iter().map(convert_observation_to_json);
 
-                if let Some(target) = target {
-                    observation["target"] = target.to_string().into();
-                }
-                observation
-            },
-        );
         let mut summary = json!({
             "scenario": scenario.name,
             "protocol": scenario.protocol,
@@ -508,10 +545,11 @@ impl<'a> ScenarioSweep<'a> {
 
     fn format_seed_range(&self) -> String {
         let first = self.plan.seeds.first;
-        let end = first.checked_add(self.seeds.runs);
-        end.map_or(format!("{first}..={}", u64::MAX), |end| {
-            format!("{first}..{end}")
-        })
+
+        match first.checked_add(self.seeds.runs) {
+            Some(end) => format!("{first}..{end}"),
+            None => format!("{first}..={}", u64::MAX),
+        }
     }
 
     /// A single shard does not show the fault coverage of the whole sweep.
@@ -524,27 +562,35 @@ impl<'a> ScenarioSweep<'a> {
         let faults = self.statistics.find_faults_with_low_coverage(&injected);
 
         // Scheduled and random faults of the same kind can have different counters.
-        let mut seen = BTreeSet::new();
-        faults
-            .iter()
-            .map(|fault| fault.kind)
-            .filter(|kind| seen.insert(*kind))
-            .collect()
+        let mut kinds = Vec::new();
+        for fault in &faults {
+            if !kinds.contains(&fault.kind) {
+                kinds.push(fault.kind);
+            }
+        }
+
+        kinds
     }
 
     fn describe_low_fault_coverage(&self) -> Option<String> {
         let kinds = self.find_faults_with_low_coverage().join("`, `");
+        if kinds.is_empty() {
+            return None;
+        }
+
         let share = 100.0 * FaultCoverage::MIN_SHARE;
-        let note =
-            || format!("low coverage: `{kinds}` had an effect in under {share} % of the runs");
-        (!kinds.is_empty()).then(note)
+        Some(format!(
+            "low coverage: `{kinds}` had an effect in under {share} % of the runs"
+        ))
     }
 
     fn explain_missing_fault_coverage(&self) -> Option<String> {
         let is_required = self.plan.require_coverage && self.statistics.invalid == 0;
-        is_required
-            .then(|| self.describe_low_fault_coverage())
-            .flatten()
+        if !is_required {
+            return None;
+        }
+
+        self.describe_low_fault_coverage()
     }
 
     fn verdict(&self) -> Verdict {
@@ -557,12 +603,15 @@ impl<'a> ScenarioSweep<'a> {
         let lacks_coverage = self.subject.scenario.expect.is_none()
             && self.explain_missing_fault_coverage().is_some();
 
-        match (invalid, unknown) {
-            (1.., _) => Verdict::Invalid,
-            _ if !self.failed_outside_table.is_empty() => Verdict::Invalid,
-            _ if self.seeds.runs == 0 || lacks_coverage => Verdict::Unknown,
-            (_, 1..) if (valid as f64) < MIN_VALID * self.seeds.runs as f64 => Verdict::Unknown,
-            _ => Verdict::Valid,
+        let has_too_many_unknown =
+            unknown > 0 && (valid as f64) < MIN_VALID * self.seeds.runs as f64;
+
+        if invalid > 0 || !self.failed_outside_table.is_empty() {
+            Verdict::Invalid
+        } else if self.seeds.runs == 0 || lacks_coverage || has_too_many_unknown {
+            Verdict::Unknown
+        } else {
+            Verdict::Valid
         }
     }
 
@@ -574,6 +623,7 @@ impl<'a> ScenarioSweep<'a> {
             .collect()
     }
 
+    /// Returns `None` if no expectation decides the result, so that the verdict alone counts.
     fn has_expected_result(&self) -> Option<bool> {
         let has_no_failure = self.seeds.failures == 0;
         let is_complete = self.plan.seconds.is_some() || self.seeds.runs == self.plan.seeds.count;
@@ -591,23 +641,20 @@ impl<'a> ScenarioSweep<'a> {
     }
 
     fn describe_unmet_expectations(&self) -> String {
-        let expect = self
-            .subject
-            .scenario
-            .expect
-            .as_ref()
-            .filter(|_| self.seeds.failures > 0);
-        let verdict = expect.map(|expect| describe_expectation(expect) + " in every run");
-        let missing = self.list_missing_expected_events();
-        let was = if missing.len() == 1 { "was" } else { "were" };
-        let missing =
-            (!missing.is_empty()).then(|| format!("{} {was} never observed", missing.join(", ")));
+        let mut unmet = Vec::new();
+        if self.seeds.failures > 0
+            && let Some(expect) = &self.subject.scenario.expect
+        {
+            unmet.push(describe_expectation(expect) + " in every run");
+        }
 
-        [verdict, missing]
-            .into_iter()
-            .flatten()
-            .collect::<Vec<_>>()
-            .join(", and ")
+        let missing = self.list_missing_expected_events();
+        if !missing.is_empty() {
+            let was = if missing.len() == 1 { "was" } else { "were" };
+            unmet.push(format!("{} {was} never observed", missing.join(", ")));
+        }
+
+        unmet.join(", and ")
     }
 
     /// If the sweep was merged from shards or has several scenarios, `seconds` is `None`.
@@ -623,33 +670,18 @@ impl<'a> ScenarioSweep<'a> {
         let is_quiet = session.quiet;
         let text = session.choose_output_stream();
         if is_quiet {
-            let kinds = self.regressions.kinds.iter().chain(self.seeds.kinds.iter());
-            for kind in kinds.filter(|kind| kind.count > 1) {
-                writeln!(
-                    text,
-                    "{name}{} seeds failed in this way, first {}",
-                    kind.count, kind.seeds[0]
-                )?;
-            }
-
-            if self.has_loss_without_violation {
-                writeln!(text, "{name}{}", self.format_summary_line())?;
-            }
+            self.write_quiet_summary(text)?;
         } else {
             self.write_sweep_statistics(text)?;
             self.print_speed_and_warnings(seconds, text)?;
         }
 
-        let first = self
-            .regressions
-            .first_failure
-            .as_ref()
-            .or(self.seeds.first_failure.as_ref());
-
         // With `--quiet`, the summary does not repeat the replay command of the first failure.
-        let replay = first
-            .filter(|_| !is_quiet)
-            .map(|(seed, at)| self.format_replay_command(seed, *at));
+        let replay = if is_quiet {
+            None
+        } else {
+            self.format_first_replay_command()
+        };
         let summary_line = self.format_summary_line();
         let results = self.saved.as_ref().and_then(|saved| saved.path.as_deref());
 
@@ -661,36 +693,53 @@ impl<'a> ScenarioSweep<'a> {
         )
     }
 
+    fn write_quiet_summary(&self, text: &mut dyn io::Write) -> io::Result<()> {
+        let name = self.format_scenario_prefix();
+
+        for kind in self.regressions.kinds.iter().chain(self.seeds.kinds.iter()) {
+            if kind.count > 1 {
+                let first = &kind.seeds[0];
+                writeln!(
+                    text,
+                    "{name}{} seeds failed in this way, first {first}",
+                    kind.count
+                )?;
+            }
+        }
+
+        if self.has_loss_without_violation {
+            writeln!(text, "{name}{}", self.format_summary_line())?;
+        }
+
+        Ok(())
+    }
+
+    fn format_first_replay_command(&self) -> Option<String> {
+        let first_regression = self.regressions.first_failure.as_ref();
+        let (seed, at) = first_regression.or(self.seeds.first_failure.as_ref())?;
+
+        Some(self.format_replay_command(seed, *at))
+    }
+
     fn format_summary_line(&self) -> String {
-        let SeedCounts {
-            mismatches,
-            ref first_failure,
-            ..
-        } = self.seeds;
-        let first = first_failure.as_ref().map(|(seed, _)| seed);
+        let first = self.seeds.first_failure.as_ref().map(|(seed, _)| seed);
         let unmet = self.describe_unmet_expectations();
         let expected = self
             .has_expected_result()
             .map(|is_met| if is_met { Ok(()) } else { Err(&*unmet) });
-        let line = self
-            .add_losses_and_outages(&self.statistics.summarize_sweep(mismatches, expected, first));
 
-        let SeedCounts {
-            runs,
-            failures,
-            mismatches,
-            ref first_failure,
-            ..
-        } = self.regressions;
-        let Some((seed, _)) = first_failure else {
+        let verdict = self
+            .statistics
+            .summarize_sweep(self.seeds.mismatches, expected, first);
+        let line = self.add_losses_and_outages(&verdict);
+
+        let Some((seed, _)) = &self.regressions.first_failure else {
             return line;
         };
 
-        let seeds = pluralize(runs, "regression seed", "regression seeds");
-        let regressions = format!(
-            "{} of {seeds} failed; first at seed {seed}.",
-            failures + mismatches
-        );
+        let failed = self.regressions.failures + self.regressions.mismatches;
+        let seeds = pluralize(self.regressions.runs, "regression seed", "regression seeds");
+        let regressions = format!("{failed} of {seeds} failed; first at seed {seed}.");
 
         // The regression seeds run first, so `--max-failures` can end a sweep before any other seed
         // runs.
@@ -705,12 +754,17 @@ impl<'a> ScenarioSweep<'a> {
     /// figures.
     fn add_losses_and_outages(&self, verdict: &str) -> String {
         let figures = &self.statistics.figures;
-        let losses = figures
-            .describe_losses()
-            .filter(|_| self.has_loss_without_violation);
-        let outage = figures
-            .describe_ongoing_outages()
-            .filter(|_| self.statistics.invalid == 0);
+        let losses = if self.has_loss_without_violation {
+            figures.describe_losses()
+        } else {
+            None
+        };
+        let outage = if self.statistics.invalid == 0 {
+            figures.describe_ongoing_outages()
+        } else {
+            None
+        };
+
         let levels: Vec<&str> = self
             .subject
             .scenario
@@ -764,53 +818,32 @@ impl<'a> ScenarioSweep<'a> {
             writeln!(text, "{}", self.format_measurement_table())?;
         }
 
-        self.state_coverage
-            .iter()
-            .try_for_each(|coverage| writeln!(text, "{coverage}"))?;
+        if let Some(coverage) = &self.state_coverage {
+            writeln!(text, "{coverage}")?;
+        }
 
         if !scenario.sometimes.is_empty() {
-            let mut table = TextTable::default();
-            table.add_heading("sometimes", ["in runs", "first seed"]);
-
-            for count in &self.observations {
-                let first = count
-                    .first
-                    .as_ref()
-                    .map_or("never".to_owned(), ToString::to_string);
-                let label = format!("  {}", count.to_string().replace('`', ""));
-                table.add_row(&label, [count.runs.to_string(), first]);
-            }
-
-            writeln!(text, "{table}")?;
+            writeln!(text, "{}", self.create_observation_table())?;
         }
 
-        let all = [
-            ("failures by kind", &self.seeds.kinds),
-            ("regressions by kind", &self.regressions.kinds),
-        ];
-        for (heading, kinds) in all
-            .into_iter()
-            .filter(|(_, kinds)| kinds.iter().next().is_some())
-        {
-            let mut table = TextTable::default();
-            table.add_heading(heading, ["seeds", "first seed"]);
+        write_failure_kinds("failures by kind", &self.seeds.kinds, text)?;
+        write_failure_kinds("regressions by kind", &self.regressions.kinds, text)
+    }
 
-            for (name, kind) in kinds.iter_with_names().take(MAX_KINDS) {
-                let cells = [kind.count.to_string(), kind.seeds[0].to_string()];
-                table.add_row(&format!("  {name}"), cells);
-            }
+    fn create_observation_table(&self) -> TextTable {
+        let mut table = TextTable::default();
+        table.add_heading("sometimes", ["in runs", "first seed"]);
 
-            writeln!(text, "{table}")?;
-            let count = kinds.iter().count();
-            if count > MAX_KINDS {
-                writeln!(
-                    text,
-                    "showing the first {MAX_KINDS} of {count} kinds of failures"
-                )?;
-            }
+        for observation in &self.observations {
+            let label = format!("  {}", observation.to_string().replace('`', ""));
+            let first = match &observation.first {
+                Some(seed) => seed.to_string(),
+                None => "never".to_owned(),
+            };
+            table.add_row(&label, [observation.runs.to_string(), first]);
         }
 
-        Ok(())
+        table
     }
 
     fn print_speed_and_warnings(
@@ -827,86 +860,98 @@ impl<'a> ScenarioSweep<'a> {
             writeln!(text, "{}", style_text(FAINT, took + " seconds a second"))?;
         }
 
-        let ScenarioSweep {
-            subject,
-            changed_regressions: changed,
-            added_regressions: added,
-            ..
-        } = *self;
-        let SeedCounts {
-            lost_histories: panics,
-            failures,
-            ..
-        } = self.seeds;
+        let mut notes = self.list_notes_on_runs();
+        notes.extend(self.list_notes_on_regressions());
+
+        if let Some(saved) = &self.saved {
+            notes.extend_from_slice(&saved.notes);
+        }
+
+        if let Some(stop) = self.describe_early_stop() {
+            notes.push(style_text(WARNING, stop));
+        }
+
+        for note in notes {
+            writeln!(text, "{note}")?;
+        }
+
+        Ok(())
+    }
+
+    fn list_notes_on_runs(&self) -> Vec<String> {
         let SeedCounts {
             runs,
-            failures: failed,
-            mismatches,
+            failures,
+            lost_histories,
             ..
-        } = self.regressions;
-        let why = self
+        } = self.seeds;
+        let mut notes = Vec::new();
+
+        if lost_histories > 0 {
+            let panicked = pluralize(
+                lost_histories,
+                "run ended in a panic and is",
+                "runs ended in a panic and are",
+            );
+            notes.push(format!("{panicked} excluded from these medians and shares"));
+        }
+
+        if failures > MAX_FOLDERS {
+            notes.push(format!(
+                "only the first {MAX_FOLDERS} of {failures} failures have result folders"
+            ));
+        }
+
+        if runs >= MIN_COVERED_RUNS
+            && let Some(coverage) = self.describe_low_fault_coverage()
+        {
+            notes.push(style_text(WARNING, coverage));
+        }
+
+        notes
+    }
+
+    fn list_notes_on_regressions(&self) -> Vec<String> {
+        let mut notes = Vec::new();
+
+        let why_not_added = self
             .regressions_error
             .as_deref()
-            .or(subject.why_no_regressions)
-            .filter(|_| failures > 0);
+            .or(self.subject.why_no_regressions);
+        if self.seeds.failures > 0
+            && let Some(why) = why_not_added
+        {
+            notes.push(format!(
+                "failing seeds are not added to a regressions file: {why}"
+            ));
+        }
 
-        let path = subject
-            .regressions
-            .as_ref()
-            .map(|path| path.display().to_string());
-        let path = path.unwrap_or_else(|| "the regressions file of shard 0".to_owned());
-        let panicked = pluralize(
-            panics,
-            "run ended in a panic and is",
-            "runs ended in a panic and are",
-        );
+        let path = match &self.subject.regressions {
+            Some(path) => path.display().to_string(),
+            None => "the regressions file of shard 0".to_owned(),
+        };
 
-        let again = format!(
-            "{} of {runs} failed again (run first, not counted above)",
-            failed + mismatches
-        );
-        let cause = "the program or the scenario has changed since they were recorded";
-        let omitted = failures.saturating_sub(MAX_FOLDERS);
-        let coverage = self
-            .describe_low_fault_coverage()
-            .filter(|_| self.seeds.runs >= MIN_COVERED_RUNS);
+        let runs = self.regressions.runs;
+        if runs > 0 {
+            let failed = self.regressions.failures + self.regressions.mismatches;
+            let again = format!("{failed} of {runs} failed again (run first, not counted above)");
+            notes.push(format!("earlier failures in {path}: {again}"));
+        }
 
-        let note = |count: u64, note: String| (count > 0).then_some(note);
-        let notes = [
-            note(
-                panics,
-                format!("{panicked} excluded from these medians and shares"),
-            ),
-            note(
-                omitted,
-                format!("only the first {MAX_FOLDERS} of {failures} failures have result folders"),
-            ),
-            coverage.map(|note| style_text(WARNING, note)),
-            why.map(|why| format!("failing seeds are not added to a regressions file: {why}")),
-            note(runs, format!("earlier failures in {path}: {again}")),
-            note(
-                changed,
-                format!("{changed} of them ran with another digest: {cause}"),
-            ),
-            note(
-                added,
-                format!(
-                    "added {} to {path}",
-                    pluralize(added, "failing seed", "failing seeds")
-                ),
-            ),
-        ];
+        let changed = self.changed_regressions;
+        if changed > 0 {
+            let cause = "the program or the scenario has changed since they were recorded";
+            notes.push(format!(
+                "{changed} of them ran with another digest: {cause}"
+            ));
+        }
 
-        let saved = self.saved.iter().flat_map(|saved| saved.notes.clone());
-        let stop = self
-            .describe_early_stop()
-            .map(|note| style_text(WARNING, note));
+        if self.added_regressions > 0 {
+            let added = pluralize(self.added_regressions, "failing seed", "failing seeds");
+            notes.push(format!("added {added} to {path}"));
+        }
+
         notes
-            .into_iter()
-            .flatten()
-            .chain(saved)
-            .chain(stop)
-            .try_for_each(|note| writeln!(text, "{note}"))
     }
 
     fn describe_early_stop(&self) -> Option<String> {
@@ -922,65 +967,89 @@ impl<'a> ScenarioSweep<'a> {
 
         match self.plan.seconds {
             Some(_) => Some(format!("{stop} {}", pluralize(finished, "seed", "seeds"))),
-            None => (finished < count).then(|| format!("{stop} {finished} of {count} seeds")),
+            None if finished < count => Some(format!("{stop} {finished} of {count} seeds")),
+            None => None,
         }
     }
 
     pub(super) fn choose_exit_code_and_verdict(&self) -> (ExitCode, String) {
-        let expect = self.subject.scenario.expect.as_ref();
-        let failures = self.seeds.failures;
+        // A sweep that stops after its last seed counts as complete.
         let stop = self.describe_early_stop();
-        let cause = self.stop_reason.filter(|_| stop.is_some());
+        let cause = if stop.is_some() {
+            self.stop_reason
+        } else {
+            None
+        };
 
         // If shards are missing, or if the reader of stdout closed the pipe, some seeds have not
         // run and may fail.
-        let is_open = matches!(
+        let lacks_seeds = matches!(
             cause,
             Some(StopReason::ShardsMissing | StopReason::OutputClosed)
-        ) && failures == 0;
-        let (verdict, is_met) = if is_open {
-            (Verdict::Unknown, None)
+        );
+        let is_open = lacks_seeds && self.seeds.failures == 0;
+        let verdict = if is_open {
+            Verdict::Unknown
         } else {
-            (self.verdict(), self.has_expected_result())
+            self.verdict()
+        };
+        let is_met = if is_open {
+            None
+        } else {
+            self.has_expected_result()
         };
 
         let mismatches = self.seeds.mismatches + self.regressions.mismatches;
-        let code = match cause {
-            Some(StopReason::Interrupted) => ExitCode::Interrupted,
-            _ if mismatches > 0 => ExitCode::Mismatch,
-            _ if self.regressions.failures > 0 => ExitCode::Violation,
-            _ => ExitCode::from_verdict(verdict, is_met),
+        let code = if cause == Some(StopReason::Interrupted) {
+            ExitCode::Interrupted
+        } else if mismatches > 0 {
+            ExitCode::Mismatch
+        } else if self.regressions.failures > 0 {
+            ExitCode::Violation
+        } else {
+            ExitCode::from_verdict(verdict, is_met)
         };
 
-        let stop = stop.map_or(String::new(), |note| format!("; {note}"));
-        if mismatches > 0 {
-            return (
-                code,
-                format!(
-                    "not deterministic, {}{stop}",
-                    pluralize(mismatches, "seed", "seeds")
-                ),
-            );
+        let mut text = if mismatches > 0 {
+            format!(
+                "not deterministic, {}",
+                pluralize(mismatches, "seed", "seeds")
+            )
+        } else {
+            self.describe_verdict(verdict, is_met, is_open) + &self.describe_verdict_details(is_met)
+        };
+        if let Some(stop) = stop {
+            text += &format!("; {stop}");
         }
 
-        let only_regressions_failed = failures == 0 && self.regressions.failures > 0;
-        let mut text = match (expect, is_met) {
-            (None, _) if only_regressions_failed => Verdict::Invalid.to_string(),
-            (Some(_), _) if only_regressions_failed => "not as expected".to_owned(),
-            (None, Some(true)) => format!("{verdict}, as expected"),
-            (Some(expect), _) if failures > 0 => {
+        (code, text)
+    }
+
+    fn have_only_regressions_failed(&self) -> bool {
+        self.seeds.failures == 0 && self.regressions.failures > 0
+    }
+
+    /// If `is_open` is true, seeds that have not run may still fail.
+    fn describe_verdict(&self, verdict: Verdict, is_met: Option<bool>, is_open: bool) -> String {
+        let SeedCounts { runs, failures, .. } = self.seeds;
+
+        match &self.subject.scenario.expect {
+            None if self.have_only_regressions_failed() => Verdict::Invalid.to_string(),
+            None if is_met == Some(true) => format!("{verdict}, as expected"),
+            Some(_) if self.have_only_regressions_failed() => "not as expected".to_owned(),
+            Some(expect) if failures > 0 => {
                 let is = if failures == 1 { "is" } else { "are" };
                 let expected = format_verdict(verdict, Some((expect, false)));
-                format!(
-                    "{expected} in every run: {failures} of {} {is} not",
-                    self.seeds.runs
-                )
+                format!("{expected} in every run: {failures} of {runs} {is} not")
             }
-            _ => format_verdict(
-                verdict,
-                expect.filter(|_| !is_open).zip(Some(failures == 0)),
-            ),
-        };
+            Some(expect) if !is_open => format_verdict(verdict, Some((expect, true))),
+            _ => format_verdict(verdict, None),
+        }
+    }
+
+    /// Returns the clauses that follow the verdict, each with its separator.
+    fn describe_verdict_details(&self, is_met: Option<bool>) -> String {
+        let mut text = String::new();
 
         let missing = self.list_missing_expected_events();
         if is_met == Some(false) && !missing.is_empty() {
@@ -991,9 +1060,8 @@ impl<'a> ScenarioSweep<'a> {
             text += ", deterministic";
         }
 
-        if let Some(note) = self
-            .explain_missing_fault_coverage()
-            .filter(|_| !only_regressions_failed)
+        if !self.have_only_regressions_failed()
+            && let Some(note) = self.explain_missing_fault_coverage()
         {
             text += &format!("; no violation, but {note}");
         }
@@ -1002,6 +1070,35 @@ impl<'a> ScenarioSweep<'a> {
         if failures > 0 {
             text += &format!("; regression seeds: {failures} of {runs} failed");
         }
-        (code, text + &stop)
+
+        text
     }
+}
+
+fn write_failure_kinds(
+    heading: &str,
+    kinds: &FailureKinds,
+    text: &mut dyn io::Write,
+) -> io::Result<()> {
+    let count = kinds.iter().count();
+    if count == 0 {
+        return Ok(());
+    }
+
+    let mut table = TextTable::default();
+    table.add_heading(heading, ["seeds", "first seed"]);
+    for (name, kind) in kinds.iter_with_names().take(MAX_KINDS) {
+        let cells = [kind.count.to_string(), kind.seeds[0].to_string()];
+        table.add_row(&format!("  {name}"), cells);
+    }
+    writeln!(text, "{table}")?;
+
+    if count > MAX_KINDS {
+        writeln!(
+            text,
+            "showing the first {MAX_KINDS} of {count} kinds of failures"
+        )?;
+    }
+
+    Ok(())
 }

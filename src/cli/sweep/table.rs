@@ -24,13 +24,18 @@ use crate::sweep::Record;
 const FILES: [&str; 2] = ["sweep.csv", "sweep.json"];
 const REGRESSION_MARK: &str = "regression ";
 
+/// `sweep.csv` or a shard file, while the sweep writes it.
 pub(crate) struct SweepTable {
+    /// The files keep temporary names until the table is saved.
     draft: FileBatch,
     folder: PathBuf,
     name: String,
     file: PartialFileWriter,
+    /// The checksum of all lines so far, without their line breaks.
     digest: Digest,
+    /// The number of rows so far, without those of regression seeds.
     rows: u64,
+    /// The header of a shard, and the number of its seeds.
     shard: Option<(ShardHeader, u64)>,
     /// The names of the protocol's counters in the rows so far.
     counters: Vec<String>,
@@ -40,6 +45,7 @@ pub(crate) struct SavedSweep {
     /// If the sweep was not saved, `path` is `None`.
     pub(super) path: Option<PathBuf>,
     pub(super) notes: Vec<String>,
+    /// True if the sweep became the `sweep.csv` of its scenario.
     pub(super) is_table: bool,
 }
 
@@ -57,13 +63,14 @@ impl SweepTable {
         let header = plan
             .shard
             .map(|(shard, all)| ShardHeader::new(plan, subject, shard, all));
-        let mut lines = header
-            .as_ref()
-            .map_or(Vec::new(), ShardHeader::format_header_lines);
-        lines.push(match header {
-            Some(_) => Record::format_table_heading(),
-            None => Record::format_heading_with_counters(&[]),
-        });
+        let lines = match &header {
+            Some(header) => {
+                let mut lines = header.format_header_lines();
+                lines.push(Record::format_table_heading());
+                lines
+            }
+            None => vec![Record::format_heading_with_counters(&[])],
+        };
 
         let shard = header.map(|header| (header, plan.seeds.count));
         let mut table = SweepTable {
@@ -77,9 +84,10 @@ impl SweepTable {
             counters: Vec::new(),
         };
 
-        lines
-            .iter()
-            .try_for_each(|line| table.write_table_line(line))?;
+        for line in &lines {
+            table.write_table_line(line)?;
+        }
+
         Ok(table)
     }
 
@@ -94,11 +102,13 @@ impl SweepTable {
         // Without counters, `sweep.csv` has its final form, and `add_counter_columns` need not copy
         // it.
         let is_final = self.shard.is_none() && self.counters.is_empty();
-        self.write_table_line(&if is_final {
+        let row = if is_final {
             record.format_row_with_counters(&[])
         } else {
             record.row()
-        })
+        };
+
+        self.write_table_line(&row)
     }
 
     /// Only a shard stores the runs of regression seeds, for `atropos merge`.
@@ -174,14 +184,11 @@ impl SweepTable {
         let path = self.folder.join(&self.name);
         let shown = path.display();
         let before = ShardFile::read_shard(&path);
-        let why_kept = match &before {
-            _ if self.rows == count || !path.exists() => None,
-            Err(_) => Some("cannot be read"),
-            Ok(before) if before.has_all_seeds() => Some("is complete"),
-            Ok(before) => (before.records.len() as u64 > self.rows).then_some("has more seeds"),
-        };
 
-        if let Some(why) = why_kept {
+        if self.rows != count
+            && path.exists()
+            && let Some(why) = find_reason_to_keep(&before, self.rows)
+        {
             let note = format!("{shown} {why} and is kept; the finished seeds are not saved");
             return Ok(SavedSweep {
                 path: None,
@@ -190,20 +197,33 @@ impl SweepTable {
             });
         }
 
-        let difference = before
-            .ok()
-            .and_then(|before| header.find_different_header_field(&before.header));
-        let note = difference.map(|what| {
-            format!("{shown} was from another sweep (different {what}) and is replaced")
-        });
+        let mut notes = Vec::new();
+        if let Ok(before) = &before
+            && let Some(what) = header.find_different_header_field(&before.header)
+        {
+            notes.push(format!(
+                "{shown} was from another sweep (different {what}) and is replaced"
+            ));
+        }
+
         self.write_table_line(&format!("end,{},{}", self.rows, self.digest))?;
         self.draft.save_files()?;
 
         Ok(SavedSweep {
             path: Some(path),
-            notes: Vec::from_iter(note),
+            notes,
             is_table: false,
         })
+    }
+}
+
+/// Returns why an incomplete shard with `rows` rows must not replace the file `before`.
+fn find_reason_to_keep(before: &Result<ShardFile, String>, rows: u64) -> Option<&'static str> {
+    match before {
+        Err(_) => Some("cannot be read"),
+        Ok(before) if before.has_all_seeds() => Some("is complete"),
+        Ok(before) if before.records.len() as u64 > rows => Some("has more seeds"),
+        Ok(_) => None,
     }
 }
 
@@ -250,10 +270,8 @@ impl ShardHeader {
     fn format_header_lines(&self) -> Vec<String> {
         let mut lines = Vec::new();
         let mut add = |name: &str, value: &str| {
-            lines.push(format!(
-                "{name} {}",
-                value.replace('\\', r"\\").replace('\n', r"\n")
-            ));
+            let escaped = value.replace('\\', r"\\").replace('\n', r"\n");
+            lines.push(format!("{name} {escaped}"));
         };
 
         add("atropos", env!("CARGO_PKG_VERSION"));
@@ -286,6 +304,7 @@ impl ShardHeader {
         let value = |name| list_header_values(lines, name).next();
         let Seed(first) = value("first")?.parse().ok()?;
         let count = value("count")?.parse().ok()?;
+
         Some(ShardHeader {
             scenario: value("scenario")?,
             named: value("named")?,
@@ -304,29 +323,24 @@ impl ShardHeader {
             .settings
             .iter()
             .any(|settings| other.settings.contains(settings));
-        let checks = [
-            (self.scenario != other.scenario, "scenarios"),
-            (
-                !has_same_settings || self.set != other.set,
-                "settings of the scenario",
-            ),
-            (
-                self.expectations != other.expectations,
-                "expectations of the scenario",
-            ),
-            (
-                self.check_determinism != other.check_determinism,
-                "uses of --check-determinism",
-            ),
-            (self.is_guided != other.is_guided, "uses of --guided"),
-            (self.seeds != other.seeds, "ranges of seeds"),
-            (self.shard.of != other.shard.of, "numbers of shards"),
-        ];
 
-        checks
-            .into_iter()
-            .find(|(differ, _)| *differ)
-            .map(|(_, what)| what)
+        if self.scenario != other.scenario {
+            Some("scenarios")
+        } else if !has_same_settings || self.set != other.set {
+            Some("settings of the scenario")
+        } else if self.expectations != other.expectations {
+            Some("expectations of the scenario")
+        } else if self.check_determinism != other.check_determinism {
+            Some("uses of --check-determinism")
+        } else if self.is_guided != other.is_guided {
+            Some("uses of --guided")
+        } else if self.seeds != other.seeds {
+            Some("ranges of seeds")
+        } else if self.shard.of != other.shard.of {
+            Some("numbers of shards")
+        } else {
+            None
+        }
     }
 }
 
@@ -359,83 +373,38 @@ impl ShardFile {
     pub(crate) fn read_shard(path: &Path) -> Result<ShardFile, String> {
         let shown = path.display().to_string();
         let damaged = |what: &str| format!("`{shown}` is not a valid shard: {what}");
+
         let text = fs::read_to_string(path).map_err(|error| damaged(&error.to_string()))?;
-        let mut lines: Vec<&str> = text.lines().collect();
-        let last = lines
-            .pop()
-            .filter(|_| text.ends_with('\n'))
-            .ok_or_else(|| damaged("it is truncated"))?;
-        let mut digest = Digest::new();
+        let lines = ShardLines::split(&text).map_err(damaged)?;
 
-        for line in lines.iter() {
-            digest.write(line.as_bytes());
-        }
-
-        let headings = [
-            Record::format_table_heading(),
-            Record::format_earlier_heading(),
-        ];
-        let place = lines
-            .iter()
-            .position(|line| headings.iter().any(|heading| heading == line));
-        let place = place.ok_or_else(|| damaged("it was written by another version"))?;
-        let header = &lines[..place];
-        let rows = &lines[place + 1..];
-        let regressions: Vec<&str> = rows
-            .iter()
-            .map_while(|row| row.strip_prefix(REGRESSION_MARK))
-            .collect();
-        let rows = &rows[regressions.len()..];
-        if last != format!("end,{},{digest}", rows.len()) {
-            return Err(damaged("its checksum is wrong"));
-        }
-
-        let [atropos, digest_scheme] = ["atropos", "digest_scheme"]
-            .map(|name| list_header_values(header, name).next().unwrap_or_default());
-        let header = ShardHeader::parse_header_lines(header)
+        let header = ShardHeader::parse_header_lines(&lines.header)
             .ok_or_else(|| damaged("its header is incomplete"))?;
-        let ShardHeader { seeds, shard, .. } = &header;
-        let last = seeds
-            .count
-            .checked_sub(1)
-            .and_then(|distance| seeds.first.checked_add(distance));
+        let ShardHeader { seeds, shard, .. } = header;
 
-        if last.is_none() || shard.of > seeds.count {
+        let has_last_seed = seeds.count > 0 && seeds.first.checked_add(seeds.count - 1).is_some();
+        if !has_last_seed || shard.of > seeds.count {
             return Err(damaged("there is no such shard"));
         }
 
-        if path
-            .file_name()
-            .is_none_or(|name| name != &*results_folder::format_shard_file_name(*shard))
-        {
+        let own_name = results_folder::format_shard_file_name(shard);
+        if path.file_name().is_none_or(|name| name != &*own_name) {
             return Err(damaged(&format!("it contains shard {shard}")));
         }
 
-        if atropos != env!("CARGO_PKG_VERSION") || digest_scheme != DIGEST_SCHEME.to_string() {
-            let origin =
-                format!("`{shown}` is from atropos {atropos} (digest scheme {digest_scheme})");
-            return Err(format!(
-                "{origin}, but this version is {}: run the shards again",
-                format_version()
-            ));
-        }
+        check_version(&lines.header, &shown)?;
 
-        let own = seeds.select_seeds_of_shard(*shard, header.is_guided);
-        let parse_rows = |rows: &[&str]| {
-            let records: Option<Vec<Record>> = rows.iter().map(|row| Record::parse(row)).collect();
-            records.ok_or_else(|| damaged("it has an invalid row"))
-        };
-        let records = parse_rows(rows)?;
-        let regressions = parse_rows(&regressions)?;
-        let own_seeds = (0..own.count)
+        let records = parse_rows(&lines.rows).map_err(damaged)?;
+        let regressions = parse_rows(&lines.regressions).map_err(damaged)?;
+
+        // An incomplete shard has the first of its seeds.
+        let own = seeds.select_seeds_of_shard(shard, header.is_guided);
+        let expected_seeds = (0..own.count)
             .take(records.len())
             .map(|index| own.seed(index));
-
-        if !records
+        let found_seeds = records
             .iter()
-            .map(|record| record.forked_seed().last_seed())
-            .eq(own_seeds)
-        {
+            .map(|record| record.forked_seed().last_seed());
+        if !found_seeds.eq(expected_seeds) {
             return Err(damaged("its seeds do not match its name"));
         }
 
@@ -451,6 +420,77 @@ impl ShardFile {
     pub(crate) fn has_all_seeds(&self) -> bool {
         self.records.len() as u64 == self.expected_records
     }
+}
+
+/// The lines of a shard file whose checksum is correct.
+struct ShardLines<'a> {
+    header: Vec<&'a str>,
+    /// The rows of regression seeds, without their mark.
+    regressions: Vec<&'a str>,
+    rows: Vec<&'a str>,
+}
+
+impl<'a> ShardLines<'a> {
+    fn split(text: &'a str) -> Result<Self, &'static str> {
+        let mut lines: Vec<&str> = text.lines().collect();
+        let last = match lines.pop() {
+            Some(last) if text.ends_with('\n') => last,
+            _ => return Err("it is truncated"),
+        };
+
+        let headings = [
+            Record::format_table_heading(),
+            Record::format_earlier_heading(),
+        ];
+        let heading = lines
+            .iter()
+            .position(|line| headings.iter().any(|heading| heading == line))
+            .ok_or("it was written by another version")?;
+
+        let table = &lines[heading + 1..];
+        let regressions: Vec<&str> = table
+            .iter()
+            .map_while(|row| row.strip_prefix(REGRESSION_MARK))
+            .collect();
+        let rows = table[regressions.len()..].to_vec();
+
+        let mut digest = Digest::new();
+        for line in &lines {
+            digest.write(line.as_bytes());
+        }
+        if last != format!("end,{},{digest}", rows.len()) {
+            return Err("its checksum is wrong");
+        }
+
+        Ok(ShardLines {
+            header: lines[..heading].to_vec(),
+            regressions,
+            rows,
+        })
+    }
+}
+
+/// `shown` is the path of the shard.
+fn check_version(header: &[&str], shown: &str) -> Result<(), String> {
+    let value = |name| list_header_values(header, name).next().unwrap_or_default();
+    let atropos = value("atropos");
+    let digest_scheme = value("digest_scheme");
+
+    if atropos == env!("CARGO_PKG_VERSION") && digest_scheme == DIGEST_SCHEME.to_string() {
+        return Ok(());
+    }
+
+    let origin = format!("`{shown}` is from atropos {atropos} (digest scheme {digest_scheme})");
+    let version = format_version();
+    Err(format!(
+        "{origin}, but this version is {version}: run the shards again"
+    ))
+}
+
+fn parse_rows(rows: &[&str]) -> Result<Vec<Record>, &'static str> {
+    rows.iter()
+        .map(|row| Record::parse(row).ok_or("it has an invalid row"))
+        .collect()
 }
 
 #[cfg(test)]
