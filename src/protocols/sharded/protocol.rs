@@ -14,14 +14,13 @@ use super::{Config, GroupProtocol, GroupProtocols, Layout, ReadMode, ShardStore}
 use crate::balancing::Balancer;
 use crate::base::keys::{CheckSpec, KeyProblem, Settings};
 use crate::base::{NodeId, Seed, SimDuration, SimTime};
+use crate::check::ConsistencyPromise;
 use crate::faults::ToleratedFaults;
 use crate::placement::PlacementMethod;
 use crate::placement::Server;
 use crate::protocols::setting_problems::{check_election_timeout, check_run_duration};
 use crate::run::{Outcome, Protocol, Simulation, Watcher};
-use crate::scenario::{
-    Effects, LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext,
-};
+use crate::scenario::{Effects, LINEARIZABLE, LINEARIZABLE_WRITES, Scenario, ValidationContext};
 use crate::workload::{Ask, ServiceClient};
 
 const TOLERATED_FAULTS: &[&str] = ToleratedFaults::tolerated_by_default().names();
@@ -30,29 +29,32 @@ const TOLERATED_FAULTS: &[&str] = ToleratedFaults::tolerated_by_default().names(
 pub(in crate::protocols) const fn define_protocol<P: GroupProtocols>(
     checks: &'static [CheckSpec],
 ) -> Protocol {
-    let spec = ProtocolSpec {
-        name: "sharded",
-        doc: "A sharded key-value service: shards move, split and merge between replicated groups, and a Raft group stores the map.",
-        section: config::SECTION,
-        varies: config::VARIATIONS,
-        bugs: config::BUGS,
-        survives: TOLERATED_FAULTS,
-        validate: validate::<P>,
-        admin_commands: Admin::COMMANDS,
-        idle: Admin::find_command_problem,
-        promises: |settings| match Config::from_settings(settings, 1, &[]).reads {
-            ReadMode::Stale => LINEARIZABLE_WRITES,
-            ReadMode::Leader | ReadMode::Follower => LINEARIZABLE,
-        },
-        checks,
-        message_kinds: P::MESSAGE_KINDS,
-        // A late step can arrive during a later move, and a late write after its shard has moved.
-        stragglers: &[
-            "Unfreeze", "Release", "Freeze", "Import", "Activate", "Write",
-        ],
-    };
+    const DOC: &str = "A sharded key-value service: shards move, split and merge between \
+                       replicated groups, and a Raft group stores the map.";
 
-    Protocol::from_spec(spec, run_service::<P>)
+    // A late step can arrive during a later move, and a late write after its shard has moved.
+    const DELAYED_MESSAGES: &[&str] = &[
+        "Unfreeze", "Release", "Freeze", "Import", "Activate", "Write",
+    ];
+
+    Protocol::new("sharded", DOC, run_service::<P>)
+        .with_section(config::SECTION)
+        .with_variations(config::VARIATIONS)
+        .with_bugs(config::BUGS)
+        .with_tolerated_faults(TOLERATED_FAULTS)
+        .with_validation(validate::<P>)
+        .with_admin_commands(Admin::COMMANDS)
+        .with_admin_validation(Admin::find_command_problem)
+        .with_consistency(list_consistency_levels)
+        .with_checks(checks)
+        .with_message_kinds(P::MESSAGE_KINDS, DELAYED_MESSAGES)
+}
+
+fn list_consistency_levels(settings: &Settings) -> &'static [ConsistencyPromise] {
+    match Config::from_settings(settings, 1, &[]).reads {
+        ReadMode::Stale => LINEARIZABLE_WRITES,
+        ReadMode::Leader | ReadMode::Follower => LINEARIZABLE,
+    }
 }
 
 fn validate<P: GroupProtocols>(
