@@ -9,19 +9,27 @@ use crate::report::palette::{BAD, GOOD, Style, WARNING, style_text};
 use crate::scenario::{Diagnostics, find_similar_name};
 use crate::sweep::{INTERRUPTED_CODE, Interrupted};
 
-/// Scripts rely on the numbers of the exit codes.
+/// The result of a command, which becomes the exit code of the process. Scripts rely on the
+/// numbers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ExitCode {
+    /// The verdict is `valid`, or the result is the one that the scenario expects.
     Success = 0,
+    /// A check found a violation, or the result is not the one that the scenario expects.
     Violation = 1,
+    /// An argument or an input file is invalid, or a result could not be written.
     Usage = 2,
+    /// The verdict is `unknown`: no check found a violation, but a check could not decide.
     Unknown = 3,
+    /// Two runs of the same seed differ, so no verdict is reliable.
     Mismatch = 4,
     /// On Unix, the signal ends the process, so shells show the exit code 130 or 143.
     Interrupted = INTERRUPTED_CODE as isize,
 }
 
 impl ExitCode {
+    /// Returns the code for a verdict. `expected` says whether the result meets the expectations of
+    /// the scenario, and takes precedence. It is `None` if the scenario has no expectations.
     pub fn from_verdict(verdict: Verdict, expected: Option<bool>) -> Self {
         match (expected, verdict) {
             (Some(true), _) | (None, Verdict::Valid) => ExitCode::Success,

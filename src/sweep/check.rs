@@ -18,12 +18,16 @@ const PORTION_SECONDS: f64 = 0.02;
 const SHORT_HISTORY: u64 = 200_000;
 const EASY_STEPS: u64 = 2_000;
 
+/// Limits the time and the memory of a check. By default, a check has no time limit, and 2 GiB.
 #[derive(Clone, Copy, Debug)]
 pub struct CheckLimits {
+    /// The time limit counts from the start of this stopwatch, so several checks can share one
+    /// limit.
     pub start: Stopwatch,
     /// The time limit in seconds, measured from `start`.
     pub seconds: Option<f64>,
-    /// The default memory limit is the same on every machine, so that verdicts are reproducible.
+    /// The memory limit of a search, in bytes. The default is the same on every machine, so that
+    /// verdicts are reproducible.
     pub bytes: u64,
 }
 
@@ -38,6 +42,7 @@ impl Default for CheckLimits {
 }
 
 impl CheckLimits {
+    /// Returns true if the time limit has expired, or if `interrupt` is set.
     pub fn is_check_cancelled(&self, interrupt: &Interrupt) -> bool {
         interrupt.is_interrupted()
             || self
@@ -48,6 +53,10 @@ impl CheckLimits {
 
 /// Checks linearizability. A time limit or an interrupt can end the check early. With
 /// [`Verbosity::Verdict`], the check stops at the first violation.
+///
+/// # Errors
+///
+/// Fails if the system cannot start a thread.
 pub fn check_history(
     case: &CheckInput,
     question: Verbosity,
@@ -77,19 +86,17 @@ pub fn check_history(
 
     let work = |index: u64| check.check_one_key(hard_partitions[index as usize]);
     let mut undecided = 0;
-    in_order(
-        hard_partitions.len() as u64,
-        threads,
-        work,
-        |index, (result, is_decided)| {
-            undecided += usize::from(!is_decided);
-            results[hard_partitions[index as usize]] = Some(result);
-            Ok::<_, io::Error>(())
-        },
-    )?;
+    let store_result = |index: u64, (result, is_decided): (PerObjectResult, bool)| {
+        undecided += usize::from(!is_decided);
+        results[hard_partitions[index as usize]] = Some(result);
+        Ok::<_, io::Error>(())
+    };
+    in_order(hard_partitions.len() as u64, threads, work, store_result)?;
 
     let mut report = case.merge_object_results(results.into_iter().flatten().collect());
-    if let (Some(seconds), 1..) = (limits.seconds, undecided) {
+    if undecided > 0
+        && let Some(seconds) = limits.seconds
+    {
         let note = report.note.map_or(String::new(), |note| note + "; ");
         report.note = Some(format!(
             "{note}keys not decided within {seconds} s: {undecided}"
@@ -144,8 +151,14 @@ impl HistoryCheck<'_> {
     /// Returns `None` if a violation on another key has already decided the verdict.
     fn start_check(&self, partition: usize) -> Option<PerObjectCheck<'_>> {
         let horizon = self.horizon.load(Ordering::Relaxed);
+        if horizon == 0 {
+            return None;
+        }
+
+        let event_limit = (horizon < usize::MAX).then_some(horizon);
         let check = PerObjectCheck::new(self.case, partition).with_verbosity(self.question);
-        (horizon > 0).then(|| check.with_event_limit((horizon < usize::MAX).then_some(horizon)))
+
+        Some(check.with_event_limit(event_limit))
     }
 
     fn run_check_until_time_limit(
@@ -196,19 +209,30 @@ impl HistoryCheck<'_> {
     }
 }
 
+/// The question that [`check_consistency`] answers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RequestedConsistency {
+    /// Does the history satisfy this level?
     Level(Level),
+    /// Which of all levels does the history satisfy?
     Strongest,
 }
 
+/// The result of [`check_consistency`].
 #[derive(Clone, Debug)]
 pub struct ConsistencyAnalysis {
+    /// The verdict of each level. It is `unknown` if no check has decided the level.
     pub ladder: ConsistencyReport,
+    /// The details of the check of linearizability, if this check ran.
     pub report: Option<Report>,
 }
 
-/// Only the check of linearizability uses several threads.
+/// Checks one consistency level, or all of them. Only the check of linearizability uses several
+/// threads.
+///
+/// # Errors
+///
+/// Fails if the system cannot start a thread.
 pub fn check_consistency(
     case: &CheckInput,
     specification: &Specification,
@@ -233,33 +257,30 @@ pub fn check_consistency(
         return Ok(analysis);
     }
 
-    let weaker = OnceCell::new();
     let mut check = LevelChecks {
         case,
         specification,
-        weaker,
+        weaker: OnceCell::new(),
         threads,
         limits,
         interrupt,
         analysis,
     };
 
-    let is_asked = |level| {
-        [
-            RequestedConsistency::Strongest,
-            RequestedConsistency::Level(level),
-        ]
-        .contains(&question)
+    let is_asked = |level| match question {
+        RequestedConsistency::Level(asked) => asked == level,
+        RequestedConsistency::Strongest => true,
     };
 
     if is_asked(Level::Linearizable) {
         check.check_linearizability(Verbosity::Explanation)?;
     }
 
-    for level in Level::ALL
-        .into_iter()
-        .filter(|level| *level > Level::Sequential)
-    {
+    for level in Level::ALL {
+        if level <= Level::Sequential {
+            continue;
+        }
+
         // The four session guarantees together imply [`Level::Session`].
         let is_implied = level == Level::Session && question == RequestedConsistency::Strongest;
         if is_asked(level) && !is_implied && !limits.is_check_cancelled(interrupt) {
@@ -270,6 +291,7 @@ pub fn check_consistency(
     if is_asked(Level::Sequential) {
         check.check_sequential_consistency()?;
     }
+
     Ok(check.analysis)
 }
 
@@ -323,7 +345,9 @@ impl<'c> LevelChecks<'c> {
     fn check_sequential_consistency(&mut self) -> io::Result<()> {
         const LEVEL: Level = Level::Sequential;
         let proof = self.weak_level_checker().prove_sequential_consistency();
-        if let Some(proof) = proof.filter(|_| self.is_consistency_level_undecided(LEVEL)) {
+        if let Some(proof) = proof
+            && self.is_consistency_level_undecided(LEVEL)
+        {
             self.analysis.ladder.add_level_result(proof);
         }
 
@@ -356,10 +380,8 @@ impl<'c> LevelChecks<'c> {
 
             if self.limits.is_check_cancelled(self.interrupt) {
                 let mut result = search.stop_search_early(&mut budget);
-                if let Some(seconds) = self
-                    .limits
-                    .seconds
-                    .filter(|_| result.verdict == Verdict::Unknown)
+                if result.verdict == Verdict::Unknown
+                    && let Some(seconds) = self.limits.seconds
                 {
                     result.note = Some(format!("not decided within {seconds} s"));
                 }

@@ -10,6 +10,7 @@ use crate::report::RequiredEventResult;
 use crate::scenario::{RequiredEvent, Scenario};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[doc(hidden)]
 pub struct FaultCoverage {
     pub kind: &'static str,
     pub counter: &'static str,
@@ -20,34 +21,40 @@ impl FaultCoverage {
 
     /// A scenario can schedule faults, set their probabilities, or use swarm testing.
     pub fn list_injected_faults(scenario: &Scenario) -> Vec<FaultCoverage> {
-        let is_scheduled =
-            |kind: &&FaultKind| scenario.faults.iter().any(|f| f.action.kind() == kind.name);
-        let scheduled = list_schedulable_fault_kinds()
-            .filter(is_scheduled)
-            .map(|k| (k.name, k.counter));
-        let kinds = list_random_fault_kinds();
-        let by_chance = |kind: &&FaultKind| (kind.name, kind.probability.map(|key| key.counter));
-        let random = kinds
-            .iter()
-            .filter(|kind| has_nonzero_fault_probability(kind, scenario))
-            .map(by_chance);
+        let mut all = Vec::new();
+        let mut add = |kind, counter: Option<&'static str>| {
+            let Some(counter) = counter else { return };
 
-        let is_drawn = |kind: &&&FaultKind| {
-            scenario
-                .swarm
-                .iter()
-                .any(|s| s.may_select_fault_kind(kind.name))
+            let coverage = FaultCoverage { kind, counter };
+            if !all.contains(&coverage) {
+                all.push(coverage);
+            }
         };
 
-        let drawn = kinds
-            .iter()
-            .filter(is_drawn)
-            .flat_map(|k| [by_chance(k), (k.name, k.counter)]);
-        let mut all = Vec::new();
+        for kind in list_schedulable_fault_kinds() {
+            if scenario
+                .faults
+                .iter()
+                .any(|fault| fault.action.kind() == kind.name)
+            {
+                add(kind.name, kind.counter);
+            }
+        }
 
-        for (kind, counter) in scheduled.chain(random).chain(drawn) {
-            let coverage = counter.map(|counter| FaultCoverage { kind, counter });
-            all.extend(coverage.filter(|coverage| !all.contains(coverage)));
+        let random_kinds = list_random_fault_kinds();
+        for kind in random_kinds.iter() {
+            if has_nonzero_fault_probability(kind, scenario) {
+                add(kind.name, kind.probability.map(|key| key.counter));
+            }
+        }
+
+        if let Some(swarm) = &scenario.swarm {
+            for kind in random_kinds.iter() {
+                if swarm.may_select_fault_kind(kind.name) {
+                    add(kind.name, kind.probability.map(|key| key.counter));
+                    add(kind.name, kind.counter);
+                }
+            }
         }
 
         all
@@ -77,6 +84,7 @@ fn has_nonzero_fault_probability(kind: &FaultKind, scenario: &Scenario) -> bool 
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
+#[doc(hidden)]
 pub struct EventCoverage {
     pub sometimes: RequiredEvent,
     pub runs: u64,
@@ -94,7 +102,9 @@ impl EventCoverage {
 
     pub fn add(&mut self, seed: impl Into<ForkedSeed>) {
         self.runs += 1;
-        self.first.get_or_insert_with(|| seed.into());
+        if self.first.is_none() {
+            self.first = Some(seed.into());
+        }
     }
 }
 
@@ -105,18 +115,21 @@ impl fmt::Display for EventCoverage {
             check,
             target,
         } = &self.sometimes;
-        write!(f, "`{sight}`")?;
-        target
-            .as_ref()
-            .map_or(Ok(()), |target| write!(f, " of {target}"))?;
 
-        check
-            .as_ref()
-            .map_or(Ok(()), |check| write!(f, " of `{check}`"))
+        write!(f, "`{sight}`")?;
+        if let Some(target) = target {
+            write!(f, " of {target}")?;
+        }
+        if let Some(check) = check {
+            write!(f, " of `{check}`")?;
+        }
+
+        Ok(())
     }
 }
 
 /// A violation is expected if the scenario contains `sometimes = "invalid"`.
+#[doc(hidden)]
 pub fn is_expected_violation(observations: &[RequiredEventResult]) -> bool {
     observations
         .iter()

@@ -10,6 +10,7 @@ use crate::base::{Digest, Seed};
 use crate::run::{Outcome, TraceLine, Watcher};
 use crate::scenario::Scenario;
 
+/// The first difference between two runs of the same seed. `Display` describes it in one line.
 #[derive(Clone, Debug)]
 pub struct RunDifference {
     /// Event numbers begin at 1. `event` is `None` if the runs have equal events but different
@@ -20,6 +21,12 @@ pub struct RunDifference {
     pub traced: [Vec<TraceLine>; 2],
 }
 
+/// Runs `scenario` twice with `seed`, as [`run_guarded`] does. Returns the first outcome, and the
+/// first difference if the protocol is not deterministic.
+///
+/// # Errors
+///
+/// Fails if `interrupt` is set during a run.
 pub fn run_twice(
     runner: impl Fn(&Scenario, Seed, &mut dyn Watcher) -> Outcome + Sync,
     scenario: &Scenario,
@@ -37,6 +44,7 @@ pub(crate) fn run_twice_and_record_digests(
     interrupt: &Interrupt,
 ) -> Result<(Outcome, Option<RunDifference>, Vec<u8>), Interrupted> {
     let run = |watcher: &mut dyn Watcher| run_guarded(runner, scenario, seed, watcher, interrupt);
+
     let mut recorded = Vec::new();
     let mut recorder = EventDigestRecorder::default();
     let mut watcher = ObservationHasher::new(|events, all| {
@@ -46,6 +54,7 @@ pub(crate) fn run_twice_and_record_digests(
     let first = run(&mut watcher)?;
     let first_observations = watcher.observations;
     let trail = recorder.trail;
+
     let mut equal = 0;
     let mut differs = false;
     let mut watcher = ObservationHasher::new(|_, all| {
@@ -63,16 +72,14 @@ pub(crate) fn run_twice_and_record_digests(
 
     // The memory limit ends two equal runs at different events.
     let is_prefix = !differs || equal == recorded.len();
-    let is_cut_short = || {
-        is_prefix
-            && has_exhausted_memory(if first.counters.events <= second.counters.events {
-                &first
-            } else {
-                &second
-            })
+    let shorter = if first.counters.events <= second.counters.events {
+        &first
+    } else {
+        &second
     };
+    let is_cut_short = is_prefix && has_exhausted_memory(shorter);
 
-    if (event.is_none() && have_same_results(&first, &second)) || is_cut_short() {
+    if (event.is_none() && have_same_results(&first, &second)) || is_cut_short {
         return Ok((first, None, trail));
     }
 
@@ -84,8 +91,11 @@ pub(crate) fn run_twice_and_record_digests(
                 remaining -= 1;
                 remaining > 0
             };
-            let on_line =
-                |line: TraceLine| lines.extend(Some(line).filter(|line| line.event == event));
+            let on_line = |line: TraceLine| {
+                if line.event == event {
+                    lines.push(line);
+                }
+            };
             run(&mut TraceWatcher { on_line, on_event })?;
         }
     }
@@ -110,11 +120,11 @@ impl fmt::Display for RunDifference {
         };
 
         write!(f, "two runs differ first in event {event}")?;
-        self.traced
-            .iter()
-            .flatten()
-            .next()
-            .map_or(Ok(()), |line| write!(f, ", at {}", line.time))
+        if let Some(line) = self.traced.iter().flatten().next() {
+            write!(f, ", at {}", line.time)?;
+        }
+
+        Ok(())
     }
 }
 
@@ -182,6 +192,7 @@ const MAX_TRAIL_BYTES: usize = 1 << 25;
 /// Records 16 bits of the digest after each event, and finds the first difference from an earlier
 /// run.
 #[derive(Clone, Debug, Default)]
+#[doc(hidden)]
 pub struct EventDigestRecorder {
     earlier: Vec<u8>,
     /// Contains two bytes of the run's digest after each event, in little-endian order.

@@ -12,9 +12,11 @@ const MAX_SHAPE: usize = 110;
 /// [`Cause::name_failure_kind`](crate::run::Cause::name_failure_kind) returns. Two bugs may cause
 /// the same kind of failure.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[doc(hidden)]
 pub struct FailureKinds(Vec<(String, FailureKind)>);
 
 #[derive(Clone, PartialEq, Eq, Debug)]
+#[doc(hidden)]
 pub struct FailureKind {
     /// The start of the message of the first failure.
     pub shape: String,
@@ -25,23 +27,18 @@ pub struct FailureKind {
 impl FailureKinds {
     /// Adds a failure, and returns the number of failures of this kind. `reason` is only displayed.
     pub fn add_with_kind(&mut self, seed: impl Into<ForkedSeed>, kind: &str, reason: &str) -> u64 {
-        let place = self
-            .0
-            .iter()
-            .position(|(name, _)| name == kind)
-            .unwrap_or_else(|| {
-                let shape = reason.chars().take(MAX_SHAPE).collect();
-                self.0.push((
-                    kind.to_owned(),
-                    FailureKind {
-                        shape,
-                        count: 0,
-                        seeds: Vec::new(),
-                    },
-                ));
-
+        let place = match self.0.iter().position(|(name, _)| name == kind) {
+            Some(place) => place,
+            None => {
+                let group = FailureKind {
+                    shape: reason.chars().take(MAX_SHAPE).collect(),
+                    count: 0,
+                    seeds: Vec::new(),
+                };
+                self.0.push((kind.to_owned(), group));
                 self.0.len() - 1
-            });
+            }
+        };
 
         let (_, group) = &mut self.0[place];
         group.count += 1;
@@ -55,11 +52,8 @@ impl FailureKinds {
     /// Adds a failure of which the caller knows only a text. Texts that differ only in their digits
     /// are one kind. For the failures of runs, use [`Self::add_with_kind`].
     pub fn add(&mut self, seed: impl Into<ForkedSeed>, reason: &str) -> u64 {
-        self.add_with_kind(
-            seed,
-            &reason.replace(|c: char| c.is_ascii_digit(), ""),
-            reason,
-        )
+        let kind = reason.replace(|c: char| c.is_ascii_digit(), "");
+        self.add_with_kind(seed, &kind, reason)
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &FailureKind> {
@@ -84,6 +78,7 @@ const UNKNOWN_FIELD: &str = "-";
 /// Each line has the fields of a [`RegressionSeed`]. Only the seed is required, and other fields
 /// may be `-`.
 #[derive(Clone, PartialEq, Eq, Debug)]
+#[doc(hidden)]
 pub struct RegressionsFile {
     head: String,
     /// Maps each seed to its line, with the comments above the line.
@@ -92,6 +87,7 @@ pub struct RegressionsFile {
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
+#[doc(hidden)]
 pub struct RegressionSeed {
     pub seed: Seed,
     pub forks: Vec<Fork>,
@@ -147,6 +143,7 @@ impl RegressionSeed {
             first
         };
         let ForkedSeed { seed, forks } = seed.parse()?;
+
         let mut word = || words.next().unwrap_or(UNKNOWN_FIELD).to_owned();
         let check = word();
         let digest = word();
@@ -210,10 +207,8 @@ impl RegressionsFile {
         for (i, text) in text.lines().enumerate() {
             let content = text.split('#').next().unwrap_or_default();
             // A spreadsheet may begin with a line of column names.
-            if split_line_into_fields(content)
-                .next()
-                .is_none_or(|first| first.eq_ignore_ascii_case("seed"))
-            {
+            let first_field = split_line_into_fields(content).next();
+            if first_field.is_none_or(|first| first.eq_ignore_ascii_case("seed")) {
                 regressions.tail += &format!("{text}\n");
                 continue;
             }
@@ -251,9 +246,10 @@ impl RegressionsFile {
 impl fmt::Display for RegressionsFile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.head)?;
-        self.lines
-            .values()
-            .try_for_each(|(_, text)| writeln!(f, "{text}"))?;
+        for (_, text) in self.lines.values() {
+ writeln!(f, "{text}")?;
+}
+
         f.write_str(&self.tail)
     }
 }

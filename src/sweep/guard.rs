@@ -7,12 +7,19 @@ use std::fmt;
 use super::determinism::TraceWatcher;
 use super::memory::MemoryGuard;
 use super::{Interrupt, Interrupted};
-use crate::base::{Digest, Seed};
+use crate::base::{Digest, Seed, SimTime};
 use crate::check::Verdict;
 use crate::engine::Counters;
 use crate::run::{Cause, CheckResult, Measures, Outcome, PANIC, TraceLine, Watcher, catch_panic};
 use crate::scenario::Scenario;
 
+/// Runs `scenario` with `seed`, and turns a panic of the protocol into a failed check `panic`. The
+/// run also ends at the memory limit of the scenario. `run` is a function such as
+/// [`registry::run`](crate::registry::run).
+///
+/// # Errors
+///
+/// Fails if `interrupt` is set during the run. The unfinished run has no outcome.
 pub fn run_guarded(
     run: impl Fn(&Scenario, Seed, &mut dyn Watcher) -> Outcome,
     scenario: &Scenario,
@@ -20,19 +27,14 @@ pub fn run_guarded(
     watcher: &mut dyn Watcher,
     interrupt: &Interrupt,
 ) -> Result<Outcome, Interrupted> {
-    let is_interrupted = false;
-    let is_checking = false;
-    let events = 0;
-    let digest = Digest::new();
-    let memory = MemoryGuard::new(scenario.limits.memory_bytes);
     let mut progress = RunInterrupter {
         watcher,
         interrupt,
-        memory,
-        is_interrupted,
-        is_checking,
-        events,
-        digest,
+        memory: MemoryGuard::new(scenario.limits.memory_bytes),
+        is_interrupted: false,
+        is_checking: false,
+        events: 0,
+        digest: Digest::new(),
     };
     let result = catch_panic(|| run(scenario, seed, &mut progress));
     let RunInterrupter {
@@ -48,29 +50,7 @@ pub fn run_guarded(
         return Err(Interrupted);
     }
 
-    // A second run finds the event that caused the panic, because tracing every run would be slow.
-    // The first trace line of an event names the event. Some events, such as the start of a client,
-    // have no trace line.
-    let find_event = || {
-        let mut event = None;
-        let on_line = |line: TraceLine| {
-            event = event
-                .take()
-                .or(Some(line).filter(|line| line.event > events));
-        };
-
-        let mut watcher = TraceWatcher {
-            on_line,
-            on_event: |_| !interrupt.is_interrupted(),
-        };
-        let _ = catch_panic(|| run(scenario, seed, &mut watcher));
-
-        event.map(
-            |TraceLine {
-                 time, kind, place, ..
-             }| (time, format!("while handling {kind} {place}")),
-        )
-    };
+    let find_event = || find_event_after(events, &run, scenario, seed, interrupt);
 
     let panic = match result {
         Ok(mut outcome) => {
@@ -80,7 +60,8 @@ pub fn run_guarded(
             let check = outcome.checks.iter_mut().find(|check| check.name == PANIC);
 
             // A panic without a time occurred after the events that the digest covers.
-            if let Some((panic, check)) = panic.zip(check)
+            if let Some(panic) = panic
+                && let Some(check) = check
                 && let Some(at) = check.at
             {
                 // The digest of a panic covers only the completed events, as in early versions.
@@ -94,13 +75,12 @@ pub fn run_guarded(
         Err(panic) => panic,
     };
 
-    let event = if is_checking { None } else { find_event() };
-    let event = event.map(|(time, event)| (Some(time), format!("; at {time}, {event}")));
-    let (at, place) = event.unwrap_or_default();
-    let place = if is_checking {
-        "; while checking the history"
+    let (at, place) = if is_checking {
+        (None, "; while checking the history".to_owned())
+    } else if let Some((time, event)) = find_event() {
+        (Some(time), format!("; at {time}, {event}"))
     } else {
-        &place
+        (None, String::new())
     };
     let detail = Some(format!("after {events} events: {panic}{place}"));
 
@@ -127,6 +107,36 @@ pub fn run_guarded(
     })
 }
 
+/// Returns the time and a description of the event that follows `completed` events.
+///
+/// A second run finds the event that caused a panic, because tracing every run would be slow. The
+/// first trace line of an event names the event. Some events, such as the start of a client, have
+/// no trace line.
+fn find_event_after(
+    completed: u64,
+    run: &dyn Fn(&Scenario, Seed, &mut dyn Watcher) -> Outcome,
+    scenario: &Scenario,
+    seed: Seed,
+    interrupt: &Interrupt,
+) -> Option<(SimTime, String)> {
+    let mut first_line = None;
+    let mut watcher = TraceWatcher {
+        on_line: |line: TraceLine| {
+            if first_line.is_none() && line.event > completed {
+                first_line = Some(line);
+            }
+        },
+        on_event: |_| !interrupt.is_interrupted(),
+    };
+    let _ = catch_panic(|| run(scenario, seed, &mut watcher));
+
+    let TraceLine {
+        time, kind, place, ..
+    } = first_line?;
+    Some((time, format!("while handling {kind} {place}")))
+}
+
+/// Returns true if a panic ended the run or its checks.
 pub fn has_panicked(outcome: &Outcome) -> bool {
     outcome.checks.iter().any(|check| check.name == PANIC)
 }

@@ -21,6 +21,7 @@ use crate::run::{Outcome, ReachedState};
 
 /// Chooses the runs of a guided sweep.
 #[derive(Clone, Debug)]
+#[doc(hidden)]
 pub struct Guide {
     first_seed: Seed,
     runs: u64,
@@ -63,13 +64,12 @@ impl Guide {
     pub const BATCH: u64 = 20_000;
 
     pub fn new(first_seed: Seed) -> Self {
-        let (states, planned, coverage) = Default::default();
         Guide {
             first_seed,
             runs: 0,
-            states,
-            planned,
-            coverage,
+            states: KnownStates::default(),
+            planned: BTreeMap::new(),
+            coverage: StateCoverage::default(),
         }
     }
 
@@ -111,14 +111,12 @@ impl Guide {
         }
 
         let is_in_batch = self.runs % Self::BATCH + Self::LAG < Self::BATCH;
-        if let Some(seed) =
-            next_seed.filter(|_| is_in_batch && draws.below(100) >= UNFORKED_PERCENT)
+        if let Some(seed) = next_seed
+            && is_in_batch
+            && draws.below(100) >= UNFORKED_PERCENT
+            && let Some(fork) = self.states.fork_rare_state(seed, &mut draws)
         {
-            self.planned.extend(
-                self.states
-                    .fork_rare_state(seed, &mut draws)
-                    .map(|run| (seed, run)),
-            );
+            self.planned.insert(seed, fork);
         }
 
         self.runs += 1;
@@ -138,11 +136,7 @@ impl KnownStates {
         let states = &mut self.by_view[view];
         let can_fork = run.forks.len() < ForkedSeed::MAX_FORKS;
 
-        let Some(known) = self
-            .indices
-            .get(&signature)
-            .map(|index| &mut states[*index])
-        else {
+        let Some(&index) = self.indices.get(&signature) else {
             if can_fork {
                 self.indices.insert(signature, states.len());
                 states.push(KnownState {
@@ -156,6 +150,7 @@ impl KnownStates {
             return;
         };
 
+        let known = &mut states[index];
         known.visits += 1;
         let is_shorter = events < known.events && run.forks.len() <= known.run.forks.len();
 
@@ -195,6 +190,7 @@ impl KnownStates {
 
 /// Counts the abstract states of a sweep.
 #[derive(Clone, Debug, Default)]
+#[doc(hidden)]
 pub struct StateCoverage {
     signatures: HashTable<u64, ()>,
     pub runs: u64,
@@ -243,10 +239,13 @@ impl StateCoverage {
 
     fn add_run(&mut self, run: &ForkedSeed, reached: &[ReachedState]) -> u64 {
         let before = self.count_states();
-        let new = reached
-            .iter()
-            .filter(|state| self.signatures.insert(state.signature, ()).is_none());
-        self.moments.extend(new.map(|state| state.moment));
+        for state in reached {
+            let is_new = self.signatures.insert(state.signature, ()).is_none();
+            if is_new {
+                self.moments.insert(state.moment);
+            }
+        }
+
         self.runs += 1;
         self.forked_runs += u64::from(!run.forks.is_empty());
 

@@ -13,8 +13,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 
 /// The exit code after Ctrl-C is 128 + SIGINT, as in a shell.
+#[doc(hidden)]
 pub const INTERRUPTED_CODE: u8 = 130;
 
+/// A flag that ends runs and checks early. Clones share the flag, so one thread can stop the
+/// others. The default interrupt ignores signals: only [`Self::stop_tasks`] sets it.
 #[derive(Clone, Debug, Default)]
 pub struct Interrupt {
     is_set: Arc<AtomicBool>,
@@ -22,11 +25,13 @@ pub struct Interrupt {
     set_by_signals: bool,
 }
 
+/// The error of a run that an [`Interrupt`] has ended before it had an outcome.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Interrupted;
 
 impl Interrupt {
     /// Creates an interrupt that Ctrl-C and SIGTERM set after a call to `listen_for_signals`.
+    #[doc(hidden)]
     pub fn create_interrupt_for_signals() -> Self {
         Interrupt {
             set_by_signals: true,
@@ -35,6 +40,7 @@ impl Interrupt {
     }
 
     #[cfg(unix)]
+    #[doc(hidden)]
     pub fn listen_for_signals(&self) -> io::Result<()> {
         use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
         use signal_hook::iterator::Signals;
@@ -67,14 +73,16 @@ impl Interrupt {
     }
 
     #[cfg(windows)]
+    #[doc(hidden)]
     pub fn listen_for_signals(&self) -> io::Result<()> {
         use signal_hook::consts::{SIGINT, SIGTERM};
         use signal_hook::flag::{register, register_conditional_shutdown};
 
-        for signal in [SIGINT, SIGTERM]
-            .into_iter()
-            .filter(|_| self.set_by_signals)
-        {
+        if !self.set_by_signals {
+            return Ok(());
+        }
+
+        for signal in [SIGINT, SIGTERM] {
             // `register_conditional_shutdown` ends the process if an earlier signal has set
             // `is_set`.
             register_conditional_shutdown(
@@ -89,12 +97,14 @@ impl Interrupt {
     }
 
     #[cfg(not(any(unix, windows)))]
+    #[doc(hidden)]
     pub fn listen_for_signals(&self) -> io::Result<()> {
         Ok(())
     }
 
     /// If a command exits normally after Ctrl-C, the shell continues the script.
     #[cfg(unix)]
+    #[doc(hidden)]
     pub fn end_process_by_signal(&self) {
         let signal = self.signal.load(Ordering::Relaxed);
         if signal != 0 {
@@ -104,12 +114,15 @@ impl Interrupt {
     }
 
     #[cfg(not(unix))]
+    #[doc(hidden)]
     pub fn end_process_by_signal(&self) {}
 
+    /// Sets the flag for good. Each run that uses this interrupt ends after its current event.
     pub fn stop_tasks(&self) {
         self.is_set.store(true, Ordering::Relaxed);
     }
 
+    /// Returns true after a call to [`Self::stop_tasks`] on any clone.
     #[inline]
     pub fn is_interrupted(&self) -> bool {
         self.is_set.load(Ordering::Relaxed)

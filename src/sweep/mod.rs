@@ -5,10 +5,10 @@
 //! * [`run_guarded`] runs a scenario with one seed. If the protocol panics, the verdict is
 //!   `invalid`.
 //! * [`run_twice`] finds the first event in which two runs of a seed differ.
-//! * [`Guide`] chooses the runs of a guided sweep.
+//! * [`check_history`] and [`check_consistency`] check a history within a time limit.
 //! * [`Record`] is the row of a run in the table of a sweep. Sweep reports use only the data in
 //!   records.
-//! * [`RegressionsFile`] lists seeds that failed in an earlier sweep.
+//! * [`Statistics`] counts the verdicts of many runs.
 
 mod check;
 mod coverage;
@@ -27,18 +27,27 @@ mod tests;
 pub use check::{
     CheckLimits, ConsistencyAnalysis, RequestedConsistency, check_consistency, check_history,
 };
+#[doc(hidden)]
 pub use coverage::{EventCoverage, FaultCoverage, is_expected_violation};
+#[doc(hidden)]
+pub use determinism::EventDigestRecorder;
 pub(crate) use determinism::run_twice_and_record_digests;
-pub use determinism::{EventDigestRecorder, RunDifference, run_twice};
+pub use determinism::{RunDifference, run_twice};
+#[doc(hidden)]
 pub use failures::{FailureKind, FailureKinds, RegressionSeed, RegressionsFile};
 pub use guard::{has_panicked, run_guarded};
+#[doc(hidden)]
 pub use guide::{Guide, StateCoverage};
-pub use interrupt::{INTERRUPTED_CODE, Interrupt, Interrupted};
+#[doc(hidden)]
+pub use interrupt::INTERRUPTED_CODE;
+pub use interrupt::{Interrupt, Interrupted};
 pub(crate) use memory::{has_exhausted_memory, read_peak_memory};
 pub(crate) use pool::{MAX_UNDELIVERED, in_order_with_window};
 pub use pool::{Stopwatch, count_available_threads, in_order};
 pub use record::{Ending, Record};
-pub use statistics::{ElectionStatistics, MeasurementStatistics, Statistics};
+pub use statistics::Statistics;
+#[doc(hidden)]
+pub use statistics::{ElectionStatistics, MeasurementStatistics};
 
 use std::ops::Range;
 
@@ -86,20 +95,14 @@ impl Registry {
         let run = |scenario: &Scenario, seed, watcher: &mut dyn Watcher| {
             self.run(scenario, seed, watcher)
         };
-        let work = |i: u64| {
-            run_guarded(
-                run,
-                scenario,
-                Seed(seeds.start + i),
-                &mut (),
-                &Interrupt::default(),
-            )
-        };
+        let interrupt = Interrupt::default();
+        let work = |i: u64| run_guarded(run, scenario, Seed(seeds.start + i), &mut (), &interrupt);
 
         let inspect = |_, outcome: Result<Outcome, Interrupted>| {
             inspect(outcome.expect("nothing interrupts the run"));
             Ok::<_, std::io::Error>(())
         };
+
         let count = seeds.end.saturating_sub(seeds.start);
         in_order(count, count_available_threads(), work, inspect).expect("a thread can start");
     }

@@ -18,6 +18,7 @@ use std::time::Instant;
 pub(crate) const MAX_UNDELIVERED: usize = 32;
 const STACK_BYTES: usize = 8 << 20;
 
+/// Returns the number of threads that this process can run in parallel, or 1 if it is unknown.
 pub fn count_available_threads() -> usize {
     available_parallelism().map_or(1, usize::from)
 }
@@ -153,14 +154,17 @@ fn schedule_tasks(
     })
 }
 
+/// Measures real time, outside of the simulation.
 #[derive(Clone, Copy, Debug)]
 pub struct Stopwatch(Instant);
 
 impl Stopwatch {
+    /// Returns a stopwatch that counts from now.
     pub fn start() -> Self {
         Stopwatch(Instant::now())
     }
 
+    /// Returns the real time since [`Self::start`].
     pub fn elapsed_seconds(self) -> f64 {
         self.0.elapsed().as_secs_f64()
     }

@@ -33,34 +33,50 @@ const FAILURE_COLUMNS: [&str; 2] = ["failure_kind", "violation_ns"];
 /// of them. The cell is a JSON list of names and values.
 const COUNTERS_COLUMN: &str = "protocol_counters";
 
+/// The results of one run, as a row of `sweep.csv` or of a shard stores them.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Record {
+    /// The seed with which the run started.
     pub seed: Seed,
+    /// The later changes of the seed. It is empty unless the run continues another run.
     pub forks: Vec<Fork>,
+    /// The verdict of all checks together.
     pub verdict: Verdict,
+    /// The name of the check that found the violation, or empty without a violation.
     pub failing_check: String,
+    /// The hash of all events, in hexadecimal digits.
     pub digest: String,
+    /// The number of client operations with each outcome.
     pub operations: OutcomeCounts,
+    /// The number of terms that had a leader.
     pub leader_terms: u64,
     /// `liveness_demanded` is 1 if the run checked liveness, otherwise 0.
     pub liveness_demanded: u64,
+    /// The events that the monitors counted.
     pub protocol_events: ProtocolEvents,
+    /// The counters of the simulator, such as those of messages and faults.
     pub counters: Counters,
+    /// The election that the run measured, if there is one.
     pub election: Option<Election>,
+    /// The simulated time at which the run ended.
     pub ended: SimTime,
     /// Element `i` shows whether the run satisfied the `i`-th `sometimes` key of the scenario.
     pub seen: Vec<bool>,
+    /// Says whether the result is the one that the scenario expects.
     pub ending: Ending,
+    /// The reason for a failure, in one line.
     pub reason: String,
     pub(crate) measures: RunMeasurements,
     /// Failures of the same kind form a group. The kind is empty if the run passed without a
     /// violation.
     pub failure_kind: String,
+    /// The simulated time of the violation, if its check knows one.
     pub violation_time: Option<SimTime>,
     pub(crate) figures: RunFigures,
 }
 
 choices! {
+    /// Compares the result of a run with the expectations of its scenario.
     pub enum Ending {
         /// The run has the expected result.
         Passed = "passed",
@@ -74,18 +90,20 @@ choices! {
 }
 
 impl Ending {
+    /// Returns true if the run makes its sweep fail.
     pub fn is_failure(self) -> bool {
         matches!(self, Ending::Failed | Ending::Differs)
     }
 }
 
 impl Record {
+    /// `results` must describe the same run as `outcome`. Line breaks in `reason` become spaces.
     pub fn new(outcome: &Outcome, results: &RunResults, ending: Ending, reason: &str) -> Self {
         let failing_check = outcome.violation().map_or("", |check| check.name);
-        let cause = outcome
-            .cause()
-            .filter(|_| ending != Ending::Differs)
-            .map(Cause::name_failure_kind);
+        let failure_kind = match outcome.cause() {
+            Some(cause) if ending != Ending::Differs => Cause::name_failure_kind(cause),
+            _ => name_kind_without_cause(failing_check, ending, outcome.verdict),
+        };
 
         Record {
             seed: outcome.seed,
@@ -104,17 +122,18 @@ impl Record {
             ending,
             reason: reason.replace(['\n', '\r'], " "),
             measures: collect_measured_values(&outcome.measures),
-            failure_kind: cause
-                .unwrap_or_else(|| name_kind_without_cause(failing_check, ending, outcome.verdict)),
+            failure_kind,
             violation_time: outcome.violation().and_then(|check| check.at),
             figures: RunFigures::new(outcome),
         }
     }
 
+    /// Returns the seed and its forks, which together reproduce the run.
     pub fn forked_seed(&self) -> ForkedSeed {
         ForkedSeed::new(self.seed, &self.forks)
     }
 
+    /// Returns true if the violation of the run is a panic.
     pub fn has_panicked(&self) -> bool {
         self.failing_check == PANIC
     }
@@ -157,6 +176,7 @@ impl Record {
         names.join(",")
     }
 
+    /// Formats the record as one line of CSV, without a line break. [`Self::parse`] reads it again.
     pub fn row(&self) -> String {
         let counters = serde_json::json!(self.figures.protocol_counters).to_string();
         format!(
@@ -190,17 +210,10 @@ impl Record {
             self.liveness_demanded,
         ];
 
-        let counted = self
-            .protocol_events
-            .list_counters()
-            .into_iter()
-            .chain(self.counters.iter());
-        row += &format_numbers(
-            numbers
-                .into_iter()
-                .chain(counted.map(|(_, value)| value))
-                .map(Some),
-        );
+        let events = self.protocol_events.list_counters();
+        row += &format_numbers(numbers.map(Some));
+        row += &format_numbers(events.into_iter().map(|(_, value)| Some(value)));
+        row += &format_numbers(self.counters.iter().map(|(_, value)| Some(value)));
         row += &format_election_fields(self.election.as_ref());
 
         let seen: String = self
@@ -246,7 +259,9 @@ impl Record {
         record.violation_time = parse_number(cells.next()?)?.map(SimTime::from_ns);
         record.figures = RunFigures::parse_cells(&mut cells)?;
 
-        if let Some(counters) = cells.next().filter(|cell| parse_number(cell).is_none()) {
+        if let Some(counters) = cells.next()
+            && parse_number(counters).is_none()
+        {
             record.figures.protocol_counters = serde_json::from_str(counters).ok()?;
         }
         Some(record)
@@ -272,11 +287,10 @@ impl Record {
         let leader_terms = number()?;
         let liveness_demanded = number()?;
         let mut protocol_events = ProtocolEvents::default();
-        for value in protocol_events
-            .values_mut()
-            .into_iter()
-            .chain(counters.values_mut())
-        {
+        for value in protocol_events.values_mut() {
+            *value = number()?;
+        }
+        for value in counters.values_mut() {
             *value = number()?;
         }
 
@@ -400,8 +414,8 @@ fn format_election_fields(election: Option<&Election>) -> String {
         "start"
     };
     let leader = election.leader.map(|leader| u64::from(leader.0));
-    let [elected, followed] =
-        [election.elected, election.followed].map(|time| time.map(SimDuration::as_ns));
+    let elected = election.elected.map(SimDuration::as_ns);
+    let followed = election.followed.map(SimDuration::as_ns);
     let numbers = [
         Some(election.since.as_ns()),
         leader,

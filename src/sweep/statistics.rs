@@ -21,14 +21,20 @@ fn calculate_ratio(part: u64, whole: u64) -> f64 {
     }
 }
 
+/// The verdicts and the counters of many runs.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Statistics {
+    /// The number of runs that passed all checks.
     pub valid: u64,
+    /// The number of runs with a violation.
     pub invalid: u64,
+    /// The number of runs without a violation in which a check could not decide.
     pub unknown: u64,
     /// Three groups of counters: work (such as messages), protocol events, and faults.
     counters: [Vec<(&'static str, ValueHistogram)>; 3],
+    #[doc(hidden)]
     pub elections: ElectionStatistics,
+    #[doc(hidden)]
     pub measures: MeasurementStatistics,
     pub(crate) figures: FigureStatistics,
 }
@@ -36,6 +42,8 @@ pub struct Statistics {
 type CounterList<'a> = &'a [(&'static str, u64)];
 
 impl Statistics {
+    /// Counts a run. Each list has the names and values of a group of counters. All runs must name
+    /// the same counters in the same order, or leave a list empty.
     pub fn add(
         &mut self,
         verdict: Verdict,
@@ -63,6 +71,7 @@ impl Statistics {
         }
     }
 
+    /// Returns the number of runs, whatever their verdicts.
     pub fn runs(&self) -> u64 {
         self.valid + self.invalid + self.unknown
     }
@@ -84,6 +93,7 @@ impl Statistics {
         })
     }
 
+    #[doc(hidden)]
     pub fn find_faults_with_low_coverage(&self, injected: &[FaultCoverage]) -> Vec<FaultCoverage> {
         let [_, _, faults] = &self.counters;
         let effect_share = |fault: &FaultCoverage| {
@@ -100,6 +110,7 @@ impl Statistics {
 
     /// If the sweep does not meet the expectations of its scenario, the `Err` in `expected`
     /// describes them. The argument `first` is the seed of the first run with an unexpected result.
+    #[doc(hidden)]
     pub fn summarize_sweep(
         &self,
         mismatches: u64,
@@ -139,6 +150,7 @@ impl Statistics {
         text + &at + "."
     }
 
+    #[doc(hidden)]
     pub fn format_sweep_statistics(&self, injected: &[FaultCoverage], all_faults: bool) -> String {
         let runs = self.runs();
         let part = |(verdict, count): (Verdict, u64)| {
@@ -153,16 +165,10 @@ impl Statistics {
             }
         };
 
-        let Statistics {
-            valid,
-            invalid,
-            unknown,
-            ..
-        } = self;
         let counts = [
-            (Verdict::Valid, *valid),
-            (Verdict::Invalid, *invalid),
-            (Verdict::Unknown, *unknown),
+            (Verdict::Valid, self.valid),
+            (Verdict::Invalid, self.invalid),
+            (Verdict::Unknown, self.unknown),
         ];
         let counts = counts.map(part).join(", ");
         let elections = self.elections.create_election_table();
@@ -188,14 +194,12 @@ impl Statistics {
         for (name, tally) in work {
             let figure = OptionalFigure::from_name(&name.replace(' ', "_"));
             let is_reported = figure.is_none_or(|figure| self.figures.reports(figure));
-            table.add_row(
-                &label(name),
-                [if is_reported {
-                    median(tally)
-                } else {
-                    NOT_REPORTED.to_owned()
-                }],
-            );
+            let cell = if is_reported {
+                median(tally)
+            } else {
+                NOT_REPORTED.to_owned()
+            };
+            table.add_row(&label(name), [cell]);
         }
 
         // The share of runs that checked liveness matters most if it is 0.
@@ -230,6 +234,7 @@ impl Statistics {
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[doc(hidden)]
 pub struct ElectionStatistics {
     start: ElectionMeasurements,
     crash: ElectionMeasurements,
@@ -287,7 +292,11 @@ impl ElectionStatistics {
             ("after a leader's crash", &self.crash),
         ];
 
-        for (label, group) in groups.into_iter().filter(|(_, group)| group.runs > 0) {
+        for (label, group) in groups {
+            if group.runs == 0 {
+                continue;
+            }
+
             let label = format!("election {label}, ms");
             table.add_heading(&label, ["runs", "mean", "± 95 %", "p50", "p99.9", "max"]);
             table.add_row(
@@ -401,6 +410,7 @@ fn calculate_confidence_interval(hits: u64, all: u64) -> [f64; 2] {
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[doc(hidden)]
 pub struct MeasurementStatistics {
     runs: u64,
     columns: [ValueHistogram; COLUMNS.len()],
@@ -410,7 +420,7 @@ impl MeasurementStatistics {
     pub(crate) fn add(&mut self, cells: &RunMeasurements) {
         self.runs += 1;
         for ((tally, cell), (.., unit)) in self.columns.iter_mut().zip(cells).zip(COLUMNS) {
-            for value in cell.iter() {
+            if let Some(value) = cell {
                 tally.add(*value, unit.is_duration());
             }
         }
@@ -482,7 +492,9 @@ impl MeasurementStatistics {
                 if let Some(quantiles) = find_p50_p99_and_max(tally) {
                     cells = vec![tally.count_nonzero().to_string()];
                     cells.extend(quantiles.map(|value| unit.format_value(value.into())));
-                    cells.extend(unit.can_be_summed().then(|| unit.format_value(tally.sum)));
+                    if unit.can_be_summed() {
+                        cells.push(unit.format_value(tally.sum));
+                    }
                 }
 
                 table.add_row(&format!("  {label}"), cells);
