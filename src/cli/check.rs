@@ -112,16 +112,14 @@ fn parse_memory_size(text: &str) -> Result<u64, String> {
 
 fn select_model(args: &CheckArguments, own: &[NamedModel]) -> Result<NamedModel> {
     if let Some(model) = own.iter().find(|model| model.name == args.model) {
-        let has_options = !args.initial.is_nil() || args.nil_reads.is_some();
-        let why = format!(
-            "the model `{}` supports neither --initial nor --nil-reads",
-            model.name
-        );
-        return if has_options {
-            Err(why.into())
-        } else {
-            Ok(model.clone())
-        };
+        if !args.initial.is_nil() || args.nil_reads.is_some() {
+            let name = model.name;
+            return Err(
+                format!("the model `{name}` supports neither --initial nor --nil-reads").into(),
+            );
+        }
+
+        return Ok(model.clone());
     }
 
     let name = ModelName::parse(&args.model)
@@ -152,13 +150,12 @@ pub(super) fn check_history_file(
     let invalid = |error: HistoryError| args.source.describe_history_error(&error);
     let NamedModel { name, model, .. } = select_model(args, session.models)?;
     let specification = || model.specification.as_ref().map_err(String::clone);
+
     let history = args.source.read(KeyDetection::Recognised)?;
     let operations = history.operations().map_err(invalid)?;
-    specification()
-        .map_or(Ok(()), |model| {
-            reject_reads_with_steps(model, &history, &operations)
-        })
-        .map_err(invalid)?;
+    if let Ok(specification) = specification() {
+        reject_reads_with_steps(specification, &history, &operations).map_err(invalid)?;
+    }
 
     let mut remarks = args.source.list_parser_assumptions(&history);
     let load_seconds = watch.elapsed_seconds();
@@ -185,29 +182,35 @@ pub(super) fn check_history_file(
         })?;
 
     let question = args.choose_question();
-    let check = |asked| -> Result<_> {
-        let mut levels =
-            sweep::check_consistency(&case, specification()?, asked, threads, &limits, interrupt)?;
-        require_evidence_for_levels(&mut levels.ladder, &case);
-        Ok(levels)
-    };
-
-    let levels = question.map(check).transpose()?;
+    let mut levels = None;
     let mut report = None;
-    if question.is_none() && !args.has_analysis() {
+
+    if let Some(asked) = question {
+        let mut found =
+            sweep::check_consistency(&case, specification()?, asked, threads, &limits, interrupt)?;
+        require_evidence_for_levels(&mut found.ladder, &case);
+        levels = Some(found);
+    } else if args.has_analysis() {
+        remarks.push("linearizability was not checked; add --level linearizable".to_owned());
+    } else {
         let wanted = if args.verdict_only {
             Verbosity::Verdict
         } else {
             Verbosity::Explanation
         };
         let found = sweep::check_history(&case, wanted, threads, &limits, interrupt)?;
-        let report = report.insert(case.require_evidence(found));
-        let suggest =
-            |first| suggest_initial_value(first, case.operations(), specification().ok()?);
+        let found = case.require_evidence(found);
 
-        remarks.extend(report.first_impossible.as_ref().and_then(suggest));
-    } else if question.is_none() {
-        remarks.push("linearizability was not checked; add --level linearizable".to_owned());
+        if let Some(first) = &found.first_impossible
+            && let Ok(specification) = specification()
+        {
+            remarks.extend(suggest_initial_value(
+                first,
+                case.operations(),
+                specification,
+            ));
+        }
+        report = Some(found);
     }
 
     if session.interrupt.is_interrupted() {
@@ -216,12 +219,14 @@ pub(super) fn check_history_file(
 
     let wall_seconds = limits.start.elapsed_seconds();
     let peak_memory_bytes = read_peak_memory();
+
     let staleness = args
         .staleness
         .then(|| Staleness::of(&history, case.operations(), specification()?));
     let durability = args
         .durability
         .then(|| Durability::from_proven_losses(&case, specification()?));
+
     let unchecked_nil_reads = specification().map_or(0, |model| {
         model.count_unchecked_nil_reads(case.operations())
     });
@@ -255,9 +260,10 @@ pub(super) fn check_history_file(
             .map_err(|why| format!("--durability: {why}"))?,
     };
 
-    args.html
-        .iter()
-        .try_for_each(|path| write_page(path, &history, &results, session))?;
+    if let Some(path) = &args.html {
+        write_page(path, &history, &results, session)?;
+    }
+
     write_results(&results, nil_reads_note, args.json, session)
 }
 
@@ -279,18 +285,23 @@ fn require_evidence_for_levels(ladder: &mut ConsistencyReport, case: &CheckInput
         .level_results()
         .iter()
         .any(|result| result.verdict == Verdict::Invalid);
-    if let Some(why) = case.explain_missing_evidence().filter(|_| !has_violation) {
+    if !has_violation && let Some(why) = case.explain_missing_evidence() {
         *ladder = ConsistencyReport::new_with_unknown_verdicts(why);
     }
 }
 
 fn describe_nil_reads(unchecked: u64, specification: &Specification) -> Option<String> {
+    if unchecked == 0 {
+        return None;
+    }
+
     let reads = pluralize(unchecked, "nil read", "nil reads");
     let reason = match specification.model {
         ModelName::Counter | ModelName::Set => "nil means that the result is missing",
         _ => "if nil means no value, add --nil-reads absent",
     };
-    (unchecked > 0).then(|| format!("{reads} not checked: {reason}"))
+
+    Some(format!("{reads} not checked: {reason}"))
 }
 
 fn write_page(
@@ -306,22 +317,19 @@ fn write_page(
         report,
         ..
     } = *results;
-    let name = path
-        .file_name()
-        .and_then(OsStr::to_str)
-        .filter(|_| !path.is_dir());
-    let name =
-        name.ok_or_else(|| format!("--html: `{}` is not the name of a file", path.display()))?;
 
-    if path.canonicalize().is_ok_and(|page| {
-        Path::new(file)
-            .canonicalize()
-            .is_ok_and(|input| input == page)
-    }) {
-        return Err(format!(
-            "--html: the page would replace the history `{file}`; choose another file"
-        )
-        .into());
+    let name = match path.file_name().and_then(OsStr::to_str) {
+        Some(name) if !path.is_dir() => name,
+        _ => return Err(format!("--html: `{}` is not the name of a file", path.display()).into()),
+    };
+
+    if let Ok(page) = path.canonicalize()
+        && let Ok(input) = Path::new(file).canonicalize()
+        && input == page
+    {
+        let message =
+            format!("--html: the page would replace the history `{file}`; choose another file");
+        return Err(message.into());
     }
 
     let weaker = results
@@ -335,7 +343,7 @@ fn write_page(
         .filter(|found| found.verdict == Verdict::Invalid);
     let violation = of_level.or_else(|| Some(("durability", lost?.examples.first()?)));
     let verdict = results.summarize_history_check().0;
-    let report = report.filter(|_| weaker.is_none());
+    let report = if weaker.is_some() { None } else { report };
     let page = render_history_page(&CheckedHistory {
         file,
         model,
@@ -381,34 +389,15 @@ fn write_results(
         session
             .choose_output_stream()
             .write_all(results.explain_check_results().as_bytes())?;
-    } else if let Some(violation) = results
-        .describe_violation()
-        .filter(|_| verdict == Verdict::Invalid)
+    } else if verdict == Verdict::Invalid
+        && let Some(violation) = results.describe_violation()
     {
         writeln!(session.choose_output_stream(), "{violation}")?;
     }
 
-    let is_unchecked = results.level.is_none() && results.report.is_none();
-    let unchecked = is_unchecked.then(|| "linearizability not checked".to_owned());
-
-    // A valid history can have stale reads, so their number is printed next to the verdict.
-    let staleness = results.staleness.as_ref().filter(|found| found.reads > 0);
-    let stale =
-        staleness.map(|found| pluralize(found.stale, "stale read", "stale reads") + " measured");
-    let no_evidence = results
-        .case
-        .explain_missing_evidence()
-        .filter(|_| verdict == Verdict::Unknown);
-    let notes = [
-        no_evidence.map(str::to_owned),
-        unchecked,
-        stale,
-        nil_reads_note,
-    ]
-    .into_iter()
-    .flatten()
-    .collect::<Vec<_>>()
-    .join(", ");
+    let mut notes = list_notes_on_verdict(results, verdict);
+    notes.extend(nil_reads_note);
+    let notes = notes.join(", ");
     let verdict = if notes.is_empty() {
         verdict.to_string()
     } else {
@@ -416,6 +405,29 @@ fn write_results(
     };
 
     Ok(session.write_verdict_and_paths(&line, (session.exit_code, &verdict), None, None)?)
+}
+
+fn list_notes_on_verdict(results: &HistoryCheckResults, verdict: Verdict) -> Vec<String> {
+    let mut notes = Vec::new();
+
+    if verdict == Verdict::Unknown
+        && let Some(why) = results.case.explain_missing_evidence()
+    {
+        notes.push(why.to_owned());
+    }
+
+    if results.level.is_none() && results.report.is_none() {
+        notes.push("linearizability not checked".to_owned());
+    }
+
+    // A valid history can have stale reads, so their number is printed next to the verdict.
+    if let Some(staleness) = &results.staleness
+        && staleness.reads > 0
+    {
+        notes.push(pluralize(staleness.stale, "stale read", "stale reads") + " measured");
+    }
+
+    notes
 }
 
 fn choose_reported_level(

@@ -9,7 +9,7 @@ use super::results_folder::{EarlierRun, TIMELINE};
 use super::{CommandContext, ExitCode};
 use crate::base::{ForkedSeed, SimDuration, SimTime};
 use crate::check::Verdict;
-use crate::history::HistoryOperation;
+use crate::history::{History, HistoryOperation};
 use crate::report::palette::{BAD, HEADING, style_text};
 use crate::report::{
     RunResults, format_failed_checks, format_panic_summary, summary, summary_line,
@@ -46,14 +46,13 @@ impl FinishedRun {
         let watch = Stopwatch::start();
         let scenario = &*scenario.with_forks(seed);
         let seed = seed.seed;
-        let mut recorder = EventDigestRecorder::default();
-        let (outcome, mismatch, trail) = match check_determinism {
-            true => run_twice_and_record_digests(runner, scenario, seed, interrupt)?,
-            false => (
-                run_guarded(runner, scenario, seed, &mut recorder, interrupt)?,
-                None,
-                recorder.trail,
-            ),
+
+        let (outcome, mismatch, trail) = if check_determinism {
+            run_twice_and_record_digests(runner, scenario, seed, interrupt)?
+        } else {
+            let mut recorder = EventDigestRecorder::default();
+            let outcome = run_guarded(runner, scenario, seed, &mut recorder, interrupt)?;
+            (outcome, None, recorder.trail)
         };
 
         let mut run = FinishedRun::new(scenario, outcome, watch);
@@ -80,15 +79,14 @@ impl FinishedRun {
         results.memory_exhausted = has_exhausted_memory(&outcome);
 
         let code = ExitCode::from_verdict(outcome.verdict, results.expected);
-        let (trail, explanation) = Default::default();
         FinishedRun {
             outcome,
             operations,
             results,
-            trail,
+            trail: Vec::new(),
             mismatch: None,
             code,
-            explanation,
+            explanation: Vec::new(),
             page: None,
         }
     }
@@ -142,8 +140,10 @@ impl FinishedRun {
 
     pub(super) fn discard_history_unless_failed(mut self) -> Self {
         if self.code != ExitCode::Violation {
-            (self.outcome.history, self.outcome.strikes) = Default::default();
-            (self.operations, self.trail) = Default::default();
+            self.outcome.history = History::default();
+            self.outcome.strikes = Vec::new();
+            self.operations = Vec::new();
+            self.trail = Vec::new();
         }
         self
     }
@@ -179,8 +179,9 @@ impl FinishedRun {
 
         // The replay ends at the violation. After a liveness violation, it continues while clients
         // wait.
-        if let Some((at, _)) =
-            first.filter(|(at, name)| *at < self.outcome.ended && *name != LIVENESS)
+        if let Some((at, name)) = first
+            && at < self.outcome.ended
+            && name != LIVENESS
         {
             text += &format!(
                 " --until {}",
@@ -223,30 +224,33 @@ impl FinishedRun {
         difference: &ReplayDifference,
         session: &mut CommandContext,
     ) -> io::Result<()> {
-        let text = match has_panicked(&self.outcome) && self.outcome.ended == SimTime::ZERO {
-            _ if session.quiet => {
-                format_failed_checks(&self.outcome) + &self.format_permitted_loss()
-            }
-            true => format_panic_summary(scenario, &self.outcome, &self.results),
-            false => summary(
+        let has_lost_history = has_panicked(&self.outcome) && self.outcome.ended == SimTime::ZERO;
+        let mut text = if session.quiet {
+            format_failed_checks(&self.outcome) + &self.format_permitted_loss()
+        } else if has_lost_history {
+            format_panic_summary(scenario, &self.outcome, &self.results)
+        } else {
+            summary(
                 scenario,
                 &self.outcome,
                 &self.operations,
                 &self.results,
                 session.verbose,
-            ),
+            )
         };
 
-        let note = earlier
-            .note
-            .as_ref()
-            .filter(|_| results.is_some() && !session.quiet);
-        let note = note.map_or(String::new(), |note| format!("\n{note}\n"));
-        let explanation = self.format_explanation(results.filter(|_| !difference.keeps_results));
-        let text = if session.quiet {
-            text
-        } else {
-            text + &explanation
+        if !session.quiet {
+            let new_results = if difference.keeps_results {
+                None
+            } else {
+                results
+            };
+            text += &self.format_explanation(new_results);
+        }
+
+        let note = match &earlier.note {
+            Some(note) if results.is_some() && !session.quiet => format!("\n{note}\n"),
+            _ => String::new(),
         };
 
         let out = session.choose_output_stream();
@@ -293,9 +297,9 @@ pub(super) fn report_nondeterminism(
             )?;
         }
 
-        lines
-            .iter()
-            .try_for_each(|line| writeln!(out, "  {}", format_trace_line(line)))?;
+        for line in lines {
+            writeln!(out, "  {}", format_trace_line(line))?;
+        }
     }
 
     if mismatch.event.is_some() && mismatch.traced[0] == mismatch.traced[1] {

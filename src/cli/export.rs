@@ -108,13 +108,11 @@ fn write_history_files(
         let names = create_file_names_of_keys(&keys)
             .into_iter()
             .map(|name| format!("{name}.{}", args.to));
-        names
-            .zip(
-                events
-                    .iter()
-                    .map(|events| history.copy_selected_events(events)),
-            )
-            .collect()
+        let histories = events
+            .iter()
+            .map(|events| history.copy_selected_events(events));
+
+        names.zip(histories).collect()
     } else {
         let name = folder
             .file_name()
@@ -170,27 +168,7 @@ impl ExportArguments {
         let file = &self.history.file;
 
         if let Some(wanted) = &self.key {
-            let parts = split_history_by_key(&history);
-            if let Some((_, events)) = parts.iter().find(|(name, _)| name == wanted) {
-                return Ok(history.copy_selected_events(events));
-            }
-
-            let names: Vec<&str> = parts.iter().map(|(name, _)| name.as_str()).collect();
-            let guess = format_name_suggestion(find_similar_name(wanted, &names));
-            let (listed, others) = names.split_at(names.len().min(10));
-            let more = if others.is_empty() {
-                String::new()
-            } else {
-                format!(" and {} more", others.len())
-            };
-            let expected = match listed {
-                [] => "it has no events".to_owned(),
-                _ => format!("expected one of {}{more}", listed.join(", ")),
-            };
-
-            return Err(CommandError::Input(format!(
-                "{file} has no key `{wanted}`: {expected}{guess}"
-            )));
+            return select_key(&history, wanted, file);
         }
 
         // A history of Porcupine's key-value store is exported to a single file with all keys.
@@ -213,6 +191,30 @@ impl ExportArguments {
             _ => Ok(history),
         }
     }
+}
+
+/// Returns the events of the key `wanted`. `file` is the name of the history for an error.
+fn select_key(history: &History, wanted: &str, file: &str) -> Result<History> {
+    const MAX_LISTED: usize = 10;
+
+    let parts = split_history_by_key(history);
+    if let Some((_, events)) = parts.iter().find(|(name, _)| name == wanted) {
+        return Ok(history.copy_selected_events(events));
+    }
+
+    let names: Vec<&str> = parts.iter().map(|(name, _)| name.as_str()).collect();
+    let (listed, others) = names.split_at(names.len().min(MAX_LISTED));
+
+    let mut expected = match listed {
+        [] => "it has no events".to_owned(),
+        _ => format!("expected one of {}", listed.join(", ")),
+    };
+    if !others.is_empty() {
+        expected += &format!(" and {} more", others.len());
+    }
+
+    let guess = format_name_suggestion(find_similar_name(wanted, &names));
+    Err(format!("{file} has no key `{wanted}`: {expected}{guess}").into())
 }
 
 fn split_history_by_key(history: &History) -> Vec<(String, Vec<usize>)> {
@@ -246,51 +248,69 @@ fn split_history_by_key(history: &History) -> Vec<(String, Vec<usize>)> {
     parts
 }
 
+/// Returns true if the history is of a lock, and a client continues after an operation without a
+/// response.
 fn has_ambiguous_lock_owner(history: &History) -> bool {
-    let mut unanswered = BTreeSet::new();
-    let continues = history.events.iter().any(|event| match event.kind {
-        Kind::Info => !unanswered.insert(event.process),
-        _ => unanswered.contains(&event.process),
-    });
+    let is_lock = history
+        .events
+        .iter()
+        .any(|event| event.f.name() == "release");
+    if !is_lock {
+        return false;
+    }
 
-    continues
-        && history
-            .events
-            .iter()
-            .any(|event| event.f.name() == "release")
+    let mut unanswered = BTreeSet::new();
+    for event in &history.events {
+        if unanswered.contains(&event.process) {
+            return true;
+        }
+        if event.kind == Kind::Info {
+            unanswered.insert(event.process);
+        }
+    }
+
+    false
 }
 
 /// File names are unique even if the file system ignores case.
 fn create_file_names_of_keys(keys: &[String]) -> Vec<String> {
-    const MAX_LENGTH: usize = 60;
     let mut taken = HashTable::new();
-    let file_name = |key: &String| {
-        let mut base = String::new();
-        for c in key.chars().take(MAX_LENGTH) {
-            let is_plain =
-                c.is_alphanumeric() || "-_".contains(c) || (c == '.' && !base.is_empty());
-            if is_plain {
-                base.push(c);
-            } else {
-                base += &format!("%{:02X}", u32::from(c));
-            }
+    let mut names = Vec::new();
+
+    for key in keys {
+        let base = escape_key_for_file_name(key);
+        let mut name = base.clone();
+        let mut number = 1;
+        while taken.get(&name.to_lowercase()).is_some() {
+            number += 1;
+            name = format!("{base}-{number}");
         }
 
-        let base = if base.is_empty() {
-            "empty".to_owned()
+        taken.insert(name.to_lowercase(), ());
+        names.push(name);
+    }
+
+    names
+}
+
+fn escape_key_for_file_name(key: &str) -> String {
+    const MAX_LENGTH: usize = 60;
+
+    if key.is_empty() {
+        return "empty".to_owned();
+    }
+
+    let mut name = String::new();
+    for c in key.chars().take(MAX_LENGTH) {
+        let is_plain = c.is_alphanumeric() || "-_".contains(c) || (c == '.' && !name.is_empty());
+        if is_plain {
+            name.push(c);
         } else {
-            base
-        };
-        let mut names = [base.clone()]
-            .into_iter()
-            .chain((2..).map(|number| format!("{base}-{number}")));
+            name += &format!("%{:02X}", u32::from(c));
+        }
+    }
 
-        names
-            .find(|name| taken.insert(name.to_lowercase(), ()).is_none())
-            .expect("one of the names is free")
-    };
-
-    keys.iter().map(file_name).collect()
+    name
 }
 
 fn write_history(history: &History, format: Format, out: &mut impl Write) -> io::Result<()> {

@@ -53,7 +53,10 @@ pub(super) fn explain_name(args: &ExplainArguments, session: &mut CommandContext
         return Err(format!("unknown name `{name}`{guess}\n{help}").into());
     }
 
-    texts.extend((!topics.is_empty()).then(|| reference.explain_topics(&topics)));
+    if !topics.is_empty() {
+        texts.push(reference.explain_topics(&topics));
+    }
+
     Ok(write!(session.out, "{}", texts.join("\n"))?)
 }
 

@@ -123,50 +123,46 @@ impl HistoryFile {
 
     pub(super) fn list_parser_assumptions(&self, history: &History) -> Vec<String> {
         let remarks = history.file_warnings();
-        let recognised_keys = remarks.has_recognised_keys.then_some(
-            "values are read as [key value], as Jepsen's independent tests write them; \
-             --no-independent reads them as they are",
-        );
-        let possible_keys = (!remarks.has_recognised_keys
-            && may_contain_key_value_pairs(&history.events))
-        .then_some("every value is a pair: if its first part is a key, add --independent");
-        let unit = remarks
-            .time_unit
-            .map(|unit| format!("times have fractions and are read as {unit}"));
+        let mut notes = Vec::new();
+        notes.extend(describe_ignored_events(history));
 
-        let decreasing_times = history
-            .find_decreasing_times()
-            .filter(|_| !self.by_time)
-            .map(|found| {
-                let place = history.file_positions().locate_event(found.first);
-                let max = SimDuration::from_ns(found.largest_ns);
-                let times = if found.count == 1 {
-                    "once".to_owned()
-                } else {
-                    format!("{} times", found.count)
-                };
+        if remarks.has_recognised_keys {
+            let note = "values are read as [key value], as Jepsen's independent tests write them; \
+                        --no-independent reads them as they are";
+            notes.push(note.to_owned());
+        } else if may_contain_key_value_pairs(&history.events) {
+            let note = "every value is a pair: if its first part is a key, add --independent";
+            notes.push(note.to_owned());
+        }
 
-                format!(
-                    "times go backwards {times}, first in {place}, by up to {max}: events are \
-                 checked in file order; --by-time sorts them"
-                )
-            });
-        let keys = recognised_keys.or(possible_keys).map(str::to_owned);
-        let fields = [
-            describe_ignored_fields(remarks),
-            describe_error_fields(remarks),
-        ];
-        let all = [
-            describe_ignored_events(history),
-            keys,
-            unit,
-            decreasing_times,
-        ]
-        .into_iter()
-        .chain(fields);
+        if let Some(unit) = remarks.time_unit {
+            notes.push(format!("times have fractions and are read as {unit}"));
+        }
 
-        all.flatten().collect()
+        if !self.by_time {
+            notes.extend(describe_decreasing_times(history));
+        }
+
+        notes.extend(describe_ignored_fields(remarks));
+        notes.extend(describe_error_fields(remarks));
+
+        notes
     }
+}
+
+fn describe_decreasing_times(history: &History) -> Option<String> {
+    let found = history.find_decreasing_times()?;
+    let place = history.file_positions().locate_event(found.first);
+    let max = SimDuration::from_ns(found.largest_ns);
+    let times = match found.count {
+        1 => "once".to_owned(),
+        count => format!("{count} times"),
+    };
+
+    Some(format!(
+        "times go backwards {times}, first in {place}, by up to {max}: events are checked in file \
+         order; --by-time sorts them"
+    ))
 }
 
 fn describe_ignored_fields(remarks: &FormatAssumptions) -> Option<String> {

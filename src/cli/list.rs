@@ -52,22 +52,19 @@ pub(super) fn print_available_names(
             let describe = |(name, path)| describe_scenario(session.protocols, name, path);
             find_scenarios().into_iter().filter_map(describe).unzip()
         } else {
-            let line = |(name, doc): (String, String)| {
-                (json!({ "name": name, "doc": doc }), vec![name, doc])
-            };
-            let own = session
-                .models
-                .iter()
-                .filter(|_| what == NameCategory::Models);
-            let own = own.map(|model| (model.name.to_owned(), model.doc.to_owned()));
+            let mut names = reference.list_names_in_category(what);
+            if what == NameCategory::Models {
+                for model in session.models {
+                    names.push((model.name.to_owned(), model.doc.to_owned()));
+                }
+            }
 
-            reference
-                .list_names_in_category(what)
+            names
                 .into_iter()
-                .chain(own)
-                .map(line)
+                .map(|(name, doc)| (json!({ "name": name, "doc": doc }), vec![name, doc]))
                 .unzip()
         };
+
         if args.json {
             object.insert(what.name().to_owned(), objects.into());
             continue;

@@ -89,14 +89,16 @@ fn read_shard_files(paths: &BTreeSet<PathBuf>) -> Result<Vec<Vec<ShardFile>>> {
 
         if let Some(what) = sweep[0].header.find_different_header_field(&shard.header) {
             let files = format!("`{}` and `{}`", sweep[0].path, shard.path);
-            return Err(CommandError::Input(match is_beside(&sweep[0]) {
-                true => format!("{files} have different {what}: they are not shards of one sweep"),
-                false => format!(
+            let message = if is_beside(&sweep[0]) {
+                format!("{files} have different {what}: they are not shards of one sweep")
+            } else {
+                format!(
                     "{files} are shards of two sweeps of {scenario} with different {what}: one \
                      table would replace the other\n\
                      merge each folder separately, with its own `--out`"
-                ),
-            }));
+                )
+            };
+            return Err(CommandError::Input(message));
         }
 
         match sweep
@@ -130,14 +132,11 @@ fn merge_shards_of_sweep(
         why_no_regressions: None,
     };
 
-    let set = header.set.clone();
-    let out = args.out.clone();
-    let check_determinism = header.check_determinism;
     let options = RunOptions {
-        set,
+        set: header.set.clone(),
         json: args.json,
-        out,
-        check_determinism,
+        out: args.out.clone(),
+        check_determinism: header.check_determinism,
         threads: None,
     };
     let mut plan = SweepPlan::new(&options, vec![subject], header.seeds, args.require_coverage);
@@ -155,12 +154,12 @@ fn merge_shards_of_sweep(
     }
 
     let missing = describe_missing_shards(shards);
-    let is_complete = missing.is_empty();
     let mut sweep = ScenarioSweep::new(&plan, subject, session.verbose);
-    sweep.table = is_complete
-        .then(|| SweepTable::new(&plan, subject))
-        .transpose()?;
-    sweep.stop_reason = (!is_complete).then_some(StopReason::ShardsMissing);
+    if missing.is_empty() {
+        sweep.table = Some(SweepTable::new(&plan, subject)?);
+    } else {
+        sweep.stop_reason = Some(StopReason::ShardsMissing);
+    }
 
     let regressions = list_regressions_without_row(shards)
         .into_iter()
@@ -187,6 +186,7 @@ fn merge_shards_of_sweep(
 
     // Printing can block until a second signal kills the process, so the table is saved first.
     sweep.save_sweep_results()?;
+
     let mut printed = Ok(());
     for (record, is_regression, similar) in runs {
         if session.interrupt.is_interrupted() {
@@ -221,26 +221,29 @@ fn list_regressions_without_row(shards: &[ShardFile]) -> Vec<&Record> {
     regressions
 }
 
+/// `shards` is sorted by index.
 fn describe_missing_shards(shards: &[ShardFile]) -> String {
     let of = shards[0].header.shard.of;
     let mut shards = shards.iter().peekable();
-    let describe = |index| match shards.next_if(|shard| shard.header.shard.index == index) {
-        None => Some(format!("missing  shard {index}/{of}")),
-        Some(shard) if shard.has_all_seeds() => None,
-        Some(ShardFile {
-            records,
-            expected_records,
-            ..
-        }) => {
-            let progress = format!("{} of {expected_records} seeds", records.len());
-            Some(format!(
-                "missing  shard {index}/{of}: interrupted after {progress}"
-            ))
-        }
-    };
 
-    (0..of)
-        .filter_map(describe)
-        .map(|line| style_text(WARNING, line) + "\n")
-        .collect()
+    let mut text = String::new();
+    for index in 0..of {
+        let line = match shards.next_if(|shard| shard.header.shard.index == index) {
+            None => format!("missing  shard {index}/{of}"),
+            Some(shard) if shard.has_all_seeds() => continue,
+            Some(shard) => {
+                let progress = format!(
+                    "{} of {} seeds",
+                    shard.records.len(),
+                    shard.expected_records
+                );
+                format!("missing  shard {index}/{of}: interrupted after {progress}")
+            }
+        };
+
+        text += &style_text(WARNING, line);
+        text.push('\n');
+    }
+
+    text
 }

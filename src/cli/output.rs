@@ -56,13 +56,14 @@ struct StandardOutput(Box<dyn Write>);
 
 pub(super) fn open_stdout(is_for_program: bool) -> impl Write {
     let stdout = io::stdout().lock();
-    StandardOutput(match is_for_program {
-        true => Box::new(EscapingWriter(
-            AutoStream::always_ansi(stdout),
-            escape_for_json,
-        )),
-        false => Box::new(EscapingWriter::for_terminal(AutoStream::auto(stdout))),
-    })
+
+    if is_for_program {
+        let writer = EscapingWriter(AutoStream::always_ansi(stdout), escape_for_json);
+        StandardOutput(Box::new(writer))
+    } else {
+        let writer = EscapingWriter::for_terminal(AutoStream::auto(stdout));
+        StandardOutput(Box::new(writer))
+    }
 }
 
 impl Write for StandardOutput {
@@ -123,13 +124,11 @@ impl<W: Write> Write for EscapingWriter<W> {
 
 pub(super) fn print_help_or_usage_error(message: &clap::Error) -> ExitCode {
     let is_error = message.exit_code() != 0;
-    let printed = match is_error {
-        true => write!(
-            EscapingWriter::for_terminal(anstream::stderr()),
-            "{}",
-            message.render().ansi()
-        ),
-        false => message.print().and_then(|()| io::stdout().flush()),
+    let printed = if is_error {
+        let mut err = EscapingWriter::for_terminal(anstream::stderr());
+        write!(err, "{}", message.render().ansi())
+    } else {
+        message.print().and_then(|()| io::stdout().flush())
     };
 
     let failure = printed
@@ -163,7 +162,7 @@ impl CommandContext<'_> {
         let verdict = style_text(code.choose_verdict_color(), verdict);
         writeln!(out, "{}{verdict}", style_text(FAINT, "verdict  "))?;
 
-        if let Some(results) = results.filter(|_| !is_quiet) {
+        if !is_quiet && let Some(results) = results {
             writeln!(
                 out,
                 "{}{}",
@@ -172,7 +171,8 @@ impl CommandContext<'_> {
             )?;
         }
 
-        if let Some(replay) = replay.filter(|_| !is_quiet || code != ExitCode::Success) {
+        let shows_replay = !is_quiet || code != ExitCode::Success;
+        if shows_replay && let Some(replay) = replay {
             writeln!(out, "{}{replay}", style_text(FAINT, "replay   "))?;
         }
         out.flush()
@@ -216,13 +216,14 @@ pub(super) fn format_replay_command(
         find_program_name(),
         quote_file_name(scenario)
     );
-    command.extend(
-        set.iter()
-            .map(|text| format_command_line_option("--set", text)),
-    );
+    for setting in set {
+        command += &format_command_line_option("--set", setting);
+    }
     command += &format!(" --seed {seed}");
 
-    if let Some(violation) = violation.filter(|violation| *violation > REPLAY_BEFORE_VIOLATION) {
+    if let Some(violation) = violation
+        && violation > REPLAY_BEFORE_VIOLATION
+    {
         // `Display` rounds the time down, so the replay never starts too late.
         command += &format!(" --from {}", violation.since(REPLAY_BEFORE_VIOLATION));
     }

@@ -102,51 +102,51 @@ impl PlacementArguments {
         } else {
             &self.methods
         };
-        let max_weight = self.weights.iter().copied().max().unwrap_or(1);
         let mut experiments = Vec::new();
 
-        for (servers, method) in self
-            .servers
-            .iter()
-            .flat_map(|servers| methods.iter().map(|method| (*servers, *method)))
-        {
-            let replicas = self.replicas;
-            if servers <= replicas {
-                let problem = format!(
-                    "{servers} servers cannot store {replicas} replicas after one server has left"
-                );
-                return Err(
-                    format!("{problem}: set `--servers` to {} or more", replicas + 1).into(),
-                );
+        for &servers in &self.servers {
+            for &method in methods {
+                experiments.push(self.create_experiment(servers, method)?);
             }
-
-            let points = u64::from(servers) * u64::from(max_weight) * u64::from(self.virtual_nodes);
-            if method == PlacementMethod::ConsistentHashing && points > MAX_RING_POINTS {
-                let problem = format!(
-                    "the ring would have up to {points} points, and the maximum is \
-                     {MAX_RING_POINTS}"
-                );
-                return Err(format!("{problem}: reduce `--virtual-nodes` or `--weights`").into());
-            }
-
-            let mut settings =
-                PlacementSettings::new(method, self.keys.unwrap_or(1_000 * u64::from(servers)));
-            settings.virtual_nodes = self.virtual_nodes;
-
-            let zones = self.zones;
-            let weights = self.weights.clone();
-            let trials = self.trials.unwrap_or((300 / servers).max(1));
-            experiments.push(PlacementExperiment {
-                settings,
-                servers,
-                replicas,
-                zones,
-                weights,
-                trials,
-            });
         }
 
         Ok(experiments)
+    }
+
+    fn create_experiment(
+        &self,
+        servers: u32,
+        method: PlacementMethod,
+    ) -> Result<PlacementExperiment> {
+        let replicas = self.replicas;
+        if servers <= replicas {
+            let problem = format!(
+                "{servers} servers cannot store {replicas} replicas after one server has left"
+            );
+            return Err(format!("{problem}: set `--servers` to {} or more", replicas + 1).into());
+        }
+
+        let max_weight = self.weights.iter().copied().max().unwrap_or(1);
+        let points = u64::from(servers) * u64::from(max_weight) * u64::from(self.virtual_nodes);
+        if method == PlacementMethod::ConsistentHashing && points > MAX_RING_POINTS {
+            let problem = format!(
+                "the ring would have up to {points} points, and the maximum is {MAX_RING_POINTS}"
+            );
+            return Err(format!("{problem}: reduce `--virtual-nodes` or `--weights`").into());
+        }
+
+        let keys = self.keys.unwrap_or(1_000 * u64::from(servers));
+        let mut settings = PlacementSettings::new(method, keys);
+        settings.virtual_nodes = self.virtual_nodes;
+
+        Ok(PlacementExperiment {
+            settings,
+            servers,
+            replicas,
+            zones: self.zones,
+            weights: self.weights.clone(),
+            trials: self.trials.unwrap_or((300 / servers).max(1)),
+        })
     }
 }
 

@@ -21,12 +21,13 @@ pub(super) fn find_regressions_file(
     if expects_failure(scenario) || !scenario.overrides.is_empty() {
         return None;
     }
-    let beside = || Some(scenario_file::find_scenarios_folder(named)?.join("regressions"));
-    Some(
-        dir.map(Path::to_owned)
-            .or_else(beside)?
-            .join(format!("{}.seeds", scenario.name)),
-    )
+
+    let folder = match dir {
+        Some(dir) => dir.to_owned(),
+        None => scenario_file::find_scenarios_folder(named)?.join("regressions"),
+    };
+
+    Some(folder.join(format!("{}.seeds", scenario.name)))
 }
 
 fn expects_failure(scenario: &Scenario) -> bool {
@@ -46,10 +47,12 @@ fn expects_failure(scenario: &Scenario) -> bool {
 }
 
 pub(super) fn explain_missing_regressions_file(scenario: &Scenario) -> Option<&'static str> {
-    match scenario.overrides.is_empty() {
-        _ if expects_failure(scenario) => None,
-        true => Some("the scenario is not a file on disk; `--regressions DIR` selects a folder"),
-        false => Some("they were found with `--set`, not with the file alone"),
+    if expects_failure(scenario) {
+        None
+    } else if scenario.overrides.is_empty() {
+        Some("the scenario is not a file on disk; `--regressions DIR` selects a folder")
+    } else {
+        Some("they were found with `--set`, not with the file alone")
     }
 }
 

@@ -18,7 +18,8 @@ use crate::report::{FileBatch, FileError, PartialFileWriter};
 use crate::run::{Outcome, TraceLine, Watcher};
 use crate::scenario::Scenario;
 use crate::sweep::{
-    EventDigestRecorder, RegressionSeed, Stopwatch, has_exhausted_memory, run_guarded,
+    EventDigestRecorder, RegressionSeed, RegressionsFile, Stopwatch, has_exhausted_memory,
+    run_guarded,
 };
 use crate::timeline::{MAX_EVENTS, Timeline};
 
@@ -110,23 +111,22 @@ impl ReplayArguments {
         Ok(())
     }
 
-    fn selects_event(
-        &self,
-        TraceLine {
+    fn selects_event(&self, line: &TraceLine) -> bool {
+        let TraceLine {
             time, kind, place, ..
-        }: &TraceLine,
-    ) -> bool {
+        } = line;
+
         let is_at_node = |node: &NodeId| {
             let name = node.to_string();
             place
                 .split(|c: char| !c.is_alphanumeric())
                 .any(|word| word == name)
         };
-
         let is_selected = |name: &String| name == kind || (name == "clear" && *kind == "settle");
 
         // `--node` also selects events that name no node, such as link faults.
         let has_place = place.contains(char::is_alphanumeric);
+
         self.from.is_none_or(|from| *time >= from)
             && self.until.is_none_or(|until| *time < until)
             && (self.kind.is_empty() || self.kind.iter().any(is_selected))
@@ -144,26 +144,23 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
     let folder = results_folder::prepare_results_folder(&args.out, &scenario, session);
     let folder = folder.join(seed.to_string());
     let earlier = results_folder::read_earlier_run(&folder, &scenario);
+
     let path = regressions::find_regressions_file(None, &args.scenario, &scenario);
-    let known = path
-        .as_deref()
-        .map(regressions::read)
-        .transpose()?
-        .unwrap_or_default();
-    let regression = path.as_deref().zip(
-        known
-            .iter()
-            .find(|regression| regression.forked_seed() == seed),
-    );
+    let known = match &path {
+        Some(path) => regressions::read(path)?,
+        None => RegressionsFile::default(),
+    };
+    let known_seed = known.iter().find(|known| known.forked_seed() == seed);
+    let regression = path.as_deref().zip(known_seed);
 
     let earlier_trail = fs::read(folder.join(results_folder::TRAIL));
-    let prints_lines = args.trace.map_or(!args.json && !session.quiet, |format| {
-        format == TraceFormat::Jsonl
-    });
+    let prints_lines = match args.trace {
+        Some(format) => format == TraceFormat::Jsonl,
+        None => !args.json && !session.quiet,
+    };
     let mut tracer = TraceWriter {
         // The replay prints the trace even if `trace.jsonl` cannot be written.
-        file: FileBatch::new(&folder)
-            .and_then(|mut draft| Ok((draft.open(results_folder::TRACE)?, draft))),
+        file: open_trace_file(&folder),
         bytes_left: Some(MAX_TRACE_BYTES),
         recorder: EventDigestRecorder::new(earlier_trail.unwrap_or_default()),
         line: None,
@@ -200,14 +197,16 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
     };
 
     run.add_timeline(&scenario, session)?;
-    let print_error =
-        print_error.or(print_trace_for_viewer(args, &scenario, &run.outcome, session)?.err());
+    let printed_for_viewer = print_trace_for_viewer(args, &scenario, &run.outcome, session)?;
+    let print_error = print_error.or(printed_for_viewer.err());
+
     let line = line.filter(|line| Some(line.event) == event);
     let old = folder.join(results_folder::RESULTS);
     let current = (&run.results.digest, &scenario.list_fingerprints()[..]);
-    let difference = match has_exhausted_memory(&run.outcome) {
-        true => ReplayDifference::default(),
-        false => compare_earlier_run_with_replay(&old, &earlier, regression, current, event, line),
+    let difference = if has_exhausted_memory(&run.outcome) {
+        ReplayDifference::default()
+    } else {
+        compare_earlier_run_with_replay(&old, &earlier, regression, current, event, line)
     };
 
     session.exit_code = if difference.is_by_program {
@@ -217,47 +216,25 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
     };
 
     // A replay does not replace the results of an earlier program version.
-    let saved = match difference.keeps_results {
-        true => Ok(()),
-        false => {
-            file.and_then(|(_, draft)| results_folder::write_run_files(draft, &scenario, &run))
-        }
+    let saved = if difference.keeps_results {
+        Ok(())
+    } else {
+        file.and_then(|(_, draft)| results_folder::write_run_files(draft, &scenario, &run))
     };
 
     let results = saved.is_ok().then_some(&*folder);
-    let command = run.format_replay_command(&args.scenario, &args.set, &args.out);
-    let gap = match args
-        .from
-        .filter(|from| *from > run.outcome.ended && !session.quiet)
-    {
-        Some(from) => format!("the run ended at {}, before {from}\n\n", run.outcome.ended),
-        None if session.quiet => String::new(),
-        None => "\n".to_owned(),
-    };
-
     let written = match print_error {
         // The trace could not be printed, so the report on the same stream would fail, too.
         Some(error) => Err(error),
-        None => session
-            .choose_output_stream()
-            .write_all(gap.as_bytes())
-            .and_then(|()| {
-                let write = if args.json {
-                    FinishedRun::write_run_report
-                } else {
-                    FinishedRun::write_text_report
-                };
-
-                write(
-                    &run,
-                    &scenario,
-                    &command,
-                    results,
-                    &earlier,
-                    &difference,
-                    session,
-                )
-            }),
+        None => print_report(
+            args,
+            &scenario,
+            &run,
+            results,
+            &earlier,
+            &difference,
+            session,
+        ),
     };
 
     if bytes_left.is_none() && !session.quiet {
@@ -270,6 +247,42 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
     // The command prints the report even if the results could not be saved.
     saved?;
     Ok(written?)
+}
+
+fn open_trace_file(folder: &Path) -> Result<(PartialFileWriter, FileBatch), FileError> {
+    let mut draft = FileBatch::new(folder)?;
+    let file = draft.open(results_folder::TRACE)?;
+
+    Ok((file, draft))
+}
+
+/// `results` is the folder of the run, or `None` if the results could not be saved.
+fn print_report(
+    args: &ReplayArguments,
+    scenario: &Scenario,
+    run: &FinishedRun,
+    results: Option<&Path>,
+    earlier: &EarlierRun,
+    difference: &ReplayDifference,
+    session: &mut CommandContext,
+) -> io::Result<()> {
+    if !session.quiet {
+        let out = session.choose_output_stream();
+        let ended = run.outcome.ended;
+        if let Some(from) = args.from
+            && from > ended
+        {
+            writeln!(out, "the run ended at {ended}, before {from}")?;
+        }
+        writeln!(out)?;
+    }
+
+    let command = run.format_replay_command(&args.scenario, &args.set, &args.out);
+    if args.json {
+        run.write_run_report(scenario, &command, results, earlier, difference, session)
+    } else {
+        run.write_text_report(scenario, &command, results, earlier, difference, session)
+    }
 }
 
 /// The inner result is that of printing. If printing fails, the replay still saves its results.
@@ -306,9 +319,13 @@ fn print_trace_for_viewer(
 }
 
 struct TraceWriter<'a> {
+    /// `trace.jsonl`, or the first error in writing it.
     file: Result<(PartialFileWriter, FileBatch), FileError>,
+    /// The room in `trace.jsonl`, or `None` after the file has been truncated.
     bytes_left: Option<usize>,
     recorder: EventDigestRecorder,
+    /// The first line of the latest event that began while the replay still matched the recorded
+    /// run.
     line: Option<TraceLine>,
     args: &'a ReplayArguments,
     /// If `| head` closes the pipe, the run continues and its results are saved.
@@ -359,13 +376,11 @@ impl TraceWriter<'_> {
             return;
         }
 
-        let is_different = |last: &TraceLine| {
-            let [name, last_name] = [line, last].map(|line| line.text.split(' ').next());
-            (line.event, line.kind, &line.place, name)
-                != (last.event, last.kind, &last.place, last_name)
-        };
-
-        if self.similar.last().is_none_or(is_different) {
+        if self
+            .similar
+            .last()
+            .is_none_or(|last| !are_similar(last, line))
+        {
             self.flush_similar_lines();
         }
         self.similar.push(line.clone());
@@ -386,14 +401,21 @@ impl TraceWriter<'_> {
             format_trace_line
         };
 
-        if let Err(error) = lines
-            .iter()
-            .try_for_each(|line| writeln!(out, "{}", format(line)))
-        {
-            self.out = None;
-            self.print_error = Some(error);
+        for line in &lines {
+            if let Err(error) = writeln!(out, "{}", format(line)) {
+                self.out = None;
+                self.print_error = Some(error);
+                return;
+            }
         }
     }
+}
+
+fn are_similar(one: &TraceLine, other: &TraceLine) -> bool {
+    one.event == other.event
+        && one.kind == other.kind
+        && one.place == other.place
+        && one.text.split(' ').next() == other.text.split(' ').next()
 }
 
 /// After a restart, a node reports each entry of its log again.
@@ -431,7 +453,8 @@ fn format_trace_json(line: &TraceLine) -> String {
         place,
         text,
     } = line;
-    let [place, text] = [place, text].map(|text| Value::from(text.as_str()));
+    let place = Value::from(place.as_str());
+    let text = Value::from(text.as_str());
 
     format!(
         r#"{{"event":{event},"time":{},"kind":"{kind}","place":{place},"text":{text}}}"#,
@@ -445,6 +468,33 @@ pub(super) struct ReplayDifference {
     /// True if the digests differ although the settings are equal, so the program has changed.
     pub(super) is_by_program: bool,
     pub(super) keeps_results: bool,
+}
+
+/// `path` is the regressions file, and `digest` is the digest of the replay.
+fn describe_changed_regression(
+    path: &Path,
+    regression: &RegressionSeed,
+    digest: &str,
+    has_same_settings: bool,
+) -> String {
+    let since = match regression.version.split_once('/') {
+        Some((version, scheme)) => format!(" since version {version} (digest scheme {scheme})"),
+        None => String::new(),
+    };
+    let why = if has_same_settings {
+        format!("The settings are the same, so the program has changed{since}")
+    } else {
+        "The scenario has changed since".to_owned()
+    };
+
+    let path = path.display();
+    let recorded = &regression.digest;
+    let check = &regression.check;
+    format!(
+        "\nThe replay differs from the run recorded in {path}:\n\
+         the recorded digest is {recorded}, that of the replay {digest}.\n\
+         {why}: the seed may no longer violate `{check}`.\n"
+    )
 }
 
 /// `event` is the first event that differs from the recorded run.
@@ -462,7 +512,7 @@ fn compare_earlier_run_with_replay(
     let different = earlier.digest.as_ref().filter(|before| *before != digest);
     let keeps_results = different.is_some() && earlier.note.is_none();
 
-    if let Some(before) = different.filter(|_| keeps_results) {
+    if keeps_results && let Some(before) = different {
         text += &format!(
             "\n\
              The replay differs from the run in {file}:\n\
@@ -472,50 +522,27 @@ fn compare_earlier_run_with_replay(
         );
     }
 
-    if let Some((path, regression)) = regression.filter(|(_, known)| !known.has_same_digest(digest))
+    if let Some((path, regression)) = regression
+        && !regression.has_same_digest(digest)
     {
         is_by_program = settings.contains(&regression.settings);
-        let RegressionSeed {
-            digest: recorded,
-            check,
-            version,
-            ..
-        } = regression;
-        let since = version
-            .split_once('/')
-            .map_or(String::new(), |(version, scheme)| {
-                format!(" since version {version} (digest scheme {scheme})")
-            });
-        let newer = format!("The settings are the same, so the program has changed{since}");
-        let why = if is_by_program {
-            &*newer
-        } else {
-            "The scenario has changed since"
-        };
-
-        text += &format!(
-            "\nThe replay differs from the run recorded in {}:\n\
-             the recorded digest is {recorded}, that of the replay {digest}.\n\
-             {why}: the seed may no longer violate `{check}`.\n",
-            path.display()
-        );
+        text += &describe_changed_regression(path, regression, digest, is_by_program);
     }
 
-    if let Some(event) = event.filter(|_| different.is_some()) {
+    if different.is_some()
+        && let Some(event) = event
+    {
         if text.is_empty() {
             text += "\nThe settings have changed since the recorded run.";
         }
 
-        let now = line.map_or(
-            String::new(),
-            |TraceLine {
-                 time,
-                 kind,
-                 place,
-                 text,
-                 ..
-             }| { format!(", at {time}, which is now: {kind} {place} {text}") },
-        );
+        let now = match line {
+            Some(line) => format!(
+                ", at {}, which is now: {} {} {}",
+                line.time, line.kind, line.place, line.text
+            ),
+            None => String::new(),
+        };
         text += &format!(
             "\nThe first event that differs from the run in {file} is event {event}{now}.\n"
         );

@@ -43,27 +43,13 @@ pub(super) fn prepare_results_folder(
     session: &mut CommandContext,
 ) -> PathBuf {
     let mut folder = out.join(&scenario.name);
-    let runs = list_run_folders(&folder).map(|(_, run)| run.join(RESULTS));
-    let protocol = |path: PathBuf| {
-        Some(
-            read_json_file::<Value>(&path)?["protocol"]
-                .as_str()?
-                .to_owned(),
-        )
-    };
 
-    let earlier = [folder.join("sweep.json")]
-        .into_iter()
-        .chain(runs)
-        .find_map(protocol);
-    let is_known = |earlier: &String| {
-        session
+    if let Some(earlier) = read_earlier_protocol(&folder)
+        && !session
             .protocols
             .iter()
             .any(|protocol| protocol.name == earlier)
-    };
-
-    if let Some(earlier) = earlier.filter(|earlier| !is_known(earlier)) {
+    {
         let before = folder.display().to_string();
         folder.push(&scenario.protocol);
         if !session.quiet {
@@ -81,6 +67,17 @@ pub(super) fn prepare_results_folder(
         report::remove_abandoned_files(&run);
     }
     folder
+}
+
+/// Returns the protocol of the sweep in `folder`, or else that of one of its runs.
+fn read_earlier_protocol(folder: &Path) -> Option<String> {
+    let read_protocol = |path: PathBuf| {
+        let results = read_json_file::<Value>(&path)?;
+        results["protocol"].as_str().map(str::to_owned)
+    };
+
+    read_protocol(folder.join("sweep.json"))
+        .or_else(|| list_run_folders(folder).find_map(|(_, run)| read_protocol(run.join(RESULTS))))
 }
 
 pub(super) fn list_run_folders(folder: &Path) -> impl Iterator<Item = (ForkedSeed, PathBuf)> {
@@ -137,12 +134,15 @@ pub(super) fn publish_results(
         part += 1;
     }
 
-    let replaced = (0..)
-        .take_while(|part| replaces_all && path(table, *part).exists())
-        .count() as u32;
-    let lost =
-        (0..replaced).filter_map(|part| count_seeds_unless_included(&read_summary(part), new));
-    let lost: Vec<String> = lost.map(|count| count.to_string()).collect();
+    let mut replaced = 0;
+    let mut lost = Vec::new();
+    while replaces_all && path(table, replaced).exists() {
+        if let Some(count) = count_seeds_unless_included(&read_summary(replaced), new) {
+            lost.push(count.to_string());
+        }
+        replaced += 1;
+    }
+
     let names = draft.rename_unsaved_files(|name| add_incomplete_results_suffix(name, part));
     draft.save_files()?;
 
@@ -158,17 +158,26 @@ pub(super) fn publish_results(
             .map(String::as_str)
             .chain(outdated.iter().copied());
         for name in names {
-            drop(fs::remove_file(path(name, part)));
+            let _ = fs::remove_file(path(name, part));
         }
     }
 
-    let [kept, saved] = [0, part].map(|part| path(table, part).display().to_string());
-    let lost =
-        (!lost.is_empty()).then(|| format!("replaced the results of {} seeds", lost.join(" and ")));
-    let kept =
-        reason.map(|why| format!("{kept} {why} and is kept; the finished seeds are in {saved}"));
+    let note = if let Some(why) = reason {
+        let kept = path(table, 0).display().to_string();
+        let saved = path(table, part).display().to_string();
+        Some(format!(
+            "{kept} {why} and is kept; the finished seeds are in {saved}"
+        ))
+    } else if !lost.is_empty() {
+        Some(format!(
+            "replaced the results of {} seeds",
+            lost.join(" and ")
+        ))
+    } else {
+        None
+    };
 
-    Ok((part == 0, kept.or(lost)))
+    Ok((part == 0, note))
 }
 
 /// Earlier results are outdated if the scenario file has changed, or if all their failures are
@@ -191,10 +200,14 @@ fn is_outdated(earlier: &Value, new: &Value) -> bool {
 fn explain_why_table_is_kept(earlier: &Value, new: &Value) -> Option<&'static str> {
     // Early versions wrote summaries without the field `complete`.
     let is_complete = earlier["complete"] != false;
-    let has_further_seeds = count_seeds_unless_included(earlier, new).is_some();
-    is_complete
-        .then_some("is complete")
-        .or(has_further_seeds.then_some("has further seeds"))
+
+    if is_complete {
+        Some("is complete")
+    } else if count_seeds_unless_included(earlier, new).is_some() {
+        Some("has further seeds")
+    } else {
+        None
+    }
 }
 
 /// Returns the number of earlier seeds, or `None` if the new results include all of them.
@@ -245,8 +258,8 @@ pub(super) fn remove_old_failures(
         let names = [
             HISTORY, OPERATIONS, TRAIL, SCENARIO, TRACE, TIMELINE, RESULTS,
         ];
-        for name in names.iter() {
-            drop(fs::remove_file(run.join(name)));
+        for name in names {
+            let _ = fs::remove_file(run.join(name));
         }
 
         let _ = fs::remove_dir(&run);
@@ -315,9 +328,15 @@ pub(super) fn save_run_results(
     run: &FinishedRun,
 ) -> Result<(), FileError> {
     write_run_files(FileBatch::new(dir)?, scenario, run)?;
+
     let mut outdated = vec![TRACE];
-    outdated.extend(scenario.swarm.is_none().then_some(SCENARIO));
-    outdated.extend(run.page.is_none().then_some(TIMELINE));
+    if scenario.swarm.is_none() {
+        outdated.push(SCENARIO);
+    }
+    if run.page.is_none() {
+        outdated.push(TIMELINE);
+    }
+
     report::remove_old_files(dir, &outdated, &[RESULTS, HISTORY, OPERATIONS, TRAIL])
 }
 

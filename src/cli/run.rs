@@ -53,10 +53,9 @@ pub(super) fn run_scenario(args: &RunArguments, session: &mut CommandContext) ->
         why_no_regressions: None,
     };
 
-    run_sweep(
-        &SweepPlan::new(&args.options, vec![subject], seeds, args.require_coverage),
-        session,
-    )
+    let plan = SweepPlan::new(&args.options, vec![subject], seeds, args.require_coverage);
+
+    run_sweep(&plan, session)
 }
 
 fn run_one_seed(
@@ -90,11 +89,16 @@ fn run_one_seed(
     let folder = results_folder::prepare_results_folder(&options.out, scenario, session);
     let folder = folder.join(seed.to_string());
     let earlier = results_folder::read_earlier_run(&folder, scenario);
-    let saved = run
-        .mismatch
-        .is_none()
-        .then(|| results_folder::save_run_results(&folder, scenario, &run));
-    let results = matches!(saved, Some(Ok(()))).then_some(&*folder);
+
+    // The results of a run that is not deterministic cannot be reproduced, and are not saved.
+    let is_deterministic = run.mismatch.is_none();
+    let saved = if is_deterministic {
+        results_folder::save_run_results(&folder, scenario, &run)
+    } else {
+        Ok(())
+    };
+
+    let results = (is_deterministic && saved.is_ok()).then_some(&*folder);
     let command = run.format_replay_command(argument, &options.set, &options.out);
     let written = run.write_run_report(
         scenario,
@@ -106,6 +110,6 @@ fn run_one_seed(
     );
 
     // The command prints the report even if the results could not be saved.
-    saved.transpose()?;
+    saved?;
     Ok(written?)
 }

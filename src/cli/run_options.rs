@@ -81,8 +81,9 @@ impl FromStr for SeedRange {
         let (last, is_inclusive) = last
             .strip_prefix('=')
             .map_or((last, false), |last| (last, true));
-        let (Seed(first), Seed(last)) =
-            (first.trim().parse::<Seed>()?, last.trim().parse::<Seed>()?);
+        let Seed(first) = first.trim().parse::<Seed>()?;
+        let Seed(last) = last.trim().parse::<Seed>()?;
+
         let distance = last
             .checked_sub(first)
             .ok_or("the end of the range is below its start")?;
@@ -119,16 +120,18 @@ impl FromStr for Shard {
         let (index, of): (u64, u64) =
             pair.ok_or("expected a shard K/N such as 0/7, the first of seven")?;
 
-        match index < of {
-            _ if of == 0 || of > MAX_SHARDS => {
-                Err(format!("expected 1 to {MAX_SHARDS} shards, found {of}"))
-            }
-            false => Err(format!(
-                "shards are numbered from 0: the last of {of} is {}/{of}",
-                of - 1
-            )),
-            true => Ok(Shard { index, of }),
+        if of == 0 || of > MAX_SHARDS {
+            return Err(format!("expected 1 to {MAX_SHARDS} shards, found {of}"));
         }
+
+        if index >= of {
+            let last = of - 1;
+            return Err(format!(
+                "shards are numbered from 0: the last of {of} is {last}/{of}"
+            ));
+        }
+
+        Ok(Shard { index, of })
     }
 }
 

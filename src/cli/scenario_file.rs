@@ -37,8 +37,10 @@ pub(super) fn load_scenario_and_files(
     argument: &str,
     set: &[String],
 ) -> Result<(Scenario, ReferencedFiles)> {
-    read_scenario_and_files(protocols, argument, set)
-        .inspect(|(scenario, _)| print_warnings(scenario))
+    let (scenario, files) = read_scenario_and_files(protocols, argument, set)?;
+    print_warnings(&scenario);
+
+    Ok((scenario, files))
 }
 
 /// `file.toml#raft` selects the contestant `raft`, or the protocol `raft` if the file has no
@@ -50,15 +52,13 @@ fn read_scenario_and_files(
 ) -> Result<(Scenario, ReferencedFiles)> {
     let files = RefCell::new(ReferencedFiles::new());
     let open = |name: &str, from: &str| {
-        open_referenced_file(name, from)
-            .inspect(|file| drop(files.borrow_mut().insert(name.to_owned(), file.clone())))
+        let file = open_referenced_file(name, from)?;
+        files.borrow_mut().insert(name.to_owned(), file.clone());
+        Ok(file)
     };
     let reader = Reader::new(protocols).set(set).opener(&open);
 
-    let scenario = match argument
-        .rsplit_once('#')
-        .filter(|_| !find_scenario_path(argument).is_file())
-    {
+    let scenario = match split_contestant_name(argument) {
         None => read_scenario(argument, |source| reader.read(source))?,
         Some((file, name)) => {
             let read =
@@ -68,6 +68,16 @@ fn read_scenario_and_files(
     };
 
     Ok((scenario, files.into_inner()))
+}
+
+/// Splits `file.toml#raft` at the `#`, unless a file has this whole name.
+fn split_contestant_name(argument: &str) -> Option<(&str, &str)> {
+    let parts = argument.rsplit_once('#')?;
+    if find_scenario_path(argument).is_file() {
+        return None;
+    }
+
+    Some(parts)
 }
 
 pub(super) fn load_selected_contestants(
@@ -115,10 +125,8 @@ pub(super) fn read_scenarios_of_argument(
     set: &[String],
 ) -> Result<Vec<(String, Scenario)>> {
     if argument.contains('#') {
-        return Ok(vec![(
-            argument.to_owned(),
-            read_scenario_and_files(protocols, argument, set)?.0,
-        )]);
+        let (scenario, _) = read_scenario_and_files(protocols, argument, set)?;
+        return Ok(vec![(argument.to_owned(), scenario)]);
     }
 
     let all = read_selected_contestants(protocols, argument, set, ContestantSelection::All)?;
@@ -230,13 +238,12 @@ fn make_path_relative(folder: &Path, file: &Path) -> PathBuf {
     let is_below = folder
         .components()
         .all(|part| matches!(part, Component::Normal(_)));
-    match is_below && file.is_relative() {
-        true => folder
-            .components()
-            .map(|_| Path::new(".."))
-            .chain([file])
-            .collect(),
-        false => std::path::absolute(file).unwrap_or(file.to_owned()),
+
+    if is_below && file.is_relative() {
+        let parents = folder.components().map(|_| Path::new(".."));
+        parents.chain([file]).collect()
+    } else {
+        std::path::absolute(file).unwrap_or(file.to_owned())
     }
 }
 
@@ -259,9 +266,12 @@ pub(super) fn expand_scenario_argument(argument: &str) -> Result<Vec<String>> {
         return Ok(vec![argument.to_owned()]);
     }
 
-    let list_files = |folder: &Path| match folder.is_dir() {
-        true => find_files_by_extension(folder, "toml"),
-        false => Ok(BTreeSet::new()),
+    let list_files = |folder: &Path| {
+        if folder.is_dir() {
+            find_files_by_extension(folder, "toml")
+        } else {
+            Ok(BTreeSet::new())
+        }
     };
     let show = |path: PathBuf| path.to_string_lossy().into_owned();
     let files = list_files(path)?;
@@ -272,14 +282,16 @@ pub(super) fn expand_scenario_argument(argument: &str) -> Result<Vec<String>> {
     let folder = strip_scenarios_folder(path).unwrap_or(argument.trim_matches('/').to_owned());
     let own = Path::new(SCENARIOS_FOLDER).join(&folder);
     let scenarios = list_scenarios(&folder, list_files(&own)?);
-    let problem = format!("there is no scenario in the folder `{argument}`");
-    match scenarios.is_empty() {
-        true if path.is_dir() || own.is_dir() => Err(problem.into()),
-        true => Ok(vec![argument.to_owned()]),
-        false => Ok(scenarios
+
+    if !scenarios.is_empty() {
+        let arguments = scenarios
             .into_iter()
-            .map(|(name, file)| file.map_or(name, show))
-            .collect()),
+            .map(|(name, file)| file.map_or(name, show));
+        Ok(arguments.collect())
+    } else if path.is_dir() || own.is_dir() {
+        Err(format!("there is no scenario in the folder `{argument}`").into())
+    } else {
+        Ok(vec![argument.to_owned()])
     }
 }
 
@@ -324,10 +336,8 @@ pub(super) fn find_files_by_extension(folder: &Path, extension: &str) -> Result<
 
 /// Returns the closest folder `scenarios` above the scenario file, or else the folder of the file.
 pub(super) fn find_scenarios_folder(argument: &str) -> Option<PathBuf> {
-    let path = match argument.rsplit_once('#') {
-        Some((file, _)) if !find_scenario_path(argument).is_file() => find_scenario_path(file),
-        _ => find_scenario_path(argument),
-    };
+    let file = split_contestant_name(argument).map_or(argument, |(file, _)| file);
+    let path = find_scenario_path(file);
     let scenarios_above = |path: &Path| {
         let mut folders = path.ancestors().skip(1);
         folders
@@ -335,18 +345,18 @@ pub(super) fn find_scenarios_folder(argument: &str) -> Option<PathBuf> {
             .map(Path::to_owned)
     };
 
-    // A scenario from a pipe or a device has no folder.
-    let is_device = ["/dev", "/proc"]
-        .iter()
-        .any(|folder| path.starts_with(folder));
-    let own_folder = || {
-        path.parent()
-            .filter(|_| path.is_file() && !is_device)
-            .map(Path::to_owned)
-    };
-
     let found = scenarios_above(&path).or_else(|| scenarios_above(&fs::canonicalize(&path).ok()?));
-    found.or_else(own_folder)
+    if found.is_some() {
+        return found;
+    }
+
+    // A scenario from a pipe or a device has no folder.
+    let is_device = path.starts_with("/dev") || path.starts_with("/proc");
+    if is_device || !path.is_file() {
+        return None;
+    }
+
+    path.parent().map(Path::to_owned)
 }
 
 fn open_referenced_file(base: &str, from: &str) -> Result<Opened, String> {
@@ -360,16 +370,12 @@ fn open_referenced_file(base: &str, from: &str) -> Result<Opened, String> {
 
     // Shipped scenarios read shipped files, even if the folder `scenarios` has files with the same
     // names.
-    let shipped = find_shipped_file_content(&path).filter(|_| is_shipped_file(Path::new(from)));
-    let text = match shipped {
-        Some(content) => content.to_vec(),
-        None => read_scenario_file(&path, || {
-            let guess = find_similar_file(&path, Some(Path::new(from)));
-            format_missing_file_error(
-                guess
-                    .map(|name| Path::new(base).with_file_name(name))
-                    .as_deref(),
-            )
+    let text = match find_shipped_file_content(&path) {
+        Some(content) if is_shipped_file(Path::new(from)) => content.to_vec(),
+        _ => read_scenario_file(&path, || {
+            let similar = find_similar_file(&path, Some(Path::new(from)));
+            let guess = similar.map(|name| Path::new(base).with_file_name(name));
+            format_missing_file_error(guess.as_deref())
         })?,
     };
 
@@ -384,7 +390,9 @@ fn normalize_path(path: &Path) -> PathBuf {
     for part in path.components() {
         match (part, parts.last()) {
             (Component::CurDir, _) => {}
-            (Component::ParentDir, Some(Component::Normal(_))) => drop(parts.pop()),
+            (Component::ParentDir, Some(Component::Normal(_))) => {
+                parts.pop();
+            }
             _ => parts.push(part),
         }
     }
@@ -502,11 +510,10 @@ fn find_similar_file(path: &Path, excluded: Option<&Path>) -> Option<String> {
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let name = path.file_name()?.to_str()?;
     let dotted = format!(".{wanted}");
+    let stem = name.strip_suffix(&dotted).unwrap_or(name);
+    let similar = find_name_within_two_edits(stem, &names)?;
 
-    Some(
-        find_name_within_two_edits(name.strip_suffix(&dotted).unwrap_or(name), &names)?.to_owned()
-            + &dotted,
-    )
+    Some(format!("{similar}{dotted}"))
 }
 
 /// The name of a scenario is also the name of its results folder, so `..` is invalid.

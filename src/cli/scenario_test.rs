@@ -11,8 +11,8 @@ use super::{regressions, scenario_file};
 use crate::base::{ForkedSeed, Seed};
 use crate::registry::Registry;
 use crate::sweep::{
-    Ending, EventCoverage, Interrupt, RegressionSeed, RunFunction, count_available_threads,
-    in_order,
+    Ending, EventCoverage, Interrupt, RegressionSeed, RegressionsFile, RunFunction,
+    count_available_threads, in_order,
 };
 
 /// A test that runs a scenario with many seeds. [`Registry::test`] creates it.
@@ -84,21 +84,13 @@ impl ScenarioTest<'_> {
             seeds,
         } = self;
 
-        let describe = |failure: CommandError| {
-            let mut text = Vec::new();
-            failure.write_error_message(&mut text, ExitCode::Usage);
-            anstream::adapter::strip_str(&String::from_utf8_lossy(&text)).to_string()
-        };
-
-        let scenario =
-            scenario_file::load_scenario(&registry.specs(), named, set).map_err(describe)?;
+        let scenario = scenario_file::load_scenario(&registry.specs(), named, set)
+            .map_err(|error| describe_error(&error))?;
         let file = regressions::find_regressions_file(None, named, &scenario);
-        let known = file
-            .as_deref()
-            .map(regressions::read)
-            .transpose()
-            .map_err(describe)?
-            .unwrap_or_default();
+        let known = match &file {
+            Some(file) => regressions::read(file).map_err(|error| describe_error(&error))?,
+            None => RegressionsFile::default(),
+        };
 
         let selected = read_seed_from_environment()?;
         let saved = known.iter().map(RegressionSeed::forked_seed);
@@ -127,86 +119,113 @@ impl ScenarioTest<'_> {
         let mut first_unknown = None;
         let mut has_expected_violation = false;
         let mut failed = None;
+
+        let count_run = |_, run: FinishedRun| {
+            if run.code == ExitCode::Unknown {
+                unknown += 1;
+                if first_unknown.is_none() {
+                    first_unknown = Some((run.outcome.forked_seed(), run.format_summary_line()));
+                }
+            }
+
+            for (count, event) in observations.iter_mut().zip(&run.results.sometimes) {
+                if event.seen {
+                    count.add(run.outcome.forked_seed());
+                }
+            }
+
+            let record = create_run_record(&run);
+            has_expected_violation |= record.ending == Ending::Wanted;
+            if !record.ending.is_failure() {
+                return Ok(());
+            }
+
+            failed = Some((run, record));
+
+            // After this error, `in_order` starts no further runs.
+            Err(io::Error::other("a seed failed"))
+        };
         let result = in_order(
             seeds.len() as u64,
             count_available_threads(),
             run_seed,
-            |_, run| {
-                if run.code == ExitCode::Unknown {
-                    unknown += 1;
-                    first_unknown.get_or_insert_with(|| {
-                        (run.outcome.forked_seed(), run.format_summary_line())
-                    });
-                }
-
-                let events = observations.iter_mut().zip(&run.results.sometimes);
-                for (count, _) in events.filter(|(_, event)| event.seen) {
-                    count.add(run.outcome.forked_seed());
-                }
-
-                let record = create_run_record(&run);
-                has_expected_violation |= record.ending == Ending::Wanted;
-                if !record.ending.is_failure() {
-                    return Ok(());
-                }
-
-                failed = Some((run, record));
-
-                // After this error, `in_order` starts no further runs.
-                Err(io::Error::other("a seed failed"))
-            },
+            count_run,
         );
 
-        let Some((run, record)) = failed else {
-            result.map_err(|error| error.to_string())?;
-
-            // A single seed from `ATROPOS_SEED` need not contain every expected event.
-            let missing = observations
-                .iter()
-                .filter(|event| event.runs == 0 && selected.is_none());
-            let missing: Vec<String> = missing.map(EventCoverage::to_string).collect();
-            let runs = seeds.len();
-            let is_conclusive =
-                has_expected_violation || (runs - unknown) as f64 >= MIN_VALID * runs as f64;
-            return match first_unknown {
-                Some((seed, reason)) if !is_conclusive => Err(format!(
-                    "{named}: inconclusive runs: {unknown} of {runs}, and a test needs {} % \
-                     valid runs. Seed {seed}: {reason}",
-                    100.0 * MIN_VALID
-                )),
-                _ if missing.is_empty() => Ok(()),
-                _ => Err(format!(
-                    "{named}: no seed fails, but never observed: {}",
-                    missing.join(", ")
-                )),
+        if let Some((run, record)) = failed {
+            let why_not_added = match file {
+                Some(file) => regressions::add(&file, &record, &scenario)
+                    .err()
+                    .map(|error| describe_error(&error)),
+                None if !set.is_empty()
+                    && regressions::explain_missing_regressions_file(&scenario).is_some() =>
+                {
+                    Some("the test uses `add_setting`".to_owned())
+                }
+                None => None,
             };
-        };
 
+            return Err(self.describe_failure(&run, why_not_added));
+        }
+        result.map_err(|error| error.to_string())?;
+
+        let runs = seeds.len();
+        let is_conclusive =
+            has_expected_violation || (runs - unknown) as f64 >= MIN_VALID * runs as f64;
+        if !is_conclusive && let Some((seed, reason)) = first_unknown {
+            return Err(format!(
+                "{named}: inconclusive runs: {unknown} of {runs}, and a test needs {} % valid \
+                 runs. Seed {seed}: {reason}",
+                100.0 * MIN_VALID
+            ));
+        }
+
+        // A single seed from `ATROPOS_SEED` need not contain every expected event.
+        let missing: Vec<String> = observations
+            .iter()
+            .filter(|event| event.runs == 0)
+            .map(EventCoverage::to_string)
+            .collect();
+        if selected.is_none() && !missing.is_empty() {
+            let missing = missing.join(", ");
+            return Err(format!(
+                "{named}: no seed fails, but never observed: {missing}"
+            ));
+        }
+
+        Ok(())
+    }
+
+    /// `why_not_added` is the reason why the regressions file did not receive the seed.
+    fn describe_failure(&self, run: &FinishedRun, why_not_added: Option<String>) -> String {
+        let named = &self.scenario;
         let seed = run.outcome.forked_seed();
         let reason = run.format_summary_line();
-        let why = match file {
-            Some(file) => regressions::add(&file, &record, &scenario)
-                .err()
-                .map(describe),
-            None => regressions::explain_missing_regressions_file(&scenario)
-                .and_then(|_| (!set.is_empty()).then(|| "the test uses `add_setting`".to_owned())),
-        };
 
-        let note = why.map_or(String::new(), |why| {
+        let note = why_not_added.map_or(String::new(), |why| {
             format!("\n  not added to the regressions file: {why}")
         });
         let path = quote_file_name(named);
-        let set: String = set
+        let set: String = self
+            .set
             .iter()
             .map(|set| format!(" --set {}", quote_for_shell(set)))
             .collect();
 
-        Err(format!(
+        format!(
             "{named}: seed {seed} fails. {reason}\n  run this seed again: {SEED_VARIABLE}={seed} \
              cargo test\n  show its events:     cargo run -- replay {path}{set} --seed \
              {seed}{note}"
-        ))
+        )
     }
+}
+
+/// Returns the text that a command would print for `error`, without colours.
+fn describe_error(error: &CommandError) -> String {
+    let mut text = Vec::new();
+    error.write_error_message(&mut text, ExitCode::Usage);
+
+    anstream::adapter::strip_str(&String::from_utf8_lossy(&text)).to_string()
 }
 
 #[expect(

@@ -84,12 +84,11 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     // A folder that cannot be written must not waste the search.
     let mut batch = FileBatch::new(&folder)?;
     let mut scenario_file = batch.open(SCENARIO)?;
-    if let Some(name) = [SCENARIO, results_folder::TIMELINE, REPORT]
-        .iter()
-        .find(|name| folder.join(name).is_dir())
-    {
-        let error = io::Error::new(ErrorKind::IsADirectory, "there is a folder of that name");
-        return Err(batch.create_file_error(name, error).into());
+    for name in [SCENARIO, results_folder::TIMELINE, REPORT] {
+        if folder.join(name).is_dir() {
+            let error = io::Error::new(ErrorKind::IsADirectory, "there is a folder of that name");
+            return Err(batch.create_file_error(name, error).into());
+        }
     }
 
     let saved = read_saved_result(&folder, &scenario, &outcome, session)?;
@@ -106,7 +105,9 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     )?;
     let (size, cost) = shrink::measure_run(&small, &run);
 
-    if let Some(saved) = saved.filter(|saved| saved.cost < cost) {
+    if let Some(saved) = saved
+        && saved.cost < cost
+    {
         let note = format!(
             "The saved scenario ({}) is smaller than the result of this search ({size}), and \
              stays.\n\
@@ -117,14 +118,9 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
         );
         let mut report = saved.report;
         report["kept_saved_result"] = true.into();
-        return print_result(
-            args,
-            &folder,
-            report,
-            &note,
-            watch.elapsed_seconds(),
-            session,
-        );
+
+        let seconds = watch.elapsed_seconds();
+        return print_result(args, &folder, report, &note, seconds, session);
     }
 
     let text = copy_referenced_files(shrunk.text.clone(), &files, &mut batch)?;
@@ -307,14 +303,15 @@ fn search_with_progress(
     let shrunk = shrink::shrink(scenario, outcome, &environment);
     bar.finish_and_clear();
 
-    shrunk.ok_or_else(|| match session.interrupt.is_interrupted() {
-        true => CommandError::Interrupted,
-        false => {
-            "the failure disappears when the settings of the seed are written as a scenario file"
-                .to_owned()
-                .into()
+    match shrunk {
+        Some(shrunk) => Ok(shrunk),
+        None if session.interrupt.is_interrupted() => Err(CommandError::Interrupted),
+        None => {
+            let message = "the failure disappears when the settings of the seed are written as a \
+                           scenario file";
+            Err(message.to_owned().into())
         }
-    })
+    }
 }
 
 fn read_variant(
@@ -429,8 +426,12 @@ fn reproduce_failure(
             session.err,
             "The first event that differs is event {event}:"
         )?;
-        let mut lines = finder.lines.iter().filter(|line| line.event == event);
-        lines.try_for_each(|line| writeln!(session.err, "{}", format_trace_line(line)))?;
+
+        for line in &finder.lines {
+            if line.event == event {
+                writeln!(session.err, "{}", format_trace_line(line))?;
+            }
+        }
     }
 
     Ok(None)

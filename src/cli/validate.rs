@@ -77,12 +77,11 @@ pub(super) fn validate_scenarios(
 /// Lists a warning once, even if several contestants have it.
 fn list_warnings(scenarios: &[(String, Scenario)]) -> Vec<LocatedError> {
     let mut warnings = Vec::new();
-    for warning in scenarios
-        .iter()
-        .flat_map(|(_, scenario)| &scenario.warnings)
-    {
-        if !warnings.contains(warning) {
-            warnings.push(warning.clone());
+    for (_, scenario) in scenarios {
+        for warning in &scenario.warnings {
+            if !warnings.contains(warning) {
+                warnings.push(warning.clone());
+            }
         }
     }
 

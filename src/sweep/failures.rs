@@ -247,8 +247,8 @@ impl fmt::Display for RegressionsFile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.head)?;
         for (_, text) in self.lines.values() {
- writeln!(f, "{text}")?;
-}
+            writeln!(f, "{text}")?;
+        }
 
         f.write_str(&self.tail)
     }

@@ -82,10 +82,13 @@ impl MemoryGuard {
     }
 
     pub(super) fn describe_reached_limit(&self) -> Option<String> {
-        let resident = self.resident.filter(|_| self.is_exhausted)?;
+        if !self.is_exhausted {
+            return None;
+        }
+
+        let mebibytes = self.resident? >> 20;
         Some(format!(
-            "the program uses {} MiB of memory: {MEMORY_LIMIT_HINT}",
-            resident >> 20
+            "the program uses {mebibytes} MiB of memory: {MEMORY_LIMIT_HINT}"
         ))
     }
 }

@@ -38,10 +38,9 @@ pub(super) fn save_comparison(
     if !document.load.is_empty() {
         draft.write(LOAD_FILE, |file| {
             let mut rows = csv::Writer::from_writer(file);
-            document
-                .load
-                .iter()
-                .try_for_each(|result| rows.serialize(result))?;
+            for result in &document.load {
+                rows.serialize(result)?;
+            }
             rows.flush()
         })?;
     }
@@ -64,10 +63,10 @@ pub(super) fn save_comparison(
         &[]
     };
 
-    Ok(
-        results_folder::publish_results(draft, folder, [RUN_FILE, JSON_FILE], &summary, outdated)?
-            .1,
-    )
+    let (_, note) =
+        results_folder::publish_results(draft, folder, [RUN_FILE, JSON_FILE], &summary, outdated)?;
+
+    Ok(note)
 }
 
 fn write_measure_table(
@@ -101,25 +100,28 @@ fn write_measure_table(
                 ])
             };
 
-        for LatencyEntry {
-            of,
-            mean,
-            p50,
-            p90,
-            p99,
-            p999,
-            max,
-            ..
-        } in &entry.latency_ms
-        {
-            let figures = ["mean", "p50", "p90", "p99", "p999", "max"];
-            for (figure, value) in figures.iter().zip([mean, p50, p90, p99, p999, max]) {
-                row(
-                    &format!("merged_latency_{figure}_ms"),
-                    of,
-                    *value,
-                    [None, None],
-                )?;
+        for latency in &entry.latency_ms {
+            let LatencyEntry {
+                mean,
+                p50,
+                p90,
+                p99,
+                p999,
+                max,
+                ..
+            } = *latency;
+            let figures = [
+                ("mean", mean),
+                ("p50", p50),
+                ("p90", p90),
+                ("p99", p99),
+                ("p999", p999),
+                ("max", max),
+            ];
+
+            for (figure, value) in figures {
+                let name = format!("merged_latency_{figure}_ms");
+                row(&name, &latency.of, value, [None, None])?;
             }
         }
 
@@ -148,24 +150,24 @@ fn is_measure(column: &str) -> bool {
 /// is the share of the runs that have it.
 fn list_means_of_other_figures(contestant: &ContestantResults) -> Vec<(String, f64)> {
     let mut means = Vec::new();
-    for figure in FIGURES
-        .iter()
-        .filter(|figure| matches!(figure.field.unit(), FigureUnit::Count | FigureUnit::Flag))
-    {
+
+    for figure in FIGURES.iter() {
         let name = figure.name_column();
-        let mean = contestant
-            .figures
-            .histogram(figure.group, figure.field)
-            .calculate_mean();
-        means.extend(mean.filter(|_| !is_measure(&name)).map(|mean| (name, mean)));
+        let is_counted = matches!(figure.field.unit(), FigureUnit::Count | FigureUnit::Flag);
+        if !is_counted || is_measure(&name) {
+            continue;
+        }
+
+        let histogram = contestant.figures.histogram(figure.group, figure.field);
+        if let Some(mean) = histogram.calculate_mean() {
+            means.push((name, mean));
+        }
     }
 
     for (name, histogram) in contestant.figures.list_counters() {
-        means.extend(
-            histogram
-                .calculate_mean()
-                .map(|mean| (name_counter_column(name), mean)),
-        );
+        if let Some(mean) = histogram.calculate_mean() {
+            means.push((name_counter_column(name), mean));
+        }
     }
 
     means
@@ -197,21 +199,18 @@ fn write_table_of_runs(comparison: &Comparison, out: &mut impl Write) -> io::Res
         for results in &comparison.contestants {
             let run = &results.figures_by_seed[place];
             let mut row = vec![seed.to_string(), results.name.clone()];
-            row.extend(
-                measures
-                    .iter()
-                    .map(|index| format_cell(results.values[place][*index])),
-            );
-            row.extend(
-                (0..ProtocolEvents::NAMES.len())
-                    .map(|event| format_cell(results.count_events(place, event))),
-            );
+
+            for index in &measures {
+                row.push(format_cell(results.values[place][*index]));
+            }
+            for event in 0..ProtocolEvents::NAMES.len() {
+                row.push(format_cell(results.count_events(place, event)));
+            }
             row.extend(run.format_cells());
-            row.extend(
-                counters
-                    .iter()
-                    .map(|name| format_cell(run.find_protocol_counter(name))),
-            );
+            for name in &counters {
+                row.push(format_cell(run.find_protocol_counter(name)));
+            }
+
             rows.write_record(row)?;
         }
     }

@@ -81,6 +81,10 @@ fn parse_percentage(text: &str) -> Result<f64, String> {
 type RequestRates = Vec<f64>;
 
 fn parse_request_rates(text: &str) -> Result<RequestRates, String> {
+    if text == "auto" {
+        return Ok(Vec::new());
+    }
+
     let allowed = Rate::MIN..=Rate::MAX;
     let rate = |word: &str| {
         word.trim()
@@ -89,36 +93,17 @@ fn parse_request_rates(text: &str) -> Result<RequestRates, String> {
             .filter(|rate| allowed.contains(rate))
     };
 
-    let rates: Option<Vec<f64>> = text
-        .split(',')
-        .filter(|_| text != "auto")
-        .map(rate)
-        .collect();
+    let rates: Option<Vec<f64>> = text.split(',').map(rate).collect();
 
     rates.ok_or_else(|| "expected operations a second, such as 1000,2000,4000".to_owned())
 }
 
 pub(super) fn run_comparison(args: &CompareArguments, session: &mut CommandContext) -> Result<()> {
     let contestants = read_contestants(args, &args.options.set, session)?;
-    let mut baseline = args
-        .baseline
-        .as_deref()
-        .map(files::read_baseline)
-        .transpose()?;
-
-    for entry in baseline
-        .iter_mut()
-        .flat_map(|baseline| &mut baseline.contestants)
-    {
-        // Early versions of atropos hashed the settings differently, so old baselines have other
-        // fingerprints.
-        let mut known = contestants
-            .iter()
-            .map(|contestant| contestant.scenario.list_fingerprints());
-        if let Some(same) = known.find(|known| known.contains(&entry.settings)) {
-            entry.settings.clone_from(&same[0]);
-        }
-    }
+    let baseline = match &args.baseline {
+        Some(path) => Some(load_baseline(path, &contestants)?),
+        None => None,
+    };
 
     session.interrupt.listen_for_signals()?;
     let mut runs = simulate_contestants(args, args.seeds, &contestants, session)?;
@@ -140,6 +125,24 @@ pub(super) fn run_comparison(args: &CompareArguments, session: &mut CommandConte
     // The command prints the report even if the results could not be saved.
     saved?;
     Ok(written?)
+}
+
+/// Early versions of atropos hashed the settings differently, so old baselines have other
+/// fingerprints. The returned baseline has the current ones.
+fn load_baseline(path: &Path, contestants: &[Contestant]) -> Result<ComparisonReport> {
+    let mut baseline = files::read_baseline(path)?;
+
+    for entry in &mut baseline.contestants {
+        let same = contestants
+            .iter()
+            .map(|contestant| contestant.scenario.list_fingerprints())
+            .find(|known| known.contains(&entry.settings));
+        if let Some(same) = same {
+            entry.settings.clone_from(&same[0]);
+        }
+    }
+
+    Ok(baseline)
 }
 
 fn read_contestants(
@@ -287,17 +290,20 @@ fn measure_latency_under_load(
     let mut saturated: Vec<Option<String>> = Vec::new();
 
     for tried in 0.. {
-        let rate = match rates.is_empty() {
-            true => choose_next_request_rate(max_throughput, tried, &last)
-                .filter(|rate| rate * base.comparison.duration.as_secs_f64() <= MAX_OPERATIONS),
-            false => rates.get(tried).copied(),
+        let rate = if rates.is_empty() {
+            choose_next_request_rate(max_throughput, tried, &last)
+                .filter(|rate| rate * base.comparison.duration.as_secs_f64() <= MAX_OPERATIONS)
+        } else {
+            rates.get(tried).copied()
         };
 
-        let Some(rate) = rate.filter(|_| base.worst_code != ExitCode::Interrupted) else {
+        let Some(rate) = rate else { break };
+        if base.worst_code == ExitCode::Interrupted {
             break;
-        };
+        }
 
-        let set = [&args.options.set[..], &[format!("clients.rate={rate:?}")]].concat();
+        let mut set = args.options.set.clone();
+        set.push(format!("clients.rate={rate:?}"));
         let mut contestants = read_contestants(args, &set, session)?;
         contestants.retain(|one| !saturated.contains(&one.name));
 
@@ -305,26 +311,25 @@ fn measure_latency_under_load(
         base.worst_code = base.worst_code.choose_worse_exit_code(runs.worst_code);
         last = LoadTestResult::from_comparison(&runs.comparison, rate);
 
-        let ignoring = last
-            .iter()
-            .filter(|result| result.ignores_request_rate(base.comparison.duration));
-        base.ignoring_rate
-            .extend(ignoring.map(|result| result.contestant.clone()));
+        for result in &last {
+            if result.ignores_request_rate(base.comparison.duration) {
+                base.ignoring_rate.insert(result.contestant.clone());
+            }
+        }
         last.retain(|result| !base.ignoring_rate.contains(&result.contestant));
 
-        if runs
-            .comparison
-            .contestants
-            .iter()
-            .any(|results| results.failed > 0)
-        {
+        let results = &runs.comparison.contestants;
+        if results.iter().any(|results| results.failed > 0) {
             base.failed_loads.push((set, runs.comparison));
         }
 
-        let newly_saturated = last
-            .iter()
-            .filter(|result| rates.is_empty() && result.is_cluster_saturated());
-        saturated.extend(newly_saturated.map(|result| Some(result.contestant.clone())));
+        // With a list of rates, each contestant runs at each rate.
+        for result in &last {
+            if rates.is_empty() && result.is_cluster_saturated() {
+                saturated.push(Some(result.contestant.clone()));
+            }
+        }
+
         all.extend(last.iter().cloned());
     }
 
@@ -349,30 +354,7 @@ fn write_comparison_report(
     let is_quiet = session.quiet;
     let text = session.choose_output_stream();
     if !is_quiet {
-        text.write_all(format_comparison_tables(comparison).as_bytes())?;
-        if !document.load.is_empty() {
-            write!(text, "\n{}", format_latency_under_load(&document.load))?;
-        }
-
-        let mut sections = vec![(
-            "losses, unanswered operations and outages",
-            describe_losses_and_outages(comparison),
-        )];
-        sections.extend(describe_contestant_differences(comparison));
-
-        for (title, lines) in sections.into_iter().filter(|(_, lines)| !lines.is_empty()) {
-            writeln!(text, "\n{}", style_text(HEADING, title))?;
-            lines
-                .iter()
-                .try_for_each(|line| writeln!(text, "  {line}"))?;
-        }
-
-        if comparison.seeds.len() < MIN_SAMPLE {
-            writeln!(
-                text,
-                "\nToo few seeds for confidence intervals: run at least {MIN_SAMPLE}."
-            )?;
-        }
+        write_tables(comparison, document, text)?;
     }
 
     text.write_all(format_failed_runs(args, &args.options.set, comparison).as_bytes())?;
@@ -389,15 +371,17 @@ fn write_comparison_report(
         write_baseline_changes(changes, args.bound, text)?;
     }
 
-    if let Some((_, Some(note))) = results.filter(|_| !is_quiet) {
+    if !is_quiet && let Some((_, Some(note))) = results {
         writeln!(text, "\n{note}")?;
     }
 
     let worse = changes.and_then(|changes| describe_regressions(changes, args.bound));
-    let result = changes.map(|_| worse.as_deref().unwrap_or("no regression"));
-    let result = result.map_or(String::new(), |result| {
+    let result = if changes.is_some() {
+        let result = worse.as_deref().unwrap_or("no regression");
         format!(" with the baseline: {result}")
-    });
+    } else {
+        String::new()
+    };
     let (code, verdict) = decide_verdict(runs, changes, worse);
     session.exit_code = code;
 
@@ -415,16 +399,54 @@ fn write_comparison_report(
     )
 }
 
+fn write_tables(
+    comparison: &Comparison,
+    document: &ComparisonReport,
+    text: &mut dyn Write,
+) -> io::Result<()> {
+    text.write_all(format_comparison_tables(comparison).as_bytes())?;
+    if !document.load.is_empty() {
+        write!(text, "\n{}", format_latency_under_load(&document.load))?;
+    }
+
+    let losses = describe_losses_and_outages(comparison);
+    let mut sections = vec![("losses, unanswered operations and outages", losses)];
+    sections.extend(describe_contestant_differences(comparison));
+
+    for (title, lines) in sections {
+        if !lines.is_empty() {
+            writeln!(text, "\n{}", style_text(HEADING, title))?;
+        }
+        for line in lines {
+            writeln!(text, "  {line}")?;
+        }
+    }
+
+    if comparison.seeds.len() < MIN_SAMPLE {
+        writeln!(
+            text,
+            "\nToo few seeds for confidence intervals: run at least {MIN_SAMPLE}."
+        )?;
+    }
+
+    Ok(())
+}
+
 fn describe_regressions(changes: &BaselineDiff, bound: f64) -> Option<String> {
     let regressions = changes
         .changes
         .iter()
         .filter(|change| change.worse_by > bound)
         .count();
-    let measures = pluralize(regressions as u64, "measure is", "measures are");
+    if regressions == 0 {
+        return None;
+    }
+
     // The product `0.07 * 100.0` is not exactly 7.
     let percent = (bound * 1e6).round() / 1e4;
-    (regressions > 0).then(|| format!("{measures} worse by more than {percent} %"))
+    let measures = pluralize(regressions as u64, "measure is", "measures are");
+
+    Some(format!("{measures} worse by more than {percent} %"))
 }
 
 fn decide_verdict(
@@ -441,6 +463,9 @@ fn decide_verdict(
     let cut = count - seeds.len() as u64;
     let is_incomplete = (seeds.len() as f64) < MIN_COMPLETE * *count as f64;
     let max_unknown = (1.0 - MIN_COMPLETE) * *count as f64;
+    let is_inconclusive = contestants
+        .iter()
+        .any(|one| one.verdicts[2] as f64 > max_unknown);
     let shares_no_contestant = changes.is_some_and(|changes| changes.compared == 0);
     let unknown = |why: &str| (ExitCode::Unknown, format!("unknown: {why}"));
 
@@ -458,12 +483,7 @@ fn decide_verdict(
         _ if is_incomplete => unknown(&format!(
             "{cut} of {count} seeds have a run that was cut short"
         )),
-        _ if contestants
-            .iter()
-            .any(|one| one.verdicts[2] as f64 > max_unknown) =>
-        {
-            unknown("too many runs of a contestant are inconclusive")
-        }
+        _ if is_inconclusive => unknown("too many runs of a contestant are inconclusive"),
         _ if shares_no_contestant => unknown("the baseline has none of these contestants"),
         _ => (ExitCode::Success, "compared".to_owned()),
     }
@@ -471,11 +491,11 @@ fn decide_verdict(
 
 fn format_failed_runs(args: &CompareArguments, set: &[String], comparison: &Comparison) -> String {
     let mut text = String::new();
-    for results in comparison
-        .contestants
-        .iter()
-        .filter(|results| results.failed > 0)
-    {
+    for results in &comparison.contestants {
+        if results.failed == 0 {
+            continue;
+        }
+
         let ContestantResults {
             name,
             protocol,
@@ -518,10 +538,9 @@ fn write_baseline_changes(
     text: &mut dyn Write,
 ) -> io::Result<()> {
     writeln!(text, "\n{}", style_text(HEADING, "against the baseline"))?;
-    changes
-        .notes
-        .iter()
-        .try_for_each(|note| writeln!(text, "  {}", style_text(WARNING, note)))?;
+    for note in &changes.notes {
+        writeln!(text, "  {}", style_text(WARNING, note))?;
+    }
 
     for change in &changes.changes {
         let style = if change.worse_by > bound { BAD } else { FAINT };
