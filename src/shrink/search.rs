@@ -382,7 +382,7 @@ impl<'a> Search<'a> {
         let mut perturbations = Vec::new();
         if !must_keep_run {
             for seed in new_seeds {
-                if can_perturb && seed % 2 == 0 {
+                if can_perturb && seed.is_multiple_of(2) {
                     perturbations.push(Seed(seed));
                 } else {
                     seeds.push(Seed(seed).into());

@@ -42,14 +42,14 @@ impl FaultCoverage {
         }
 
         let random_kinds = list_random_fault_kinds();
-        for kind in random_kinds.iter() {
+        for kind in &random_kinds {
             if has_nonzero_fault_probability(kind, scenario) {
                 add(kind.name, kind.probability.map(|key| key.counter));
             }
         }
 
         if let Some(swarm) = &scenario.swarm {
-            for kind in random_kinds.iter() {
+            for kind in &random_kinds {
                 if swarm.may_select_fault_kind(kind.name) {
                     add(kind.name, kind.probability.map(|key| key.counter));
                     add(kind.name, kind.counter);

@@ -151,7 +151,7 @@ fn is_measure(column: &str) -> bool {
 fn list_means_of_other_figures(contestant: &ContestantResults) -> Vec<(String, f64)> {
     let mut means = Vec::new();
 
-    for figure in FIGURES.iter() {
+    for figure in &FIGURES {
         let name = figure.name_column();
         let is_counted = matches!(figure.field.unit(), FigureUnit::Count | FigureUnit::Flag);
         if !is_counted || is_measure(&name) {
