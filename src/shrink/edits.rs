@@ -131,7 +131,8 @@ fn keep_first_nodes(draft: &mut Draft, count: u32) {
         .retain_mut(|table| table.header != FAULTS || restrict_fault(&mut table.settings, count));
 }
 
-/// Keeps only the first `count` nodes in each list of a fault. Returns false if a list is then empty.
+/// Keeps only the first `count` nodes in each list of a fault. Returns false if a list is then
+/// empty.
 fn restrict_fault(fault: &mut Settings, count: u32) -> bool {
     let mut has_nodes = true;
 

@@ -385,7 +385,8 @@ impl Controller {
 
 impl MoveTask {
     /// Returns the command for the old group after an import, or `None` if the copy is complete.
-    /// The first pass copies all rows. The second pass copies the rows that changed in the meantime.
+    /// The first pass copies all rows. The second pass copies the rows that changed in the
+    /// meantime.
     fn find_next_copy_command(&self, max: u32) -> Option<StoreCommand> {
         let id = self.moving.id;
         let range = self.range;

@@ -57,6 +57,7 @@ pub(super) enum Message<T> {
 /// A message from the member `from` to another member of the same group.
 #[derive(Clone, Hash)]
 pub(super) struct GroupMessage<T> {
+    /// The member of `to.group` that sent the message.
     pub(super) from: u32,
     pub(super) to: ReplicaId,
     pub(super) message: T,

@@ -21,7 +21,7 @@ debug_as_number!(MoveId);
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Shard {
-    /// A split or a merge changes the range, but only while `moving` is `None`.
+    /// Without planted bugs, a split or a merge changes the range only while `moving` is `None`.
     pub(super) range: KeyRange,
     /// The group to which routers send requests. During a move, it is `moving.to` in the phase
     /// `Committed`, and `moving.from` in the other phases.
@@ -80,7 +80,9 @@ pub(super) struct ChangeCounts {
     pub(super) moved_keys: u64,
     /// Aborted moves.
     pub(super) rollbacks: u64,
+    /// Each split adds one shard.
     pub(super) splits: u64,
+    /// Each merge removes one shard.
     pub(super) merges: u64,
 }
 
@@ -181,16 +183,16 @@ payload_sizes! { MapCommand: Move | Split | Merge | AddGroup | RemoveGroup | Com
 pub(in crate::protocols) struct ShardMap {
     /// The result of all applied commands.
     pub(super) current: MapVersion,
-    /// The groups that may receive shards, sorted. The last group cannot be removed. A removed group
-    /// keeps its shards until they have moved.
+    /// The groups that may receive shards, sorted. The last group cannot be removed. A removed
+    /// group keeps its shards until they have moved.
     pub(super) members: Vec<GroupId>,
     /// The placement assigns the initial shards of the layout to `members`. It is `None` only in
     /// an empty map, which has no shards and ignores all commands.
     placement: Option<(Arc<Layout>, Arc<Placement>)>,
     /// The highest id of any move so far, or 0 before the first move.
     pub(super) last_move: MoveId,
-    /// A planned move starts only while fewer shards move. The limit does not hold back the commands
-    /// `Move` and `Merge`.
+    /// A planned move starts only while fewer shards move. The limit does not hold back the
+    /// commands `Move` and `Merge`.
     max_moves: usize,
     /// The hash of the version, the shards and `members`, or 0 before the first change.
     digest: u64,

@@ -27,8 +27,8 @@ use crate::workload::{Answer, Operation};
 #[derive(Clone, Default, Debug)]
 pub(in crate::protocols) struct ShardStore {
     /// The latest step and the state of each key. Each entry describes the keys up to the next
-    /// entry. The first entry has the key 0, and the last entry is `Absent`. The stamp of a key never
-    /// decreases.
+    /// entry. The first entry has the key 0, and the last entry is `Absent`. Without planted bugs,
+    /// the stamp of a key never decreases.
     ranges: BTreeMap<u32, (Stamp, RangeState)>,
     /// The keys that were written here or imported. Without planted bugs, no row is in an `Absent`
     /// range.
@@ -44,7 +44,8 @@ pub(in crate::protocols) struct ShardStore {
     /// The events that the server has not reported yet, or `None` if no monitor needs events. The
     /// server empties the list after each handler, and a snapshot has no events.
     pub(super) events: Option<Vec<StoreEvent>>,
-    /// If true, `Freeze` leaves the range `Serving`. Only [`Bug::FreezesOnlyLeader`] sets this field.
+    /// If true, `Freeze` leaves the range `Serving`. Only [`Bug::FreezesOnlyLeader`] sets this
+    /// field.
     pub(super) skips_freeze: bool,
 }
 
