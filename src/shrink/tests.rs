@@ -35,7 +35,9 @@ fn run(text: &str, seed: u64) -> (Scenario, Outcome) {
 /// of seed 0.
 fn assert_same_history(keys: &str, convert: impl Fn(&Draft, &InjectionLog) -> Draft) -> Draft {
     let text = format!("protocol = 'raft'\nduration = '2s'\nclients.think = '50ms'\n{keys}");
-    let mut drafts = (0..4).map(|seed| {
+
+    let mut drafts = Vec::new();
+    for seed in 0..4 {
         let (scenario, outcome) = run(&text, seed);
         let draft = convert(&Draft::new(&scenario), &outcome.injections);
         assert!(
@@ -48,12 +50,10 @@ fn assert_same_history(keys: &str, convert: impl Fn(&Draft, &InjectionLog) -> Dr
             "seed {seed} of {keys}"
         );
 
-        draft
-    });
-    let first = drafts.next().unwrap();
-    drafts.for_each(drop);
+        drafts.push(draft);
+    }
 
-    first
+    drafts.swap_remove(0)
 }
 
 #[test]
