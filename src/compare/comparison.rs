@@ -96,14 +96,13 @@ impl Comparison {
             .first()
             .map(|(_, scenario)| (scenario.duration, scenario.warmup));
         let (duration, warmup) = first.unwrap_or_default();
-        let mut warnings = Vec::new();
 
-        for warning in contestants
-            .iter()
-            .flat_map(|(_, scenario)| &scenario.warnings)
-        {
-            if !warnings.contains(warning) {
-                warnings.push(warning.clone());
+        let mut warnings = Vec::new();
+        for (_, own) in contestants {
+            for warning in &own.warnings {
+                if !warnings.contains(warning) {
+                    warnings.push(warning.clone());
+                }
             }
         }
 
@@ -211,13 +210,11 @@ impl Comparison {
     /// Returns the names of the counters of all protocols, each of them once.
     pub(crate) fn list_protocol_counters(&self) -> Vec<&str> {
         let mut names = Vec::new();
-        for (name, _) in self
-            .contestants
-            .iter()
-            .flat_map(|contestant| contestant.figures.list_counters())
-        {
-            if !names.contains(&name) {
-                names.push(name);
+        for contestant in &self.contestants {
+            for (name, _) in contestant.figures.list_counters() {
+                if !names.contains(&name) {
+                    names.push(name);
+                }
             }
         }
 
@@ -442,9 +439,14 @@ impl LatencyDistribution {
 
     #[doc(hidden)]
     pub fn calculate_statistics_in_ms(&self) -> [Option<f64>; LATENCY_STATISTICS.len()] {
-        let [p50, p90, p99, p999, max] =
-            [0.5, 0.9, 0.99, 0.999, 1.0].map(|share| self.calculate_quantile_in_ms(share));
-        [self.calculate_mean_in_ms(), p50, p90, p99, p999, max]
+        [
+            self.calculate_mean_in_ms(),
+            self.calculate_quantile_in_ms(0.5),
+            self.calculate_quantile_in_ms(0.9),
+            self.calculate_quantile_in_ms(0.99),
+            self.calculate_quantile_in_ms(0.999),
+            self.calculate_quantile_in_ms(1.0),
+        ]
     }
 
     /// Each chart point has a latency in milliseconds, and the share of operations with at most

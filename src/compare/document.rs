@@ -6,9 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::statistics::{MeanDifference, Pairing};
-use super::{
-    Comparison, ContestantResults, MEASURES, MeasureId, MeasuredQuantity, list_available_measures,
-};
+use super::{Comparison, ContestantResults, MEASURES, MeasureId, list_available_measures};
 use crate::base::SimDuration;
 use crate::monitor::ProtocolEvents;
 use crate::report::convert_warning_to_json;
@@ -109,20 +107,26 @@ pub struct LoadTestResult {
 impl ComparisonReport {
     pub fn new(comparison: &Comparison, load: Vec<LoadTestResult>) -> Self {
         let count = comparison.contestants.len();
-        let pairs = || (0..count).flat_map(|a| (a + 1..count).map(move |b| (a, b)));
-        let entry = |(index, measure): (usize, &MeasuredQuantity), (a, b): (usize, usize)| {
-            let (contrast, seeds) = comparison.contrast(a, b, index)?;
-            Some(MeanDifferenceEntry {
-                measure: measure.name.to_owned(),
-                a: comparison.contestants[a].name.clone(),
-                b: comparison.contestants[b].name.clone(),
-                seeds,
-                detected: contrast.is_detected(),
-                contrast,
-            })
-        };
+        let mut contrasts = Vec::new();
+        for (index, measure) in list_available_measures(comparison) {
+            for a in 0..count {
+                for b in a + 1..count {
+                    let Some((contrast, seeds)) = comparison.contrast(a, b, index) else {
+                        continue;
+                    };
 
-        let measures = list_available_measures(comparison);
+                    contrasts.push(MeanDifferenceEntry {
+                        measure: measure.name.to_owned(),
+                        a: comparison.contestants[a].name.clone(),
+                        b: comparison.contestants[b].name.clone(),
+                        seeds,
+                        detected: contrast.is_detected(),
+                        contrast,
+                    });
+                }
+            }
+        }
+
         ComparisonReport {
             scenario: comparison.scenario.clone(),
             complete: None,
@@ -135,9 +139,7 @@ impl ComparisonReport {
                 .iter()
                 .map(ContestantEntry::new)
                 .collect(),
-            contrasts: measures
-                .flat_map(|one| pairs().filter_map(move |pair| entry(one, pair)))
-                .collect(),
+            contrasts,
             load,
             warnings: comparison
                 .warnings
@@ -151,66 +153,6 @@ impl ComparisonReport {
 impl ContestantEntry {
     fn new(contestant: &ContestantResults) -> Self {
         let [valid, invalid, unknown] = contestant.verdicts;
-        let latencies = contestant
-            .list_latency_distributions()
-            .map(|(of, latencies)| {
-                let [mean, p50, p90, p99, p999, max] = latencies.calculate_statistics_in_ms();
-                let of = of.to_owned();
-                let operations = latencies.count_operations();
-                LatencyEntry {
-                    of,
-                    operations,
-                    mean,
-                    p50,
-                    p90,
-                    p99,
-                    p999,
-                    max,
-                }
-            });
-
-        let measure = |(index, measure): (usize, &MeasuredQuantity)| {
-            let (mean, interval) = contestant.mean(index)?;
-            let (low, high) = interval
-                .map(|interval| (interval.low, interval.high))
-                .unzip();
-            let by_seed = contestant
-                .values
-                .iter()
-                .map(|values| values[index])
-                .collect();
-
-            Some(MeasureEntry {
-                name: measure.name.to_owned(),
-                mean,
-                low,
-                high,
-                by_seed,
-            })
-        };
-
-        let event = |(index, names): (usize, &[&str])| {
-            let mean = contestant.calculate_event_mean(index)?;
-            let count = |run| {
-                contestant
-                    .count_events(run, index)
-                    .map(|count| count as f64)
-            };
-
-            let by_seed = (0..contestant.values.len()).map(count).collect();
-            Some(MeasureEntry {
-                name: names[0].to_owned(),
-                mean,
-                low: None,
-                high: None,
-                by_seed,
-            })
-        };
-
-        let events = ProtocolEvents::NAMES
-            .into_iter()
-            .enumerate()
-            .filter_map(event);
         let figures = &contestant.figures;
         let [losses, outages] = figures.convert_accounts_to_json();
 
@@ -225,13 +167,8 @@ impl ContestantEntry {
                 failed: contestant.failed,
                 cut: contestant.cut,
             },
-            latency_ms: latencies.collect(),
-            measures: MEASURES
-                .iter()
-                .enumerate()
-                .filter_map(measure)
-                .chain(events)
-                .collect(),
+            latency_ms: Self::list_latencies(contestant),
+            measures: Self::list_measures(contestant),
             losses,
             outages,
             protocol_counters: figures.convert_counters_to_json(),
@@ -241,6 +178,65 @@ impl ContestantEntry {
                 .map(str::to_owned)
                 .collect(),
         }
+    }
+
+    fn list_latencies(contestant: &ContestantResults) -> Vec<LatencyEntry> {
+        let mut entries = Vec::new();
+        for (of, latencies) in contestant.list_latency_distributions() {
+            let [mean, p50, p90, p99, p999, max] = latencies.calculate_statistics_in_ms();
+            entries.push(LatencyEntry {
+                of: of.to_owned(),
+                operations: latencies.count_operations(),
+                mean,
+                p50,
+                p90,
+                p99,
+                p999,
+                max,
+            });
+        }
+
+        entries
+    }
+
+    /// Lists the measures that have a mean, followed by the counts of protocol events.
+    fn list_measures(contestant: &ContestantResults) -> Vec<MeasureEntry> {
+        let mut entries = Vec::new();
+        for (index, measure) in MEASURES.iter().enumerate() {
+            let Some((mean, interval)) = contestant.mean(index) else {
+                continue;
+            };
+
+            let by_seed = contestant.values.iter().map(|values| values[index]);
+            entries.push(MeasureEntry {
+                name: measure.name.to_owned(),
+                mean,
+                low: interval.map(|interval| interval.low),
+                high: interval.map(|interval| interval.high),
+                by_seed: by_seed.collect(),
+            });
+        }
+
+        for (index, names) in ProtocolEvents::NAMES.into_iter().enumerate() {
+            let Some(mean) = contestant.calculate_event_mean(index) else {
+                continue;
+            };
+
+            let mut by_seed = Vec::new();
+            for run in 0..contestant.values.len() {
+                let count = contestant.count_events(run, index);
+                by_seed.push(count.map(|count| count as f64));
+            }
+            entries.push(MeasureEntry {
+                name: names[0].to_owned(),
+                mean,
+                low: None,
+                high: None,
+                by_seed,
+            });
+        }
+
+        entries
     }
 }
 
@@ -316,11 +312,14 @@ pub struct ChangedMeasure {
 impl BaselineDiff {
     pub fn compare_reports(before: &ComparisonReport, now: &ComparisonReport) -> Self {
         let mut found = BaselineDiff::default();
-        let place_before = |seed: &String| before.seeds.iter().position(|other| other == seed);
-        let places = now.seeds.iter().enumerate();
-        let shared: Vec<_> = places
-            .filter_map(|(place, seed)| Some((place_before(seed)?, place)))
-            .collect();
+
+        // For each seed of both reports: its position in the baseline, and in the current report.
+        let mut shared = Vec::new();
+        for (place, seed) in now.seeds.iter().enumerate() {
+            if let Some(place_before) = before.seeds.iter().position(|other| other == seed) {
+                shared.push((place_before, place));
+            }
+        }
 
         if before.scenario != now.scenario {
             found.notes.push(format!(
@@ -336,78 +335,80 @@ impl BaselineDiff {
         }
 
         for entry in &now.contestants {
-            let Some(earlier) = before
-                .contestants
-                .iter()
-                .find(|other| other.name == entry.name)
-            else {
-                found
-                    .notes
-                    .push(format!("the baseline does not contain {}", entry.name));
-                continue;
-            };
-
-            if earlier.settings != entry.settings {
-                found.notes.push(format!(
-                    "{} has other settings than in the baseline",
-                    entry.name
-                ));
-            }
-
-            for measure in &MEASURES {
-                let is_same = |entry: &&MeasureEntry| entry.name == measure.name;
-                let a = earlier.measures.iter().find(is_same);
-                let b = entry.measures.iter().find(is_same);
-                let Some((a, b)) = a.zip(b) else { continue };
-
-                // Earlier releases counted only the lost writes that the last read of a key showed.
-                if measure.name == MEASURES[MeasureId::LostWrites as usize].name
-                    && earlier.losses.is_null()
-                {
-                    let why = "the baseline has only a lower bound";
-                    found.notes.push(format!(
-                        "{}: {} is not compared, because {why}",
-                        entry.name, measure.name
-                    ));
-                    continue;
+            let name = &entry.name;
+            match before.contestants.iter().find(|other| other.name == *name) {
+                Some(earlier) => found.compare_contestant(earlier, entry, &shared),
+                None => {
+                    let note = format!("the baseline does not contain {name}");
+                    found.notes.push(note);
                 }
-
-                found.compared += 1;
-                let Some([mean, change]) = detect_change(&a.by_seed, &b.by_seed, &shared) else {
-                    continue;
-                };
-
-                let cost = measure.better.find_worse_sign() * change;
-                let worse_by = if mean == 0.0 {
-                    cost.signum() * f64::INFINITY
-                } else {
-                    cost / mean.abs()
-                };
-                let mut text = format!("{}: {} is ", entry.name, measure.name);
-                text += if worse_by > 0.0 { "worse" } else { "better" };
-
-                let percent = format!(" by {:.1} %", worse_by.abs() * 100.0);
-                text += if worse_by.is_finite() {
-                    percent.as_str()
-                } else {
-                    ""
-                };
-                text += &format!(": {mean:.3} before, {:.3} now", mean + change);
-                found.changes.push(ChangedMeasure { text, worse_by });
             }
         }
 
-        let is_removed =
-            |old: &&ContestantEntry| !now.contestants.iter().any(|new| new.name == old.name);
-        let removed = before.contestants.iter().filter(is_removed);
-        found
-            .notes
-            .extend(removed.map(|entry| format!("only the baseline contains {}", entry.name)));
+        for earlier in &before.contestants {
+            if !now.contestants.iter().any(|new| new.name == earlier.name) {
+                let note = format!("only the baseline contains {}", earlier.name);
+                found.notes.push(note);
+            }
+        }
+
         found
             .changes
             .sort_by(|a, b| b.worse_by.total_cmp(&a.worse_by));
-
         found
+    }
+
+    /// Adds the changes of one contestant. `shared` pairs the positions of the seeds of both reports.
+    fn compare_contestant(
+        &mut self,
+        earlier: &ContestantEntry,
+        entry: &ContestantEntry,
+        shared: &[(usize, usize)],
+    ) {
+        if earlier.settings != entry.settings {
+            let note = format!("{} has other settings than in the baseline", entry.name);
+            self.notes.push(note);
+        }
+
+        for measure in &MEASURES {
+            let is_same = |entry: &&MeasureEntry| entry.name == measure.name;
+            let a = earlier.measures.iter().find(is_same);
+            let b = entry.measures.iter().find(is_same);
+            let Some((a, b)) = a.zip(b) else { continue };
+
+            // Earlier releases counted only the lost writes that the last read of a key showed.
+            if measure.name == MEASURES[MeasureId::LostWrites as usize].name
+                && earlier.losses.is_null()
+            {
+                let why = "the baseline has only a lower bound";
+                self.notes.push(format!(
+                    "{}: {} is not compared, because {why}",
+                    entry.name, measure.name
+                ));
+                continue;
+            }
+
+            self.compared += 1;
+            let Some([mean, change]) = detect_change(&a.by_seed, &b.by_seed, shared) else {
+                continue;
+            };
+
+            let cost = measure.better.find_worse_sign() * change;
+            let worse_by = if mean == 0.0 {
+                cost.signum() * f64::INFINITY
+            } else {
+                cost / mean.abs()
+            };
+
+            let direction = if worse_by > 0.0 { "worse" } else { "better" };
+            let mut text = format!("{}: {} is {direction}", entry.name, measure.name);
+            if worse_by.is_finite() {
+                text += &format!(" by {:.1} %", worse_by.abs() * 100.0);
+            }
+            text += &format!(": {mean:.3} before, {:.3} now", mean + change);
+
+            self.changes.push(ChangedMeasure { text, worse_by });
+        }
     }
 }
 

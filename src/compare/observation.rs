@@ -196,8 +196,9 @@ impl Observation {
         if let Some(topology) = &scenario.network.topology {
             let clients = (0..scenario.clients.clients).map(ClientId);
             let places = clients.map_while(|client| topology.find_place_of_client(client));
-            client_regions
-                .extend(places.map(|place| intern_string(place.region(), &mut self.regions)));
+            for place in places {
+                client_regions.push(intern_string(place.region(), &mut self.regions));
+            }
         }
 
         let begin = SimTime::ZERO + scenario.warmup;
@@ -206,20 +207,23 @@ impl Observation {
         let time = |index: usize| history.events[index].time;
         let mut has_timed_out = Vec::new();
 
-        for operation in operations
-            .iter()
-            .filter(|operation| operation.outcome != Completion::Fail)
-        {
+        for operation in operations {
+            if operation.outcome == Completion::Fail {
+                continue;
+            }
+
             let Some(began) = time(operation.invoked).filter(|began| *began >= begin) else {
                 continue;
             };
 
             // Unanswered operations from the last moments of a run are ignored.
             let is_unanswered = end.since(began) > scenario.clients.retry.min(tenth);
-            let Some(ended) = operation
-                .returned
-                .map_or(is_unanswered.then_some(end), time)
-            else {
+            let ended = match operation.returned {
+                Some(returned) => time(returned),
+                None if is_unanswered => Some(end),
+                None => None,
+            };
+            let Some(ended) = ended else {
                 continue;
             };
 
@@ -266,13 +270,14 @@ impl Observation {
             (!sorted.is_empty()).then(|| total as f64 / sorted.len() as f64 / 1e6),
         );
 
-        for (measure, per_mille) in [
+        let quantiles = [
             (P50, 500),
             (P90, 900),
             (P99, 990),
             (P999, 999),
             (Max, 1_000),
-        ] {
+        ];
+        for (measure, per_mille) in quantiles {
             let latency = find_quantile(&sorted, per_mille);
             self.store_value(measure, latency.map(SimDuration::as_ms_f64));
         }
@@ -285,12 +290,15 @@ impl Observation {
         operations: &[HistoryOperation],
     ) {
         let time = |index: usize| outcome.history.events[index].time.unwrap_or_default();
-        let ok = operations
-            .iter()
-            .filter(|operation| operation.outcome == Completion::Ok);
-        let ok: Vec<_> = ok
-            .filter_map(|one| Some((time(one.invoked), time(one.returned?))))
-            .collect();
+        let mut ok = Vec::new();
+        for operation in operations {
+            if operation.outcome == Completion::Ok
+                && let Some(returned) = operation.returned
+            {
+                ok.push((time(operation.invoked), time(returned)));
+            }
+        }
+
         let mut ends: Vec<SimTime> = ok.iter().map(|(_, ended)| *ended).collect();
         ends.sort_unstable();
 
@@ -332,11 +340,9 @@ impl Observation {
         }
 
         self.store_value(MeasureId::Syncs, per_operation(counters.syncs));
-        if let Some(lags) = outcome
-            .measures
-            .staleness
-            .as_ref()
-            .and_then(|staleness| staleness.found)
+
+        if let Some(staleness) = &outcome.measures.staleness
+            && let Some(lags) = staleness.found
         {
             self.store_value(
                 MeasureId::StaleReads,

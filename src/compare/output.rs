@@ -4,7 +4,7 @@ use super::observation::SHARED_MEASURES;
 use super::statistics::describe_speedup;
 use super::{
     Comparison, ContestantResults, LATENCY_STATISTICS, LoadTestResult, MEASURES, MeasureId,
-    MeasuredQuantity, list_available_measures,
+    list_available_measures,
 };
 use crate::history::shorten_text;
 use crate::monitor::ProtocolEvents;
@@ -90,13 +90,11 @@ fn format_contestant_table<'a, R: IntoIterator<Item = String>>(
 
 fn format_latency_group_table(comparison: &Comparison) -> String {
     let mut groups: Vec<&str> = Vec::new();
-    for (group, _) in comparison
-        .contestants
-        .iter()
-        .flat_map(|one| one.list_latency_distributions().skip(1))
-    {
-        if !groups.contains(&group) {
-            groups.push(group);
+    for contestant in &comparison.contestants {
+        for (group, _) in contestant.list_latency_distributions().skip(1) {
+            if !groups.contains(&group) {
+                groups.push(group);
+            }
         }
     }
 
@@ -169,27 +167,21 @@ fn format_protocol_counters(comparison: &Comparison) -> String {
     let contestants = &comparison.contestants;
     let mut rows: Vec<(&str, Vec<Option<f64>>)> = Vec::new();
     for (event, names) in ProtocolEvents::NAMES.into_iter().enumerate() {
-        rows.push((
-            names[0],
-            contestants
-                .iter()
-                .map(|one| one.calculate_event_mean(event))
-                .collect(),
-        ));
+        let means = contestants
+            .iter()
+            .map(|one| one.calculate_event_mean(event));
+        rows.push((names[0], means.collect()));
     }
 
-    for name in comparison
-        .list_protocol_counters()
-        .into_iter()
-        .filter(|name| !repeats_account(name))
-    {
+    for name in comparison.list_protocol_counters() {
+        if repeats_account(name) {
+            continue;
+        }
+
         let calculate_mean = |contestant: &ContestantResults| {
-            contestant
-                .figures
-                .list_counters()
-                .find(|(own, _)| *own == name)?
-                .1
-                .calculate_mean()
+            let mut counters = contestant.figures.list_counters();
+            let (_, histogram) = counters.find(|(own, _)| *own == name)?;
+            histogram.calculate_mean()
         };
         rows.push((name, contestants.iter().map(calculate_mean).collect()));
     }
@@ -402,26 +394,26 @@ pub fn draw_comparison_charts(
             .collect()
     };
 
-    let outage = |contestant: &ContestantResults| {
+    let mut outages = Vec::new();
+    for contestant in &comparison.contestants {
         let measure = MeasureId::Outage as usize;
-        let (mean, interval) = contestant.mean(measure)?;
-        let bounds = interval.map_or([mean; 3], |interval| [mean, interval.low, interval.high]);
-        let [value, low, high] = bounds.map(|ms| ms / 1e3);
-        let bound = if is_lower_bound(contestant, measure) {
-            " (at least)"
-        } else {
-            ""
+        let Some((mean_ms, interval)) = contestant.mean(measure) else {
+            continue;
         };
 
-        Some(OutageBar {
-            name: format!("{}{bound}", contestant.name),
-            value,
-            low,
-            high,
-        })
-    };
+        let mut name = contestant.name.clone();
+        if is_lower_bound(contestant, measure) {
+            name += " (at least)";
+        }
 
-    let outages: Vec<OutageBar> = comparison.contestants.iter().filter_map(outage).collect();
+        outages.push(OutageBar {
+            name,
+            value: mean_ms / 1e3,
+            low: interval.map_or(mean_ms, |interval| interval.low) / 1e3,
+            high: interval.map_or(mean_ms, |interval| interval.high) / 1e3,
+        });
+    }
+
     let over_time = curves(&|contestant| comparison.list_latencies_over_time(contestant));
     let mut pictures = vec![
         ComparisonChart {
@@ -529,66 +521,58 @@ pub fn create_html_page(comparison: &Comparison, pictures: &[ComparisonChart]) -
 }
 
 fn create_latency_table_rows(comparison: &Comparison) -> Vec<Vec<String>> {
-    let heading = ["latency in ms"]
-        .into_iter()
-        .chain(LATENCY_STATISTICS)
-        .map(str::to_owned)
-        .collect();
+    let mut heading = vec!["latency in ms".to_owned()];
+    heading.extend(LATENCY_STATISTICS.map(str::to_owned));
 
-    let row = |contestant: &ContestantResults| {
-        let figures = contestant.latencies.calculate_statistics_in_ms();
-        let figures = figures.map(|ms| ms.map_or_else(|| "–".to_owned(), |ms| format!("{ms:.3}")));
-        [contestant.name.clone()]
-            .into_iter()
-            .chain(figures)
-            .collect()
-    };
+    let mut rows = vec![heading];
+    for contestant in &comparison.contestants {
+        let mut row = vec![contestant.name.clone()];
+        for figure in contestant.latencies.calculate_statistics_in_ms() {
+            row.push(match figure {
+                Some(ms) => format!("{ms:.3}"),
+                None => "–".to_owned(),
+            });
+        }
+        rows.push(row);
+    }
 
-    [heading]
-        .into_iter()
-        .chain(comparison.contestants.iter().map(row))
-        .collect()
+    rows
 }
 
 fn create_measure_table_rows(comparison: &Comparison) -> Vec<Vec<String>> {
-    let names = comparison
-        .contestants
-        .iter()
-        .map(|contestant| contestant.name.clone());
-    let heading = [String::new()].into_iter().chain(names).collect();
+    let mut heading = vec![String::new()];
+    for contestant in &comparison.contestants {
+        heading.push(contestant.name.clone());
+    }
 
-    let row = |(index, measure): (usize, &MeasuredQuantity)| {
-        let cell = |contestant: &ContestantResults| {
-            let Some((mean, interval)) = contestant.mean(index) else {
-                return "–".to_owned();
-            };
+    let mut rows = vec![heading];
+    for (index, measure) in list_available_measures(comparison) {
+        let mut title = measure.title.to_owned();
+        if !measure.unit.is_empty() {
+            title += &format!(" ({})", measure.unit);
+        }
 
-            let margin = interval.map_or(String::new(), |interval| {
-                format!(" ± {:.3}", interval.half_width())
-            });
-            prefix_lower_bound(
-                is_lower_bound(contestant, index),
-                format!("{mean:.3}{margin}"),
-            )
-        };
+        let mut row = vec![title];
+        for contestant in &comparison.contestants {
+            row.push(format_mean_with_margin(contestant, index));
+        }
+        rows.push(row);
+    }
 
-        let unit = if measure.unit.is_empty() {
-            String::new()
-        } else {
-            format!(" ({})", measure.unit)
-        };
-        let title = format!("{}{unit}", measure.title);
+    rows
+}
 
-        [title]
-            .into_iter()
-            .chain(comparison.contestants.iter().map(cell))
-            .collect()
+fn format_mean_with_margin(contestant: &ContestantResults, measure: usize) -> String {
+    let Some((mean, interval)) = contestant.mean(measure) else {
+        return "–".to_owned();
     };
 
-    [heading]
-        .into_iter()
-        .chain(list_available_measures(comparison).map(row))
-        .collect()
+    let mut text = format!("{mean:.3}");
+    if let Some(interval) = interval {
+        text += &format!(" ± {:.3}", interval.half_width());
+    }
+
+    prefix_lower_bound(is_lower_bound(contestant, measure), text)
 }
 
 #[cfg(test)]

@@ -11,9 +11,9 @@ use crate::clocks::{DriftRate, MAX_DRIFT_PPM};
 pub(super) const KINDS: &[FaultKind] = &[
     FaultKind {
         name: "step_clock",
-        doc: "Steps a node's clock forward by `ahead` or backward by `back`. The node's timers fire earlier \
-              or later by the same amount. Lease reads (`reads = \"lease\"`) do not tolerate clock steps, \
-              because a replaced leader can return stale values.",
+        doc: "Steps a node's clock forward by `ahead` or backward by `back`. The node's timers \
+              fire earlier or later by the same amount. Lease reads (`reads = \"lease\"`) do not \
+              tolerate clock steps, because a replaced leader can return stale values.",
         keys: &[TARGET, AHEAD, BACK],
         forms: &[&["target", "ahead"], &["target", "back"]],
         matches: |action| {
@@ -107,9 +107,9 @@ pub(super) const KINDS: &[FaultKind] = &[
     },
     FaultKind {
         name: "stop_clock",
-        doc: "Stops a node's clock. No timer of the node fires until the fault ends, but the node still \
-              handles messages. Lease reads (`reads = \"lease\"`) do not tolerate stopped clocks, because a \
-              replaced leader can return stale values.",
+        doc: "Stops a node's clock. No timer of the node fires until the fault ends, but the node \
+              still handles messages. Lease reads (`reads = \"lease\"`) do not tolerate stopped \
+              clocks, because a replaced leader can return stale values.",
         keys: &[TARGET, FOR],
         forms: &[&["target", "for"]],
         matches: |action| matches!(action, Action::Clock { change: Stop, .. }),

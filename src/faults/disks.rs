@@ -32,8 +32,8 @@ pub(super) const KINDS: &[FaultKind] = &[
     },
     FaultKind {
         name: "slow_disk",
-        doc: "Slows down the syncs of a node's disk. The fault multiplies the duration of each sync by \
-              `factor`, or adds `by` to the duration.",
+        doc: "Slows down the syncs of a node's disk. The fault multiplies the duration of each \
+              sync by `factor`, or adds `by` to the duration.",
         keys: &[TARGET, FACTOR, BY, FOR],
         forms: &[&["target", "for", "factor"], &["target", "for", "by"]],
         matches: |action| {
@@ -74,8 +74,8 @@ pub(super) const KINDS: &[FaultKind] = &[
     },
     FaultKind {
         name: "fail_sync",
-        doc: "Fails the next syncs of a node's disk. The node gets an error for each failed sync, and can \
-              lose the writes of that sync.",
+        doc: "Fails the next syncs of a node's disk. The node gets an error for each failed sync, \
+              and can lose the writes of that sync.",
         keys: &[TARGET, COUNT],
         forms: &[&["target"]],
         matches: |action| {
@@ -116,7 +116,8 @@ pub(super) const KINDS: &[FaultKind] = &[
     },
     FaultKind {
         name: "full_disk",
-        doc: "Makes a node's disk reject writes until the fault ends. The node gets an error for each write.",
+        doc: "Makes a node's disk reject writes until the fault ends. The node gets an error for \
+              each write.",
         keys: &[TARGET, FOR],
         forms: &[&["target", "for"]],
         matches: |action| {
@@ -139,8 +140,8 @@ pub(super) const KINDS: &[FaultKind] = &[
     },
     FaultKind {
         name: "bit_rot",
-        doc: "Corrupts one random durable record on a node's disk. The node detects the corrupted record at \
-              its next start.",
+        doc: "Corrupts one random durable record on a node's disk. The node detects the corrupted \
+              record at its next start.",
         keys: &[TARGET],
         forms: &[&["target"]],
         matches: |action| {
@@ -175,8 +176,8 @@ pub(super) const KINDS: &[FaultKind] = &[
     },
     FaultKind {
         name: "lying_disk",
-        doc: "Makes a node's disk report syncs as successful without performing them. A crash then loses the \
-              writes of these syncs, unless a real sync has followed.",
+        doc: "Makes a node's disk report syncs as successful without performing them. A crash \
+              then loses the writes of these syncs, unless a real sync has followed.",
         keys: &[TARGET, FOR],
         forms: &[&["target", "for"]],
         matches: |action| {

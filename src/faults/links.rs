@@ -9,8 +9,8 @@ use crate::network::LinkEffect;
 pub(super) const KINDS: &[FaultKind] = &[
     FaultKind {
         name: "clog",
-        doc: "Stalls links between nodes. Messages wait at the receiving end until the fault ends, and then \
-              arrive in order.",
+        doc: "Stalls links between nodes. Messages wait at the receiving end until the fault \
+              ends, and then arrive in order.",
         keys: concat_slices![LINK_ENDS, &[FOR]],
         forms: &[&["for"]],
         matches: |action| {
@@ -71,8 +71,9 @@ pub(super) const KINDS: &[FaultKind] = &[
     },
     FaultKind {
         name: "degrade",
-        doc: "Degrades links between nodes, in addition to the settings of `[network]`. Each `degrade` fault \
-              needs exactly one of `loss`, `duplicate`, `corrupt`, `reorder` and `bandwidth`.",
+        doc: "Degrades links between nodes, in addition to the settings of `[network]`. Each \
+              `degrade` fault needs exactly one of `loss`, `duplicate`, `corrupt`, `reorder` and \
+              `bandwidth`.",
         keys: concat_slices![IMPAIRMENTS, LINK_ENDS, &[OPTIONAL_FOR]],
         forms: &[
             &["loss"],

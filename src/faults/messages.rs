@@ -247,12 +247,14 @@ const POSITION: KeyKind = KeyKind::count(1..=u64::MAX, "messages");
 const BY: Key = Key::new("by", TIME, "Added latency of each affected message.");
 
 fn create_message_fault(effect: MessageEffect, table: &Settings) -> Action {
-    let [from, to] = ["from", "to"].map(|key| table.target(key));
+    let from = table.target("from");
+    let to = table.target("to");
     let node = |end: &Option<Target>| match end {
         Some(Target::Nodes(nodes)) if nodes.len() == 1 => Some(nodes[0]),
         _ => None,
     };
-    let [nth, count] = ["nth", "count"].map(|key| table.count(key).unwrap_or(1));
+    let nth = table.count("nth").unwrap_or(1);
+    let count = table.count("count").unwrap_or(1);
     let message = table.text("message");
     let fault = MessageFault {
         message,

@@ -125,7 +125,8 @@ const PERIOD: KeyKind = KeyKind::DurationOrLatency {
 #[doc(hidden)]
 pub const SECTION: Section = Section {
     name: "faults",
-    doc: "The fault schedule. Each `[[faults]]` table describes one fault and the times at which it occurs.",
+    doc: "The fault schedule. Each `[[faults]]` table describes one fault and the times at which \
+          it occurs.",
     keys: keys! {
         /// Kind of fault, such as "crash".
         kind = None, KeyKind::Name(ScenarioItem::Fault);

@@ -87,8 +87,8 @@ pub(super) const KINDS: &[FaultKind] = &[
     },
     FaultKind {
         name: "crash_loop",
-        doc: "Crashes a node several times. After each crash, the node stays down for the duration `for`, \
-              and then runs for the duration `up`.",
+        doc: "Crashes a node several times. After each crash, the node stays down for the \
+              duration `for`, and then runs for the duration `up`.",
         keys: &[TARGET, TIMES, DOWN_FOR, UP, MAX_DOWN],
         forms: &[&["target", "for"]],
         matches: |action| matches!(action, Action::CrashLoop { .. }),
@@ -117,8 +117,9 @@ pub(super) const KINDS: &[FaultKind] = &[
     },
     FaultKind {
         name: "rolling_restart",
-        doc: "Restarts the target nodes one after another. Each node stays down for the duration `for`, and \
-              runs for the duration `up` before the next node crashes. By default, all nodes are targets.",
+        doc: "Restarts the target nodes one after another. Each node stays down for the duration \
+              `for`, and runs for the duration `up` before the next node crashes. By default, all \
+              nodes are targets.",
         keys: &[TARGET, DOWN_FOR, UP, MAX_DOWN],
         forms: &[&["for"]],
         matches: |action| matches!(action, Action::RollingRestart { .. }),
@@ -142,8 +143,8 @@ pub(super) const KINDS: &[FaultKind] = &[
     },
     FaultKind {
         name: "replace",
-        doc: "Crashes a node and removes its disk. The node then starts with an empty disk, and knows that \
-              its previous disk is missing.",
+        doc: "Crashes a node and removes its disk. The node then starts with an empty disk, and \
+              knows that its previous disk is missing.",
         keys: &[TARGET, REPLACED_AFTER, MAX_DOWN],
         forms: &[&["target"]],
         matches: |action| matches!(action, Action::Replace(_)),
@@ -162,8 +163,8 @@ pub(super) const KINDS: &[FaultKind] = &[
     },
     FaultKind {
         name: "slow_node",
-        doc: "Slows down a node. The node needs more time for each event, such as a message or a timer, and \
-              further events wait.",
+        doc: "Slows down a node. The node needs more time for each event, such as a message or a \
+              timer, and further events wait.",
         keys: &[TARGET, SERVICE_TIME, FOR],
         forms: &[&["target", "service_time", "for"]],
         matches: |action| matches!(action, Action::SlowNode { .. }),

@@ -61,7 +61,8 @@ impl PartitionShape {
 pub(super) const KINDS: &[FaultKind] = &[
     FaultKind {
         name: "partition",
-        doc: "Blocks links between nodes. Clients stay connected to every node, unless `isolate` names a place.",
+        doc: "Blocks links between nodes. Clients stay connected to every node, unless `isolate` \
+              names a place.",
         keys: PARTITION_KEYS,
         forms: &[
             &["groups"],

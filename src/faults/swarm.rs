@@ -19,8 +19,8 @@ use crate::base::{
 #[doc(hidden)]
 pub const SECTION: Section = Section {
     name: "swarm",
-    doc: "Swarm testing: each seed adds different random faults, and varies the latency of messages and \
-          syncs. The settings and faults of the scenario file stay in effect.",
+    doc: "Swarm testing: each seed adds different random faults, and varies the latency of \
+          messages and syncs. The settings and faults of the scenario file stay in effect.",
     keys: SwarmSettings::KEYS,
 };
 

@@ -31,10 +31,8 @@ pub fn align_columns(rows: &[Vec<impl AsRef<str>>], indent: usize, max_width: us
         );
 
         let column = start.chars().count();
-        for line in wrap_text(
-            last.as_ref(),
-            max_width.saturating_sub(column).max(MIN_LAST_WIDTH),
-        ) {
+        let width = max_width.saturating_sub(column).max(MIN_LAST_WIDTH);
+        for line in wrap_text(last.as_ref(), width) {
             text += format!("{start}{line}").trim_end();
             text.push('\n');
             start = " ".repeat(column);

@@ -174,14 +174,13 @@ impl Reference {
         } else {
             "example"
         };
-        let example = self
-            .create_example_scenario(topic)
-            .map_or(String::new(), |example| {
-                let lines = example
-                    .lines()
-                    .map(|line| format!("{:INDENT$}{line}\n", ""));
-                format!("\n{:INDENT$}# {label}\n{}", "", lines.collect::<String>())
-            });
+        let mut example = String::new();
+        if let Some(scenario) = self.create_example_scenario(topic) {
+            example = format!("\n{:INDENT$}# {label}\n", "");
+            for line in scenario.lines() {
+                example += &format!("{:INDENT$}{line}\n", "");
+            }
+        }
 
         let heading = wrap_and_indent_paragraph(&format!("{heading}: {what}"), 0);
         format!("{heading}\n{body}{example}")
@@ -297,10 +296,10 @@ fn describe_message(protocol: &str, kind: &str) -> String {
         .lines()
         .map(parse_documentation_table_row)
         .filter(|(names, _)| names.contains(&kind));
-    let meaning = rows
-        .next()
-        .filter(|_| is_shipped)
-        .map_or("", |(_, meaning)| meaning);
+    let meaning = match rows.next() {
+        Some((_, meaning)) if is_shipped => meaning,
+        _ => "",
+    };
 
     format!(
         "{meaning} A message of `{protocol}`. Traces and the `message` key of faults use this name."

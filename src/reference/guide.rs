@@ -229,7 +229,8 @@ fn format_protocol_chapter(protocol: &ProtocolSpec) -> String {
         ),
     };
 
-    let [survives, messages] = [survives, message_kinds].map(|words| list(words));
+    let survives = list(survives);
+    let messages = list(message_kinds);
     let section = protocol.section.name;
     let checks = list(&checks);
     let names = list(&names);

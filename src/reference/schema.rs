@@ -222,16 +222,21 @@ impl Reference {
         }
 
         let key = FAULTS.keys[0].name;
-        json!({ "if": { "properties": { key: { "const": kind.name } }, "required": [key] }, "then": then })
+        let condition = json!({ "properties": { key: { "const": kind.name } }, "required": [key] });
+        json!({ "if": condition, "then": then })
     }
 
     fn create_schema_definitions(&self) -> Value {
         let roles = self.list_node_roles();
         let count = json!({ "type": "integer", "minimum": 1, "maximum": MAX_NODES - 1 });
-        let random = json!({ "type": "object", "properties": { "random": count }, "required": ["random"],
-            "additionalProperties": false });
-        let [node, nodes] =
-            [KeyKind::Node, KeyKind::Nodes].map(|kind| self.create_value_schema(kind));
+        let random = json!({
+            "type": "object",
+            "properties": { "random": count },
+            "required": ["random"],
+            "additionalProperties": false,
+        });
+        let node = self.create_value_schema(KeyKind::Node);
+        let nodes = self.create_value_schema(KeyKind::Nodes);
         let mut targets = vec![
             json!({ "enum": Target::WORDS }),
             node.clone(),
@@ -296,10 +301,10 @@ impl Reference {
                     min,
                 )
             }
-            KeyKind::Seed => json!({ "anyOf": [
-                integer(0, u64::MAX),
-                { "type": "string", "pattern": r"^(0[xX]0*[0-9a-fA-F]{1,16}|0*[0-9]{1,20})(\+\w+@[^+]+)*$" },
-            ] }),
+            KeyKind::Seed => {
+                let pattern = r"^(0[xX]0*[0-9a-fA-F]{1,16}|0*[0-9]{1,20})(\+\w+@[^+]+)*$";
+                json!({ "anyOf": [integer(0, u64::MAX), { "type": "string", "pattern": pattern }] })
+            }
             // In draft-07, editors ignore keywords beside `$ref`, but not beside `allOf`.
             KeyKind::Latency => json!({ "allOf": [{ "$ref": "#/definitions/latency" }] }),
             KeyKind::DurationOrLatency { min, max } => {
@@ -312,22 +317,23 @@ impl Reference {
             }
             KeyKind::Target => json!({ "allOf": [{ "$ref": "#/definitions/target" }] }),
             KeyKind::TargetPair => {
-                json!({ "type": "array", "minItems": 2, "maxItems": 2, "items": {
-                "$ref": "#/definitions/target",
-            } })
+                let target = json!({ "$ref": "#/definitions/target" });
+                json!({ "type": "array", "minItems": 2, "maxItems": 2, "items": target })
             }
             KeyKind::ProtocolSettings => json!({ "type": "object" }),
             KeyKind::MomentCondition => {
                 let mut table =
                     create_strict_table_schema(&self.create_key_schemas(MOMENT_CONDITION));
                 table["required"] = json!(["moment"]);
-                json!({ "anyOf": [self.create_value_schema(KeyKind::Name(ScenarioItem::Moment)), table] })
+                let name = self.create_value_schema(KeyKind::Name(ScenarioItem::Moment));
+                json!({ "anyOf": [name, table] })
             }
             KeyKind::Moments(_) => self.create_value_schema(KeyKind::Names(ScenarioItem::Moment)),
             KeyKind::Node => integer(0, u64::from(MAX_NODES) - 1),
             KeyKind::Nodes => json!({ "allOf": [{ "$ref": "#/definitions/nodes" }] }),
             KeyKind::OverlappingNodeGroups => {
-                json!({ "type": "array", "items": self.create_value_schema(KeyKind::Nodes), "minItems": 2 })
+                let group = self.create_value_schema(KeyKind::Nodes);
+                json!({ "type": "array", "items": group, "minItems": 2 })
             }
             KeyKind::NodeGroups => {
                 create_unique_list_schema(&self.create_value_schema(KeyKind::Nodes), 2)

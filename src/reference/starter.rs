@@ -84,16 +84,9 @@ impl Reference {
             _ => ("0".to_owned(), "1".to_owned()),
         };
 
-        for (fault, lines) in [
-            (
-                "crash",
-                format!("target = {crashed}\nat = \"5s\"\nfor = \"3s\"\n"),
-            ),
-            (
-                "partition",
-                format!("isolate = {isolated}\nat = \"12s\"\nfor = \"3s\"\n"),
-            ),
-        ] {
+        let crash = format!("target = {crashed}\nat = \"5s\"\nfor = \"3s\"\n");
+        let partition = format!("isolate = {isolated}\nat = \"12s\"\nfor = \"3s\"\n");
+        for (fault, lines) in [("crash", crash), ("partition", partition)] {
             if protocol.survives.contains(&fault) {
                 text += &format!("\n[[faults]]\nkind = \"{fault}\"\n{lines}");
             }
@@ -273,15 +266,11 @@ impl Reference {
             .collect();
 
         let section = join_key_path(FAULTS.name, kind.name);
-        for key in kind
-            .keys
-            .iter()
-            .filter(|key| !form.contains(&key.name) && !others.contains(&key.name))
-        {
-            lines.push(format_key_default(
-                key,
-                &self.format_example_line(&section, key),
-            ));
+        for key in kind.keys {
+            if !form.contains(&key.name) && !others.contains(&key.name) {
+                let example = self.format_example_line(&section, key);
+                lines.push(format_key_default(key, &example));
+            }
         }
 
         let mut text = String::new();

@@ -94,8 +94,9 @@ fn describe_outages(figures: &RunFigures, group: FigureGroup) -> String {
         text += "; another lasted to the end of the run";
     }
 
-    if let [Some(percent), Some(affected), Some(keys)] =
-        [AffectedPercent, AffectedKeys, Keys].map(|field| figures.get(group, field))
+    if let Some(percent) = figures.get(group, AffectedPercent)
+        && let Some(affected) = figures.get(group, AffectedKeys)
+        && let Some(keys) = figures.get(group, Keys)
     {
         let percent = FigureUnit::Percent.format_for_table(percent);
         text += &format!(

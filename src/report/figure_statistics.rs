@@ -34,9 +34,8 @@ const COLUMNS: [&str; 6] = ["in runs", "min", "p50", "p99", "max", "total"];
 impl FigureStatistics {
     pub(crate) fn add(&mut self, seed: &ForkedSeed, figures: &RunFigures) {
         self.runs += 1;
-        for ((figure, value), histogram) in
-            FIGURES.iter().zip(figures.values).zip(&mut self.histograms)
-        {
+        let values = FIGURES.iter().zip(figures.values);
+        for ((figure, value), histogram) in values.zip(&mut self.histograms) {
             let unit = figure.field.unit();
             // The start of an outage has no statistics, and would fill the histogram with different
             // values.
@@ -137,9 +136,8 @@ impl FigureStatistics {
         let [losses, mut outages] =
             nest_figures(self.part_name.as_deref(), is_known, convert).map(|one| json!(one));
 
-        for ((group, operations), worst) in
-            FigureGroup::OPERATIONS.into_iter().zip(&self.worst_runs)
-        {
+        let groups = FigureGroup::OPERATIONS.into_iter();
+        for ((group, operations), worst) in groups.zip(&self.worst_runs) {
             if is_known(group) {
                 outages[operations]["longest_seed"] =
                     worst.as_ref().map(|(seed, _)| seed.to_string()).into();
@@ -372,7 +370,14 @@ fn convert_histogram_to_json(
     let [min, p50, p99, max] = quantiles.unwrap_or_default();
     let runs = histogram.count_nonzero();
 
-    let mut entry = json!({ "known": histogram.total, "runs": runs, "min": min, "p50": p50, "p99": p99, "max": max });
+    let mut entry = json!({
+        "known": histogram.total,
+        "runs": runs,
+        "min": min,
+        "p50": p50,
+        "p99": p99,
+        "max": max,
+    });
     if has_total {
         entry["total"] =
             u64::try_from(histogram.sum).map_or((histogram.sum as f64).into(), Value::from);

@@ -144,12 +144,11 @@ impl FileBatch {
     /// Callers must flush the files before they call `save_files`.
     pub fn save_files(mut self) -> Result<(), FileError> {
         for PartialFile { name, file, .. } in &self.files {
-            let synced = match self.folder.join(name).is_dir() {
-                true => Err(io::Error::new(
-                    ErrorKind::IsADirectory,
-                    "there is a folder of that name",
-                )),
-                false => file.sync_all(),
+            let synced = if self.folder.join(name).is_dir() {
+                let reason = "there is a folder of that name";
+                Err(io::Error::new(ErrorKind::IsADirectory, reason))
+            } else {
+                file.sync_all()
             };
             synced.map_err(|error| self.create_file_error(name, error))?;
         }
@@ -187,11 +186,11 @@ const PARTIAL_SUFFIX: &str = ".partial";
 /// Removes `.partial` files that no running process has locked.
 #[doc(hidden)]
 pub fn remove_abandoned_files(folder: &Path) {
-    for entry in fs::read_dir(folder)
-        .into_iter()
-        .flatten()
-        .filter_map(Result::ok)
-    {
+    let Ok(entries) = fs::read_dir(folder) else {
+        return;
+    };
+
+    for entry in entries.flatten() {
         let name = entry.file_name();
         let number = name
             .to_str()

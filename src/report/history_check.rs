@@ -93,11 +93,13 @@ impl HistoryCheckResults<'_> {
     }
 
     pub fn explain_check_results(&self) -> String {
-        let explain =
-            |(finding, ladder): (&LevelResult, &ConsistencyReport)| match self.lists_all_levels {
-                true => explain_all_levels(ladder, self.case),
-                false => explain_level_result(finding, self.case),
-            };
+        let explain = |(finding, ladder): (&LevelResult, &ConsistencyReport)| {
+            if self.lists_all_levels {
+                explain_all_levels(ladder, self.case)
+            } else {
+                explain_level_result(finding, self.case)
+            }
+        };
 
         let algorithm = match (self.level, self.report) {
             (Some((finding, _)), _) => format!(" ({})", finding.algorithm),
@@ -301,7 +303,6 @@ fn convert_operations_to_json(indices: &[usize], case: &CheckInput) -> Json {
 }
 
 fn convert_staleness_to_json(found: &Staleness) -> Json {
-    let has_reads = found.reads > 0;
     let times = |Quantiles { p50, p90, p99, max }| {
         let times = [("p50", p50), ("p90", p90), ("p99", p99), ("max", max)];
         Json::Object(
@@ -315,34 +316,24 @@ fn convert_staleness_to_json(found: &Staleness) -> Json {
         .versions_behind
         .iter()
         .map(|&(versions, reads)| vec![versions, reads]);
-    let k = found.k.filter(|_| has_reads);
+    let worst = found.worst.as_ref().map(|worst| worst.story.clone());
+
+    // Without reads, the bounds have no meaning.
+    let (k, time_behind, delta) = match found.reads {
+        0 => (None, None, None),
+        _ => (found.k, found.time_behind, found.delta),
+    };
 
     Json::Object(vec![
         ("reads", found.reads.into()),
         ("stale", found.stale.into()),
         ("impossible", found.impossible.into()),
         ("versions_behind", versions.collect::<Vec<_>>().into()),
-        (
-            "time_behind_ms",
-            found
-                .time_behind
-                .filter(|_| has_reads)
-                .map_or(().into(), times),
-        ),
+        ("time_behind_ms", time_behind.map_or(().into(), times)),
         ("k_least", k.map(|k| k.least).into()),
         ("k_most", k.map(|k| k.most).into()),
-        (
-            "delta_ms",
-            found
-                .delta
-                .filter(|_| has_reads)
-                .map(SimDuration::as_ms_f64)
-                .into(),
-        ),
-        (
-            "worst",
-            found.worst.as_ref().map(|worst| worst.story.clone()).into(),
-        ),
+        ("delta_ms", delta.map(SimDuration::as_ms_f64).into()),
+        ("worst", worst.into()),
         ("note", found.note.clone().into()),
     ])
 }

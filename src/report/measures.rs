@@ -185,23 +185,19 @@ pub(super) fn convert_measures_to_json(measures: &Measures) -> Option<Json> {
     let cells = collect_measured_values(measures);
     let mut requested = Vec::new();
 
-    for (measure, note) in notes
-        .into_iter()
-        .filter_map(|(measure, note)| Some((measure, note?)))
-    {
-        let own = COLUMNS
-            .iter()
-            .zip(cells)
-            .filter(|(column, _)| column.0 == measure);
-        let number = |((_, _, name, _, unit), cell): (&MeasureColumn, Option<u64>)| {
-            (
-                *name,
-                Json::from(cell.map(|number| unit.convert_measure_to_json(number.into()))),
-            )
-        };
+    for (measure, note) in notes {
+        let Some(note) = note else { continue };
 
-        let fields = own.map(number).chain([("note", Json::from(note.clone()))]);
-        requested.push((measure.name(), Json::Object(fields.collect())));
+        let mut fields = Vec::new();
+        for ((owner, _, name, _, unit), cell) in COLUMNS.iter().zip(cells) {
+            if *owner == measure {
+                let value = cell.map(|number| unit.convert_measure_to_json(number.into()));
+                fields.push((*name, Json::from(value)));
+            }
+        }
+        fields.push(("note", Json::from(note.clone())));
+
+        requested.push((measure.name(), Json::Object(fields)));
     }
 
     (!requested.is_empty()).then_some(Json::Object(requested))

@@ -139,11 +139,8 @@ pub fn write_operations_with_shards(
             latency_ms.unwrap_or_default(),
         ];
 
-        csv.write_record(
-            fields
-                .into_iter()
-                .chain(shards.get(index).map(u32::to_string)),
-        )?;
+        let shard = shards.get(index).map(u32::to_string);
+        csv.write_record(fields.into_iter().chain(shard))?;
     }
 
     csv.flush()

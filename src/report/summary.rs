@@ -187,11 +187,11 @@ fn format_run_heading(scenario: &Scenario, outcome: &Outcome, results: &RunResul
 
 fn format_settings(scenario: &Scenario) -> String {
     let mut text = format!("{}\n", style_text(HEADING, "settings"));
-    for table in scenario
-        .tables
-        .iter()
-        .filter(|table| table.settings.iter().next().is_some())
-    {
+    for table in &scenario.tables {
+        if table.settings.iter().next().is_none() {
+            continue;
+        }
+
         if !table.header.is_empty() {
             text += &format!("  {}\n", style_text(HEADING, &table.header));
         }
@@ -228,12 +228,11 @@ fn format_checks(outcome: &Outcome) -> String {
         let detail = detail.map_or(String::new(), |detail| format!("  {detail}"));
         let pad = if detail.is_empty() { 0 } else { VERDICT_WIDTH };
 
-        let verdict = match index < outcome.checks.len() {
-            true => style_text(
-                choose_verdict_style(check.verdict),
-                format!("{:pad$}", check.verdict),
-            ),
-            false => " ".repeat(pad),
+        let verdict = if index < outcome.checks.len() {
+            let style = choose_verdict_style(check.verdict);
+            style_text(style, format!("{:pad$}", check.verdict))
+        } else {
+            " ".repeat(pad)
         };
 
         text += &format!("  {:width$}  {verdict}{detail}\n", check.name);

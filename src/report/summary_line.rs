@@ -23,8 +23,10 @@ pub fn summarize_run(outcome: &Outcome, expected: Option<bool>) -> String {
     }
 
     let figures = RunFigures::new(outcome);
-    let losses = describe_lost_writes(&figures)
-        .filter(|_| outcome.losses.is_some_and(|losses| losses.lost > 0));
+    let losses = match outcome.losses {
+        Some(losses) if losses.lost > 0 => describe_lost_writes(&figures),
+        _ => None,
+    };
     let checks = outcome.checks.iter();
     let levels: Vec<&str> = checks
         .map(|check| check.name)
@@ -102,9 +104,11 @@ fn is_consistency_check(name: &str) -> bool {
 /// Returns the time of a violation, unless the detail states it, as that of an invariant or a panic
 /// does.
 fn find_unstated_time(check: &CheckResult) -> Option<SimTime> {
-    check
-        .at
-        .filter(|_| check.name == LIVENESS || is_consistency_check(check.name))
+    if check.name == LIVENESS || is_consistency_check(check.name) {
+        check.at
+    } else {
+        None
+    }
 }
 
 /// Returns one line with the check, the time and the whole detail of a violation.
@@ -209,7 +213,9 @@ pub fn summarize_durability(found: &Durability) -> String {
         "acknowledged write",
         "acknowledged writes",
     );
-    let [lost, dirty, unwritten] = [&found.lost, &found.dirty, &found.unexpected].map(Vec::len);
+    let lost = found.lost.len();
+    let dirty = found.dirty.len();
+    let unwritten = found.unexpected.len();
 
     match (found.verdict, &found.note) {
         (Verdict::Valid, _) => format!("No read shows a loss among {acknowledged}."),

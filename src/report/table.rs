@@ -43,31 +43,25 @@ impl fmt::Display for Table {
             .max()
             .unwrap_or(0);
         let mut widths = Vec::new();
-
-        for (column, cell) in self
-            .rows
-            .iter()
-            .flat_map(|(_, cells, _)| cells.iter().enumerate())
-        {
-            widths.resize(widths.len().max(column + 1), MIN_WIDTH);
-            widths[column] = widths[column].max(cell.chars().count());
+        for (_, cells, _) in &self.rows {
+            widths.resize(widths.len().max(cells.len()), MIN_WIDTH);
+            for (width, cell) in widths.iter_mut().zip(cells) {
+                *width = cell.chars().count().max(*width);
+            }
         }
 
         for (label, cells, is_heading) in &self.rows {
             let label = format!("{label:label_width$}");
             let align = |(cell, &width): (&String, &usize)| format!("  {cell:>width$}");
             let cells: String = cells.iter().zip(&widths).map(align).collect();
-            match is_heading {
-                true if label.trim().is_empty() => {
-                    writeln!(f, "{label}{}", style_text(FAINT, cells))?;
-                }
-                true => writeln!(
-                    f,
-                    "{}{}",
-                    style_text(HEADING, label),
-                    style_text(FAINT, cells)
-                )?,
-                false => writeln!(f, "{label}{cells}")?,
+
+            if !is_heading {
+                writeln!(f, "{label}{cells}")?;
+            } else if label.trim().is_empty() {
+                writeln!(f, "{label}{}", style_text(FAINT, cells))?;
+            } else {
+                let label = style_text(HEADING, label);
+                writeln!(f, "{label}{}", style_text(FAINT, cells))?;
             }
         }
 

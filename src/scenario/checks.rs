@@ -48,10 +48,11 @@ settings! {
 #[doc(hidden)]
 pub const LIVENESS: Section = Section {
     name: "liveness",
-    doc: "After the last fault, every client must get a response before the time limit `within` expires. At \
-          least one read and one write must also complete before the time limit expires. If the run ends \
-          too early for that, it goes on without faults, outside its digest, history and figures. Without a quorum \
-          of connected nodes, `liveness` expects no responses and passes.",
+    doc: "After the last fault, every client must get a response before the time limit `within` \
+          expires. At least one read and one write must also complete before the time limit \
+          expires. If the run ends too early for that, it goes on without faults, outside its \
+          digest, history and figures. Without a quorum of connected nodes, `liveness` expects no \
+          responses and passes.",
     keys: LivenessSettings::KEYS,
 };
 
@@ -187,10 +188,11 @@ impl Decoder<'_> {
         };
 
         let common = (protocol.promises)(&own.settings);
-        let of_tables = node_settings
-            .iter()
-            .map(|table| (protocol.promises)(&table.merge_with(&own.settings)));
-        let all: Vec<&[ConsistencyPromise]> = of_tables.chain([common]).collect();
+        let mut all: Vec<&[ConsistencyPromise]> = Vec::new();
+        for table in node_settings {
+            all.push((protocol.promises)(&table.merge_with(&own.settings)));
+        }
+        all.push(common);
 
         let is_guaranteed = |level: &ConsistencyPromise| {
             all.iter()
@@ -201,7 +203,6 @@ impl Decoder<'_> {
         } else {
             all.concat()
         };
-
         levels.retain(is_guaranteed);
 
         // If the settings void the usual guarantee, a scenario can still ask for the violation of a
@@ -344,8 +345,12 @@ impl Decoder<'_> {
             is_slow && spans.is_some_and(|(new, old)| self.sources.takes_precedence(new, old));
         let needs_more_time = is_too_slow || self.needs_longer_liveness_limit(&table, own);
 
+        if needs_more_time {
+            within = None;
+        }
+
         Liveness {
-            within: within.filter(|_| !needs_more_time),
+            within,
             has_preset_limit,
             healing,
         }

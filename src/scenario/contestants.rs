@@ -104,12 +104,13 @@ impl Reader<'_> {
 
             problems.extend(found);
             warnings.push(unused);
-            contestants.extend(scenario.map(|mut scenario| {
-                scenario
-                    .name
-                    .extend(name.iter().flat_map(|name| ["/", name]));
-                Contestant { name, scenario }
-            }));
+            if let Some(mut scenario) = scenario {
+                if let Some(name) = &name {
+                    scenario.name.push('/');
+                    scenario.name.push_str(name);
+                }
+                contestants.push(Contestant { name, scenario });
+            }
             index += 1;
         }
 
@@ -384,18 +385,26 @@ fn merge_contestant_into_scenario<'a>(
     index: usize,
     ignored: &[ProtocolSpec],
 ) -> Option<String> {
-    let (name, table) = (index < all.len()).then(|| all.swap_remove(index))?;
+    if index >= all.len() {
+        return None;
+    }
+
+    let (name, table) = all.swap_remove(index);
     let protocol = read_protocol_name(&table)
         .or(read_protocol_name(root))
         .map(str::to_owned);
-    let ignored = ignored.iter().map(|protocol| protocol.name);
-    let others = all
-        .iter()
-        .filter_map(|(_, other)| read_protocol_name(other))
-        .chain(ignored);
 
-    for other in others.filter(|other| Some(*other) != protocol.as_deref()) {
-        root.remove(other);
+    let mut unused_sections: Vec<&str> = ignored.iter().map(|spec| spec.name).collect();
+    for (_, rival) in &all {
+        if let Some(section) = read_protocol_name(rival) {
+            unused_sections.push(section);
+        }
+    }
+
+    for section in unused_sections {
+        if Some(section) != protocol.as_deref() {
+            root.remove(section);
+        }
     }
 
     *root = merge_tables(std::mem::take(root), table);

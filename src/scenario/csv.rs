@@ -145,14 +145,17 @@ impl CsvTable {
 }
 
 pub(super) fn find_column_by_name(header: &[CsvCell], name: &str) -> Option<usize> {
-    let is_same = |cell: &CsvCell| cell.text.to_lowercase() == name.to_lowercase();
-    header
-        .iter()
-        .position(|cell| cell.text == name)
-        .or_else(|| {
-            let mut same = (0..header.len()).filter(|index| is_same(&header[*index]));
-            same.next().filter(|_| same.next().is_none())
-        })
+    if let Some(exact) = header.iter().position(|cell| cell.text == name) {
+        return Some(exact);
+    }
+
+    // A name in another case must be unambiguous.
+    let name = name.to_lowercase();
+    let mut matches = (0..header.len()).filter(|index| header[*index].text.to_lowercase() == name);
+    match (matches.next(), matches.next()) {
+        (Some(only), None) => Some(only),
+        _ => None,
+    }
 }
 
 pub(super) fn locate_csv_row(row: &[CsvCell]) -> Span {
@@ -200,6 +203,7 @@ impl ParsedCsvRows {
                 }
             };
             let Some(is_last) = is_last else { break };
+
             let raw = text[from..at].trim_end_matches(['\r', '\n']);
             let raw = if is_last {
                 raw
@@ -224,7 +228,10 @@ impl ParsedCsvRows {
             let unquoted = content
                 .strip_prefix('"')
                 .and_then(|text| text.strip_suffix('"'));
-            let cell = unquoted.filter(|_| is_quoted).unwrap_or(content);
+            let cell = match unquoted {
+                Some(unquoted) if is_quoted => unquoted,
+                _ => content,
+            };
             row.push(CsvCell {
                 text: cell.trim_matches(is_blank).to_owned(),
                 span,
@@ -233,7 +240,9 @@ impl ParsedCsvRows {
             if is_last {
                 let row = std::mem::take(&mut row);
                 is_below_header |= is_header(&row);
-                rows.extend(Some(row).filter(|row| row.iter().any(|cell| !cell.text.is_empty())));
+                if row.iter().any(|cell| !cell.text.is_empty()) {
+                    rows.push(row);
+                }
             }
         }
 
@@ -315,11 +324,11 @@ fn find_table_errors(
         problems.push(problem.with_help("if this row is a title, begin it with `#`".to_owned()));
     }
 
-    for (index, cell) in header
-        .iter()
-        .enumerate()
-        .filter(|(_, cell)| !cell.text.is_empty())
-    {
+    for (index, cell) in header.iter().enumerate() {
+        if cell.text.is_empty() {
+            continue;
+        }
+
         if let Some(first) = header[..index].iter().find(|first| first.text == cell.text) {
             let label = "expected a unique name for each column";
             let problem = Diagnostic::new(cell.span.clone(), "duplicate column", label);
@@ -345,9 +354,10 @@ fn find_table_errors(
             label,
         );
         let problem = problem.with_related_position(header[0].span.clone(), "the header");
-        let help = row[0]
-            .explain_comments()
-            .or_else(|| has_decimal_commas.then(|| commas.to_owned()));
+        let mut help = row[0].explain_comments();
+        if help.is_none() && has_decimal_commas {
+            help = Some(commas.to_owned());
+        }
 
         problems.push(problem.with_help(help));
     }
@@ -410,9 +420,10 @@ impl CsvCell {
             .iter()
             .position(|(name, _)| *name == unit)
             .map(|place| 3 * place);
-        let nearest = decimals
-            .filter(|_| is_inexact)
-            .and_then(|count| round_decimal(&decimal, count));
+        let nearest = match decimals {
+            Some(count) if is_inexact => round_decimal(&decimal, count),
+            _ => None,
+        };
 
         match parse_duration(&format!("{}{unit}", nearest.unwrap_or(decimal))) {
             Ok(duration) if duration <= MAX_LATENCY => Ok(duration),

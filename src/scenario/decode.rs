@@ -121,11 +121,10 @@ impl<'p> Decoder<'p> {
             }
         }
 
-        for key in keys
-            .iter()
-            .filter(|key| !decoded.keys.contains_key(key.name))
-        {
-            if let Some(value) = decode_default_value(key) {
+        for key in keys {
+            if !decoded.keys.contains_key(key.name)
+                && let Some(value) = decode_default_value(key)
+            {
                 decoded.settings.set_default_value(key.name, value);
             }
         }
@@ -337,11 +336,17 @@ impl<'p> Decoder<'p> {
 
         // The report contains at most `MAX_KEPT` errors, so further errors need no suggestion.
         if self.problems.len() < MAX_KEPT && find_similar_name(name, names).is_none() {
-            let keys = list_sections(self.protocols)
-                .into_iter()
-                .flat_map(|entry| entry.section.keys);
-            let keys = keys.chain(list_schedulable_fault_kinds().flat_map(|kind| kind.keys));
-            let all: Vec<&str> = keys.map(|key| key.name).collect();
+            let mut all: Vec<&str> = Vec::new();
+            for entry in list_sections(self.protocols) {
+                for key in entry.section.keys {
+                    all.push(key.name);
+                }
+            }
+            for kind in list_schedulable_fault_kinds() {
+                for key in kind.keys {
+                    all.push(key.name);
+                }
+            }
 
             if let Some(near) = find_name_within_two_edits(name, &all)
                 && let Some(section) = self.describe_section_of_key(near)
@@ -651,10 +656,12 @@ impl<'p> Decoder<'p> {
     /// If the protocol is unknown, the decoder accepts all names of bugs, checks, messages and
     /// commands.
     fn check_name_is_known(&mut self, value: &Value<'_>, name: &str, of: ScenarioItem) -> bool {
-        let protocol = self.protocol.filter(|_| is_name_protocol_specific(of));
-        if is_name_protocol_specific(of) && protocol.is_none() {
-            return true;
-        }
+        let protocol = match self.protocol {
+            _ if !is_name_protocol_specific(of) => None,
+            Some(protocol) => Some(protocol),
+            // Without a valid protocol, the name cannot be checked.
+            None => return true,
+        };
 
         let valid_names =
             list_valid_names(of, protocol.map_or(self.protocols, std::slice::from_ref));
@@ -685,13 +692,16 @@ impl<'p> Decoder<'p> {
             _ => None,
         };
 
-        let list = || list.map(|list| format!("`atropos list {list}` prints all names"));
-        self.add_error(
-            value.span(),
-            format!("unknown {noun} {}", quote_input(name)),
-            label,
-        )
-        .help = suggest_valid_names(word, &valid_names).or_else(list);
+        let mut help = suggest_valid_names(word, &valid_names);
+        if help.is_none()
+            && let Some(list) = list
+        {
+            help = Some(format!("`atropos list {list}` prints all names"));
+        }
+
+        let title = format!("unknown {noun} {}", quote_input(name));
+        let problem = self.add_error(value.span(), title, label);
+        problem.help = help;
 
         false
     }
@@ -870,54 +880,78 @@ pub(crate) fn list_valid_names_with_docs(
     of: ScenarioItem,
     protocols: &[ProtocolSpec],
 ) -> Vec<(&'static str, &'static str)> {
-    let all = protocols.iter();
+    let mut names = Vec::new();
     match of {
-        ScenarioItem::Protocol => all.map(|spec| (spec.name, spec.doc)).collect(),
-        ScenarioItem::Bug => all
-            .flat_map(|spec| spec.bugs)
-            .map(|bug| (bug.name, bug.doc))
-            .collect(),
-        ScenarioItem::Check => all
-            .flat_map(list_protocol_checks)
-            .map(|spec| (spec.name, spec.doc))
-            .collect(),
-        ScenarioItem::Message => all
-            .flat_map(|spec| spec.message_kinds)
-            .map(|kind| (*kind, ""))
-            .collect(),
-        ScenarioItem::Command => all
-            .flat_map(|spec| spec.admin_commands)
-            .map(|one| (one.name, ""))
-            .collect(),
+        ScenarioItem::Protocol => {
+            for protocol in protocols {
+                names.push((protocol.name, protocol.doc));
+            }
+        }
+        ScenarioItem::Bug => {
+            for protocol in protocols {
+                for bug in protocol.bugs {
+                    names.push((bug.name, bug.doc));
+                }
+            }
+        }
+        ScenarioItem::Check => {
+            for protocol in protocols {
+                for check in list_protocol_checks(protocol) {
+                    names.push((check.name, check.doc));
+                }
+            }
+        }
+        ScenarioItem::Message => {
+            for protocol in protocols {
+                for kind in protocol.message_kinds {
+                    names.push((*kind, ""));
+                }
+            }
+        }
+        ScenarioItem::Command => {
+            for protocol in protocols {
+                for command in protocol.admin_commands {
+                    names.push((command.name, ""));
+                }
+            }
+        }
         ScenarioItem::Moment => {
-            let moments = all
-                .flat_map(ProtocolSpec::list_moments)
-                .chain([&Moment::FORK]);
-            moments.map(|moment| (moment.name, moment.doc)).collect()
+            for protocol in protocols {
+                for moment in protocol.list_moments() {
+                    names.push((moment.name, moment.doc));
+                }
+            }
+            names.push((Moment::FORK.name, Moment::FORK.doc));
         }
-        ScenarioItem::Observation => OBSERVATIONS
-            .iter()
-            .map(|seen| (seen.name, seen.doc))
-            .collect(),
-        ScenarioItem::Fault => list_schedulable_fault_kinds()
-            .map(|kind| (kind.name, kind.doc))
-            .collect(),
-        ScenarioItem::SwarmFault => list_random_fault_kinds()
-            .iter()
-            .map(|kind| (kind.name, ""))
-            .collect(),
+        ScenarioItem::Observation => {
+            for observation in OBSERVATIONS.iter() {
+                names.push((observation.name, observation.doc));
+            }
+        }
+        ScenarioItem::Fault => {
+            for kind in list_schedulable_fault_kinds() {
+                names.push((kind.name, kind.doc));
+            }
+        }
+        ScenarioItem::SwarmFault => {
+            for kind in list_random_fault_kinds() {
+                names.push((kind.name, ""));
+            }
+        }
         ScenarioItem::Level => {
-            let doc =
-                |name| ConsistencyPromise::from_name(name).map_or("", ConsistencyPromise::doc);
-            ConsistencyPromise::names()
-                .into_iter()
-                .map(|name| (name, doc(name)))
-                .collect()
+            for name in ConsistencyPromise::names() {
+                let level = ConsistencyPromise::from_name(name);
+                names.push((name, level.map_or("", ConsistencyPromise::doc)));
+            }
         }
-        ScenarioItem::Measure => Measure::ALL
-            .map(|measure| (measure.name(), measure.doc()))
-            .to_vec(),
+        ScenarioItem::Measure => {
+            for measure in Measure::ALL {
+                names.push((measure.name(), measure.doc()));
+            }
+        }
     }
+
+    names
 }
 
 pub(crate) fn is_name_protocol_specific(of: ScenarioItem) -> bool {

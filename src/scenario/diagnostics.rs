@@ -279,18 +279,15 @@ fn name_invisible_character(sources: &ScenarioFiles, problem: &mut Diagnostic) {
         return;
     };
 
-    let names = [
-        ('\u{a0}', " no-break space"),
-        ('\u{200b}', " zero-width space"),
-    ];
-    let name = names
-        .iter()
-        .find(|(other, _)| *other == c)
-        .map_or("", |(_, name)| name);
-    let help = problem
-        .help
-        .take()
-        .map_or_else(String::new, |help| help + "; ");
+    let name = match c {
+        '\u{a0}' => " no-break space",
+        '\u{200b}' => " zero-width space",
+        _ => "",
+    };
+    let help = match problem.help.take() {
+        Some(help) => help + "; ",
+        None => String::new(),
+    };
 
     problem.help = Some(format!(
         "{help}found the invisible character U+{:04X}{name}",
@@ -317,10 +314,10 @@ pub fn find_similar_name<'a>(word: &str, names: &[&'a str]) -> Option<&'a str> {
         let mut longer = names
             .iter()
             .filter(|name| name.starts_with(&word) || name.ends_with(&word));
-        longer
-            .next()
-            .filter(|_| is_part && longer.next().is_none())
-            .copied()
+        match (longer.next(), longer.next()) {
+            (Some(only), None) if is_part => Some(*only),
+            _ => None,
+        }
     })
 }
 

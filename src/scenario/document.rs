@@ -42,30 +42,28 @@ impl<'p> Decoder<'p> {
         let node = self.decode_section(&sections::NODE, &[]);
         let disk = DiskConfig::from_settings(&disk_table.settings);
         let mut clients_table = self.decode_section(&CLIENTS, &[]);
+
+        // Settings are validated only against sections that have no errors themselves.
+        let service_time = node.settings.duration("service_time");
         let context = ValidationContext {
             nodes,
             duration,
             network: network.config.as_ref(),
             disk: disk_table.is_valid.then_some(&disk),
-            service_time: node
-                .settings
-                .duration("service_time")
-                .filter(|_| node.is_valid),
+            service_time: if node.is_valid { service_time } else { None },
             ..ValidationContext::default()
         };
+
         let clients = self.read_client_settings(&mut clients_table, &context);
         let links = list_tables_for_all_links(&network, nodes);
         let tables = [&links[..], &[&disk_table, &node, &placement.table]].concat();
         let own = self.decode_protocol_section(&context, &tables);
 
-        if let Some(problem) = clients
-            .as_ref()
-            .and_then(|one| context.find_client_setting_conflict(one))
+        if let Some(clients) = &clients
+            && let Some(problem) = context.find_client_setting_conflict(clients)
         {
-            self.report_conflict(
-                &problem,
-                &[&[&clients_table, &network.table], &tables[..]].concat(),
-            );
+            let involved = [&[&clients_table, &network.table], &tables[..]].concat();
+            self.report_conflict(&problem, &involved);
         }
 
         let rest = [
@@ -80,6 +78,7 @@ impl<'p> Decoder<'p> {
         let (faults, triggers, swarm) = self.decode_faults(own.as_ref(), &node_settings);
         let liveness =
             self.read_liveness_settings(liveness, own.as_ref(), &faults, swarm.is_some(), &network);
+
         let until = clients.as_ref().and_then(|clients| clients.until);
         let (promises, stops_at_violation, measures) =
             self.decode_check_section(own.as_ref(), &node_settings, until);
@@ -109,10 +108,7 @@ impl<'p> Decoder<'p> {
             disk,
             clock: ClockConfig::from_settings(&clock.settings),
             clients: clients?,
-            service_time: node
-                .settings
-                .duration("service_time")
-                .unwrap_or(SimDuration::ZERO),
+            service_time: service_time.unwrap_or(SimDuration::ZERO),
             faults,
             triggers,
             swarm,
@@ -196,10 +192,10 @@ impl<'p> Decoder<'p> {
             };
 
             let what = if is_section { "section" } else { "key" };
-            let help = match is_section {
-                true => suggest_nested_section(name, &all)
-                    .or_else(|| suggest_valid_names(name, &sections)),
-                false => self.suggest_key(name, &keys),
+            let help = if is_section {
+                suggest_nested_section(name, &all).or_else(|| suggest_valid_names(name, &sections))
+            } else {
+                self.suggest_key(name, &keys)
             };
 
             let label = match self.protocol {
@@ -258,11 +254,13 @@ impl<'p> Decoder<'p> {
             self.add_section_settings("[[topology.route]]", route.settings.clone());
         }
 
-        for (section, table) in rest
-            .into_iter()
-            .chain(self.protocol.map(|protocol| protocol.section).zip(own))
-        {
+        for (section, table) in rest {
             self.add_section_settings(format!("[{}]", section.name), table.settings.clone());
+        }
+
+        if let (Some(protocol), Some(own)) = (self.protocol, own) {
+            let header = format!("[{}]", protocol.section.name);
+            self.add_section_settings(header, own.settings.clone());
         }
     }
 
@@ -279,7 +277,8 @@ impl<'p> Decoder<'p> {
             .settings
             .count("drift_most")
             .filter(|other| *other != limit);
-        let [new, old] = ["max_drift", "drift_most"].map(|key| clock.value_span(key));
+        let new = clock.value_span("max_drift");
+        let old = clock.value_span("drift_most");
 
         if other_limit.is_none() || self.sources.takes_precedence(&new, &old) {
             clock
@@ -337,21 +336,26 @@ impl<'p> Decoder<'p> {
             return None;
         }
 
-        let mut problems = (protocol.validate)(&own.settings, context);
-        problems.retain(|problem| {
-            let at = own.keys.get(problem.key).filter(|_| problem.has_no_effect);
-            let is_in_base =
-                at.is_some_and(|at| self.sources.file_at_offset(at.start).extended_by.is_some());
-            if is_in_base {
+        let mut problems = Vec::new();
+        for problem in (protocol.validate)(&own.settings, context) {
+            let is_in_base = own
+                .keys
+                .get(problem.key)
+                .is_some_and(|at| self.sources.file_at_offset(at.start).extended_by.is_some());
+
+            // A key without effect is no error if the scenario only inherits it.
+            if problem.has_no_effect && is_in_base {
                 own.settings.remove_setting(problem.key);
+            } else {
+                problems.push(problem);
             }
-            !is_in_base
-        });
+        }
 
         let tables = [&[&own], tables].concat();
-        for problem in problems.iter() {
+        for problem in &problems {
             self.report_conflict(problem, &tables);
         }
+
         problems.is_empty().then_some(own)
     }
 
@@ -362,17 +366,13 @@ impl<'p> Decoder<'p> {
 
     fn check_random_faults_are_tolerated(&mut self, network: &DecodedNetwork, disk: &DecodedTable) {
         for table in network.links.iter().chain([&network.table, disk]) {
-            for kind in KINDS
-                .iter()
-                .filter(|kind| kind.probability.is_some())
-                .map(|kind| kind.name)
-            {
-                let is_enabled = table
-                    .settings
-                    .probability(kind)
-                    .is_some_and(|chance| !chance.is_zero());
-                if let (true, Some(span)) = (is_enabled, table.values.get(kind)) {
-                    self.check_fault_is_tolerated(kind, span.clone());
+            for kind in KINDS.iter() {
+                if kind.probability.is_some()
+                    && let Some(chance) = table.settings.probability(kind.name)
+                    && !chance.is_zero()
+                    && let Some(span) = table.values.get(kind.name)
+                {
+                    self.check_fault_is_tolerated(kind.name, span.clone());
                 }
             }
         }
@@ -384,12 +384,13 @@ impl<'p> Decoder<'p> {
             .root
             .get("faults")
             .and_then(|faults| faults.get_ref().as_array());
-        let mut faults = faults
-            .into_iter()
-            .flatten()
-            .filter_map(|fault| fault.get_ref().get("bandwidth"));
+        let is_set_by_fault = faults.is_some_and(|faults| {
+            faults
+                .iter()
+                .any(|fault| fault.get_ref().get("bandwidth").is_some())
+        });
 
-        if faults.next().is_some() || tables().any(|table| table.keys.contains_key("bandwidth")) {
+        if is_set_by_fault || tables().any(|table| table.keys.contains_key("bandwidth")) {
             return;
         }
 

@@ -215,19 +215,17 @@ impl<'a> Effects<'a> {
             disk,
             ..
         } = self.scenario();
-        let of_disk = [("fail_sync", disk.fail_sync), ("bit_rot", disk.bit_rot)];
 
-        let scheduled = faults.iter().map(|fault| fault.action.kind());
-        let by_swarm = swarm.iter().flat_map(|swarm| swarm.kinds.iter().copied());
-        let by_chance = of_disk
-            .into_iter()
-            .filter(|(_, chance)| !chance.is_zero())
-            .map(|(kind, _)| kind);
+        let is_scheduled = faults
+            .iter()
+            .any(|fault| kinds.contains(&fault.action.kind()));
+        let is_in_swarm = swarm
+            .as_ref()
+            .is_some_and(|swarm| swarm.kinds.iter().any(|kind| kinds.contains(kind)));
+        let may_fail_sync = kinds.contains(&"fail_sync") && !disk.fail_sync.is_zero();
+        let may_rot = kinds.contains(&"bit_rot") && !disk.bit_rot.is_zero();
 
-        scheduled
-            .chain(by_swarm)
-            .chain(by_chance)
-            .any(|kind| kinds.contains(&kind))
+        is_scheduled || is_in_swarm || may_fail_sync || may_rot
     }
 
     /// Returns true if a node can crash or start again in some seed.

@@ -19,9 +19,9 @@ pub const VERDICTS: [&str; 3] = ["valid", "invalid", "unknown"];
 #[doc(hidden)]
 pub const EXPECT: Section = Section {
     name: "expect",
-    doc: "Expected result of the scenario. The exit code is 0 if the result is as expected, and 1 otherwise. \
-          Each `[[expect]]` table of a scenario contains either the expected \
-          `verdict` of all runs, or an observation that at least one run must show (`sometimes`). In a \
+    doc: "Expected result of the scenario. The exit code is 0 if the result is as expected, and 1 \
+          otherwise. Each `[[expect]]` table of a scenario contains either the expected `verdict` \
+          of all runs, or an observation that at least one run must show (`sometimes`). In a \
           comparison, each contestant can have its own expected verdict.",
     keys: ExpectationSettings::KEYS,
 };
@@ -282,10 +282,11 @@ impl Decoder<'_> {
         expect: &ExpectedVerdict,
         tables: &[DecodedTable],
     ) {
-        for table in tables
-            .iter()
-            .filter(|table| table.is_valid && !table.settings.has_key("verdict"))
-        {
+        for table in tables {
+            if !table.is_valid || table.settings.has_key("verdict") {
+                continue;
+            }
+
             let Some(sight) = table.settings.text("sometimes") else {
                 continue;
             };

@@ -68,12 +68,16 @@ impl Decoder<'_> {
         let name = table.get("kind").and_then(|kind| kind.get_ref().as_str());
         let kind = list_schedulable_fault_kinds().find(|kind| Some(kind.name) == name);
         let mut keys = SECTION.keys.to_vec();
-        let kinds = list_schedulable_fault_kinds()
-            .filter(|other| kind.is_none() || Some(other.name) == name);
+        for candidate in list_schedulable_fault_kinds() {
+            // Without a valid kind, the keys of all kinds are allowed.
+            if kind.is_some() && Some(candidate.name) != name {
+                continue;
+            }
 
-        for key in kinds.flat_map(|kind| kind.keys) {
-            if keys.iter().all(|known| known.name != key.name) {
-                keys.push(*key);
+            for key in candidate.keys {
+                if keys.iter().all(|known| known.name != key.name) {
+                    keys.push(*key);
+                }
             }
         }
 
@@ -82,16 +86,14 @@ impl Decoder<'_> {
             header,
             ..self.decode_table(&keys, table, &[])
         };
+
         let limit = table
             .get("max_down")
             .and_then(|limit| limit.get_ref().as_str());
         let target = decoded.settings.target("target");
-
         if let (Some(Target::Role { nodes, .. }), Some("minority")) = (target, limit) {
-            decoded.settings.insert_setting(
-                "max_down",
-                SettingValue::Count((nodes.len() as u64 - 1) / 2),
-            );
+            let minority = SettingValue::Count((nodes.len() as u64 - 1) / 2);
+            decoded.settings.insert_setting("max_down", minority);
         }
 
         let Some(kind) = kind else {
@@ -104,22 +106,15 @@ impl Decoder<'_> {
             let owners = list_schedulable_fault_kinds()
                 .filter(|kind| kind.keys.iter().any(|key| key.name == name));
             let owners: Vec<String> = owners.map(|kind| format!("`{}`", kind.name)).collect();
-            let label = match owners.is_empty() {
-                true => format!("a `{}` has no such key", kind.name),
-                false => format!(
-                    "`{name}` belongs to {}, not to `{}`",
-                    owners.join(", "),
-                    kind.name
-                ),
+            let label = if owners.is_empty() {
+                format!("a `{}` has no such key", kind.name)
+            } else {
+                let owners = owners.join(", ");
+                format!("`{name}` belongs to {owners}, not to `{}`", kind.name)
             };
 
-            self.problems.push(Diagnostic::unknown_name(
-                unknown.span(),
-                "key",
-                name,
-                &names,
-                &label,
-            ));
+            let problem = Diagnostic::unknown_name(unknown.span(), "key", name, &names, &label);
+            self.problems.push(problem);
         }
 
         if !decoded.is_valid {
@@ -127,12 +122,13 @@ impl Decoder<'_> {
         }
 
         self.reject_targets_without_critical_moment(&decoded);
-        let fault = Fault::from_settings(kind.name, &decoded.settings);
-        let fault = fault
-            .map_err(|problem| self.report_conflict(&problem, &[&decoded]))
-            .ok()?;
-
-        Some((fault, decoded))
+        match Fault::from_settings(kind.name, &decoded.settings) {
+            Ok(fault) => Some((fault, decoded)),
+            Err(problem) => {
+                self.report_conflict(&problem, &[&decoded]);
+                None
+            }
+        }
     }
 
     fn reject_targets_without_critical_moment(&mut self, decoded: &DecodedTable) {
@@ -282,21 +278,20 @@ impl Decoder<'_> {
                 quote_input(arguments[0])
             ),
             max if matches!(spec.nodes, AdminArguments::Numbers(_)) => {
-                match arguments
+                let invalid = arguments
                     .iter()
-                    .find(|word| !is_number(word) || word.parse::<u32>().is_err())
-                {
-                    _ if count > max => {
-                        format!("too many arguments: `{name}` takes at most {max}, found {count}")
-                    }
-                    Some(word) => {
-                        format!(
-                            "expected a whole number from 0 to {}, found {}",
-                            u32::MAX,
-                            quote_input(word)
-                        )
-                    }
-                    None => return true,
+                    .find(|word| !is_number(word) || word.parse::<u32>().is_err());
+
+                if count > max {
+                    format!("too many arguments: `{name}` takes at most {max}, found {count}")
+                } else if let Some(word) = invalid {
+                    let found = quote_input(word);
+                    format!(
+                        "expected a whole number from 0 to {}, found {found}",
+                        u32::MAX
+                    )
+                } else {
+                    return true;
                 }
             }
             1 if count > 1 => format!("`{name}` names one node at most, found {count}"),
@@ -312,8 +307,11 @@ impl Decoder<'_> {
                 } else {
                     // The maximum node id depends on the key `nodes`, so the error also shows this
                     // key.
-                    let nodes = self.top.values.get("nodes").filter(|_| is_number(invalid));
-                    problem.related = point_to_related_key("nodes", nodes);
+                    if is_number(invalid) {
+                        let nodes = self.top.values.get("nodes");
+                        problem.related = point_to_related_key("nodes", nodes);
+                    }
+
                     format!(
                         "expected {}, found {}",
                         self.describe_valid_node_ids(),
@@ -323,14 +321,12 @@ impl Decoder<'_> {
             }
         };
 
-        let target = "the key `target` selects the node".to_owned();
-        let usage = format!("`{name}` is written `{}`", spec.usage_text());
-        self.problems
-            .push(problem.with_help(if spec.max_arguments() == 0 {
-                target
-            } else {
-                usage
-            }));
+        let help = if spec.max_arguments() == 0 {
+            "the key `target` selects the node".to_owned()
+        } else {
+            format!("`{name}` is written `{}`", spec.usage_text())
+        };
+        self.problems.push(problem.with_help(help));
 
         false
     }
@@ -384,12 +380,10 @@ impl Decoder<'_> {
 
         let has_fixed_members = !swarm.is_some_and(|swarm| swarm.may_select_fault_kind("admin"))
             && !faults.iter().any(can_change_members);
-        for (fault, table) in faults
-            .iter()
-            .zip(tables)
-            .filter(|(fault, _)| !is_random_admin_command(fault))
-        {
-            if let Some(problem) = explain_missing_effect(fault, has_fixed_members) {
+        for (fault, table) in faults.iter().zip(tables) {
+            if !is_random_admin_command(fault)
+                && let Some(problem) = explain_missing_effect(fault, has_fixed_members)
+            {
                 self.report_conflict(&problem, &[table, own]);
             }
         }
@@ -402,6 +396,7 @@ impl Decoder<'_> {
     ) -> Option<Swarm> {
         let table = self.decode_section(&sections::SWARM, &[]);
         self.add_nonempty_section_settings("[swarm]", &table.settings);
+
         let protocol = self.protocol?;
         let settings = SwarmSettings::from_settings(&table.settings);
         let selected = &settings.kinds;
@@ -415,21 +410,20 @@ impl Decoder<'_> {
             self.check_fault_is_tolerated(kind, table.value_span("kinds"));
         }
 
-        let mut unused = own.map_or(vec![], |own| {
-            find_clock_faults_unsafe_for_leases(protocol.varies, own)
-        });
-        for settings in node_settings
-            .iter()
-            .filter_map(|node| Some(node.merge_with(own?)))
-        {
-            unused.extend(find_clock_faults_unsafe_for_leases(
-                protocol.varies,
-                &settings,
-            ));
-            unused.extend(find_unsafe_clock_faults(protocol.varies, &settings));
+        let mut unused = Vec::new();
+        if let Some(own) = own {
+            unused = find_clock_faults_unsafe_for_leases(protocol.varies, own);
+            for table in node_settings {
+                let merged = table.merge_with(own);
+                unused.extend(find_clock_faults_unsafe_for_leases(
+                    protocol.varies,
+                    &merged,
+                ));
+                unused.extend(find_unsafe_clock_faults(protocol.varies, &merged));
+            }
         }
-
         unused.extend(Swarm::list_opt_in_faults(&list_random_fault_kinds()));
+
         let kinds = match &selected {
             Some(selected) => {
                 let names = list_random_fault_kinds().into_iter().map(|kind| kind.name);

@@ -125,33 +125,29 @@ impl Decoder<'_> {
             .or_else(|| self.report_wrong_type(value, &expected))?;
         let before = self.problems.len();
 
-        for name in table
-            .keys()
-            .filter(|name| !names.contains(&name.get_ref().as_ref()))
-        {
-            let label = format!("`{distribution}` has no such parameter");
-            self.problems.push(Diagnostic::unknown_name(
-                name.span(),
-                "key",
-                name.get_ref(),
-                &names,
-                &label,
-            ));
+        for key in table.keys() {
+            let name: &str = key.get_ref();
+            if !names.contains(&name) {
+                let label = format!("`{distribution}` has no such parameter");
+                let problem = Diagnostic::unknown_name(key.span(), "key", name, &names, &label);
+                self.problems.push(problem);
+            }
         }
 
         // A misspelt parameter is already reported as unknown, so it is not also reported as
         // missing.
-        if self.problems.len() == before {
-            for name in names.into_iter().filter(|name| !table.contains_key(*name)) {
+        if self.problems.len() > before {
+            return None;
+        }
+
+        for name in names {
+            if !table.contains_key(name) {
                 let label = format!("`{distribution}` needs `{first}` and `{second}`");
                 self.add_error(value.span(), format!("`{name}` is missing"), label);
             }
         }
 
-        table
-            .get(first)
-            .zip(table.get(second))
-            .filter(|_| self.problems.len() == before)
+        table.get(first).zip(table.get(second))
     }
 
     fn decode_shape_parameter(&mut self, value: &Value<'_>, name: &'static str) -> Option<f64> {
@@ -200,23 +196,23 @@ fn read_latency_samples(name: &str, file: &SourceFile) -> CsvResult<LatencySampl
     };
 
     let csv = CsvTable::parse(file, is_header)?;
-    // In a file without a header, the first row contains a sample, which must not be ignored.
-    let cells = csv
-        .header
-        .iter()
-        .enumerate()
-        .filter(|(_, cell)| !cell.is_number());
-    let units = cells.filter_map(|(index, cell)| Some((index, cell.find_unit_in_column_name()?)));
 
-    let [(value, unit)] = units.collect::<Vec<_>>()[..] else {
+    // In a file without a header, the first row contains a sample, which must not be ignored.
+    let mut columns_with_unit = Vec::new();
+    for (index, cell) in csv.header.iter().enumerate() {
+        if !cell.is_number()
+            && let Some(unit) = cell.find_unit_in_column_name()
+        {
+            columns_with_unit.push((index, unit));
+        }
+    }
+
+    let [(value, unit)] = columns_with_unit[..] else {
         let label = "expected one column named after its unit, such as `latency_ms`, and \
              optionally a column `count`";
         let span = locate_csv_row(&csv.header);
-        return Err(vec![Diagnostic::new(
-            span,
-            "these are not the columns of samples",
-            label,
-        )]);
+        let problem = Diagnostic::new(span, "these are not the columns of samples", label);
+        return Err(vec![problem]);
     };
 
     let count = find_column_by_name(&csv.header, "count");
@@ -233,7 +229,10 @@ fn read_latency_samples(name: &str, file: &SourceFile) -> CsvResult<LatencySampl
         let count = count.map_or(Ok(1), |column| row[column].parse_count(count_commas));
         match (row[value].parse_latency(unit, value_commas), count) {
             (Ok(value), Ok(count)) => samples.push((value, count)),
-            (value, count) => problems.extend([value.err(), count.err()].into_iter().flatten()),
+            (value, count) => {
+                problems.extend(value.err());
+                problems.extend(count.err());
+            }
         }
     }
 
@@ -243,11 +242,8 @@ fn read_latency_samples(name: &str, file: &SourceFile) -> CsvResult<LatencySampl
 
     LatencySamples::new(name, &samples).ok_or_else(|| {
         let label = "expected fewer than 2^64 samples in all";
-        vec![Diagnostic::new(
-            csv.header[value].span.clone(),
-            "too many samples",
-            label,
-        )]
+        let span = csv.header[value].span.clone();
+        vec![Diagnostic::new(span, "too many samples", label)]
     })
 }
 

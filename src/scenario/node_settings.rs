@@ -11,8 +11,8 @@ use crate::base::{NodeId, SimDuration, SimTime};
 pub const NODE_SETTINGS: Section = Section {
     name: "node_settings",
     doc: "Settings of the protocol for some nodes. A node reads its settings when it starts, so a \
-          `rolling_restart` can simulate a rolling upgrade. If several tables apply to a start, the node uses \
-          only the last of them.",
+          `rolling_restart` can simulate a rolling upgrade. If several tables apply to a start, \
+          the node uses only the last of them.",
     keys: keys! {
         /// Nodes that use the settings. By default, all nodes.
         nodes = None, KeyKind::Nodes;
@@ -75,11 +75,11 @@ impl Decoder<'_> {
         context: &ValidationContext<'_>,
     ) -> Vec<NodeSettings> {
         let mut all = Vec::new();
-        for table in self
-            .decode_repeated_section(&NODE_SETTINGS)
-            .into_iter()
-            .filter(|table| table.is_valid)
-        {
+        for table in self.decode_repeated_section(&NODE_SETTINGS) {
+            if !table.is_valid {
+                continue;
+            }
+
             let Some(changes) = table.settings.table("set") else {
                 self.add_error(
                     table.header,
@@ -106,21 +106,15 @@ impl Decoder<'_> {
                 since: SimTime::ZERO + since,
                 changes,
             };
-            let validate = self
-                .protocol
-                .zip(common)
-                .map(|(protocol, common)| (protocol.validate, common));
-            let problems = validate
-                .map(|(validate, common)| validate(&own.merge_with(&common.settings), context));
 
-            let has_effect = |key: &str| own.changes.has_key(key);
-            for problem in problems
-                .into_iter()
-                .flatten()
-                .filter(|one| !one.has_no_effect || has_effect(one.key))
-            {
-                let title = format!("conflicting value for `{}`", problem.key);
-                self.add_error(table.value_span("set"), title, problem.message);
+            if let (Some(protocol), Some(common)) = (self.protocol, common) {
+                let merged = own.merge_with(&common.settings);
+                for problem in (protocol.validate)(&merged, context) {
+                    if !problem.has_no_effect || own.changes.has_key(problem.key) {
+                        let title = format!("conflicting value for `{}`", problem.key);
+                        self.add_error(table.value_span("set"), title, problem.message);
+                    }
+                }
             }
 
             self.add_section_settings(format!("[[{}]]", NODE_SETTINGS.name), table.settings);
@@ -154,28 +148,28 @@ impl Decoder<'_> {
             .get_ref()
             .as_table()
             .or_else(|| self.report_wrong_type(value, expected))?;
-        let keys = self.protocol?.section.keys.iter().map(|key| Key {
-            default: None,
-            ..*key
-        });
-        let keys: Vec<Key> = keys.collect();
-        let decoded = self.decode_table(&keys, table, &[]);
-        self.report_unknown_keys(
-            &decoded,
-            &keys.iter().map(|key| key.name).collect::<Vec<_>>(),
-            "set",
-        );
 
-        for key in keys
-            .iter()
-            .filter(|key| belongs_to_cluster(key) && decoded.keys.contains_key(key.name))
-        {
-            let title = format!("`{}` cannot differ between nodes", key.name);
-            self.add_error(
-                decoded.keys[key.name].clone(),
-                title,
-                "set this key in the section of the protocol",
-            );
+        let mut keys = Vec::new();
+        let mut names = Vec::new();
+        for key in self.protocol?.section.keys {
+            keys.push(Key {
+                default: None,
+                ..*key
+            });
+            names.push(key.name);
+        }
+
+        let decoded = self.decode_table(&keys, table, &[]);
+        self.report_unknown_keys(&decoded, &names, "set");
+
+        for key in &keys {
+            if belongs_to_cluster(key)
+                && let Some(span) = decoded.keys.get(key.name)
+            {
+                let title = format!("`{}` cannot differ between nodes", key.name);
+                let label = "set this key in the section of the protocol";
+                self.add_error(span.clone(), title, label);
+            }
         }
 
         decoded.is_valid.then_some(decoded.settings)

@@ -30,7 +30,8 @@ sync = "0.5ms"
     },
     Preset {
         name: "lan",
-        doc: "One data centre: a latency of 0.25 ms, flash disks, and clocks synchronised by NTP. No faults.",
+        doc: "One data centre: a latency of 0.25 ms, flash disks, and clocks synchronised by NTP. \
+              No faults.",
         text: r#"
 [network]
 latency = { lognormal = { median = "0.25ms", sigma = 0.4 } }
@@ -45,7 +46,8 @@ poll_error = "1ms"
     },
     Preset {
         name: "wan",
-        doc: "Several regions: a one-way latency of 40 ms, 0.1 % message loss, and clocks off by some milliseconds. No other faults.",
+        doc: "Several regions: a one-way latency of 40 ms, 0.1 % message loss, and clocks off by \
+              some milliseconds. No other faults.",
         text: r#"
 [network]
 latency = { lognormal = { median = "40ms", sigma = 0.2 } }
@@ -61,7 +63,9 @@ poll_error = "5ms"
     },
     Preset {
         name: "flaky",
-        doc: "Weak random faults. Each kind that the protocol tolerates occurs in about 30 % of the seeds. All faults are cleared near the end of the run; in 20 % of the seeds only a majority of the nodes recovers.",
+        doc: "Weak random faults. Each kind that the protocol tolerates occurs in about 30 % of \
+              the seeds. All faults are cleared near the end of the run; in 20 % of the seeds \
+              only a majority of the nodes recovers.",
         text: r#"
 [swarm]
 chance = 0.3
@@ -73,7 +77,9 @@ core = 0.2
     },
     Preset {
         name: "hell",
-        doc: "Random faults of any strength, in a run of 20 s. Each kind that the protocol tolerates occurs in about half of the seeds. All faults are cleared near the end of the run; in half of the seeds only a majority of the nodes recovers.",
+        doc: "Random faults of any strength, in a run of 20 s. Each kind that the protocol \
+              tolerates occurs in about half of the seeds. All faults are cleared near the end of \
+              the run; in half of the seeds only a majority of the nodes recovers.",
         text: r#"
 duration = "20s"
 [swarm]
@@ -89,7 +95,10 @@ timeout = "1s"
     },
     Preset {
         name: "hunt",
-        doc: "Random faults at critical moments of the protocol, such as the election of a leader, in addition to random faults of any strength. Clients send few requests while the cluster is calm, and a run ends when the cluster has recovered. This preset finds rare bugs sooner than `hell`.",
+        doc: "Random faults at critical moments of the protocol, such as the election of a \
+              leader, in addition to random faults of any strength. Clients send few requests \
+              while the cluster is calm, and a run ends when the cluster has recovered. This \
+              preset finds rare bugs sooner than `hell`.",
         text: r#"
 duration = "20s"
 [swarm]
@@ -154,11 +163,8 @@ impl Decoder<'_> {
 
     pub(super) fn is_in_preset(&self, offset: usize) -> bool {
         let file = self.sources.file_at_offset(offset);
-        let name = file
-            .path
-            .strip_prefix("preset ")
-            .filter(|_| file.extended_by.is_some());
-        name.is_some_and(|name| NAMES.contains(&name))
+        let name = file.path.strip_prefix("preset ");
+        file.extended_by.is_some() && name.is_some_and(|name| NAMES.contains(&name))
     }
 }
 

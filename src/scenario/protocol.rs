@@ -204,14 +204,18 @@ impl ValidationContext<'_> {
             && !clients.reads_back_after.is_zero()
             && until + clients.reads_back_after >= duration
         {
-            let [start, end] =
-                [until + clients.reads_back_after, duration].map(format_exact_duration);
+            let start = format_exact_duration(until + clients.reads_back_after);
+            let end = format_exact_duration(duration);
             let message =
                 format!("clients start to read back at {start}, but the run already ends at {end}");
             return Some(KeyProblem::new("read_back_after", message).conflicting_with("duration"));
         }
 
-        let network = self.network.filter(|_| clients.clients > 0)?;
+        if clients.clients == 0 {
+            return None;
+        }
+
+        let network = self.network?;
         if network.links.loss == Probability::ALWAYS {
             return Some(KeyProblem::new(
                 "loss",
@@ -233,11 +237,13 @@ impl ValidationContext<'_> {
         let timeout = format_exact_duration(clients.timeout);
         let why = format!("a response takes at least {min}, but clients time out after {timeout}");
         let problem = KeyProblem::new("timeout", format!("no operation can complete: {why}"));
-        Some(problem.conflicting_with(if service > latency {
+        let slowest_key = if service > latency {
             "service_time"
         } else {
             latency_key
-        }))
+        };
+
+        Some(problem.conflicting_with(slowest_key))
     }
 
     /// Returns a problem if the cluster often needs more than `max_recovery_time` to recover from

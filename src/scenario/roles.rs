@@ -40,11 +40,11 @@ impl Decoder<'_> {
 
         // If the only role without a number has no default, the role gets the remaining nodes.
         let takes_rest = roles().filter(|key| find_count(key).is_none()).count() == 1;
-        let nodes = top
-            .settings
-            .count("nodes")
-            .filter(|_| takes_rest)
-            .unwrap_or(0);
+        let written_nodes = top.settings.count("nodes");
+        let nodes = match written_nodes {
+            Some(nodes) if takes_rest => nodes,
+            _ => 0,
+        };
         let rest = nodes
             .saturating_sub(roles().filter_map(find_count).sum())
             .max(1);
@@ -81,11 +81,7 @@ impl Decoder<'_> {
                 "conflicting value for `nodes`",
                 label,
             );
-        } else if top
-            .settings
-            .count("nodes")
-            .is_some_and(|written| written != total)
-        {
+        } else if written_nodes.is_some_and(|written| written != total) {
             let names = self
                 .roles
                 .iter()

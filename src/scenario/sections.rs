@@ -18,7 +18,8 @@ pub(super) const YEAR: SimDuration = SimDuration::from_secs(365 * 86_400);
 #[doc(hidden)]
 pub const TOP: Section = Section {
     name: "",
-    doc: "The keys at the top of the file set the protocol, cluster size, duration and seed of a run.",
+    doc: "The keys at the top of the file set the protocol, cluster size, duration and seed of a \
+          run.",
     keys: keys! {
         /// One or two sentences that describe what the scenario shows.
         description = None, KeyKind::Text;
@@ -60,9 +61,9 @@ pub const NODE: Section = Section {
 #[doc(hidden)]
 pub const LIMITS: Section = Section {
     name: "limits",
-    doc: "Limits for the events, operations, messages and memory of a run. A run that exceeds a limit ends \
-          early with the verdict `unknown`. With the default limits, a run of a built-in protocol needs at \
-          most about 2 GB of memory.",
+    doc: "Limits for the events, operations, messages and memory of a run. A run that exceeds a \
+          limit ends early with the verdict `unknown`. With the default limits, a run of a \
+          built-in protocol needs at most about 2 GB of memory.",
     keys: Limits::KEYS,
 };
 
@@ -127,9 +128,10 @@ pub const SHARED: [&str; 6] = [
 #[doc(hidden)]
 pub const CONTESTANT: Section = Section {
     name: "contestant",
-    doc: "`atropos compare` runs all contestants with the same seeds. A contestant contains only its \
-          differences from the rest of the file, such as its protocol or the table `[contestant.network]`. \
-          All contestants share `duration`, `seed`, `extends`, `preset` and `[compare]`.",
+    doc: "`atropos compare` runs all contestants with the same seeds. A contestant contains only \
+          its differences from the rest of the file, such as its protocol or the table \
+          `[contestant.network]`. All contestants share `duration`, `seed`, `extends`, `preset` \
+          and `[compare]`.",
     keys: keys! {
         /// Name of the contestant, which can contain letters, digits, `-`, `_`, `.` and `+`. The
         /// default name is the name of the protocol.

@@ -43,12 +43,14 @@ impl SyntaxErrors {
             // Finding the first occurrence of a duplicate key is slow, so only printed errors show
             // it.
             let is_rendered = self.duplicate_keys.len() < MAX_RENDERED;
-            let first =
-                is_rendered.then(|| find_first_occurrence_of_key(text, table.get_ref(), &span));
-            let note = "the first occurrence is here".to_owned();
-            let related = first
-                .flatten()
-                .map(|first| Box::new((file.offset_span(&first), note)));
+            let mut related = None;
+            if is_rendered
+                && let Some(first) = find_first_occurrence_of_key(text, table.get_ref(), &span)
+            {
+                let note = "the first occurrence is here".to_owned();
+                related = Some(Box::new((file.offset_span(&first), note)));
+            }
+
             self.duplicate_keys.push(Diagnostic { related, ..problem });
         }
 
@@ -62,23 +64,21 @@ impl SyntaxErrors {
 
         for error in &malformed {
             let span = file.offset_span(&locate_syntax_error(error));
-            let is_rendered = self.malformed.len() < MAX_RENDERED;
-            let help = is_rendered
-                .then(|| explain_missing_quotes(text, error, protocols))
-                .flatten();
-            self.malformed
-                .push(Diagnostic::new(span, "this is not TOML", error.message()).with_help(help));
+            let mut problem = Diagnostic::new(span, "this is not TOML", error.message());
+            if self.malformed.len() < MAX_RENDERED {
+                problem = problem.with_help(explain_missing_quotes(text, error, protocols));
+            }
+
+            self.malformed.push(problem);
         }
 
         let starts = malformed
             .iter()
             .map(|error| locate_syntax_error(error).start)
             .collect();
-        self.broken_lines.extend(
-            find_malformed_lines(text, starts)
-                .iter()
-                .map(|at| file.offset_span(at)),
-        );
+        for line in find_malformed_lines(text, starts) {
+            self.broken_lines.push(file.offset_span(&line));
+        }
 
         offset_table_spans(table.into_inner(), file.start)
     }
@@ -117,7 +117,11 @@ fn explain_missing_quotes(text: &str, error: &Error, protocols: &[ProtocolSpec])
     let reason = error.message();
     let is_word =
         reason.starts_with("string values must be quoted") || reason.starts_with("invalid boolean");
-    let span = error.span().filter(|_| is_word)?;
+    if !is_word {
+        return None;
+    }
+
+    let span = error.span()?;
     let word = text
         .get(span.clone())
         .filter(|word| !word.contains(is_invisible))?
@@ -166,16 +170,21 @@ fn find_key_before_value<'a>(
 
     let (parent, name) = path.rsplit_once('.').unwrap_or(("", path));
     let section = if header.is_empty() { parent } else { header };
-    let entries = list_sections(protocols)
-        .into_iter()
-        .filter(|entry| entry.section.name == section);
-    let kinds = list_schedulable_fault_kinds().filter(|_| section == FAULTS.name);
-    let mut keys = entries
-        .flat_map(|entry| entry.section.keys)
-        .chain(kinds.flat_map(|kind| kind.keys));
 
-    keys.find(|key| key.name == name)
-        .map(|key| (name, key.kind))
+    let mut keys = Vec::new();
+    for entry in list_sections(protocols) {
+        if entry.section.name == section {
+            keys.extend_from_slice(entry.section.keys);
+        }
+    }
+    if section == FAULTS.name {
+        for kind in list_schedulable_fault_kinds() {
+            keys.extend_from_slice(kind.keys);
+        }
+    }
+
+    let key = keys.iter().find(|key| key.name == name)?;
+    Some((name, key.kind))
 }
 
 fn explain_duplicate_key(name: &str) -> String {
@@ -290,8 +299,12 @@ pub(super) fn merge_tables<'a>(mut base: DeTable<'a>, upper: DeTable<'a>) -> DeT
         let lower = base
             .remove(name.get_ref().as_ref())
             .map(Spanned::into_inner);
-        let lower = lower.filter(|_| name.get_ref() != sections::EXPECT.name);
-        if let (Some(DeValue::Table(mut lower)), DeValue::Table(upper)) = (lower, value.get_mut()) {
+
+        // `[expect]` replaces the section of the base file. Other sections are merged key by key.
+        if name.get_ref() != sections::EXPECT.name
+            && let Some(DeValue::Table(mut lower)) = lower
+            && let DeValue::Table(upper) = value.get_mut()
+        {
             if name.get_ref() == CLIENTS.name {
                 let written = EXCLUSIVE_CLIENT_KEYS
                     .iter()

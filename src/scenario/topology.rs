@@ -120,13 +120,12 @@ impl<'p> Decoder<'p> {
         placement: &DecodedTopology,
     ) -> Option<TopologyConfig> {
         let settings = &placement.table.settings;
-        let [of_nodes, of_clients] = ["nodes", "clients"].map(|key| {
+        let read_places = |key| -> Vec<Place> {
             let names = settings.texts(key).unwrap_or_default();
-            names
-                .iter()
-                .filter_map(|name| Place::parse(name))
-                .collect::<Vec<_>>()
-        });
+            names.iter().filter_map(|name| Place::parse(name)).collect()
+        };
+        let of_nodes = read_places("nodes");
+        let of_clients = read_places("clients");
         let of_nodes = self.assign_node_locations(of_nodes, &placement.roles.settings);
 
         if of_nodes.is_empty() {
@@ -206,9 +205,14 @@ impl<'p> Decoder<'p> {
         let settings = &placement.table.settings;
         let column_at = placement.table.values.get("column").unwrap_or(&matrix_at);
         let matrix = parse_latency_matrix(&file, settings.text("column").as_deref(), column_at);
-        let matrix = matrix
-            .map_err(|problems| self.report_file_errors(value, problems))
-            .ok()?;
+        let matrix = match matrix {
+            Ok(matrix) => matrix,
+            Err(problems) => {
+                self.report_file_errors(value, problems);
+                return None;
+            }
+        };
+
         let regions: BTreeSet<&str> = matrix
             .keys()
             .flat_map(|(from, to)| [&from[..], &to[..]])
@@ -232,14 +236,10 @@ impl<'p> Decoder<'p> {
             return None;
         }
 
-        let divisor = if settings
+        let has_round_trips = settings
             .text("matrix_is")
-            .is_none_or(|content| content == "rtt")
-        {
-            2
-        } else {
-            1
-        };
+            .is_none_or(|content| content == "rtt");
+        let divisor = if has_round_trips { 2 } else { 1 };
         let one_way = |latency: SimDuration| SimDuration::from_ns(latency.as_ns() / divisor);
         let latencies = matrix
             .into_iter()
@@ -263,10 +263,8 @@ impl<'p> Decoder<'p> {
 
         let mut routes = Vec::new();
         for table in &placement.routes {
-            match (
-                read_route_endpoints(&table.settings),
-                table.settings.duration("latency"),
-            ) {
+            let endpoints = read_route_endpoints(&table.settings);
+            match (endpoints, table.settings.duration("latency")) {
                 (Err(problem), _) => self.report_conflict(&problem, &[table]),
                 (Ok(_), None) => {
                     let label = "expected the one-way latency of this route";
@@ -546,39 +544,38 @@ fn find_latency_column(
             && csv.cells_in_column(*at).any(CsvCell::is_number)
     };
     let numeric: Vec<usize> = others.iter().copied().filter(has_numbers).collect();
+
     let selected = match (name, numeric.as_slice(), others.as_slice()) {
-        (Some(name), ..) => find_column_by_name(header, name)
-            .filter(|at| others.contains(at))
-            .ok_or_else(|| {
+        (Some(name), ..) => match find_column_by_name(header, name) {
+            Some(at) if others.contains(&at) => at,
+            _ => {
+                let span = column_at.clone();
+                let known = names(&others);
                 let label = "the matrix has no such column";
-                Diagnostic::unknown_name(column_at.clone(), "column", name, &names(&others), label)
-            }),
-        (None, [only], _) | (None, _, [only]) => Ok(*only),
+                return Err(Diagnostic::unknown_name(
+                    span, "column", name, &known, label,
+                ));
+            }
+        },
+        (None, [only], _) | (None, _, [only]) => *only,
         (None, ..) => {
-            let expected = format_alternatives(&names(if numeric.is_empty() {
+            let candidates = if numeric.is_empty() {
                 &others
             } else {
                 &numeric
-            }));
+            };
+            let expected = format_alternatives(&names(candidates));
             let label = format!("expected the column with the latencies, {expected}");
-
-            Err(Diagnostic::new(
-                column_at.clone(),
-                "`column` is missing",
-                label,
-            ))
+            let span = column_at.clone();
+            return Err(Diagnostic::new(span, "`column` is missing", label));
         }
-    }?;
+    };
 
-    header[selected]
-        .find_unit_in_column_name()
-        .map(|unit| (selected, unit))
-        .ok_or_else(|| {
-            let label = "expected a name that contains the unit, such as `rtt_ms`";
-            Diagnostic::new(
-                header[selected].span.clone(),
-                "this column has no unit",
-                label,
-            )
-        })
+    let Some(unit) = header[selected].find_unit_in_column_name() else {
+        let span = header[selected].span.clone();
+        let label = "expected a name that contains the unit, such as `rtt_ms`";
+        return Err(Diagnostic::new(span, "this column has no unit", label));
+    };
+
+    Ok((selected, unit))
 }

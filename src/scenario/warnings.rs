@@ -220,11 +220,8 @@ impl<'p> Decoder<'p> {
         const SUBJECT: &str = "this `[[node_settings]]` table";
         let all = &scenario.node_settings;
 
-        for (index, (table, written)) in all
-            .iter()
-            .zip(self.find_tables(&sections::NODE_SETTINGS))
-            .enumerate()
-        {
+        let written_tables = self.find_tables(&sections::NODE_SETTINGS);
+        for (index, (table, written)) in all.iter().zip(written_tables).enumerate() {
             let list_nodes =
                 |table: &NodeSettings| list_selected_nodes(&table.nodes, scenario.nodes);
             let nodes = list_nodes(table);
@@ -265,10 +262,8 @@ impl<'p> Decoder<'p> {
             }
 
             for problem in self.find_unused_protocol_settings(scenario, Some(table)) {
-                if let Some(span) = written
-                    .get_ref()
-                    .get("set")
-                    .and_then(|set| locate_key(set, problem.key))
+                if let Some(set) = written.get_ref().get("set")
+                    && let Some(span) = locate_key(set, problem.key)
                 {
                     warnings.add(span, &format!("`{}`", problem.key), &problem.message);
                 }
@@ -357,12 +352,10 @@ impl<'p> Decoder<'p> {
             .get(sections::SWARM.name)
             .and_then(|table| table.get_ref().get("kinds"));
 
-        for kind in swarm
-            .kinds
-            .iter()
-            .filter(|kind| !swarm.may_select_fault_kind(kind))
-        {
-            if let Some(span) = find_list_element(kinds, kind) {
+        for kind in &swarm.kinds {
+            if !swarm.may_select_fault_kind(kind)
+                && let Some(span) = find_list_element(kinds, kind)
+            {
                 let reason = "swarm testing cannot generate this fault for this protocol and \
                      number of nodes";
                 warnings.add(span, &format!("`{kind}`"), reason);
@@ -383,11 +376,10 @@ fn list_varied_settings(scenario: &Scenario) -> Vec<Settings> {
             value.store_value_in_settings(variation.key, &mut drawn);
 
             let mut settings = common.clone();
-            for (key, value) in drawn
-                .iter()
-                .filter(|(key, _)| !common.is_set_by_scenario(key))
-            {
-                settings.insert_setting(key, value.clone());
+            for (key, value) in drawn.iter() {
+                if !common.is_set_by_scenario(key) {
+                    settings.insert_setting(key, value.clone());
+                }
             }
 
             all.push(settings);

@@ -60,12 +60,10 @@ impl Recording {
 
         let mut latest_by_sender = BTreeMap::new();
         for step in call.origin.map_or(last, |origin| origin.released_in)..last {
-            let is_other_reply = |other: &Message| {
-                other.to == reply.to && other.variant == reply.variant && other.from != reply.from
-            };
-            if let Some((_, other)) = self
-                .find_received_message(step)
-                .filter(|(_, other)| is_other_reply(other))
+            if let Some((_, other)) = self.find_received_message(step)
+                && other.to == reply.to
+                && other.variant == reply.variant
+                && other.from != reply.from
             {
                 latest_by_sender.insert(other.from, step);
             }
@@ -172,12 +170,12 @@ impl Recording {
         let answers = |other: &Message| {
             (other.from, other.to, other.request) == (*to, *from, *id) && other.sent >= *ended
         };
-        let found = self.messages[request..]
-            .iter()
-            .position(answers)
-            .map(|offset| request + offset);
+        if !matches!(delivery, Delivery::Handled { .. }) {
+            return None;
+        }
 
-        found.filter(|_| matches!(delivery, Delivery::Handled { .. }))
+        let offset = self.messages[request..].iter().position(answers)?;
+        Some(request + offset)
     }
 }
 

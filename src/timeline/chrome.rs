@@ -76,56 +76,75 @@ pub(super) fn write_trace(
         period: &recording.period,
         count: 0,
     };
-    let fault_lane = recording.lane_names.len();
 
-    for (lane, name) in recording
-        .lane_names
-        .iter()
-        .map(String::as_str)
-        .chain(["faults"])
-        .enumerate()
-    {
-        let names = [
+    write_lane_names(recording, &mut events)?;
+    write_steps(recording, &mut events)?;
+    write_messages(recording, &mut events)?;
+    write_periods(recording, operations, &mut events)?;
+
+    writeln!(events.out, "\n]}}")
+}
+
+/// Names and orders the lanes. The lane of the faults comes last.
+fn write_lane_names(recording: &Recording, events: &mut TraceEventWriter) -> io::Result<()> {
+    let names = recording.lane_names.iter().map(String::as_str);
+    for (lane, name) in names.chain(["faults"]).enumerate() {
+        let metadata = [
             ("process_name", json!({"name": name})),
             ("thread_name", json!({"name": "events"})),
+            ("process_sort_index", json!({"sort_index": lane})),
         ];
-        for (name, args) in names
-            .into_iter()
-            .chain([("process_sort_index", json!({"sort_index": lane}))])
-        {
-            events.write(
-                lane,
-                SimTime::ZERO,
-                json!({"ph": "M", "name": name, "args": args}),
-            )?;
+        for (name, args) in metadata {
+            let event = json!({"ph": "M", "name": name, "args": args});
+            events.write(lane, SimTime::ZERO, event)?;
         }
     }
 
-    write_steps(recording, &mut events)?;
+    Ok(())
+}
+
+fn write_messages(recording: &Recording, events: &mut TraceEventWriter) -> io::Result<()> {
     for (id, message) in recording.messages.iter().enumerate() {
         let name = &message.kind;
         match (message.delivery, message.origin) {
             (Delivery::Handled { .. }, Some(_)) => {
-                events.write(
-                    message.from,
-                    message.sent,
-                    json!({"ph": "s", "cat": STEP_CATEGORY, "name": name, "id": id}),
-                )?;
+                let start = json!({"ph": "s", "cat": STEP_CATEGORY, "name": name, "id": id});
+                events.write(message.from, message.sent, start)?;
+
                 let end =
                     json!({"ph": "f", "bp": "e", "cat": STEP_CATEGORY, "name": name, "id": id});
                 events.write(message.to, message.ended, end)?;
             }
             (Delivery::Lost { why }, _) => {
-                let args = json!({"to": recording.lane_names[message.to], "why": why, "text": message.text});
-                let lost = json!({"ph": "i", "s": "t", "cat": "lost", "name": format!("lost {name}"), "args": args});
+                let receiver = &recording.lane_names[message.to];
+                let lost = json!({
+                    "ph": "i",
+                    "s": "t",
+                    "cat": "lost",
+                    "name": format!("lost {name}"),
+                    "args": {"to": receiver, "why": why, "text": message.text},
+                });
                 events.write(message.from, message.ended, lost)?;
             }
             _ => {}
         }
     }
 
+    Ok(())
+}
+
+/// Writes the operations, the roles and the faults.
+fn write_periods(
+    recording: &Recording,
+    operations: &Operations,
+    events: &mut TraceEventWriter,
+) -> io::Result<()> {
     for operation in &operations.list {
-        let args = json!({"key": operation.key, "outcome": operation.describe_outcome(), "origin": operation.origin});
+        let args = json!({
+            "key": operation.key,
+            "outcome": operation.describe_outcome(),
+            "origin": operation.origin,
+        });
         let period = operation.start..operation.end.unwrap_or(SimTime::MAX);
         events.write_period(
             operation.lane,
@@ -136,46 +155,34 @@ pub(super) fn write_trace(
     }
 
     for role in &recording.roles {
-        events.write_period(
-            role.lane,
-            &role.period,
-            ["role", role.name_role()],
-            json!({"term": role.term}),
-        )?;
+        let args = json!({"term": role.term});
+        events.write_period(role.lane, &role.period, ["role", role.name_role()], args)?;
     }
 
+    let fault_lane = recording.lane_names.len();
     for fault in &recording.faults {
-        events.write_period(
-            fault_lane,
-            &fault.period,
-            ["fault", &fault.text],
-            json!({"kind": fault.kind}),
-        )?;
+        let args = json!({"kind": fault.kind});
+        events.write_period(fault_lane, &fault.period, ["fault", &fault.text], args)?;
     }
 
-    writeln!(events.out, "\n]}}")
+    Ok(())
 }
 
 fn write_steps(recording: &Recording, events: &mut TraceEventWriter) -> io::Result<()> {
     // Slices must nest, so a slice ends before the next later step of its lane.
     let mut next = vec![(SimTime::MAX, MAX_SLICE_NS); recording.lane_names.len()];
-    let durations = recording.steps.iter().rev().map(|step| {
+    let mut durations = vec![0; recording.steps.len()];
+    for (index, step) in recording.steps.iter().enumerate().rev() {
         let (time, duration) = &mut next[step.lane];
         if step.time < *time {
             let gap_ns = time.as_ns() - step.time.as_ns();
             *duration = MAX_SLICE_NS.min(gap_ns.div_ceil(2));
             *time = step.time;
         }
-        *duration
-    });
-    let durations: Vec<u64> = durations.collect();
+        durations[index] = *duration;
+    }
 
-    for (index, (step, duration)) in recording
-        .steps
-        .iter()
-        .zip(durations.into_iter().rev())
-        .enumerate()
-    {
+    for (index, step) in recording.steps.iter().enumerate() {
         let name = recording
             .find_received_message(index)
             .map_or(step.kind, |(_, message)| &message.kind);
@@ -184,13 +191,16 @@ fn write_steps(recording: &Recording, events: &mut TraceEventWriter) -> io::Resu
             .iter()
             .map(|other| &*other.text)
             .collect();
-        let args = json!({"event": step.event, "text": recording.describe_step(index), "observed": observed});
-        let duration = convert_to_microseconds(duration);
-        events.write(
-            step.lane,
-            step.time,
-            json!({"ph": "X", "cat": STEP_CATEGORY, "name": name, "dur": duration, "args": args}),
-        )?;
+        let text = recording.describe_step(index);
+
+        let slice = json!({
+            "ph": "X",
+            "cat": STEP_CATEGORY,
+            "name": name,
+            "dur": convert_to_microseconds(durations[index]),
+            "args": {"event": step.event, "text": text, "observed": observed},
+        });
+        events.write(step.lane, step.time, slice)?;
     }
 
     Ok(())

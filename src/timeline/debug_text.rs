@@ -25,14 +25,16 @@ pub(super) fn shorten_to_first_word(text: &str) -> Option<&str> {
 pub(super) fn shorten_debug_text(text: &str) -> String {
     let mut short = String::with_capacity(text.len().min(MAX_CHARACTERS));
     let mut rest = text;
-    while let Some(start) = rest
-        .find(|c: char| c.is_ascii_digit())
-        .filter(|_| short.len() <= 4 * MAX_CHARACTERS)
+    while short.len() <= 4 * MAX_CHARACTERS
+        && let Some(start) = rest.find(|c: char| c.is_ascii_digit())
     {
         let digits = rest[start..].bytes().take_while(u8::is_ascii_digit).count();
-        let is_hash = digits >= MIN_HASH_DIGITS;
-        short += &rest[..start + if is_hash { KEPT_HASH_DIGITS } else { digits }];
-        short += if is_hash { "…" } else { "" };
+        if digits >= MIN_HASH_DIGITS {
+            short += &rest[..start + KEPT_HASH_DIGITS];
+            short += "…";
+        } else {
+            short += &rest[..start + digits];
+        }
         rest = &rest[start + digits..];
     }
 

@@ -79,8 +79,10 @@ impl<'a> Explanation<'a> {
             .iter()
             .find(|(name, _)| *name == check.name);
         if operations.violation.is_none() {
-            let at = check.at.filter(|_| check.name != LIVENESS);
-            explanation.failed_at = Some(at.unwrap_or(recording.period.end));
+            explanation.failed_at = match check.at {
+                Some(at) if check.name != LIVENESS => Some(at),
+                _ => Some(recording.period.end),
+            };
 
             match violating {
                 Some(&(_, observation)) => explanation.explain_clash(check, observation),
@@ -367,9 +369,12 @@ impl<'a> Explanation<'a> {
             Completion::Info => ", without a result",
         };
 
-        let format = |time: SimTime| match self.recording.counts_history_events {
-            true => format!("event {}", time.as_ns()),
-            false => format_time(time),
+        let format = |time: SimTime| {
+            if self.recording.counts_history_events {
+                format!("event {}", time.as_ns())
+            } else {
+                format_time(time)
+            }
         };
         let end = operation
             .end
@@ -479,10 +484,11 @@ impl<'a> Explanation<'a> {
             let Step { time, lane, .. } = &recording.steps[step];
             let node = &recording.lane_names[*lane];
             let at = format_time(*time);
-            let called = self
-                .operations
-                .find_called_in(step)
-                .filter(|_| step != last);
+            let called = if step == last {
+                None
+            } else {
+                self.operations.find_called_in(step)
+            };
 
             let (text, subject) = match (called, recording.find_received_message(step)) {
                 (Some(operation), _) => (
@@ -530,15 +536,15 @@ impl<'a> Explanation<'a> {
         let recording = self.recording;
         self.add_claim(check);
 
-        let earlier = recording
-            .clashes
-            .iter()
-            .filter(|&&index| index < violating)
-            .map(|&index| (index, ""));
+        let mut reports = Vec::new();
+        for &index in &recording.clashes {
+            if index < violating {
+                reports.push((index, ""));
+            }
+        }
+        reports.push((violating, " This observation violates the invariant."));
 
-        for (index, note) in
-            earlier.chain([(violating, " This observation violates the invariant.")])
-        {
+        for (index, note) in reports {
             let observation = &recording.observations[index];
             let step = observation.origin.released_in;
             let Step { time, lane, .. } = recording.steps[step];

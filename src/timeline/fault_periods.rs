@@ -204,10 +204,18 @@ fn describe_action(action: &Action, targets: &[NodeId]) -> String {
 fn describe_partition(unreachable: &[Vec<NodeId>]) -> Option<(Vec<NodeId>, String)> {
     let min = unreachable.iter().map(Vec::len).min()?;
     let max = unreachable.iter().map(Vec::len).max()?;
+    if max == 0 {
+        return None;
+    }
+
     let mut groups: Vec<(Vec<NodeId>, &Vec<NodeId>)> = Vec::new();
     for (node, peers) in (0..).map(NodeId).zip(unreachable) {
+        let is_best_connected = peers.len() == min && min < max;
+        if peers.is_empty() || is_best_connected {
+            continue;
+        }
+
         match groups.iter_mut().find(|(_, other)| *other == peers) {
-            _ if peers.is_empty() || (peers.len() == min && min < max) => {}
             Some((nodes, _)) => nodes.push(node),
             None => groups.push((vec![node], peers)),
         }
@@ -230,7 +238,7 @@ fn describe_partition(unreachable: &[Vec<NodeId>]) -> Option<(Vec<NodeId>, Strin
 
     let parts: Vec<String> = groups.iter().take(MAX_LISTED_NODES).map(describe).collect();
     let nodes = groups.into_iter().flat_map(|(nodes, _)| nodes).collect();
-    (max > 0).then(|| (nodes, format!("partition: {}", parts.join("; "))))
+    Some((nodes, format!("partition: {}", parts.join("; "))))
 }
 
 fn list_nodes(nodes: &[NodeId]) -> String {

@@ -64,7 +64,8 @@ pub(super) struct HistoryViolation {
 
 impl Operations {
     pub(super) fn from_run(recording: &mut Recording, outcome: &Outcome) -> Self {
-        let (history, Some((scenario, model))) = (&outcome.history, &recording.setup) else {
+        let history = &outcome.history;
+        let Some((scenario, model)) = &recording.setup else {
             return Operations::default();
         };
 
@@ -92,27 +93,28 @@ impl Operations {
                 && operation
                     .returned
                     .is_none_or(|end| time(end) >= period.start);
-            if is_in_period
-                || violation
-                    .as_ref()
-                    .is_some_and(|violation| violation.includes(source))
-            {
-                let call_step = step(operation.invoked);
-                let return_step = operation.returned.and_then(step);
-
-                // The shipped clients number their processes in this way.
-                let usual = recording.nodes
-                    + (operation.process % u64::from(scenario.clients.clients.max(1))) as usize;
-                let lane = call_step
-                    .or(return_step)
-                    .map_or(usual, |step| recording.steps[step].lane);
-                list.push(PlacedOperation {
-                    lane,
-                    call_step,
-                    return_step,
-                    ..place(history, source, operation, &time)
-                });
+            let is_in_violation = violation
+                .as_ref()
+                .is_some_and(|violation| violation.includes(source));
+            if !is_in_period && !is_in_violation {
+                continue;
             }
+
+            let call_step = step(operation.invoked);
+            let return_step = operation.returned.and_then(step);
+
+            // The shipped clients number their processes in this way.
+            let client = operation.process % u64::from(scenario.clients.clients.max(1));
+            let lane = match call_step.or(return_step) {
+                Some(step) => recording.steps[step].lane,
+                None => recording.nodes + client as usize,
+            };
+            list.push(PlacedOperation {
+                lane,
+                call_step,
+                return_step,
+                ..place(history, source, operation, &time)
+            });
         }
 
         let mut operations = Operations { list, violation };
@@ -122,25 +124,18 @@ impl Operations {
             .any(|check| check.name == LINEARIZABILITY)
         {
             operations.add_linearization_points(&case, &time, &|operation| {
-                let origin = recording
-                    .find_received_message(operation.return_step?)?
-                    .1
-                    .origin?;
-                Some(recording.steps[origin.created_in].time)
+                let (_, response) = recording.find_received_message(operation.return_step?)?;
+                Some(recording.steps[response.origin?.created_in].time)
             });
         }
 
-        let lanes = operations
-            .list
-            .iter()
-            .map(|operation| operation.lane + 1)
-            .max()
-            .unwrap_or(0);
-        let missing =
-            recording.lane_names.len() - recording.nodes..lanes.saturating_sub(recording.nodes);
-        recording
-            .lane_names
-            .extend(missing.map(|client| ClientId(client as u32).to_string()));
+        // A client without a recorded step has no lane yet.
+        for operation in &operations.list {
+            while recording.lane_names.len() <= operation.lane {
+                let client = ClientId((recording.lane_names.len() - recording.nodes) as u32);
+                recording.lane_names.push(client.to_string());
+            }
+        }
 
         operations
     }
@@ -288,11 +283,9 @@ impl Operations {
         };
 
         for order in case.find_legal_orders(end) {
-            let return_time = |operation: &HistoryOperation| {
-                operation
-                    .returned
-                    .filter(|_| operation.outcome == Completion::Ok)
-                    .map_or(SimTime::MAX, time)
+            let return_time = |operation: &HistoryOperation| match operation.returned {
+                Some(returned) if operation.outcome == Completion::Ok => time(returned),
+                _ => SimTime::MAX,
             };
 
             let mut deadlines: Vec<SimTime> = order
@@ -314,10 +307,8 @@ impl Operations {
                 };
                 previous = SimTime::from_ns(earliest.as_ns().midpoint(latest.as_ns()));
 
-                if let Some(operation) = self
-                    .find_by_source(source)
-                    .map(|index| &mut self.list[index])
-                {
+                if let Some(index) = self.find_by_source(source) {
+                    let operation = &mut self.list[index];
                     let answered =
                         find_answer(operation).filter(|at| earliest < *at && *at < latest);
                     previous = answered.unwrap_or(previous);
@@ -390,21 +381,22 @@ fn find_writer(all: &[HistoryOperation], reader: usize) -> Option<usize> {
         ..
     } = &all[reader];
 
+    if output.is_nil() || output == input {
+        return None;
+    }
+
     let writes_result = |other: &HistoryOperation| {
-        let written = other
-            .input
-            .as_pair()
-            .filter(|_| other.f == Function::Cas)
-            .map_or(&other.input, |(_, new)| new);
+        let written = match other.input.as_pair() {
+            Some((_, new)) if other.f == Function::Cas => new,
+            _ => &other.input,
+        };
         Some(other.invoked) < *returned
             && !other.f.is_read()
             && other.key == *key
             && written == output
     };
 
-    all.iter()
-        .rposition(writes_result)
-        .filter(|_| !output.is_nil() && output != input)
+    all.iter().rposition(writes_result)
 }
 
 fn find_violation_of_run(

@@ -125,16 +125,17 @@ impl<'a> RunRecorder<'a> {
             .collect();
         recording.clashes.sort_unstable();
         recording.clashes.dedup();
+
         recording.is_nondeterministic = !is_stopped
             && !has_check(PANIC)
             && again.is_ok_and(|again| again.digest != outcome.digest);
-        recording.period.end = if is_stopped {
+
+        let end = if is_stopped {
             now
         } else {
             now.max(outcome.ended)
-        }
-        .min(window.period.end);
-
+        };
+        recording.period.end = end.min(window.period.end);
         if !has_begun {
             recording.period.start = recording.period.end;
         }
@@ -218,11 +219,10 @@ impl<'a> RunRecorder<'a> {
         let released_in =
             current.unwrap_or_else(|| self.add_step(lane, "start", String::new(), Cause::None));
         let is_sync = self.recording.steps[released_in].kind == "durable";
-        let held = self
-            .nodes
-            .get_mut(lane)
-            .filter(|_| is_sync)
-            .and_then(|node| node.held_outputs.pop_front());
+        let held = match self.nodes.get_mut(lane) {
+            Some(node) if is_sync => node.held_outputs.pop_front(),
+            _ => None,
+        };
 
         Origin {
             created_in: held.flatten().unwrap_or(released_in),
@@ -236,10 +236,14 @@ impl<'a> RunRecorder<'a> {
         origin: Option<Origin>,
         ended: SimTime,
     ) -> usize {
-        let [from, to] = [message.link.from, message.link.to].map(|place| self.find_lane(place));
+        let from = self.find_lane(message.link.from);
+        let to = self.find_lane(message.link.to);
         let text = shorten_debug_text(&(message.text)());
-        let name = shorten_to_first_word(&text).filter(|_| message.kind == "message");
-        let kind = name.unwrap_or(message.kind).to_owned();
+        let kind = match shorten_to_first_word(&text) {
+            Some(name) if message.kind == "message" => name.to_owned(),
+            _ => message.kind.to_owned(),
+        };
+
         let request = message.request;
         let sent = self.now;
         let messages = &mut self.recording.messages;
@@ -276,7 +280,8 @@ impl<'a> RunRecorder<'a> {
     /// A receiver handles the messages of a link in the order of their arrival. A lost or corrupted
     /// message has no matching hash, and is identified by its arrival time.
     fn take_message_in_transit(&mut self, link: LinkId, hash: Option<u64>) -> Option<usize> {
-        let [from, to] = [link.from, link.to].map(|place| self.find_lane(place));
+        let from = self.find_lane(link.from);
+        let to = self.find_lane(link.to);
         let due_in = |first, last| (to, from, first, 0)..=(to, from, last, usize::MAX);
         let find = |messages: &BTreeMap<TransitKey, u64>, last| {
             let mut due = messages.range(due_in(SimTime::ZERO, last));
@@ -294,18 +299,20 @@ impl<'a> RunRecorder<'a> {
 
         // When all faults end, delayed messages arrive early.
         let early = || {
-            self.are_faults_cleared
-                .then(|| find(&self.in_transit, SimTime::MAX))
-                .flatten()
+            if self.are_faults_cleared {
+                find(&self.in_transit, SimTime::MAX)
+            } else {
+                None
+            }
         };
 
         let key = match hash {
             Some(_) => overdue().or_else(early).or(due_now),
             None => due_now.or_else(overdue).or_else(early),
         }?;
-        self.in_transit
-            .remove(&key)
-            .or_else(|| self.due_at_crash.remove(&key));
+        if self.in_transit.remove(&key).is_none() {
+            self.due_at_crash.remove(&key);
+        }
 
         Some(key.3)
     }

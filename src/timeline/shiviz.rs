@@ -21,22 +21,7 @@ pub(super) fn write_log(
     out: &mut dyn Write,
 ) -> io::Result<()> {
     writeln!(out, "{HEADER}")?;
-    let mut history_events: BTreeMap<usize, String> = BTreeMap::new();
-    for operation in &operations.list {
-        for (step, kind) in [
-            (operation.call_step, "invoke"),
-            (operation.return_step, operation.describe_outcome()),
-        ] {
-            let key = operation
-                .key
-                .as_ref()
-                .map_or(String::new(), |key| format!(" on key {key}"));
-            if let Some(step) = step {
-                *history_events.entry(step).or_default() +=
-                    &format!("; {kind} {}{key}", operation.label);
-            }
-        }
-    }
+    let history_events = describe_history_events(operations);
 
     let sent = recording
         .messages
@@ -49,24 +34,19 @@ pub(super) fn write_log(
     let mut in_transit: BTreeMap<usize, Rc<VectorClock>> = BTreeMap::new();
     for (index, step) in recording.steps.iter().enumerate() {
         let clock = &mut clocks[step.lane];
-        for (&lane, &count) in in_transit
-            .remove(&index)
-            .iter()
-            .flat_map(|received| received.iter())
-        {
-            let known = clock.entry(lane).or_default();
-            *known = count.max(*known);
+        if let Some(received) = in_transit.remove(&index) {
+            for (&lane, &count) in received.iter() {
+                let known = clock.entry(lane).or_default();
+                *known = count.max(*known);
+            }
         }
-
         *clock.entry(step.lane).or_default() += 1;
+
         let mut text = format!("{} {}", step.time, recording.describe_step(index));
         text += history_events.get(&index).map_or("", String::as_str);
-        text.extend(
-            recording
-                .list_observations(index)
-                .iter()
-                .map(|observation| format!("; {}", observation.text)),
-        );
+        for observation in recording.list_observations(index) {
+            text += &format!("; {}", observation.text);
+        }
 
         let shared = Rc::new(clock.clone());
         while let Some((_, message)) = sent.next_if(|(step, _)| *step == index) {
@@ -96,4 +76,25 @@ pub(super) fn write_log(
     }
 
     Ok(())
+}
+
+/// Maps a step to the text about the operations that it invokes or completes.
+fn describe_history_events(operations: &Operations) -> BTreeMap<usize, String> {
+    let mut texts: BTreeMap<usize, String> = BTreeMap::new();
+    for operation in &operations.list {
+        let mut subject = operation.label.clone();
+        if let Some(key) = &operation.key {
+            subject += &format!(" on key {key}");
+        }
+
+        if let Some(step) = operation.call_step {
+            *texts.entry(step).or_default() += &format!("; invoke {subject}");
+        }
+        if let Some(step) = operation.return_step {
+            let outcome = operation.describe_outcome();
+            *texts.entry(step).or_default() += &format!("; {outcome} {subject}");
+        }
+    }
+
+    texts
 }

@@ -170,7 +170,9 @@ impl<'a> ColumnWriter<'a> {
         let mut previous = 0;
         self.add(name, rows, |_, row| {
             let value = cell(row).max(previous);
-            Some(value - std::mem::replace(&mut previous, value))
+            let difference = value - previous;
+            previous = value;
+            Some(difference)
         });
     }
 
@@ -186,17 +188,31 @@ impl<'a> ColumnWriter<'a> {
 
 /// `data.js` describes the columns.
 fn format_columns(recording: &Recording, operations: &Operations) -> String {
-    let Recording {
-        steps,
-        messages,
-        roles,
-        faults,
-        period,
-        ..
-    } = recording;
     let mut columns = ColumnWriter::default();
-    let list = &operations.list[..];
-    let number = |index: usize| Some(index as u64);
+    add_step_columns(&mut columns, recording);
+    add_message_columns(&mut columns, recording);
+    add_operation_columns(&mut columns, operations);
+
+    let mut names = vec![""; columns.names.len()];
+    for (name, &index) in &columns.names {
+        names[index] = name;
+    }
+
+    let names = Value::from(names);
+    let roles = convert_roles_to_json(recording);
+    let faults = convert_faults_to_json(recording);
+    format!(
+        r#"{{{}"names":{names},"roles":{roles},"faults":{faults}}}"#,
+        columns.json
+    )
+}
+
+fn number(index: usize) -> Option<u64> {
+    Some(index as u64)
+}
+
+fn add_step_columns<'a>(columns: &mut ColumnWriter<'a>, recording: &'a Recording) {
+    let steps = &recording.steps;
     columns.add_sorted("stepTime", steps, |step| step.time.as_ns());
     columns.add_sorted("stepEvent", steps, |step| step.event);
     columns.add("stepLane", steps, |_, step| number(step.lane));
@@ -208,6 +224,10 @@ fn format_columns(recording: &Recording, operations: &Operations) -> String {
         Cause::Write(write) => number(index - write),
         _ => None,
     });
+}
+
+fn add_message_columns<'a>(columns: &mut ColumnWriter<'a>, recording: &'a Recording) {
+    let messages = &recording.messages;
     columns.add_sorted("messageSent", messages, |message| message.sent.as_ns());
     columns.add("messageFrom", messages, |_, message| number(message.from));
     columns.add("messageTo", messages, |_, message| number(message.to));
@@ -241,6 +261,10 @@ fn format_columns(recording: &Recording, operations: &Operations) -> String {
             None
         }
     });
+}
+
+fn add_operation_columns<'a>(columns: &mut ColumnWriter<'a>, operations: &'a Operations) {
+    let list = &operations.list[..];
     columns.add_sorted("operationStart", list, |operation| operation.start.as_ns());
     columns.add("operationLasts", list, |_, operation| {
         Some(operation.end?.since(operation.start).as_ns())
@@ -257,31 +281,43 @@ fn format_columns(recording: &Recording, operations: &Operations) -> String {
     });
     columns.add_names("operationLabel", list, |operation| Some(&operation.label));
     columns.add_names("operationKey", list, |operation| operation.key.as_deref());
+}
 
-    let mut names = vec![""; columns.names.len()];
-    for (name, &index) in &columns.names {
-        names[index] = name;
+fn convert_roles_to_json(recording: &Recording) -> Value {
+    let mut roles = Vec::new();
+    for role in &recording.roles {
+        if role.period.end >= recording.period.start {
+            roles.push(json!({
+                "lane": role.lane,
+                "start": role.period.start.as_ns(),
+                "end": find_recorded_end_ns(recording, role.period.end),
+                "role": role.name_role(),
+                "term": role.term,
+            }));
+        }
     }
 
-    let end = |time: SimTime| (time <= period.end).then_some(time.as_ns());
-    let roles = roles.iter().filter(|role| role.period.end >= period.start).map(|role| {
-        let start = role.period.start.as_ns();
-let end = end(role.period.end);
-        json!({"lane": role.lane, "start": start, "end": end, "role": role.name_role(), "term": role.term})
-    });
-    let faults = faults.iter().map(|fault| {
-        let start = fault.period.start.as_ns();
-let end = end(fault.period.end);
-        json!({"kind": fault.kind, "lanes": fault.lanes, "start": start, "end": end, "text": fault.text})
-    });
+    Value::Array(roles)
+}
 
-    let names = Value::from(names);
-    let roles = roles.collect::<Value>();
-    let faults = faults.collect::<Value>();
-    format!(
-        r#"{{{}"names":{names},"roles":{roles},"faults":{faults}}}"#,
-        columns.json
-    )
+fn convert_faults_to_json(recording: &Recording) -> Value {
+    let mut faults = Vec::new();
+    for fault in &recording.faults {
+        faults.push(json!({
+            "kind": fault.kind,
+            "lanes": fault.lanes,
+            "start": fault.period.start.as_ns(),
+            "end": find_recorded_end_ns(recording, fault.period.end),
+            "text": fault.text,
+        }));
+    }
+
+    Value::Array(faults)
+}
+
+/// Returns `None` for a period that outlasts the recording.
+fn find_recorded_end_ns(recording: &Recording, end: SimTime) -> Option<u64> {
+    (end <= recording.period.end).then_some(end.as_ns())
 }
 
 /// RFC 4648, section 4.
