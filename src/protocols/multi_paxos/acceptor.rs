@@ -22,24 +22,16 @@ impl<M: StateMachine> MultiPaxos<M> {
         ctx: &mut Context<Self>,
     ) {
         if ballot < self.promised {
-            return ctx.send(
-                from,
-                Message::Nack {
-                    promised: self.promised,
-                },
-            );
+            return self.reject_ballot(from, ctx);
         }
 
         // A removed node learns from the chosen commands that it is no longer a member.
         if chosen < self.applied && !self.membership.all_members().contains(from) {
-            return self.on_fetch_request(
-                from,
-                &Message::Fetch {
-                    chosen,
-                    arrived: None,
-                },
-                ctx,
-            );
+            let fetch = Message::Fetch {
+                chosen,
+                arrived: None,
+            };
+            return self.on_fetch_request(from, &fetch, ctx);
         }
 
         if ballot > self.promised && self.has_granted_lease(ctx) {
@@ -52,19 +44,23 @@ impl<M: StateMachine> MultiPaxos<M> {
         }
 
         self.arm_election_timer(ctx);
+
         let accepted: Arc<[Proposal<M::Command>]> = self
             .log
             .proposals_after_slot(chosen.max(self.applied))
             .collect();
-        ctx.send(
-            from,
-            Message::Promise {
-                ballot,
-                chosen: self.applied,
-                accepted,
-            },
-        );
+        let promise = Message::Promise {
+            ballot,
+            chosen: self.applied,
+            accepted,
+        };
+        ctx.send(from, promise);
         ctx.report_moment(&moments::VOTED, Some(from));
+    }
+
+    fn reject_ballot(&self, proposer: NodeId, ctx: &mut Context<Self>) {
+        let promised = self.promised;
+        ctx.send(proposer, Message::Nack { promised });
     }
 
     pub(super) fn promise_ballot(&mut self, ballot: Ballot, ctx: &mut Context<Self>) {
@@ -107,29 +103,12 @@ impl<M: StateMachine> MultiPaxos<M> {
         };
 
         if ballot < self.promised && !self.has_planted_bug(Bug::AcceptsBelowPromise) {
-            return ctx.send(
-                from,
-                Message::Nack {
-                    promised: self.promised,
-                },
-            );
+            return self.reject_ballot(from, ctx);
         }
 
         self.follow_leader(from, ballot, ctx);
-        let is_new = |(i, command): (usize, &Command<M::Command>)| {
-            let slot = first.advance_by(i);
-            let accepted = self
-                .log
-                .command_in_slot(slot)
-                .filter(|_| slot > self.applied);
-            let is_second = accepted
-                .as_ref()
-                .is_some_and(|(old, known)| *old == ballot && known != command);
-            assert!(!is_second, "a ballot has at most one command for a slot");
 
-            slot > self.applied && accepted.is_none_or(|(old, _)| old < ballot)
-        };
-
+        let is_new = |(i, command)| self.is_new_proposal(first.advance_by(i), ballot, command);
         if let Some(skip) = commands.as_slice().iter().enumerate().position(is_new) {
             let first = first.advance_by(skip);
             let commands = commands.skip(skip);
@@ -145,23 +124,39 @@ impl<M: StateMachine> MultiPaxos<M> {
         }
 
         self.emit_acceptance_events(message, ctx);
-        let count = commands.len() as u32;
-        ctx.send(
-            from,
-            Message::Accepted {
-                ballot,
-                first,
-                count,
-                round,
-            },
-        );
-        self.learn_chosen_slots(chosen, ballot, ctx);
 
+        let count = commands.len() as u32;
+        let accepted = Message::Accepted {
+            ballot,
+            first,
+            count,
+            round,
+        };
+        ctx.send(from, accepted);
+
+        self.learn_chosen_slots(chosen, ballot, ctx);
         if chosen > self.applied {
             self.schedule_slot_fetch(chosen, from, ctx);
         } else if count == 0 && chosen < self.applied {
             self.announce_chosen_slots(from, ctx);
         }
+    }
+
+    /// Returns false if the slot is applied, or has a command of `ballot` or a higher ballot.
+    #[inline]
+    fn is_new_proposal(&self, slot: Slot, ballot: Ballot, command: &Command<M::Command>) -> bool {
+        if slot <= self.applied {
+            return false;
+        }
+        let Some((old, known)) = self.log.command_in_slot(slot) else {
+            return true;
+        };
+
+        assert!(
+            old != ballot || known == *command,
+            "a ballot has at most one command for a slot"
+        );
+        old < ballot
     }
 
     fn follow_leader(&mut self, leader: NodeId, ballot: Ballot, ctx: &mut Context<Self>) {
@@ -205,13 +200,11 @@ impl<M: StateMachine> MultiPaxos<M> {
             return;
         };
 
-        let observed = if ctx.has_monitors() {
-            commands.as_slice()
-        } else {
-            &[]
-        };
+        if !ctx.has_monitors() {
+            return;
+        }
 
-        for (i, command) in observed.iter().enumerate() {
+        for (i, command) in commands.as_slice().iter().enumerate() {
             let slot = first.advance_by(i).0;
             let value = command.digest();
             ctx.observe(SlotEvent::Accepted {
@@ -226,8 +219,10 @@ impl<M: StateMachine> MultiPaxos<M> {
 /// The log can have gaps, because commands can arrive in any order.
 #[derive(Clone, Debug)]
 pub struct SlotLog<C = KvCommand> {
-    /// A snapshot replaces the slots up to `base`.
+    /// A snapshot replaces the slots up to `base`. It never decreases.
     pub(super) base: Slot,
+    /// `slots[i]` has the ballot and the command of slot `base + 1 + i`, or `None` for a gap. A
+    /// command that the node learned in a gap has the ballot `Ballot::NONE`.
     slots: VecDeque<Option<(Ballot, Command<C>)>>,
 }
 
@@ -285,7 +280,10 @@ impl<C: Clone> SlotLog<C> {
 
     /// Returns at most `max` commands, and none after a gap in the log.
     pub fn commands_in_slots(&self, first: Slot, last: Slot, max: usize) -> Vec<Command<C>> {
-        let Some(at) = first.position_after(self.base).filter(|_| first <= last) else {
+        if first > last {
+            return Vec::new();
+        }
+        let Some(at) = first.position_after(self.base) else {
             return Vec::new();
         };
 

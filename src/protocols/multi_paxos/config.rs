@@ -11,6 +11,7 @@ use crate::protocols::planted_bugs::planted_bugs;
 use crate::protocols::{moments, ms, setting_problems};
 use crate::replication::{NodeSet, PaxosPhase, QuorumSystem};
 
+/// The section `[multi-paxos]` of a scenario.
 pub const SECTION: Section = Section {
     name: "multi-paxos",
     doc: "Settings of Multi-Paxos.",
@@ -97,6 +98,7 @@ const QUORUM_SETTINGS: &[Key] = keys! {
 };
 
 choices! {
+    /// How nodes answer reads: the values of the key `reads`.
     pub enum ReadMode {
         /// The leader answers a read after a quorum has confirmed that no other node leads.
         Confirm = "confirm",
@@ -110,14 +112,17 @@ choices! {
     }
 }
 
+/// The names of the fault kinds that Multi-Paxos claims to tolerate.
 pub const TOLERATED_FAULTS: &[&str] = ToleratedFaults::tolerated_by_default().names();
 
 impl MultiPaxosConfig {
+    /// The size of the largest cluster, including spare nodes.
     pub const MAX_NODES: u32 = NodeSet::CAPACITY - 1;
 
     /// The maximum factor by which failed campaigns lengthen the election timeout.
     pub(super) const MAX_BACK_OFF: u64 = 8;
 
+    /// Returns the default settings for a cluster in which all `nodes` nodes are members.
     pub fn with_node_count(nodes: u32) -> Self {
         MultiPaxosConfig::from_settings(&Settings::default(), nodes, &[])
     }
@@ -139,6 +144,8 @@ impl MultiPaxosConfig {
             .max(8)
     }
 
+    /// Returns the settings that are out of range or contradict each other. A valid configuration
+    /// has no problems.
     pub fn problems(&self) -> Vec<KeyProblem> {
         let MultiPaxosConfig { nodes, members, .. } = *self;
         let min = ("election_timeout_min", self.election_timeout_min);

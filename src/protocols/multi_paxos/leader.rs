@@ -21,50 +21,95 @@ use crate::replication::{Ballot, CommandBatch, LogResponse, NodeSet, PaxosPhase,
 
 #[derive(Clone, Debug)]
 pub(super) struct CandidateState<C> {
+    /// The ballot of the campaign. It equals the node's `promised`, because a higher promise ends
+    /// the campaign.
     pub(super) ballot: Ballot,
+    /// The promises for `ballot`, including the candidate's own.
     pub(super) promises: ReceivedPromises<C>,
-    /// The highest applied slot that any promise reported, and the sender of this promise.
+    /// The highest applied slot that any promise reported, and the sender of this promise. The
+    /// candidate becomes the leader only after it has applied this slot.
     pub(super) max_chosen: (Slot, NodeId),
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct ReceivedPromises<C> {
+    /// The acceptors that have promised the ballot. The set only grows.
     pub(super) nodes: NodeSet,
-    /// For each slot, the accepted command with the highest ballot.
+    /// For each slot, the reported command with the highest ballot. The leader removes a command
+    /// when it proposes the command again.
     pub(super) accepted: BTreeMap<Slot, (Ballot, Command<C>)>,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct LeaderState<C> {
+    /// The ballot of all proposals. It equals the node's `promised`.
     pub(super) ballot: Ballot,
+    /// The promises for `ballot`. The leader proposes in a slot only if they form a phase-1 quorum
+    /// of the members of that slot.
     pub(super) promises: ReceivedPromises<C>,
-    /// Slots up to `last_inherited` may contain commands of earlier leaders.
+    /// Slots up to `last_inherited` may contain commands of earlier leaders, so they get no new
+    /// commands. A late promise can raise it. Reads wait until it is applied.
     pub(super) last_inherited: Slot,
-    /// The element `proposals[0]` belongs to the slot after the last applied slot.
+    /// The proposals that are not applied yet, without gaps: `proposals[i]` belongs to slot
+    /// `applied + 1 + i`. Invariant: `proposals.len() <= alpha`.
     pub(super) proposals: VecDeque<PendingProposal<C>>,
+    /// The commands that wait for a slot, oldest first, with their requesters. It has at most one
+    /// request for each concurrent operation of a client.
     backlog: VecDeque<(Command<C>, Option<RequestOrigin>)>,
+    /// The last slot of each batch of proposals, in ascending order. Applied batches are removed
+    /// before each check of `max_in_flight_messages`. Without that limit, the list is empty.
     in_flight: VecDeque<Slot>,
-    writes: VecDeque<(Ticket, Slot, u32)>,
+    /// The leader's own writes of proposals that are not durable yet, oldest first.
+    writes: VecDeque<PendingWrite>,
+    /// The reads that wait for a confirmation, and the rounds on which a lease rests.
     pub(super) reads: super::reads::PendingReads,
+    /// The number of heartbeat intervals that have begun in this ballot. It measures the age of
+    /// proposals.
     heartbeats: u64,
+    /// The slot that the leader expects for its latest membership change, or 0. The leader starts
+    /// no other change while `applied < last_change`.
     pub(super) last_change: Slot,
+    /// One element for each node of the cluster, indexed by node ID. Spare nodes have an element
+    /// too.
     pub(super) peers: Vec<PeerState>,
 }
 
+/// The leader counts its own acceptance of a batch only after this write is durable.
+#[derive(Clone, Copy, Debug)]
+struct PendingWrite {
+    /// Identifies the write when the disk completes it.
+    ticket: Ticket,
+    /// The slot of the first command of the batch.
+    first: Slot,
+    /// The number of consecutive slots in the batch, at least 1.
+    count: u32,
+}
+
+/// The leader's view of one acceptor.
 #[derive(Clone, Copy, Default, Debug)]
 pub(super) struct PeerState {
+    /// The highest confirmation round that the acceptor has acknowledged. It never decreases.
     pub(super) round: u64,
+    /// True if an `Accepted` has arrived since the last heartbeat. It starts as true, so the first
+    /// heartbeat counts against no acceptor.
     has_responded: bool,
+    /// The number of consecutive heartbeat intervals without a response. Each heartbeat updates it,
+    /// and resets it to 0 for a node that is not a member.
     pub(super) unanswered: u32,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PendingProposal<C> {
+    /// The only command that the leader proposes for this slot in its ballot.
     command: Command<C>,
-    /// No-ops, membership changes and commands of earlier leaders have no requester.
+    /// The request to answer once the command is applied. No-ops, membership changes and commands
+    /// of earlier leaders have no requester.
     requester: Option<RequestOrigin>,
+    /// The acceptors on which the command is durable. The set only grows. The command is chosen
+    /// once the set contains a phase-2 quorum of the slot's members.
     pub(super) accepted_by: NodeSet,
-    /// The number of heartbeats that the leader had sent before the proposal.
+    /// The value of `heartbeats` at the time of the proposal. The leader resends the proposal from
+    /// the second heartbeat after it.
     heartbeat: u64,
 }
 
@@ -94,6 +139,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         } else {
             self.max_ballot.next_ballot_for_node(self.id)
         };
+
         self.failed_campaigns = self.failed_campaigns.saturating_add(1);
         self.leader = None;
         ctx.report_moment(&moments::CAMPAIGNING, self.last_leader);
@@ -105,11 +151,12 @@ impl<M: StateMachine> MultiPaxos<M> {
             nodes: NodeSet::EMPTY,
             accepted: BTreeMap::new(),
         };
-        self.role = Role::Candidate(Box::new(CandidateState {
+        let candidacy = CandidateState {
             ballot,
             promises,
             max_chosen: (chosen, id),
-        }));
+        };
+        self.role = Role::Candidate(Box::new(candidacy));
         self.emit_role_event(monitor::Role::Candidate, ctx);
 
         for peer in self.peers() {
@@ -117,15 +164,12 @@ impl<M: StateMachine> MultiPaxos<M> {
         }
 
         let accepted = self.log.proposals_after_slot(chosen).collect();
-        self.on_promise(
-            id,
-            &Message::Promise {
-                ballot,
-                chosen,
-                accepted,
-            },
-            ctx,
-        );
+        let own_promise = Message::Promise {
+            ballot,
+            chosen,
+            accepted,
+        };
+        self.on_promise(id, &own_promise, ctx);
 
         if !matches!(self.role, Role::Leader(_)) {
             self.arm_election_timer(ctx);
@@ -179,11 +223,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             return false;
         };
 
-        if !self.config.is_quorum(
-            PaxosPhase::One,
-            self.members_of_next_slot(),
-            candidacy.promises.nodes,
-        ) {
+        if !self.has_promises_for_next_slot(candidacy.promises.nodes) {
             return false;
         }
 
@@ -195,18 +235,30 @@ impl<M: StateMachine> MultiPaxos<M> {
         let CandidateState {
             ballot, promises, ..
         } = (**candidacy).clone();
+        self.become_leader(ballot, promises, ctx);
+        false
+    }
+
+    /// Returns true if `promised_by` contains a phase-1 quorum for the slot after `applied`.
+    #[inline]
+    pub(super) fn has_promises_for_next_slot(&self, promised_by: NodeSet) -> bool {
+        let members = self.members_of_next_slot();
+        self.config.is_quorum(PaxosPhase::One, members, promised_by)
+    }
+
+    fn become_leader(
+        &mut self,
+        ballot: Ballot,
+        promises: ReceivedPromises<M::Command>,
+        ctx: &mut Context<Self>,
+    ) {
         assert_eq!(
             ballot, self.promised,
             "a leader has promised no ballot above its own"
         );
 
-        let last_inherited = promises
-            .accepted
-            .keys()
-            .max()
-            .copied()
-            .unwrap_or_default()
-            .max(self.applied);
+        let last_reported = promises.accepted.keys().max().copied();
+        let last_inherited = last_reported.unwrap_or_default().max(self.applied);
         let peer = PeerState {
             has_responded: true,
             ..PeerState::default()
@@ -232,11 +284,12 @@ impl<M: StateMachine> MultiPaxos<M> {
         self.emit_role_event(monitor::Role::Leader, ctx);
         ctx.cancel_timer(Timer::Election);
         ctx.cancel_timer(Timer::Fetch);
+
         self.propose_pending_commands(ctx);
         self.send_heartbeats(ctx);
-        ctx.report_moment(&moments::ELECTED, self.last_leader.replace(self.id));
 
-        false
+        ctx.report_moment(&moments::ELECTED, self.last_leader);
+        self.last_leader = Some(self.id);
     }
 
     pub(super) fn on_nack(&mut self, promised: Ballot, ctx: &mut Context<Self>) {
@@ -272,13 +325,15 @@ impl<M: StateMachine> MultiPaxos<M> {
         };
 
         let lane = |(client, id): RequestOrigin| (client, id.lane());
-        if let Some(old) = leader
+        let same_lane = leader
             .backlog
             .iter_mut()
-            .find(|(_, from)| from.map(lane) == Some(lane(request)))
-        {
-            if old.1.is_none_or(|(_, earlier)| earlier <= request.1) {
-                *old = (command, Some(request));
+            .find(|(_, from)| from.map(lane) == Some(lane(request)));
+        if let Some((queued, requester)) = same_lane {
+            // A delayed request must not replace a later request of the client.
+            if requester.is_none_or(|(_, earlier)| earlier <= request.1) {
+                *queued = command;
+                *requester = Some(request);
             }
             return;
         }
@@ -289,9 +344,11 @@ impl<M: StateMachine> MultiPaxos<M> {
 
     pub(super) fn propose_pending_commands(&mut self, ctx: &mut Context<Self>) {
         while !self.is_in_flight_limit_reached() {
-            let count = (0..self.config.max_commands)
-                .take_while(|_| self.assign_command_to_slot())
-                .count();
+            let mut count = 0;
+            while count < self.config.max_commands && self.assign_command_to_slot() {
+                count += 1;
+            }
+
             let Role::Leader(leader) = &self.role else {
                 return;
             };
@@ -319,10 +376,13 @@ impl<M: StateMachine> MultiPaxos<M> {
         let Role::Leader(leader) = &mut self.role else {
             return false;
         };
+
         leader.in_flight.retain(|last| *last > self.applied);
         leader.in_flight.len() >= max as usize
     }
 
+    /// Appends one proposal to `proposals`. Returns false if the next free slot must wait or has no
+    /// command.
     fn assign_command_to_slot(&mut self) -> bool {
         let leaves_gaps = self.has_planted_bug(Bug::LeavesGaps);
         let Role::Leader(leader) = &mut self.role else {
@@ -347,7 +407,8 @@ impl<M: StateMachine> MultiPaxos<M> {
 
         let next = match leader.promises.accepted.remove(&slot) {
             Some((_, command)) => Some((command, None)),
-            None if is_inherited => (!leaves_gaps).then_some((Command::Noop, None)),
+            None if is_inherited && leaves_gaps => None,
+            None if is_inherited => Some((Command::Noop, None)),
             None => leader.backlog.pop_front(),
         };
 
@@ -355,13 +416,11 @@ impl<M: StateMachine> MultiPaxos<M> {
             return false;
         };
 
-        let accepted_by = NodeSet::EMPTY;
-        let heartbeat = leader.heartbeats;
         leader.proposals.push_back(PendingProposal {
             command,
             requester,
-            accepted_by,
-            heartbeat,
+            accepted_by: NodeSet::EMPTY,
+            heartbeat: leader.heartbeats,
         });
 
         true
@@ -392,9 +451,11 @@ impl<M: StateMachine> MultiPaxos<M> {
             commands: commands.clone(),
             chosen,
         });
-        leader
-            .writes
-            .push_back((ticket, first, commands.len() as u32));
+        leader.writes.push_back(PendingWrite {
+            ticket,
+            first,
+            count: commands.len() as u32,
+        });
 
         if self.config.max_in_flight_messages.is_some() {
             leader
@@ -422,13 +483,11 @@ impl<M: StateMachine> MultiPaxos<M> {
             return;
         };
 
-        if let Some(&(_, first, count)) = leader
-            .writes
-            .front()
-            .filter(|(ticket, ..)| *ticket == write)
+        if let Some(&oldest) = leader.writes.front()
+            && oldest.ticket == write
         {
             leader.writes.pop_front();
-            self.count_acceptance(self.id, first, count);
+            self.count_acceptance(self.id, oldest.first, oldest.count);
             self.apply_chosen_commands(ctx);
         }
     }
@@ -493,14 +552,19 @@ impl<M: StateMachine> MultiPaxos<M> {
         let before = self.applied;
         let is_first =
             matches!(&self.role, Role::Leader(leader) if before <= leader.last_inherited);
+
         while let Role::Leader(leader) = &mut self.role
             && let Some(proposed) = leader.proposals.front().cloned()
-            && let slot = self.applied.next()
-            && let members = self.membership.members_at_slot(slot)
-            && self
+        {
+            let slot = self.applied.next();
+            let members = self.membership.members_at_slot(slot);
+            if !self
                 .config
                 .is_quorum(PaxosPhase::Two, members, proposed.accepted_by)
-        {
+            {
+                break;
+            }
+
             leader.proposals.pop_front();
             if ctx.has_monitors() {
                 let NodeSet(by) = proposed.accepted_by;
@@ -524,14 +588,12 @@ impl<M: StateMachine> MultiPaxos<M> {
             return;
         }
 
-        ctx.report_moment(
-            if is_first {
-                &moments::FIRST_COMMIT
-            } else {
-                &moments::COMMITTED
-            },
-            None,
-        );
+        let moment = if is_first {
+            &moments::FIRST_COMMIT
+        } else {
+            &moments::COMMITTED
+        };
+        ctx.report_moment(moment, None);
         self.take_snapshot_if_due(ctx);
 
         if !self.is_member() {
@@ -552,16 +614,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         };
 
         leader.heartbeats += 1;
-        let receivers = self.membership.all_members();
-        for (node, peer) in (0..).map(NodeId).zip(&mut leader.peers) {
-            let has_responded =
-                std::mem::take(&mut peer.has_responded) || !receivers.contains(node);
-            peer.unanswered = if has_responded {
-                0
-            } else {
-                peer.unanswered.saturating_add(1)
-            };
-        }
+        leader.count_unanswered_heartbeats(self.membership.all_members());
 
         let members = self.members_of_next_slot();
         let responsive = self.responsive_nodes(members, self.config.max_unanswered_heartbeats());
@@ -630,16 +683,14 @@ impl<M: StateMachine> MultiPaxos<M> {
             let first = first.advance_by(start);
             let end = overdue.len().min(start + max);
             let commands = CommandBatch::from(&overdue[start..end]);
-            ctx.send(
-                peer,
-                Message::Accept {
-                    ballot,
-                    first,
-                    commands,
-                    chosen,
-                    round,
-                },
-            );
+            let accept = Message::Accept {
+                ballot,
+                first,
+                commands,
+                chosen,
+                round,
+            };
+            ctx.send(peer, accept);
         }
     }
 }
@@ -660,6 +711,20 @@ impl<C: Clone> ReceivedPromises<C> {
 }
 
 impl<C: Clone> LeaderState<C> {
+    /// Ends a heartbeat interval. Only `receivers` are expected to respond.
+    #[inline]
+    fn count_unanswered_heartbeats(&mut self, receivers: NodeSet) {
+        for (node, peer) in (0..).map(NodeId).zip(&mut self.peers) {
+            if peer.has_responded || !receivers.contains(node) {
+                peer.unanswered = 0;
+            } else {
+                peer.unanswered = peer.unanswered.saturating_add(1);
+            }
+            peer.has_responded = false;
+        }
+    }
+
+    /// Returns the slot that the leader expects for the change.
     pub(super) fn enqueue_membership_change(
         &mut self,
         members: NodeSet,
@@ -671,9 +736,12 @@ impl<C: Clone> LeaderState<C> {
             .advance_by(self.proposals.len())
             .max(self.last_inherited.next());
         self.last_change = next.advance_by(self.backlog.len());
+
         self.backlog.push_back((Command::Configure(members), None));
-        self.backlog
-            .extend((0..alpha).map(|_| (Command::Noop, None)));
+        for _ in 0..alpha {
+            self.backlog.push_back((Command::Noop, None));
+        }
+
         self.last_change
     }
 
@@ -685,13 +753,18 @@ impl<C: Clone> LeaderState<C> {
         let proposed = self
             .proposals
             .into_iter()
-            .map(|proposed| proposed.requester);
-        let requests = proposed
-            .chain(self.backlog.into_iter().map(|(_, requester)| requester))
-            .flatten();
-        let reads = self.reads.queue.into_reads();
+            .filter_map(|proposed| proposed.requester);
+        let queued = self
+            .backlog
+            .into_iter()
+            .filter_map(|(_, requester)| requester);
+        let reads = self
+            .reads
+            .queue
+            .into_reads()
+            .map(|read| (read.client, read.id));
 
-        for (client, id) in requests.chain(reads.map(|read| (read.client, read.id))) {
+        for (client, id) in proposed.chain(queued).chain(reads) {
             ctx.reply(client, id, LogResponse::NotLeader { leader });
         }
     }

@@ -21,8 +21,11 @@ const MAX_UNANSWERED_HEARTBEATS: u32 = 4;
 const MAX_ALPHA: u64 = 10_000;
 
 /// The members for each slot that is not applied yet.
+#[doc(hidden)]
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Membership {
+    /// The first slot of each set of members, and the set. The list is never empty, and its slots
+    /// increase. The first set decides the slot after the last applied slot.
     pub(super) history: Vec<(Slot, NodeSet)>,
 }
 
@@ -78,21 +81,30 @@ impl Membership {
     }
 }
 
+/// An admin command. Only the leader executes membership changes, and only one at a time.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum MultiPaxosAdmin {
+    /// Try to become the leader now.
     Campaign,
+    /// Add a spare node to the members. With `None`, the leader chooses the node.
     Add(Option<NodeId>),
+    /// Remove a member. With `None`, the leader prefers a member that does not respond.
     Remove(Option<NodeId>),
+    /// Remove a member and add a spare node in one change.
     Replace {
+        /// The member to remove. With `None`, the leader chooses it.
         out: Option<NodeId>,
+        /// The spare node to add. With `None`, the leader chooses it.
         by: Option<NodeId>,
     },
+    /// Make these nodes the only members. With `None`, the leader chooses them.
     Members(Option<NodeSet>),
 }
 
 const SPARE_NODES: &str = "[multi-paxos]\nmembers = 3\n";
 
 impl MultiPaxosAdmin {
+    /// The names, arguments and help texts of the commands.
     pub const COMMANDS: &'static [AdminCommand] = admin_commands! {
         /// Try to become the leader now.
         COMMAND "campaign";
@@ -110,9 +122,12 @@ impl MultiPaxosAdmin {
         MEMBERSHIP_CHANGE "members" { nodes: AdminArguments::Any };
     };
 
+    /// Parses a command such as `replace 0 5`. Returns `None` if the name is unknown or the
+    /// arguments are invalid.
     pub fn parse(text: &str) -> Option<Self> {
         let (name, nodes) = parse_admin_command(MultiPaxosAdmin::COMMANDS, text)?;
         let node = nodes.first().copied();
+
         Some(match name {
             "campaign" => MultiPaxosAdmin::Campaign,
             "add" => MultiPaxosAdmin::Add(node),
@@ -128,11 +143,13 @@ impl MultiPaxosAdmin {
         })
     }
 
+    /// Returns the reason why a command can have no effect in its scenario, if there is one.
     pub fn find_command_problem(command: &AdminRequest<'_>) -> Option<KeyProblem> {
         let config = MultiPaxosConfig::from_settings(command.settings, command.nodes, &[]);
         let MultiPaxosConfig { members, alpha, .. } = config;
         let set = ("member", "members", members);
         let (name, nodes) = parse_admin_command(MultiPaxosAdmin::COMMANDS, command.command)?;
+
         match (name, nodes.as_slice()) {
             ("campaign", _) => {
                 let has_fixed_members =
@@ -140,8 +157,12 @@ impl MultiPaxosAdmin {
                 let has_member = command.target_nodes()?.iter().any(|node| node.0 < members);
                 let first = format_node_range(members);
                 let message = format!("only members can lead, and only {first} are members");
-                (has_fixed_members && !has_member)
-                    .then(|| KeyProblem::new("target", message).conflicting_with("members"))
+
+                if has_fixed_members && !has_member {
+                    Some(KeyProblem::new("target", message).conflicting_with("members"))
+                } else {
+                    None
+                }
             }
             _ if !config.supports_member_changes() => {
                 let message =
@@ -242,10 +263,12 @@ impl<M: StateMachine> MultiPaxos<M> {
             MultiPaxosAdmin::Add(node) => added(node).map(|node| members.with_node(node)),
             MultiPaxosAdmin::Remove(node) => {
                 let can_choose = members.len(nodes) > MIN_MEMBERS;
-                let node = node
-                    .or_else(|| can_choose.then(removed).flatten())
-                    .filter(exists)?;
-                Some(members.without_node(node))
+                let node = match node {
+                    Some(node) => node,
+                    None if can_choose => removed()?,
+                    None => return None,
+                };
+                exists(&node).then(|| members.without_node(node))
             }
             MultiPaxosAdmin::Replace { out, by } => {
                 let out = out.or_else(removed).filter(|out| members.contains(*out))?;
@@ -253,9 +276,8 @@ impl<M: StateMachine> MultiPaxos<M> {
             }
             MultiPaxosAdmin::Members(set) => {
                 let set = set.unwrap_or_else(|| self.pick_members_by_hash());
-                set.difference(NodeSet::from_node_count(nodes))
-                    .is_empty()
-                    .then_some(set)
+                let unknown_nodes = set.difference(NodeSet::from_node_count(nodes));
+                unknown_nodes.is_empty().then_some(set)
             }
         }
     }

@@ -13,26 +13,36 @@
 //! The function `MultiPaxos::on_request` receives a client's write, and the module `leader`
 //! proposes it.
 
+#[doc(hidden)]
 pub mod acceptor;
 pub mod config;
 mod leader;
 pub mod membership;
+#[doc(hidden)]
 pub mod message;
 mod node;
 mod protocol;
 mod reads;
+#[doc(hidden)]
 pub mod replica;
 #[cfg(test)]
 mod tests;
 
+#[doc(hidden)]
 pub use acceptor::SlotLog;
 pub use config::{BUGS, Bug, MultiPaxosBugs, MultiPaxosConfig, ReadMode, TOLERATED_FAULTS};
-pub use membership::{Membership, MultiPaxosAdmin};
+#[doc(hidden)]
+pub use membership::Membership;
+pub use membership::MultiPaxosAdmin;
+#[doc(hidden)]
 pub use message::{
     Command, DiskRecord, Message, MessageOf, PREPARE_ROUND_BYTES, Proposal, RecordOf, Slot,
 };
-pub use node::{MultiPaxos, Timer};
+pub use node::MultiPaxos;
+#[doc(hidden)]
+pub use node::Timer;
 pub(super) use protocol::PROTOCOL;
+#[doc(hidden)]
 pub use replica::{Snapshot, SnapshotMetadata};
 
 use leader::{CandidateState, LeaderState};

@@ -18,42 +18,73 @@ use crate::replication::{
     Ballot, KvMachine, LogRequest, LogResponse, NodeSet, PaxosPhase, StateMachine,
 };
 
+/// A node of Multi-Paxos, which replicates the state machine `M`.
+///
+/// Each node is an acceptor and a replica, and can become the leader. [`MultiPaxosConfig`] has its
+/// settings.
 #[derive(Clone, Debug)]
 pub struct MultiPaxos<M: StateMachine = KvMachine> {
+    /// The settings, which do not change during an incarnation.
     pub(super) config: MultiPaxosConfig,
+    /// The ID of this node, which is also part of each ballot that the node starts.
     pub(super) id: NodeId,
 
     // Durable state.
+    /// The highest ballot that the acceptor has promised. The acceptor rejects all lower ballots.
+    /// The ballot never decreases, and is durable before another node learns of it.
     pub(super) promised: Ballot,
+    /// The command that the node last accepted or learned for each slot. The command of an applied
+    /// slot never changes. Invariant: `log.base <= applied`.
     pub(super) log: SlotLog<M::Command>,
+    /// The latest snapshot that the node took or received.
+    ///
+    /// Invariant: `log.base <= snapshot.covers.last <= applied`.
     pub(super) snapshot: Option<Arc<Snapshot<M>>>,
 
     // Volatile state.
+    /// A node starts as a follower. The ballot of a candidate or leader equals `promised`.
     pub(super) role: Role<M>,
+    /// The node to which this node redirects clients. It is this node exactly if `role` is
+    /// `Leader`, and `None` during a campaign.
     pub(super) leader: Option<NodeId>,
-    /// The last known leader, which may be this node.
+    /// The last known leader, which may be this node. Unlike `leader`, it outlasts a campaign. Only
+    /// reported moments use it.
     pub(super) last_leader: Option<NodeId>,
     /// The highest ballot that the node has seen. Invariant: `promised <= max_ballot`.
     pub(super) max_ballot: Ballot,
-    /// All slots up to `applied` are chosen.
+    /// The last slot that `machine` reflects. All slots up to `applied` are chosen. It never
+    /// decreases during an incarnation.
     pub(super) applied: Slot,
+    /// The state after the commands of all slots up to `applied`.
     pub(super) machine: M,
+    /// The members for the slots after `applied`, according to the applied membership changes.
     pub(super) membership: Membership,
+    /// The fetches of chosen slots that this node lacks, and the snapshots that it sends.
     pub(super) catch_up: CatchUpState<M>,
+    /// The latest rewrite of the journal, until it is durable. Meanwhile, the node takes no new
+    /// snapshot.
     pub(super) journal_rewrite: Option<Ticket>,
-    /// Each message from the leader renews the lease that this node has granted.
+    /// The start of the lease that this node has granted: the last `Accept` of a leader, or the
+    /// restart. It has an effect only with [`ReadMode::Lease`].
     pub(super) leader_heard_at: Option<SimTime>,
+    /// The number of campaigns since the node last led or followed a leader, including a running
+    /// campaign. Each one doubles the maximum election timeout, up to a limit.
     pub(super) failed_campaigns: u32,
 }
 
 #[derive(Clone, Debug)]
 pub(super) enum Role<M: StateMachine> {
+    /// The node accepts proposals, and campaigns after an election timeout if it is a member.
     Follower,
+    /// The node runs phase 1, or fetches the chosen slots that promises have reported.
     Candidate(Box<CandidateState<M::Command>>),
+    /// The node has completed phase 1, and runs phase 2 for each new slot.
     Leader(Box<LeaderState<M::Command>>),
+    /// The disk may lack a promise, so the node ignores messages and requests until a restart.
     Stopped,
 }
 
+#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Timer {
     Election,
@@ -77,8 +108,11 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
     }
 
     fn on_message(&mut self, from: NodeId, message: MessageOf<M>, ctx: &mut Context<Self>) {
+        if matches!(self.role, Role::Stopped) {
+            return;
+        }
+
         match message {
-            _ if matches!(self.role, Role::Stopped) => {}
             Message::Accept { .. } => self.on_accept(from, &message, ctx),
             Message::Accepted { .. } => self.on_accepted(from, &message, ctx),
             Message::Prepare { ballot, chosen } => self.on_prepare(from, ballot, chosen, ctx),
@@ -117,13 +151,10 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
         match self.role {
             Role::Stopped => {}
             Role::Leader(_) => self.propose(command, (client, id), ctx),
-            _ => ctx.reply(
-                client,
-                id,
-                LogResponse::NotLeader {
-                    leader: self.leader,
-                },
-            ),
+            Role::Follower | Role::Candidate(_) => {
+                let leader = self.leader;
+                ctx.reply(client, id, LogResponse::NotLeader { leader });
+            }
         }
     }
 
@@ -148,7 +179,10 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
             // If the disk lacks a promise, the node could break the promise after a restart.
             return self.stop_node(ctx);
         }
-        self.journal_rewrite = self.journal_rewrite.filter(|latest| *latest != write);
+
+        if self.journal_rewrite == Some(write) {
+            self.journal_rewrite = None;
+        }
         self.on_proposals_durable(write, ctx);
     }
 
@@ -181,17 +215,16 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
 
         let has_gap =
             ballot_in_slot(self.applied.next()) == 0 && self.log.last_slot() > self.applied;
-        AbstractState::new((
-            std::mem::discriminant(&self.role),
-            self.has_valid_lease(now),
-        ))
-        .with_flags((membership, activity, has_gap))
-        .with_terms([
-            self.promised.0,
-            ballot_in_slot(self.log.last_slot()),
-            ballot_in_slot(self.applied.next()),
-        ])
-        .with_positions([self.log.last_slot().0, self.applied.0])
+        let role = std::mem::discriminant(&self.role);
+
+        AbstractState::new((role, self.has_valid_lease(now)))
+            .with_flags((membership, activity, has_gap))
+            .with_terms([
+                self.promised.0,
+                ballot_in_slot(self.log.last_slot()),
+                ballot_in_slot(self.applied.next()),
+            ])
+            .with_positions([self.log.last_slot().0, self.applied.0])
     }
 
     fn takes_part(&self) -> bool {
@@ -199,13 +232,13 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
     }
 
     fn electorates(&self) -> Vec<Vec<NodeId>> {
-        let history = self
-            .config
-            .supports_member_changes()
-            .then_some(&self.membership.history);
-        history
-            .into_iter()
-            .flatten()
+        if !self.config.supports_member_changes() {
+            return Vec::new();
+        }
+
+        self.membership
+            .history
+            .iter()
             .map(|(_, members)| members.iter(NodeSet::CAPACITY).collect())
             .collect()
     }
@@ -223,13 +256,16 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
 
         for (_, node) in available {
             let accepted = node.log.proposals_after_slot(latest.applied);
-            sets.extend(
-                accepted.filter_map(|proposal| proposal.command.configured_members().copied()),
-            );
+            for proposal in accepted {
+                if let Some(members) = proposal.command.configured_members() {
+                    sets.push(*members);
+                }
+            }
         }
 
         sets.sort_by_key(|set| set.iter(NodeSet::CAPACITY).collect::<Vec<_>>());
         sets.dedup();
+
         let up: NodeSet = available.iter().map(|(id, _)| *id).collect();
         let quorum = |set: NodeSet| {
             let needed = latest.config.quorums.min_available_nodes(set, up);
@@ -277,13 +313,12 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
                 }
             }
             (Role::Leader(leader), _) => {
-                let progress = match leader
-                    .proposals
-                    .front()
-                    .map(|proposed| proposed.accepted_by)
-                {
+                let progress = match leader.proposals.front() {
                     None => format!("all {applied} slots chosen"),
-                    Some(by) => format!("and waits for slot {next}, which {by:?} have accepted"),
+                    Some(proposed) => {
+                        let by = proposed.accepted_by;
+                        format!("and waits for slot {next}, which {by:?} have accepted")
+                    }
                 };
                 format!("leads in ballot {:?}, {progress}", leader.ballot)
             }
@@ -324,9 +359,12 @@ impl<M: StateMachine> MultiPaxos<M> {
         // §5.1).
         let lost_promises =
             boot.kind == BootKind::Replacement && !config.bugs.has_bug(Bug::Amnesia);
-        let Some(chosen) = node.recover(&mut boot).filter(|_| !lost_promises) else {
-            node.stop_node(ctx);
-            return node;
+        let chosen = match node.recover(&mut boot) {
+            Some(chosen) if !lost_promises => chosen,
+            _ => {
+                node.stop_node(ctx);
+                return node;
+            }
         };
 
         if boot.kind != BootKind::First {
@@ -432,7 +470,9 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     pub(super) fn become_follower(&mut self, leader: Option<NodeId>, ctx: &mut Context<Self>) {
-        (self.leader, self.last_leader) = (leader, leader.or(self.last_leader));
+        self.leader = leader;
+        self.last_leader = leader.or(self.last_leader);
+
         match std::mem::replace(&mut self.role, Role::Follower) {
             Role::Follower | Role::Stopped => {}
             Role::Candidate(_) => self.emit_role_event(monitor::Role::Follower, ctx),
@@ -449,8 +489,8 @@ impl<M: StateMachine> MultiPaxos<M> {
     fn stop_node(&mut self, ctx: &mut Context<Self>) {
         self.role = Role::Stopped;
         self.leader = None;
-        let timers = [Timer::Election, Timer::Heartbeat, Timer::Fetch];
-        for timer in timers {
+
+        for timer in [Timer::Election, Timer::Heartbeat, Timer::Fetch] {
             ctx.cancel_timer(timer);
         }
         self.emit_role_event(monitor::Role::Stopped, ctx);

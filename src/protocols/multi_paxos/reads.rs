@@ -23,9 +23,14 @@ use crate::replication::{
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct PendingReads {
+    /// The latest confirmation round. Heartbeats and batches of reads start rounds. Each `Accept`
+    /// carries the round, and the acceptor returns it. Invariant: `queue.round() <= round`.
     pub(super) round: u64,
+    /// The reads that wait for a quorum to acknowledge their round, and those that wait for the
+    /// next round.
     pub(super) queue: ReadQueue<Read>,
-    /// The start times of recent confirmation rounds. Without leases, the list is empty.
+    /// The numbers and start times of the last `MAX_ROUND_STARTS` rounds, oldest first. Without
+    /// leases, the list is empty.
     round_starts: VecDeque<(u64, SimTime)>,
 }
 
@@ -39,13 +44,10 @@ impl<M: StateMachine> MultiPaxos<M> {
             (Role::Leader(_), mode) if mode != ReadMode::Stale => {
                 self.serve_read_as_leader(read, ctx);
             }
-            _ => ctx.reply(
-                read.client,
-                read.id,
-                LogResponse::NotLeader {
-                    leader: self.leader,
-                },
-            ),
+            _ => {
+                let leader = self.leader;
+                ctx.reply(read.client, read.id, LogResponse::NotLeader { leader });
+            }
         }
     }
 
@@ -70,12 +72,9 @@ impl<M: StateMachine> MultiPaxos<M> {
         let Role::Leader(leader) = &self.role else {
             return false;
         };
+
         self.applied >= leader.last_inherited
-            && self.config.is_quorum(
-                PaxosPhase::One,
-                self.members_of_next_slot(),
-                leader.promises.nodes,
-            )
+            && self.has_promises_for_next_slot(leader.promises.nodes)
     }
 
     pub(super) fn has_valid_lease(&self, now: SimTime) -> bool {

@@ -31,14 +31,19 @@ const MAX_FETCHES: u32 = 3;
 
 #[derive(Clone, Debug)]
 pub(super) struct CatchUpState<M> {
-    /// The highest chosen slot that another node has reported, and the ID of the reporting node.
+    /// A chosen slot that another node has reported, and the node from which to fetch it. The
+    /// replica lags while the slot is above `applied`. The next fetch clears an applied slot.
     pub(super) source: Option<(Slot, NodeId)>,
+    /// The snapshot that is partly received. Until it is complete or abandoned, fetches go to its
+    /// sender instead of `source`.
     incoming: Option<SnapshotTransfer>,
     /// The last applied slot and the received snapshot bytes at the time of the latest fetch.
     progress: (Slot, Option<(Slot, u64)>),
+    /// The number of consecutive fetches with the same `progress`. At `MAX_FETCHES`, the next
+    /// timeout without progress abandons `source` and `incoming`.
     fetches: u32,
-    /// The receiver and the snapshot of each unfinished transfer, even if the node has a newer
-    /// snapshot.
+    /// The receiver and the snapshot of each unfinished transfer, at most one for each receiver. A
+    /// transfer continues even if the node has a newer snapshot.
     outgoing_snapshots: Vec<(NodeId, Arc<Snapshot<M>>)>,
 }
 
@@ -58,7 +63,9 @@ pub type Snapshot<M = KvMachine> = replication::Snapshot<SnapshotMetadata, M>;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct SnapshotMetadata {
+    /// The snapshot reflects all slots up to `last`.
     pub last: Slot,
+    /// The members for the slots after `last`, including changes that are not in effect yet.
     pub membership: Membership,
 }
 
@@ -77,12 +84,14 @@ impl<M: StateMachine> MultiPaxos<M> {
 
         while self.applied < chosen {
             let accepted = self.log.command_in_slot(self.applied.next());
-            match accepted.filter(|(accepted, _)| *accepted == ballot) {
-                Some((_, command)) => _ = self.apply(&command, ctx),
-                None if self.has_planted_bug(Bug::AppliesPastGaps) => {
+            match accepted {
+                Some((accepted_in, command)) if accepted_in == ballot => {
+                    self.apply(&command, ctx);
+                }
+                _ if self.has_planted_bug(Bug::AppliesPastGaps) => {
                     self.applied = self.applied.next();
                 }
-                None => break,
+                _ => break,
             }
         }
 
@@ -105,10 +114,8 @@ impl<M: StateMachine> MultiPaxos<M> {
                 .schedule_membership_change(Slot(self.applied.0 + alpha), members);
         }
 
-        let response = command.apply(
-            &mut self.machine,
-            self.config.bugs.has_bug(Bug::RepeatsCommands),
-        );
+        let repeats_commands = self.has_planted_bug(Bug::RepeatsCommands);
+        let response = command.apply(&mut self.machine, repeats_commands);
         self.membership.discard_former_members(self.applied);
 
         if ctx.has_monitors() {
@@ -128,15 +135,9 @@ impl<M: StateMachine> MultiPaxos<M> {
         source: NodeId,
         ctx: &mut Context<Self>,
     ) {
-        let is_scheduled = self
-            .catch_up
-            .source
-            .is_some_and(|(known, _)| known > self.applied);
-        if self
-            .catch_up
-            .source
-            .is_none_or(|(known, _)| chosen >= known)
-        {
+        let reported = self.catch_up.source;
+        let is_scheduled = reported.is_some_and(|(known, _)| known > self.applied);
+        if reported.is_none_or(|(known, _)| chosen >= known) {
             self.catch_up.source = Some((chosen, source));
         }
 
@@ -147,18 +148,19 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     pub(super) fn fetch_missing_slots(&mut self, ctx: &mut Context<Self>) {
-        let Some((_, source)) = self
-            .catch_up
-            .source
-            .filter(|(chosen, _)| *chosen > self.applied)
-        else {
-            return self.catch_up.source = None;
+        let source = match self.catch_up.source {
+            Some((chosen, source)) if chosen > self.applied => source,
+            _ => {
+                self.catch_up.source = None;
+                return;
+            }
         };
 
         let source = self
             .catch_up
             .incoming
             .map_or(source, |incoming| incoming.sender);
+
         let arrived = self.received_snapshot_bytes();
         let has_progress = self.catch_up.progress != (self.applied, arrived);
         self.catch_up.fetches = if has_progress {
@@ -167,13 +169,9 @@ impl<M: StateMachine> MultiPaxos<M> {
             self.catch_up.fetches + 1
         };
         self.catch_up.progress = (self.applied, arrived);
-        ctx.send(
-            source,
-            Message::Fetch {
-                chosen: self.applied,
-                arrived,
-            },
-        );
+
+        let chosen = self.applied;
+        ctx.send(source, Message::Fetch { chosen, arrived });
         ctx.set_timer(Timer::Fetch, self.config.heartbeat_interval * 2);
     }
 
@@ -212,14 +210,12 @@ impl<M: StateMachine> MultiPaxos<M> {
         let commands = self.log.commands_in_slots(first, self.applied, MAX_FETCHED);
         if !commands.is_empty() {
             let commands = CommandBatch::from(commands.as_slice());
-            ctx.send(
-                to,
-                Message::Chosen {
-                    first,
-                    commands,
-                    chosen: self.applied,
-                },
-            );
+            let response = Message::Chosen {
+                first,
+                commands,
+                chosen: self.applied,
+            };
+            ctx.send(to, response);
         }
     }
 
@@ -249,19 +245,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             return self.schedule_slot_fetch(chosen, from, ctx);
         }
 
-        let mut applied = (first.0..=self.applied.0)
-            .map(Slot)
-            .zip(commands.as_slice());
-        let is_equal = |(slot, command): (Slot, &Command<M::Command>)| {
-            self.log
-                .command_in_slot(slot)
-                .is_none_or(|(_, known)| known == *command)
-        };
-
-        assert!(
-            applied.all(is_equal),
-            "at most one command is chosen for a slot"
-        );
+        self.assert_applied_commands_match(first, commands.as_slice());
 
         let new = commands.skip(self.applied.next().entries_since(first) as usize);
         if new.is_empty() {
@@ -285,6 +269,18 @@ impl<M: StateMachine> MultiPaxos<M> {
             chosen: self.applied,
         });
         self.continue_catch_up(from, chosen, ctx);
+    }
+
+    #[inline]
+    fn assert_applied_commands_match(&self, first: Slot, commands: &[Command<M::Command>]) {
+        for (slot, command) in (first.0..=self.applied.0).zip(commands) {
+            if let Some((_, known)) = self.log.command_in_slot(Slot(slot)) {
+                assert!(
+                    known == *command,
+                    "at most one command is chosen for a slot"
+                );
+            }
+        }
     }
 
     pub(super) fn store_chosen_command(&mut self, slot: Slot, command: Command<M::Command>) {
@@ -322,16 +318,12 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     pub(super) fn announce_chosen_slots(&self, node: NodeId, ctx: &mut Context<Self>) {
-        let first = self.applied.next();
-        let chosen = self.applied;
-        ctx.send(
-            node,
-            Message::Chosen {
-                first,
-                commands: CommandBatch::None,
-                chosen,
-            },
-        );
+        let announcement = Message::Chosen {
+            first: self.applied.next(),
+            commands: CommandBatch::None,
+            chosen: self.applied,
+        };
+        ctx.send(node, announcement);
     }
 
     #[inline]
@@ -353,14 +345,11 @@ impl<M: StateMachine> MultiPaxos<M> {
             membership: self.membership.clone(),
         };
         let covers_bytes = 24 + self.membership.history.len() as u64 * 16;
-        self.snapshot = Some(Arc::new(Snapshot::new(
-            covers,
-            covers_bytes,
-            self.machine.create_snapshot(),
-        )));
-        self.log.remove_slots_up_to(Slot(
-            self.applied.0.saturating_sub(self.config.snapshot_keep),
-        ));
+        let snapshot = Snapshot::new(covers, covers_bytes, self.machine.create_snapshot());
+        self.snapshot = Some(Arc::new(snapshot));
+
+        let base = Slot(self.applied.0.saturating_sub(self.config.snapshot_keep));
+        self.log.remove_slots_up_to(base);
         self.rewrite_journal(ctx);
         ctx.report_moment(&moments::COMPACTED, None);
     }
@@ -379,6 +368,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             accepted: self.log.proposals_after_slot(base).collect(),
             chosen,
         };
+
         let ticket = ctx.compact(vec![promise, DiskRecord::Snapshot { snapshot, base }, kept]);
         self.journal_rewrite = Some(ticket);
     }
@@ -403,6 +393,7 @@ impl<M: StateMachine> MultiPaxos<M> {
                 .find(|snapshot| snapshot.covers.last == last)?;
             Some((snapshot.clone(), received))
         });
+
         let (snapshot, offset) = started.unwrap_or_else(|| (latest.clone(), 0));
         sending.retain(|(node, _)| *node != to);
 
@@ -411,14 +402,12 @@ impl<M: StateMachine> MultiPaxos<M> {
             sending.push((to, snapshot.clone()));
         }
 
-        ctx.send(
-            to,
-            Message::Piece {
-                snapshot,
-                offset,
-                length,
-            },
-        );
+        let piece = Message::Piece {
+            snapshot,
+            offset,
+            length,
+        };
+        ctx.send(to, piece);
     }
 
     pub(super) fn on_snapshot_piece(
@@ -439,7 +428,8 @@ impl<M: StateMachine> MultiPaxos<M> {
         // A leader learns new slots only from its own proposals, and needs no snapshots from other
         // nodes.
         if snapshot.covers.last <= self.applied || matches!(self.role, Role::Leader(_)) {
-            return self.catch_up.incoming = None;
+            self.catch_up.incoming = None;
+            return;
         }
 
         let id = (snapshot.covers.last.0, from);
@@ -453,13 +443,7 @@ impl<M: StateMachine> MultiPaxos<M> {
 
         if received >= snapshot.size {
             self.catch_up.incoming = None;
-            if self.has_planted_bug(Bug::SnapshotDropsAccepted) {
-                self.log = SlotLog::default();
-            }
-            self.log.remove_slots_up_to(snapshot.covers.last);
-            self.restore_snapshot(snapshot.clone());
-            self.rewrite_journal(ctx);
-            self.emit_restored_event(ctx);
+            self.install_snapshot(snapshot, ctx);
             ctx.report_moment(&moments::SNAPSHOT_INSTALLED, Some(from));
         } else if received == before {
             return;
@@ -470,6 +454,18 @@ impl<M: StateMachine> MultiPaxos<M> {
         self.continue_catch_up(from, snapshot.covers.last, ctx);
     }
 
+    /// Accepted commands after the snapshot stay in the log, because they may be chosen.
+    fn install_snapshot(&mut self, snapshot: &Arc<Snapshot<M>>, ctx: &mut Context<Self>) {
+        if self.has_planted_bug(Bug::SnapshotDropsAccepted) {
+            self.log = SlotLog::default();
+        }
+
+        self.log.remove_slots_up_to(snapshot.covers.last);
+        self.restore_snapshot(snapshot.clone());
+        self.rewrite_journal(ctx);
+        self.emit_restored_event(ctx);
+    }
+
     pub(super) fn restore_snapshot(&mut self, snapshot: Arc<Snapshot<M>>) {
         self.membership = snapshot.covers.membership.clone();
         self.machine = snapshot.machine.clone();
@@ -478,9 +474,13 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     pub(super) fn emit_restored_event(&self, ctx: &mut Context<Self>) {
-        let Some(snapshot) = self.snapshot.as_ref().filter(|_| ctx.has_monitors()) else {
+        if !ctx.has_monitors() {
+            return;
+        }
+        let Some(snapshot) = &self.snapshot else {
             return;
         };
+
         let state = state_digest(&self.machine, &self.membership.latest_members());
         ctx.observe(SlotEvent::Restored {
             slot: snapshot.covers.last.0,
