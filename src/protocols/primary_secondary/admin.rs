@@ -13,13 +13,19 @@ use crate::protocols::member_commands::{COMMAND, admin_commands, parse_admin_com
 use crate::protocols::moments;
 use crate::replication::{StateMachine, payload_sizes};
 
+/// An admin command that appoints another primary.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Admin {
+    /// Hand over to this secondary once it has all entries. With `None`, the primary chooses the
+    /// most up-to-date secondary. Only the primary executes the command.
     Failover(Option<NodeId>),
+    /// Appoint the most up-to-date secondary that responds, even if the primary still works. The
+    /// command has no effect in a cluster with supervisors.
     ForceFailover,
 }
 
 impl Admin {
+    /// The names, arguments and help texts of the commands.
     pub const COMMANDS: &'static [AdminCommand] = admin_commands! {
         /// Appoint the given secondary as the primary once it has all entries. If no node is given,
         /// the old primary chooses the most up-to-date secondary.
@@ -29,6 +35,8 @@ impl Admin {
         COMMAND "force-failover" { needs: "[primary-secondary]\nform = \"asynchronous\"\nsupervisors = 0\n" };
     };
 
+    /// Parses a command such as `failover 2`. Returns `None` if the name is unknown or the
+    /// arguments are invalid.
     pub fn parse(text: &str) -> Option<Self> {
         let (name, nodes) = parse_admin_command(Admin::COMMANDS, text)?;
         let is_forced = name == "force-failover";
@@ -39,6 +47,7 @@ impl Admin {
         })
     }
 
+    /// Returns the reason why a command can have no effect in its scenario, if there is one.
     pub fn find_command_problem(order: &AdminRequest<'_>) -> Option<KeyProblem> {
         let Config {
             replicas,
@@ -97,14 +106,21 @@ payload_sizes! { Admin: Failover | ForceFailover => 5 }
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Handover {
+    /// The successor, which is never the primary itself.
     to: NodeId,
+    /// The arrival of the command. A handover that is not requested within `hard_stop` fails.
     since: SimTime,
+    /// True once the successor has all entries and the primary has begun to appoint it. From then
+    /// on, the successor may already be the primary.
     pub(super) is_requested: bool,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct ForcedFailover {
+    /// The number of the `HowFar` messages. Responses with another number are ignored.
     request_id: u64,
+    /// The status of this replica, then the first response of each other replica in the order of
+    /// arrival.
     statuses: Vec<(NodeId, ReplicaStatus)>,
 }
 
@@ -121,8 +137,9 @@ impl<M: StateMachine> Replica<M> {
         };
 
         let successor = nodes.max_by_key(|node| primary.progress[node.index()].matched);
-        if let Some(to) =
-            successor.filter(|_| primary.handover.is_none() && !primary.delays_new_writes())
+        if primary.handover.is_none()
+            && !primary.delays_new_writes()
+            && let Some(to) = successor
         {
             primary.handover = Some(Handover {
                 to,
@@ -146,6 +163,7 @@ impl<M: StateMachine> Replica<M> {
         let successor = &primary.progress[handover.to.index()];
         let last = self.log.last_position().index;
         let is_ready = self.commit == last && successor.matched == last && successor.has_all_data;
+
         let is_changing = self.register_client.change.is_some();
         let has_expired = ctx.now().since(handover.since) >= self.config.hard_stop;
         let has_failed = if handover.is_requested {
@@ -163,6 +181,7 @@ impl<M: StateMachine> Replica<M> {
                 ..handover
             });
             ctx.report_moment(&moments::TRANSFERRING, Some(handover.to));
+
             if self.config.supervisors == 0 {
                 return self.announce_primary(self.epoch, handover.to, ctx);
             }
@@ -222,6 +241,7 @@ impl<M: StateMachine> Replica<M> {
         } else {
             self.primary
         };
+
         let mut candidates = statuses
             .into_iter()
             .filter(|(node, status)| Some(*node) != replaced && status.has_all_data);
@@ -261,17 +281,13 @@ impl<M: StateMachine> Replica<M> {
     ) {
         let is_new = epoch > self.epoch || epoch == self.epoch && self.primary.is_none();
         if self.config.supervisors == 0 && is_new {
-            let revision = self.assignment.revision + 1;
-            let in_sync = self.assignment.in_sync;
-            self.learn_assignment(
-                Assignment {
-                    epoch,
-                    revision,
-                    primary: Some(primary),
-                    in_sync,
-                },
-                ctx,
-            );
+            let assignment = Assignment {
+                epoch,
+                revision: self.assignment.revision + 1,
+                primary: Some(primary),
+                in_sync: self.assignment.in_sync,
+            };
+            self.learn_assignment(assignment, ctx);
         }
     }
 
@@ -289,13 +305,8 @@ impl<M: StateMachine> Replica<M> {
         };
 
         if self.config.supervisors == 0 && self.verified_epoch != Some(self.epoch) {
-            ctx.send(
-                primary,
-                Message::Follow {
-                    epoch: self.epoch,
-                    primary,
-                },
-            );
+            let epoch = self.epoch;
+            ctx.send(primary, Message::Follow { epoch, primary });
             ctx.set_timer(Timer::Push, self.config.push_interval);
         }
     }

@@ -15,6 +15,7 @@ use crate::protocols::{moments, ms};
 use crate::replication::estimate_election_time;
 use crate::replication::quorum::majority_size;
 
+/// The section `[primary-secondary]` of a scenario.
 pub const SECTION: Section = Section {
     name: "primary-secondary",
     doc: "Settings of primary/secondary replication: when a write is acknowledged, and how a failed primary \
@@ -144,6 +145,8 @@ settings! {
 }
 
 choices! {
+    /// Which replicas hold a write before the primary acknowledges it: the values of the key
+    /// `form`.
     pub enum ReplicationMode {
         /// Every replica in the in-sync set holds each acknowledged write.
         InSync = "in-sync",
@@ -155,6 +158,7 @@ choices! {
 }
 
 choices! {
+    /// How secondaries receive log entries: the values of the key `transport`.
     pub enum LogDelivery {
         /// The primary sends new entries to the secondaries.
         Push = "push",
@@ -164,6 +168,7 @@ choices! {
 }
 
 choices! {
+    /// When a semi-synchronous secondary acknowledges an entry: the values of the key `ack_on`.
     pub enum AckDurability {
         /// A secondary acknowledges an entry after the entry is durable on its disk.
         Disk = "disk",
@@ -174,6 +179,7 @@ choices! {
 }
 
 choices! {
+    /// What a semi-synchronous primary does after `ack_timeout`: the values of the key `fallback`.
     pub enum AckTimeoutFallback {
         /// The primary rejects new writes.
         Refuse = "refuse",
@@ -183,6 +189,7 @@ choices! {
 }
 
 choices! {
+    /// Which replicas answer reads, and when: the values of the key `reads`.
     pub enum ReadMode {
         /// The primary answers a read after it has confirmed that no other replica has become the
         /// primary.
@@ -196,9 +203,13 @@ choices! {
     }
 }
 
+/// The names of the fault kinds that primary/secondary replication claims to tolerate.
 pub const TOLERATED_FAULTS: &[&str] = ToleratedFaults::tolerated_by_default().names();
 
 impl Config {
+    /// Reads the settings for a cluster of `nodes` nodes, including supervisors. `bugs` names the
+    /// planted bugs to enable. Missing keys get their defaults, and [`Config::problems`] validates
+    /// the result.
     pub fn from_settings(settings: &Settings, nodes: u32, bugs: &[String]) -> Self {
         let mut config = Config::read_settings(settings, nodes, bugs);
         if !settings.has_key("reads") && config.find_conflict_with_fenced_reads().is_some() {
@@ -207,18 +218,22 @@ impl Config {
         config
     }
 
+    #[doc(hidden)]
     pub fn pushes_entries(&self) -> bool {
         self.transport == LogDelivery::Push
     }
 
+    /// Returns the number of replicas and supervisors together.
     pub const fn node_count(&self) -> u32 {
         self.replicas + self.supervisors
     }
 
+    /// Returns the replicas, which are the first nodes of the cluster.
     pub fn replica_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
         (0..self.replicas).map(NodeId)
     }
 
+    /// Returns the supervisors, which follow the replicas in the order of node IDs.
     pub fn supervisor_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
         (self.replicas..self.node_count()).map(NodeId)
     }
@@ -240,10 +255,13 @@ impl Config {
         }
     }
 
+    #[doc(hidden)]
     pub fn acknowledges_before_sync(&self) -> bool {
         self.form == ReplicationMode::SemiSynchronous && self.ack_on == AckDurability::Memory
     }
 
+    /// Returns true if these settings allow the loss of acknowledged writes, even without a planted
+    /// bug.
     pub fn can_lose_writes(&self) -> bool {
         self.acknowledges_before_sync() || self.find_conflict_with_fenced_reads().is_some()
     }
@@ -323,6 +341,7 @@ impl Config {
         }
     }
 
+    /// Returns how many disks can be lost or damaged while the cluster still recovers.
     pub fn max_damaged_disks(&self) -> u32 {
         match self.form {
             ReplicationMode::InSync => self.replicas.saturating_sub(1) / 2,
@@ -357,6 +376,8 @@ impl Config {
         (self.node_count() - spare_supervisors.min(spare_replicas)) as usize
     }
 
+    /// Returns the settings that are out of range or contradict each other. A valid configuration
+    /// has no problems.
     pub fn problems(&self) -> Vec<KeyProblem> {
         let Config {
             replicas,
@@ -413,48 +434,7 @@ impl Config {
         }
 
         problems.extend(self.find_read_mode_problem());
-        let election_min = self.election_min;
-        let election_max = self.election_max;
-        for (has_effect, key, value, limit, max) in [
-            (polls, "poll_min", self.poll_min, "poll_max", self.poll_max),
-            (
-                has_supervisors,
-                "supervisor_timeout_min",
-                election_min,
-                "supervisor_timeout_max",
-                election_max,
-            ),
-            (
-                has_supervisors,
-                "ok_threshold",
-                self.ok_threshold,
-                "grace",
-                self.grace,
-            ),
-        ] {
-            if has_effect && value > max {
-                let [value, max] = [value, max].map(format_exact_duration);
-                let message = format!("`{key}` ({value}) is above `{limit}` ({max})");
-                problems.push(KeyProblem::new(key, message).conflicting_with(limit));
-            }
-        }
-
-        let interval = self.heartbeat_interval;
-        let threshold = self.ok_threshold;
-        let late_heartbeat =
-            check_heartbeat_interval(interval, ("grace", self.grace), "supervisors");
-        if has_supervisors && late_heartbeat.is_some() {
-            problems.extend(late_heartbeat);
-        } else if has_supervisors && threshold < interval {
-            let [interval, threshold] = [interval, threshold].map(format_exact_duration);
-            let message = format!(
-                "a replica sends a heartbeat every {interval} (`heartbeat_interval`), but can \
-                 become the primary only for {threshold} after each heartbeat"
-            );
-            problems.push(
-                KeyProblem::new("ok_threshold", message).conflicting_with("heartbeat_interval"),
-            );
-        }
+        problems.extend(self.find_timing_problems());
 
         if form == ReplicationMode::InSync && self.hard_lag > self.soft_lag {
             let message = format!(
@@ -465,6 +445,52 @@ impl Config {
         }
 
         problems
+    }
+
+    fn find_timing_problems(&self) -> Vec<KeyProblem> {
+        let mut problems = Vec::new();
+        if self.transport == LogDelivery::Poll {
+            problems.extend(check_max_duration(
+                ("poll_min", self.poll_min),
+                ("poll_max", self.poll_max),
+            ));
+        }
+
+        if self.supervisors > 0 {
+            problems.extend(check_max_duration(
+                ("supervisor_timeout_min", self.election_min),
+                ("supervisor_timeout_max", self.election_max),
+            ));
+            problems.extend(check_max_duration(
+                ("ok_threshold", self.ok_threshold),
+                ("grace", self.grace),
+            ));
+            problems.extend(self.find_heartbeat_problem());
+        }
+
+        problems
+    }
+
+    fn find_heartbeat_problem(&self) -> Option<KeyProblem> {
+        let late_heartbeat = check_heartbeat_interval(
+            self.heartbeat_interval,
+            ("grace", self.grace),
+            "supervisors",
+        );
+        if late_heartbeat.is_some() {
+            return late_heartbeat;
+        }
+        if self.ok_threshold >= self.heartbeat_interval {
+            return None;
+        }
+
+        let interval = format_exact_duration(self.heartbeat_interval);
+        let threshold = format_exact_duration(self.ok_threshold);
+        let message = format!(
+            "a replica sends a heartbeat every {interval} (`heartbeat_interval`), but can become \
+             the primary only for {threshold} after each heartbeat"
+        );
+        Some(KeyProblem::new("ok_threshold", message).conflicting_with("heartbeat_interval"))
     }
 
     fn find_read_mode_problem(&self) -> Option<KeyProblem> {
@@ -482,6 +508,7 @@ impl Config {
         }
     }
 
+    #[doc(hidden)]
     pub fn find_keys_without_effect(&self, settings: &Settings) -> Vec<KeyProblem> {
         let is_semi_synchronous = self.form == ReplicationMode::SemiSynchronous;
         let groups = [
@@ -524,11 +551,16 @@ impl Config {
         ];
 
         let mut problems = Vec::new();
-        for (_, keys, against, why) in groups.into_iter().filter(|(has_effect, ..)| !has_effect) {
-            for key in keys
-                .iter()
-                .filter(|key| setting_differs_from_default(settings, key))
-            {
+        for (has_effect, keys, against, why) in groups {
+            if has_effect {
+                continue;
+            }
+
+            for key in keys {
+                if !setting_differs_from_default(settings, key) {
+                    continue;
+                }
+
                 let advice = format!("remove it, or change `{against}`");
                 let message = format!("this key has no effect, because {why}: {advice}");
                 problems.push(
@@ -542,6 +574,7 @@ impl Config {
         problems
     }
 
+    #[doc(hidden)]
     pub fn find_message_loss_problem(&self) -> Option<KeyProblem> {
         let message = match (self.supervisors, self.replicas) {
             (2.., _) => "no supervisor can be elected: every message between nodes is lost",
@@ -554,32 +587,40 @@ impl Config {
     /// Within `supervisor_timeout_min`, a leading supervisor sends five heartbeats. For each
     /// heartbeat, the leader handles one event per supervisor, and about one message from a
     /// replica.
+    #[doc(hidden)]
     pub fn check_heartbeat_responses(
         &self,
         (delay, service_time): (SimDuration, SimDuration),
         slowest_key: &'static str,
     ) -> Option<KeyProblem> {
         let needed = delay + service_time * (5 * u64::from(self.supervisors + 1));
-        let [time, timeout] = [needed, self.election_min].map(format_exact_duration);
+        if needed < self.election_min {
+            return None;
+        }
+
+        let time = format_exact_duration(needed);
+        let timeout = format_exact_duration(self.election_min);
         let message = format!(
             "no supervisor can lead for long: responses to heartbeats take {time}, but a leader \
              steps down after {timeout} without responses. Set `supervisor_timeout_min` above \
              {time}"
         );
 
-        (needed >= self.election_min).then(|| {
-            KeyProblem::new("supervisor_timeout_min", message).conflicting_with(slowest_key)
-        })
+        Some(KeyProblem::new("supervisor_timeout_min", message).conflicting_with(slowest_key))
     }
 
+    #[doc(hidden)]
     pub fn check_run_length(
         &self,
         settings: &Settings,
         end: Option<SimDuration>,
     ) -> Option<KeyProblem> {
+        if self.supervisors == 0 {
+            return None;
+        }
+
         let timeout = ("supervisor_timeout_min", self.election_min);
-        let problem = check_run_duration(settings, end, timeout, "no supervisor can be elected");
-        problem.filter(|_| self.supervisors > 0)
+        check_run_duration(settings, end, timeout, "no supervisor can be elected")
     }
 }
 
@@ -601,6 +642,20 @@ const GRACE_KEYS: &[&str] = &[
     "first_grace",
 ];
 const ELECTION_KEYS: &[&str] = &["supervisor_timeout_min", "supervisor_timeout_max"];
+
+fn check_max_duration(
+    (key, value): (&'static str, SimDuration),
+    (limit, max): (&'static str, SimDuration),
+) -> Option<KeyProblem> {
+    if value <= max {
+        return None;
+    }
+
+    let value = format_exact_duration(value);
+    let max = format_exact_duration(max);
+    let message = format!("`{key}` ({value}) is above `{limit}` ({max})");
+    Some(KeyProblem::new(key, message).conflicting_with(limit))
+}
 
 fn setting_differs_from_default(settings: &Settings, key: &str) -> bool {
     let value = settings

@@ -15,7 +15,9 @@ use crate::replication::{self, CommandBatch, KvCommand, KvMachine, LogResponse, 
 /// to date.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct Position {
+    /// The epoch of the primary that appended the entry.
     pub epoch: Epoch,
+    /// The first entry has the index 1. The index 0 stands for the empty log.
     pub index: u64,
 }
 
@@ -55,7 +57,9 @@ impl<C: Payload> Command<C> {
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Entry<C = KvCommand> {
+    /// The epoch of the primary that appended the entry.
     pub epoch: Epoch,
+    /// The command that each replica applies once the entry is committed.
     pub command: Command<C>,
 }
 
@@ -65,6 +69,7 @@ pub type Snapshot<M = KvMachine> = replication::Snapshot<SnapshotMetadata, M>;
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct SnapshotMetadata {
+    /// The last entry that the snapshot reflects.
     pub last: Position,
 }
 
@@ -73,7 +78,9 @@ pub(super) const COVERED_RANGE_BYTES: u64 = 16;
 /// A snapshot replaces the entries up to `base`.
 #[derive(Clone, Debug)]
 pub struct Log<C = KvCommand> {
+    /// The last entry that a snapshot has replaced, or the default position if the log is complete.
     pub(super) base: Position,
+    /// `entries[i]` has the index `base.index + 1 + i`. Epochs never decrease along the log.
     pub(super) entries: Vec<Entry<C>>,
 }
 
@@ -198,10 +205,9 @@ impl<M: StateMachine> Replica<M> {
     }
 
     pub(super) fn persist_epoch(&mut self, ctx: &mut Context<Self>) {
-        self.unsynced.push_back((
-            ctx.persist(self.create_epoch_record()),
-            self.log.last_position().index,
-        ));
+        let ticket = ctx.persist(self.create_epoch_record());
+        self.unsynced
+            .push_back((ticket, self.log.last_position().index));
     }
 
     fn create_epoch_record(&self) -> RecordOf<M> {
@@ -265,20 +271,14 @@ impl<M: StateMachine> Replica<M> {
         );
 
         while self.commit < index {
-            let Some(entry) = self
-                .log
-                .entries_from_index(self.commit + 1, 1)
-                .first()
-                .cloned()
-            else {
+            let next = self.log.entries_from_index(self.commit + 1, 1);
+            let Some(entry) = next.first().cloned() else {
                 break;
             };
 
             self.commit += 1;
-            let response = entry.command.apply(
-                &mut self.machine,
-                self.config.bugs.has_bug(Bug::RepeatsCommands),
-            );
+            let repeats_commands = self.config.bugs.has_bug(Bug::RepeatsCommands);
+            let response = entry.command.apply(&mut self.machine, repeats_commands);
 
             if ctx.has_monitors() {
                 let index = self.commit;
@@ -294,8 +294,8 @@ impl<M: StateMachine> Replica<M> {
             }
 
             if let Role::Primary(primary) = &mut self.role
-                && let (Some((client, id)), Some(response)) =
-                    (primary.take_client(self.commit), response)
+                && let Some((client, id)) = primary.take_client(self.commit)
+                && let Some(response) = response
             {
                 ctx.reply(client, id, response);
             }
@@ -308,8 +308,11 @@ impl<M: StateMachine> Replica<M> {
     }
 
     fn emit_appended_events(&self, first: u64, ctx: &mut Context<Self>) {
-        let max = if ctx.has_monitors() { usize::MAX } else { 0 };
-        for (index, entry) in (first..).zip(self.log.entries_from_index(first, max)) {
+        if !ctx.has_monitors() {
+            return;
+        }
+
+        for (index, entry) in (first..).zip(self.log.entries_from_index(first, usize::MAX)) {
             let term = entry.epoch.0;
             let digest = hash_value(&entry.command);
             ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Appended {
@@ -339,19 +342,17 @@ impl<M: StateMachine> Replica<M> {
                 index: self.commit,
             },
         };
-        self.snapshot = Some(Arc::new(Snapshot::new(
-            covers,
-            COVERED_RANGE_BYTES,
-            self.machine.create_snapshot(),
-        )));
+        let snapshot = Snapshot::new(covers, COVERED_RANGE_BYTES, self.machine.create_snapshot());
+        self.snapshot = Some(Arc::new(snapshot));
 
         let max = if let Role::Primary(own) = &self.role {
             own.last_removable_index()
         } else {
             u64::MAX
         };
-        self.log
-            .remove_entries_up_to(max.min(self.commit.saturating_sub(self.config.log_keep)));
+        let before_kept = self.commit.saturating_sub(self.config.log_keep);
+        self.log.remove_entries_up_to(max.min(before_kept));
+
         self.rewrite_journal(ctx);
         ctx.report_moment(&moments::COMPACTED, None);
     }
@@ -368,13 +369,11 @@ impl<M: StateMachine> Replica<M> {
             entries,
             commit: self.commit,
         };
-        let ticket = ctx.compact(
-            snapshot
-                .into_iter()
-                .chain([self.create_epoch_record(), entries])
-                .collect(),
-        );
+        let records = snapshot
+            .into_iter()
+            .chain([self.create_epoch_record(), entries]);
 
+        let ticket = ctx.compact(records.collect());
         self.compaction = Some(ticket);
         self.unsynced
             .push_back((ticket, self.log.last_position().index));
@@ -387,7 +386,10 @@ impl<M: StateMachine> Replica<M> {
     }
 
     pub(super) fn emit_restored_event(&self, ctx: &mut Context<Self>) {
-        let Some(snapshot) = self.snapshot.as_ref().filter(|_| ctx.has_monitors()) else {
+        if !ctx.has_monitors() {
+            return;
+        }
+        let Some(snapshot) = &self.snapshot else {
             return;
         };
 
@@ -435,7 +437,11 @@ impl<M: StateMachine> Replica<M> {
                 } => {
                     let is_valid =
                         first > self.log.base.index && first <= self.log.last_position().index + 1;
-                    is_valid.then(|| self.log.replace_entries_from(first, entries.as_slice()))?;
+                    if !is_valid {
+                        return None;
+                    }
+
+                    self.log.replace_entries_from(first, entries.as_slice());
                     commit = known.max(commit);
                 }
             }
@@ -449,7 +455,8 @@ impl<M: StateMachine> Replica<M> {
 
     pub(super) fn resume_with_recovered_log(&mut self, commit: u64, ctx: &mut Context<Self>) {
         let last = self.log.last_position();
-        (self.durable, self.epoch) = (last.index, self.epoch.max(last.epoch));
+        self.durable = last.index;
+        self.epoch = self.epoch.max(last.epoch);
 
         if !self.has_all_data {
             ctx.observe(PrimarySecondaryEvent::Whole(false));

@@ -8,6 +8,7 @@ use crate::concat_slices;
 use crate::process::Payload;
 use crate::replication::{KvCommand, KvRequest, KvResponse, StateMachine, payload_sizes};
 
+#[doc(hidden)]
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum Message<C = KvCommand, S = Snapshot> {
     /// `beat` increases with each heartbeat, so supervisors can ignore delayed heartbeats.

@@ -15,7 +15,9 @@
 
 pub mod admin;
 pub mod config;
+#[doc(hidden)]
 pub mod log;
+#[doc(hidden)]
 pub mod message;
 pub mod node;
 mod primary;
@@ -23,6 +25,7 @@ mod protocol;
 mod reads;
 mod replica;
 mod secondary;
+#[doc(hidden)]
 pub mod supervisor;
 #[cfg(test)]
 mod tests;
@@ -38,6 +41,7 @@ use supervisor::{Assignment, Epoch, Supervisor, SupervisorClient};
 
 pub use admin::Admin;
 pub use config::{BUGS, Bug, Config, ReadMode, SECTION, TOLERATED_FAULTS, VARIATIONS};
+#[doc(hidden)]
 pub use message::Message;
 pub use node::{ClusterConfig, PrimarySecondary, SupervisorProtocol};
 pub(super) use protocol::define_protocol;

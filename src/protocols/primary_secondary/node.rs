@@ -20,14 +20,20 @@ use crate::process::{
 use crate::protocols::surviving_state::ReplicatedLog;
 use crate::replication::{KvRequest, KvResponse, LogRequest, LogResponse, StateMachine};
 
+/// A protocol that replicates the key-value store of the supervisors, such as Raft.
 pub trait SupervisorProtocol: Process<Request = KvRequest, Response = KvResponse> {
+    /// The bytes that a request for a vote and its response occupy. Validation uses them to check
+    /// the election timeouts.
     const VOTE_BYTES: u64;
+    /// The names of all kinds of messages in the cluster, including those of the replicas.
     const MESSAGE_KINDS: &'static [&'static str];
 
+    /// Derives the settings of this protocol from those of the cluster.
     fn create_supervisor_protocol_config(cluster: &Config) -> Self::Config;
 }
 
 /// A `DataNode` is a replica, or a simpler process in tests.
+#[doc(hidden)]
 pub trait DataNode:
     Process<
         Config = Config,
@@ -47,15 +53,23 @@ impl<M: StateMachine> DataNode for Replica<M> {
     type Machine = M;
 }
 
+/// The settings of a [`PrimarySecondary`] node. `C` is the configuration of the
+/// [`SupervisorProtocol`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ClusterConfig<C> {
+    /// The settings of replication and failover, which replicas and supervisors share.
     pub replicas: Config,
+    /// The settings of the protocol that replicates the store of the supervisors.
     pub group: C,
 }
 
+/// A node of primary/secondary replication: a [`Replica`] `R`, or a supervisor that runs the
+/// [`SupervisorProtocol`] `G`.
 #[derive(Clone, Debug)]
 pub struct PrimarySecondary<R, G> {
+    /// The settings, which do not change during an incarnation.
     config: Config,
+    /// The first `config.replicas` nodes are replicas. The role of a node never changes.
     role: NodeRole<R, G>,
 }
 
@@ -63,8 +77,11 @@ pub struct PrimarySecondary<R, G> {
 enum NodeRole<R, G> {
     Replica(R),
     Supervisor {
+        /// Detects a failed primary. It acts only while `group` leads.
         supervisor: Box<Supervisor>,
+        /// This node's member of the protocol that stores the assignment.
         group: G,
+        /// Translates the output of `group` into that of the cluster.
         scope: GroupOutputWrapper,
     },
 }
@@ -97,9 +114,13 @@ impl<R: DataNode, G: SupervisorProtocol> OutputWrapper<PrimarySecondary<R, G>, R
 
 #[derive(Clone, Debug)]
 struct GroupOutputWrapper {
+    /// The ID of this node in the cluster. Invariant: `first <= id`.
     id: NodeId,
+    /// The cluster ID of the supervisor that is node 0 in the group. It equals the number of
+    /// replicas.
     first: u32,
-    /// Responses to the supervisor on the same node do not use the network.
+    /// Responses to the supervisor on the same node, with their request numbers. They do not use
+    /// the network: `execute_local_requests` delivers them.
     local_responses: RefCell<Vec<(u64, KvResponse)>>,
 }
 
@@ -153,13 +174,11 @@ impl<R: DataNode, G: SupervisorProtocol> OutputWrapper<PrimarySecondary<R, G>, G
             return ResponseDestination::Discarded;
         }
 
-        ResponseDestination::Node(
-            node,
-            Either::First(Message::Told {
-                request_id,
-                response,
-            }),
-        )
+        let told = Message::Told {
+            request_id,
+            response,
+        };
+        ResponseDestination::Node(node, Either::First(told))
     }
 }
 
@@ -271,14 +290,12 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
     fn electorates(&self) -> Vec<Vec<NodeId>> {
         let mut sets = match &self.role {
             NodeRole::Replica(replica) => replica.electorates(),
-            NodeRole::Supervisor { group, .. } => {
-                let assignment = read_stored_assignment(group).flatten();
-                let in_sync = assignment.filter(|_| self.config.form == ReplicationMode::InSync);
-                in_sync
-                    .iter()
-                    .map(|known| known.in_sync.iter(self.config.replicas).collect())
-                    .collect()
-            }
+            NodeRole::Supervisor { group, .. } => match read_stored_assignment(group).flatten() {
+                Some(assignment) if self.config.form == ReplicationMode::InSync => {
+                    vec![assignment.in_sync.iter(self.config.replicas).collect()]
+                }
+                _ => Vec::new(),
+            },
         };
 
         if self.config.supervisors > 0 {
@@ -295,6 +312,7 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
             .iter()
             .filter_map(|(id, node)| Some((*id, node.as_replica()?)));
         let of_primary = R::quorums(&replicas.collect::<Vec<_>>());
+
         let up: Vec<NodeId> = available.iter().map(|(id, _)| *id).collect();
         let (with_data, of_primary): (Vec<Quorum>, Vec<Quorum>) = of_primary
             .into_iter()
@@ -304,7 +322,11 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
             !of_primary.is_empty() && of_primary.iter().all(|quorum| quorum.is_met(&up));
 
         if config.supervisors == 0 || can_continue {
-            return Some(of_primary).filter(|quorums| !quorums.is_empty());
+            return if of_primary.is_empty() {
+                None
+            } else {
+                Some(of_primary)
+            };
         }
 
         let mut quorums = vec![Quorum::majority(
@@ -349,11 +371,10 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
 /// Returns `Some(None)` if the supervisors have not stored an assignment yet.
 fn read_stored_assignment<G: SupervisorProtocol>(group: &G) -> Option<Option<Assignment>> {
     let register = group.replica_values(1)?.into_iter().next()?;
-    Some(if let Value::Int(packed) = register {
-        Some(Assignment::decode_roles(packed))
-    } else {
-        None
-    })
+    match register {
+        Value::Int(packed) => Some(Some(Assignment::decode_roles(packed))),
+        _ => Some(None),
+    }
 }
 
 impl<R: DataNode, G: SupervisorProtocol> PrimarySecondary<R, G> {
@@ -368,6 +389,7 @@ impl<R: DataNode, G: SupervisorProtocol> PrimarySecondary<R, G> {
             replicas: cluster,
             group,
         } = config;
+
         if ctx.id().0 < cluster.replicas {
             let own = boot.select_nested_process_records(Some, |r| {
                 if let Either::First(own) = r {
@@ -397,15 +419,13 @@ impl<R: DataNode, G: SupervisorProtocol> PrimarySecondary<R, G> {
             Box::new(Supervisor::start(cluster, boot.incarnation, ctx))
         });
 
-        let id = ctx.id();
-        let first = cluster.replicas;
-        let local_responses = RefCell::default();
         let scope = GroupOutputWrapper {
-            id,
-            first,
-            local_responses,
+            id: ctx.id(),
+            first: cluster.replicas,
+            local_responses: RefCell::default(),
         };
         let group = ctx.run_process(&scope, |ctx| G::start(group, own, ctx));
+
         let role = NodeRole::Supervisor {
             supervisor,
             group,
@@ -420,6 +440,7 @@ impl<R: DataNode, G: SupervisorProtocol> PrimarySecondary<R, G> {
         node
     }
 
+    /// Returns the replica for modification, or `None` if the node is a supervisor.
     pub fn as_replica_mut(&mut self) -> Option<&mut R> {
         if let NodeRole::Replica(replica) = &mut self.role {
             Some(replica)
@@ -428,6 +449,7 @@ impl<R: DataNode, G: SupervisorProtocol> PrimarySecondary<R, G> {
         }
     }
 
+    /// Returns the replica, or `None` if the node is a supervisor.
     pub fn as_replica(&self) -> Option<&R> {
         if let NodeRole::Replica(replica) = &self.role {
             Some(replica)

@@ -12,7 +12,7 @@
 use std::collections::VecDeque;
 
 use super::{
-    AckTimeoutFallback, AppendResult, Bug, Command, Config, Entries, Entry, Handover, Message,
+    AckTimeoutFallback, AppendResult, Bug, Command, Config, Entries, Entry, Handover, Log, Message,
     MessageOf, PendingReads, Position, Replica, ReplicationMode, Role, SnapshotMetadata, Timer,
 };
 use crate::base::{NodeId, SimTime};
@@ -24,19 +24,30 @@ use crate::replication::{LogRequest, LogResponse, LogTransferMode, NodeSet, Stat
 
 #[derive(Clone, Debug)]
 pub(super) struct PrimaryState<M: StateMachine> {
+    /// One element for each replica, indexed by node ID. The primary's own element is unused.
     pub(super) progress: Vec<SecondaryProgress<M>>,
+    /// The index of the `Begin` entry that this primary appended. Until `commit` reaches it, the
+    /// primary does not know the commit index and answers no reads as the primary.
     pub(super) first_index: u64,
+    /// The time at which the replica became the primary. No timeout for a secondary starts earlier.
     since: SimTime,
-    /// The index of each uncommitted entry, the time of its append, and the client that requested
-    /// the entry.
-    uncommitted: VecDeque<(u64, SimTime, Option<RequestOrigin>)>,
+    /// The entries from `first_index` on that are not committed yet, in log order and without gaps.
+    uncommitted: VecDeque<UncommittedEntry>,
+    /// The writes that arrived during a hard stop, oldest first. They are not in the log. Outside a
+    /// hard stop, the list is empty.
     delayed_writes: Vec<(RequestOrigin, LogRequest<M::Command>)>,
+    /// The fenced reads that wait for a write quorum. Round numbers start at `incarnation << 32`.
     pub(super) reads: PendingReads,
+    /// The secondary that is rejoining the in-sync set. Only one secondary rejoins at a time.
     rejoining: Option<Rejoining>,
+    /// The time of the latest request to change the in-sync set, or `since`. Only the planted bug
+    /// [`Bug::DropsLocally`] acts on it.
     change_requested_at: SimTime,
+    /// The handover in progress. While there is one, the primary rejects writes and starts no
+    /// rejoin.
     pub(super) handover: Option<Handover>,
     /// True if `ack_timeout` has passed and the primary acknowledges writes without waiting for
-    /// secondaries.
+    /// secondaries. It is reset once `acks` secondaries have all committed entries.
     has_fallen_back: bool,
     /// With the planted bug [`Bug::DropsLocally`], the in-sync set changes before the supervisors
     /// agree.
@@ -47,18 +58,32 @@ pub(super) struct PrimaryState<M: StateMachine> {
 }
 
 #[derive(Clone, Copy, Debug)]
+struct UncommittedEntry {
+    /// The place of the entry in the log. Invariant: `commit < index`.
+    index: u64,
+    /// The start of `ack_timeout` and `follower_timeout` for this entry.
+    appended_at: SimTime,
+    /// The request to answer once the entry is applied. `Begin` has none.
+    caller: Option<RequestOrigin>,
+}
+
+#[derive(Clone, Copy, Debug)]
 struct Rejoining {
+    /// The secondary. It was outside the in-sync set and had all its data when the attempt began.
     node: NodeId,
+    /// The start of the attempt. Without a hard stop, the attempt ends after `soft_stop`.
     soft_stop_since: SimTime,
+    /// The time at which the lag first was at most `hard_lag`. From then on, new writes wait, and
+    /// the attempt ends after `hard_stop`.
     hard_stop_since: Option<SimTime>,
 }
 
 impl<M: StateMachine> PrimaryState<M> {
     pub(super) fn take_client(&mut self, index: u64) -> Option<RequestOrigin> {
-        self.uncommitted
-            .front()
-            .filter(|(first, ..)| *first == index)?;
-        self.uncommitted.pop_front()?.2
+        if self.uncommitted.front()?.index != index {
+            return None;
+        }
+        self.uncommitted.pop_front()?.caller
     }
 
     pub(super) fn delays_new_writes(&self) -> bool {
@@ -77,11 +102,9 @@ impl<M: StateMachine> Replica<M> {
     pub(super) fn become_primary(&mut self, ctx: &mut Context<Self>) {
         let now = ctx.now();
         let last = self.log.last_position().index;
-        self.role = Role::Primary(Box::new(PrimaryState {
-            progress: vec![
-                SecondaryProgress::new(&self.config, last);
-                self.config.replicas as usize
-            ],
+        let progress = SecondaryProgress::new(&self.config, last);
+        let state = PrimaryState {
+            progress: vec![progress; self.config.replicas as usize],
             first_index: last + 1,
             since: now,
             // A response to an earlier incarnation of the primary never confirms reads.
@@ -94,7 +117,9 @@ impl<M: StateMachine> Replica<M> {
             has_fallen_back: false,
             assumes_agreement: false,
             ignored: NodeSet::EMPTY,
-        }));
+        };
+
+        self.role = Role::Primary(Box::new(state));
         self.verified_epoch = Some(self.epoch);
         ctx.cancel_timer(Timer::Poll);
         self.emit_role_event(monitor::Role::Leader, ctx);
@@ -116,13 +141,14 @@ impl<M: StateMachine> Replica<M> {
         };
 
         ctx.cancel_timer(Timer::Push);
+
         let PrimaryState {
             uncommitted,
             delayed_writes,
             reads,
             ..
         } = *primary;
-        let writes = uncommitted.into_iter().filter_map(|(.., caller)| caller);
+        let writes = uncommitted.into_iter().filter_map(|entry| entry.caller);
         let delayed = delayed_writes.into_iter().map(|(caller, _)| caller);
         let reads = reads.into_reads().map(|(read, _)| (read.client, read.id));
 
@@ -144,11 +170,13 @@ impl<M: StateMachine> Replica<M> {
         let Role::Primary(primary) = &mut self.role else {
             return;
         };
+
         if primary.handover.is_some() || rejects_writes {
             return ctx.reply(caller.0, caller.1, LogResponse::NotLeader { leader: None });
         }
         if primary.delays_new_writes() {
-            return primary.delayed_writes.push((caller, op));
+            primary.delayed_writes.push((caller, op));
+            return;
         }
 
         let command = match op {
@@ -171,22 +199,23 @@ impl<M: StateMachine> Replica<M> {
             last.epoch <= self.epoch,
             "epochs never decrease along the log"
         );
-        self.replace_entries_from(
-            last.index + 1,
-            &Entries::One(Entry {
-                epoch: self.epoch,
-                command,
-            }),
-            ctx,
-        );
+
+        let index = last.index + 1;
+        let entry = Entry {
+            epoch: self.epoch,
+            command,
+        };
+        self.replace_entries_from(index, &Entries::One(entry), ctx);
 
         let Role::Primary(primary) = &mut self.role else {
             return;
         };
 
-        primary
-            .uncommitted
-            .push_back((last.index + 1, ctx.now(), caller));
+        primary.uncommitted.push_back(UncommittedEntry {
+            index,
+            appended_at: ctx.now(),
+            caller,
+        });
 
         if self.config.pushes_entries() {
             for node in self.other_replicas() {
@@ -198,25 +227,10 @@ impl<M: StateMachine> Replica<M> {
     pub(super) fn send_heartbeats_and_check_timeouts(&mut self, ctx: &mut Context<Self>) {
         ctx.set_timer(Timer::Push, self.config.push_interval);
         self.announce_primary_to_silent_replicas(ctx);
-        let pushes = self.config.pushes_entries();
-        for node in self.other_replicas().filter(|_| pushes) {
-            let Role::Primary(primary) = &mut self.role else {
-                return;
-            };
 
-            let progress = &mut primary.progress[node.index()];
-            let has_responded = std::mem::take(&mut progress.has_responded);
-            match progress.sending {
-                LogTransferMode::Snapshot { .. } => self.send_snapshot(node, ctx),
-                LogTransferMode::Stream
-                    if !has_responded && progress.count_entries_in_flight() > 0 =>
-                {
-                    progress.reset_next_index(progress.matched + 1, &self.config);
-                    self.send_append_message(node, ctx);
-                }
-                LogTransferMode::Stream | LogTransferMode::Probe => {
-                    self.send_append_message(node, ctx);
-                }
+        if self.config.pushes_entries() {
+            for node in self.other_replicas() {
+                self.send_heartbeat_to_secondary(node, ctx);
             }
         }
 
@@ -230,14 +244,34 @@ impl<M: StateMachine> Replica<M> {
         self.continue_handover(ctx);
     }
 
+    /// The heartbeat also resends the entries or the snapshot chunk that `node` may have missed.
+    #[inline]
+    fn send_heartbeat_to_secondary(&mut self, node: NodeId, ctx: &mut Context<Self>) {
+        let Role::Primary(primary) = &mut self.role else {
+            return;
+        };
+
+        let progress = &mut primary.progress[node.index()];
+        let has_responded = progress.has_responded;
+        progress.has_responded = false;
+
+        match progress.sending {
+            LogTransferMode::Snapshot { .. } => self.send_snapshot(node, ctx),
+            LogTransferMode::Stream if !has_responded && progress.count_entries_in_flight() > 0 => {
+                progress.reset_next_index(progress.matched + 1, &self.config);
+                self.send_append_message(node, ctx);
+            }
+            LogTransferMode::Stream | LogTransferMode::Probe => {
+                self.send_append_message(node, ctx);
+            }
+        }
+    }
+
     fn send_new_entries(&mut self, node: NodeId, ctx: &mut Context<Self>) {
         let last = self.log.last_position().index;
         while !self.has_abandoned_secondary(node)
             && let Role::Primary(primary) = &self.role
-            && let progress = &primary.progress[node.index()]
-            && matches!(progress.sending, LogTransferMode::Stream)
-            && progress.next <= last
-            && progress.count_entries_in_flight() < progress.window
+            && primary.progress[node.index()].can_stream_up_to(last)
         {
             self.send_append_message(node, ctx);
         }
@@ -274,20 +308,15 @@ impl<M: StateMachine> Replica<M> {
         } else {
             0
         };
-        let epoch = self.epoch;
-        let commit = self.commit;
-        let round = primary.reads.round();
-        ctx.send(
-            node,
-            Message::Append {
-                epoch,
-                prev,
-                entries,
-                commit,
-                round,
-                incarnation,
-            },
-        );
+        let append = Message::Append {
+            epoch: self.epoch,
+            prev,
+            entries,
+            commit: self.commit,
+            round: primary.reads.round(),
+            incarnation,
+        };
+        ctx.send(node, append);
     }
 
     fn has_abandoned_secondary(&self, node: NodeId) -> bool {
@@ -304,15 +333,13 @@ impl<M: StateMachine> Replica<M> {
         let (snapshot, offset, length) = progress
             .sending
             .next_piece(latest, self.config.snapshot_chunk);
-        ctx.send(
-            node,
-            Message::InstallSnapshot {
-                epoch: self.epoch,
-                snapshot,
-                offset,
-                length,
-            },
-        );
+        let chunk = Message::InstallSnapshot {
+            epoch: self.epoch,
+            snapshot,
+            offset,
+            length,
+        };
+        ctx.send(node, chunk);
     }
 
     pub(super) fn on_snapshot_received(
@@ -376,6 +403,7 @@ impl<M: StateMachine> Replica<M> {
         } else {
             possible_match.index + 1
         };
+
         progress.sending = LogTransferMode::Probe;
         progress.next = next.min(self.log.last_position().index + 1);
         self.send_append_message(from, ctx);
@@ -429,21 +457,7 @@ impl<M: StateMachine> Replica<M> {
                 progress.advance_matched_index(index.min(last), &self.config);
             }
             AppendResult::Conflict { prev, at_most } if prev > progress.matched => {
-                let index = at_most.index.min(prev - 1);
-                let possible_match = self
-                    .log
-                    .find_last_possible_common_entry(Position { index, ..at_most });
-
-                // If the primary has discarded the first conflicting entry, the secondary needs a
-                // snapshot.
-                let needs_snapshot =
-                    possible_match.epoch > at_most.epoch || possible_match.index >= prev;
-                let after_match = possible_match.index.min(at_most.index) + 1;
-                let next = if needs_snapshot {
-                    possible_match.index
-                } else {
-                    after_match
-                };
+                let next = find_next_index_after_conflict(&self.log, prev, at_most);
                 progress.reset_next_index(next.max(progress.matched + 1), &self.config);
                 self.send_append_message(from, ctx);
             }
@@ -455,12 +469,16 @@ impl<M: StateMachine> Replica<M> {
         }
 
         self.readmit_to_in_sync_set(from, ctx);
+
         let have_caught_up = self.acknowledged_index() >= self.commit;
         let Role::Primary(primary) = &mut self.role else {
             return;
         };
 
-        primary.has_fallen_back &= !have_caught_up;
+        if have_caught_up {
+            primary.has_fallen_back = false;
+        }
+
         self.advance_commit_index(ctx);
         self.continue_handover(ctx);
     }
@@ -549,8 +567,8 @@ impl<M: StateMachine> Replica<M> {
         let first = primary
             .uncommitted
             .front()
-            .filter(|(index, ..)| *index == self.commit + 1);
-        let since = first.map_or(primary.since, |(_, since, _)| *since);
+            .filter(|entry| entry.index == self.commit + 1);
+        let since = first.map_or(primary.since, |entry| entry.appended_at);
         let is_set = self.config.form == ReplicationMode::SemiSynchronous
             && self.config.fallback == fallback;
 
@@ -643,19 +661,18 @@ impl<M: StateMachine> Replica<M> {
                 timeout
             };
             let has_expired = |since: SimTime| now.since(since) >= timeout;
-            let write = primary
+
+            let oldest_missing = primary
                 .uncommitted
                 .iter()
-                .find(|(index, ..)| *index > progress.matched);
+                .find(|entry| entry.index > progress.matched);
+            if oldest_missing.is_some_and(|entry| has_expired(entry.appended_at)) {
+                return true;
+            }
 
-            let read = primary
-                .reads
-                .reads_in_round()
-                .first()
-                .filter(|_| progress.round < primary.reads.round());
-
-            write.is_some_and(|(_, since, _)| has_expired(*since))
-                || read.is_some_and(|(_, since)| has_expired((*since).max(primary.since)))
+            let oldest_read = primary.reads.reads_in_round().first();
+            progress.round < primary.reads.round()
+                && oldest_read.is_some_and(|(_, since)| has_expired((*since).max(primary.since)))
         };
 
         self.awaited_secondaries()
@@ -687,6 +704,7 @@ impl<M: StateMachine> Replica<M> {
             .union(new.difference(old))
             .iter(self.config.replicas)
             .next();
+
         let next = self.assignment.with_next_revision(Some(self.id), in_sync);
         self.register_client
             .compare_and_swap_assignment(self.assignment, next, ctx);
@@ -777,9 +795,8 @@ impl<M: StateMachine> Replica<M> {
             return;
         };
 
-        if primary
-            .rejoining
-            .is_some_and(|rejoining| self.assignment.in_sync.contains(rejoining.node))
+        if let Some(rejoining) = primary.rejoining
+            && self.assignment.in_sync.contains(rejoining.node)
         {
             self.end_rejoin_attempt(ctx);
         }
@@ -791,6 +808,7 @@ impl<M: StateMachine> Replica<M> {
         let Role::Primary(primary) = &mut self.role else {
             return;
         };
+
         primary.rejoining = None;
         let delayed = std::mem::take(&mut primary.delayed_writes);
         for (caller, request) in delayed {
@@ -799,19 +817,37 @@ impl<M: StateMachine> Replica<M> {
     }
 }
 
+/// The primary's view of one secondary.
 #[derive(Clone, Debug)]
 pub(super) struct SecondaryProgress<M> {
-    /// The incarnation is 0 before the first response of the secondary.
+    /// The latest incarnation of the secondary that has responded, or 0 before the first response.
+    /// Responses of earlier incarnations are ignored. A later incarnation resets all other fields
+    /// except `retry_rejoin_at`, because the secondary may have lost entries.
     pub(super) incarnation: u64,
+    /// True once this incarnation has reported that it lacks no data after the loss of a disk. Only
+    /// such a secondary can rejoin the in-sync set or receive a handover.
     pub(super) has_all_data: bool,
+    /// The highest index up to which the secondary has acknowledged the primary's log. It never
+    /// decreases during an incarnation, and never exceeds the primary's last index.
     pub(super) matched: u64,
+    /// The index of the next entry to send. In `Stream` mode, it advances with each message, and
+    /// `matched < next`. In `Probe` mode, it is a guess that a response confirms or corrects.
     next: u64,
+    /// How the primary sends the log. `Probe` repeats one message until the logs match. `Stream`
+    /// sends new entries without waiting. `Snapshot` sends a snapshot, because the log no longer
+    /// reaches back to `next`.
     sending: LogTransferMode<SnapshotMetadata, M>,
-    /// The maximum number of unacknowledged entries, which shrinks after a log conflict and then
-    /// grows again.
+    /// The primary streams new entries only while fewer than `window` entries are unacknowledged. A
+    /// conflict or a timeout resets the window, and each advance of `matched` widens it. Invariant:
+    /// `window <= max_in_flight`.
     window: u64,
+    /// The highest read round that this incarnation has acknowledged.
     pub(super) round: u64,
+    /// True if the secondary has responded since the last push interval. If it has not and entries
+    /// are in flight, the primary falls back from `Stream` to `Probe`.
     has_responded: bool,
+    /// The earliest start of the next rejoin. The pause after an expired attempt lets writes
+    /// proceed.
     retry_rejoin_at: SimTime,
 }
 
@@ -828,6 +864,14 @@ impl<M> SecondaryProgress<M> {
             round: 0,
             retry_rejoin_at: SimTime::ZERO,
         }
+    }
+
+    /// Returns true if an entry up to `last` is unsent, and the window has room.
+    #[inline]
+    fn can_stream_up_to(&self, last: u64) -> bool {
+        matches!(self.sending, LogTransferMode::Stream)
+            && self.next <= last
+            && self.count_entries_in_flight() < self.window
     }
 
     fn count_entries_in_flight(&self) -> u64 {
@@ -850,6 +894,21 @@ impl<M> SecondaryProgress<M> {
         self.next = next;
         self.sending = LogTransferMode::Probe;
         self.window = initial_send_window(config);
+    }
+}
+
+/// The secondary has rejected the entry at `prev`, and its log can match only up to `at_most`.
+#[inline]
+fn find_next_index_after_conflict<C: Clone>(log: &Log<C>, prev: u64, at_most: Position) -> u64 {
+    let index = at_most.index.min(prev - 1);
+    let possible_match = log.find_last_possible_common_entry(Position { index, ..at_most });
+
+    // If the primary has discarded the first conflicting entry, the secondary needs a snapshot.
+    let needs_snapshot = possible_match.epoch > at_most.epoch || possible_match.index >= prev;
+    if needs_snapshot {
+        possible_match.index
+    } else {
+        possible_match.index.min(at_most.index) + 1
     }
 }
 

@@ -246,18 +246,13 @@ fn run_cluster<G: SupervisorProtocol + 'static>(
         }
     });
 
+    let clients = ServiceClient::all(service, &scenario.clients, scenario.nodes);
+    let monitors = PrimarySecondaryMonitors::new(scenario.nodes, config.replicas, acknowledgement);
+
     Simulation::<PrimarySecondary<Replica, G>, _, _>::new(cluster)
         .with_node_settings(scenario, read_config)
-        .with_clients(ServiceClient::all(
-            service,
-            &scenario.clients,
-            scenario.nodes,
-        ))
-        .with_monitor(PrimarySecondaryMonitors::new(
-            scenario.nodes,
-            config.replicas,
-            acknowledgement,
-        ))
+        .with_clients(clients)
+        .with_monitor(monitors)
         .with_admin_commands(Admin::parse)
         .with_max_damaged_disks(config.max_damaged_disks())
         .with_quorum(config.min_available_nodes())

@@ -20,43 +20,84 @@ use crate::replication::{
 
 pub(super) const WITH_DATA: &str = "replicas that hold their data";
 
+/// A node that stores the state machine `M`, as the primary or as a secondary.
+///
+/// A replica runs inside a [`PrimarySecondary`](super::PrimarySecondary) node.
 #[derive(Clone, Debug)]
 pub struct Replica<M: StateMachine = KvMachine> {
+    /// The settings, which do not change during an incarnation.
     pub(super) config: Config,
+    /// The ID of this node. Invariant: `id < config.replicas`.
     pub(super) id: NodeId,
 
     // Persistent state. Other nodes learn of a change only after the change is durable.
+    /// The latest epoch that the replica knows. The replica rejects entries from primaries of
+    /// earlier epochs. It never decreases during an incarnation, and no entry has a later epoch.
     pub(super) epoch: Epoch,
+    /// The primary of `epoch`, if it is known. It can name this replica while `role` is still
+    /// `Secondary`, for example after a restart.
     pub(super) primary: Option<NodeId>,
+    /// False from the loss of the disk until the replica has copied all committed entries from a
+    /// primary. Meanwhile, the replica cannot become the primary.
     pub(super) has_all_data: bool,
+    /// The entries after `log.base`. A primary only appends. A secondary replaces the entries that
+    /// conflict with those of the primary.
     pub(super) log: Log<M::Command>,
+    /// The latest snapshot that the replica took or received.
+    ///
+    /// Invariant: `log.base.index <= snapshot.covers.last.index <= commit`.
     pub(super) snapshot: Option<Arc<Snapshot<M>>>,
 
     // Volatile state.
+    /// The role is `Primary` only if `primary` names this replica and `has_all_data` is true.
     pub(super) role: Role<M>,
+    /// The assignment with the highest revision that this incarnation has seen, at first the
+    /// initial one. Its epoch can lag behind `epoch`.
     pub(super) assignment: Assignment,
+    /// Reads and changes the assignment that the supervisors store. Its pending change may already
+    /// be in effect.
     pub(super) register_client: SupervisorClient,
+    /// False from a restart until the supervisors have answered a request of this incarnation.
+    /// Without supervisors, and after the first start, it is true at once.
     pub(super) knows_assignment: bool,
+    /// The assignment that set `knows_assignment` after a restart, or the default with revision 0.
+    /// With supervisors, the replica becomes the primary only with a later revision.
     pub(super) assignment_at_start: Assignment,
+    /// The last log index that is durable on this disk. A primary commits no entry beyond it. It
+    /// decreases when entries are replaced.
     pub(super) durable: u64,
-    /// The pending disk writes, and for each write the last log index that is durable afterwards.
+    /// The pending disk writes, oldest first, and for each write the last log index that is durable
+    /// afterwards.
     pub(super) unsynced: VecDeque<(Ticket, u64)>,
+    /// The latest rewrite of the journal, until it is durable. Meanwhile, the replica takes no new
+    /// snapshot.
     pub(super) compaction: Option<Ticket>,
-    /// All entries up to `commit` are committed and applied.
+    /// All entries up to `commit` are committed and applied. It never exceeds the last log index.
+    /// During an incarnation, it decreases only if the settings or a planted bug can lose writes.
     pub(super) commit: u64,
+    /// The state after all entries up to `commit`.
     pub(super) machine: M,
     /// The state before the first entry, to which the replica returns if it discards applied
     /// entries.
     pub(super) initial_machine: M,
-    /// `previous_primary` is `None` if the previous primary announced its own successor.
+    /// The value of `primary` before the replica entered `epoch`. A new primary waits only briefly
+    /// for this node. It is `None` if the previous primary announced its own successor.
     pub(super) previous_primary: Option<NodeId>,
-    /// `verified_epoch` is the latest epoch in which the log matched the log of the primary.
+    /// `Some(epoch)` once the log has matched the log of the primary of `epoch`. Each new epoch
+    /// resets it to `None`.
     pub(super) verified_epoch: Option<Epoch>,
+    /// The snapshot that is partly received from a primary.
     pub(super) incoming_snapshot: Option<SnapshotTransfer>,
+    /// The pause before the next poll. Each empty response doubles it, and new entries or a new
+    /// epoch reset it. Invariant, if secondaries poll: `poll_min <= poll_wait <= poll_max`.
     pub(super) poll_wait: SimDuration,
+    /// The forced failover for which this replica collects statuses. It is always `None` in a
+    /// cluster with supervisors.
     pub(super) forced_failover: Option<ForcedFailover>,
+    /// The number of starts of this node, from 1. In messages, 0 stands for an unknown incarnation.
     pub(super) incarnation: u64,
-    /// The upper 32 bits of a message number are the incarnation, so message numbers never repeat.
+    /// The number of the latest heartbeat or `HowFar` request. The upper 32 bits are the
+    /// incarnation, so message numbers never repeat.
     last_number: u64,
 }
 
@@ -121,26 +162,22 @@ impl<M: StateMachine> Process for Replica<M> {
             Message::Assigned(assignment) => {
                 self.learn_assignment(assignment, ctx);
                 // A previous primary that still runs has the full `follower_timeout` to respond.
-                self.previous_primary = self.previous_primary.filter(|previous| *previous != from);
+                if self.previous_primary == Some(from) {
+                    self.previous_primary = None;
+                }
             }
             Message::Told {
                 request_id,
                 response,
             } => {
-                if let Some(assignment) =
-                    self.register_client.on_response(request_id, response, ctx)
-                {
+                let stored = self.register_client.on_response(request_id, response, ctx);
+                if let Some(assignment) = stored {
                     self.on_supervisor_response(assignment, ctx);
                 }
             }
             Message::HowFar { request_id } => {
-                ctx.send(
-                    from,
-                    Message::SoFar {
-                        request_id,
-                        status: self.create_status_report(),
-                    },
-                );
+                let status = self.create_status_report();
+                ctx.send(from, Message::SoFar { request_id, status });
             }
             Message::SoFar { request_id, status } => {
                 self.on_replica_status(from, request_id, status);
@@ -204,12 +241,12 @@ impl<M: StateMachine> Process for Replica<M> {
             return self.stop_node(ctx);
         }
 
-        self.compaction = self.compaction.filter(|latest| *latest != write);
-        if let Some((_, last)) = self
-            .unsynced
-            .front()
-            .copied()
-            .filter(|(ticket, _)| *ticket == write)
+        if self.compaction == Some(write) {
+            self.compaction = None;
+        }
+
+        if let Some(&(ticket, last)) = self.unsynced.front()
+            && ticket == write
         {
             self.unsynced.pop_front();
             self.durable = last;
@@ -274,7 +311,10 @@ impl<M: StateMachine> Process for Replica<M> {
         };
 
         // A pending change of the in-sync set may already be in effect.
-        sets.extend(self.register_client.change.map(|(to, _)| to.in_sync));
+        if let Some((to, _)) = self.register_client.change {
+            sets.push(to.in_sync);
+        }
+
         sets.into_iter()
             .map(|set| set.iter(self.config.replicas).collect())
             .collect()
@@ -284,27 +324,7 @@ impl<M: StateMachine> Process for Replica<M> {
     fn quorums(available: &[(NodeId, &Self)]) -> Option<Vec<Quorum>> {
         let (_, latest) = available.iter().max_by_key(|(_, replica)| replica.epoch)?;
         let config = &latest.config;
-        let can_lead = |primary: &NodeId| match available.iter().find(|(id, _)| id == primary) {
-            // Without supervisors, only an operator can replace a primary that lost its disk.
-            Some((_, node)) if config.supervisors == 0 => {
-                node.has_all_data && node.primary == Some(node.id)
-            }
-            Some((_, node)) => node.leads().is_some() && !node.waits_for_handover(),
-            None => true,
-        };
-
-        let primary = match latest.primary.filter(can_lead) {
-            Some(primary) => Quorum {
-                role: "primary",
-                members: vec![primary],
-                needed: 1,
-            },
-            None => Quorum {
-                role: "primaries that can lead",
-                members: Vec::new(),
-                needed: 1,
-            },
-        };
+        let primary = Self::find_primary_quorum(available, latest);
 
         let can_refuse = config.fallback == AckTimeoutFallback::Refuse;
         let needed = match config.form {
@@ -423,6 +443,7 @@ impl<M: StateMachine> Replica<M> {
     ) -> Self {
         let mut node = Replica::new(config, machine, boot.incarnation, ctx);
         ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Recovered));
+
         let is_first = boot.kind == BootKind::First;
         let is_replaced = boot.kind == BootKind::Replacement;
         match node.recover(&mut boot) {
@@ -445,7 +466,8 @@ impl<M: StateMachine> Replica<M> {
         node.knows_assignment = is_first || config.supervisors == 0;
 
         // A replica without a durable epoch has sent no messages, so it starts like a new replica.
-        if is_first || config.supervisors == 0 && node.has_all_data && node.epoch == Epoch(0) {
+        let is_like_new = config.supervisors == 0 && node.has_all_data && node.epoch == Epoch(0);
+        if is_first || is_like_new {
             node.epoch = node.assignment.epoch;
             node.primary = node.assignment.primary;
             node.persist_epoch(ctx);
@@ -515,6 +537,32 @@ impl<M: StateMachine> Replica<M> {
         }
     }
 
+    /// Returns the quorum of the primary that `latest` knows. If that replica cannot lead, the
+    /// quorum has no members and is never met.
+    fn find_primary_quorum(available: &[(NodeId, &Self)], latest: &Self) -> Quorum {
+        let can_lead = |primary: &NodeId| match available.iter().find(|(id, _)| id == primary) {
+            // Without supervisors, only an operator can replace a primary that lost its disk.
+            Some((_, node)) if latest.config.supervisors == 0 => {
+                node.has_all_data && node.primary == Some(node.id)
+            }
+            Some((_, node)) => node.leads().is_some() && !node.waits_for_handover(),
+            None => true,
+        };
+
+        match latest.primary.filter(can_lead) {
+            Some(primary) => Quorum {
+                role: "primary",
+                members: vec![primary],
+                needed: 1,
+            },
+            None => Quorum {
+                role: "primaries that can lead",
+                members: Vec::new(),
+                needed: 1,
+            },
+        }
+    }
+
     /// A primary that has asked for a handover rejects writes until the supervisors respond.
     fn waits_for_handover(&self) -> bool {
         let hands_over = matches!(&self.role, Role::Primary(primary) if primary.handover.is_some());
@@ -563,7 +611,8 @@ impl<M: StateMachine> Replica<M> {
     }
 
     fn on_supervisor_response(&mut self, assignment: Assignment, ctx: &mut Context<Self>) {
-        if !std::mem::replace(&mut self.knows_assignment, true) {
+        if !self.knows_assignment {
+            self.knows_assignment = true;
             self.assignment_at_start = assignment;
         }
 
@@ -679,9 +728,11 @@ impl<M: StateMachine> Replica<M> {
         let is_secondary = matches!(self.role, Role::Secondary);
         let is_appointed =
             self.knows_assignment && self.has_all_data && self.primary == Some(self.id);
-        let is_confirmed = self.config.supervisors == 0
-            || (self.assignment.epoch, self.assignment.primary) == (self.epoch, Some(self.id))
-                && self.assignment.revision > self.assignment_at_start.revision;
+        let is_assigned =
+            self.assignment.epoch == self.epoch && self.assignment.primary == Some(self.id);
+        let has_new_revision = self.assignment.revision > self.assignment_at_start.revision;
+        let is_confirmed = self.config.supervisors == 0 || (is_assigned && has_new_revision);
+
         if is_secondary && is_appointed && is_confirmed {
             self.become_primary(ctx);
         }
@@ -690,15 +741,15 @@ impl<M: StateMachine> Replica<M> {
     fn stop_node(&mut self, ctx: &mut Context<Self>) {
         self.step_down(ctx);
         self.role = Role::Stopped;
-        let set = [
+
+        let timers = [
             Timer::Heartbeat,
             Timer::Push,
             Timer::Poll,
             Timer::RequestTimeout,
             Timer::ForcedFailover,
         ];
-
-        for timer in set {
+        for timer in timers {
             ctx.cancel_timer(timer);
         }
         self.emit_role_event(monitor::Role::Stopped, ctx);

@@ -14,6 +14,7 @@ use crate::protocols::moments;
 use crate::replication::{SnapshotTransfer, StateMachine};
 
 impl<M: StateMachine> Replica<M> {
+    /// Returns true if this replica is a secondary that accepts entries of `from` in `epoch`.
     pub(super) fn try_to_follow(
         &mut self,
         from: NodeId,
@@ -29,13 +30,11 @@ impl<M: StateMachine> Replica<M> {
         let is_unfenced =
             self.config.bugs.has_bug(Bug::NoFencing) && matches!(self.role, Role::Secondary);
         if epoch < self.epoch && !is_unfenced {
-            ctx.send(
-                from,
-                Message::Deposed {
-                    epoch: self.epoch,
-                    primary: self.primary,
-                },
-            );
+            let deposed = Message::Deposed {
+                epoch: self.epoch,
+                primary: self.primary,
+            };
+            ctx.send(from, deposed);
             return false;
         }
 
@@ -214,29 +213,32 @@ impl<M: StateMachine> Replica<M> {
         let received = SnapshotTransfer::receive_piece(&mut self.incoming_snapshot, id, piece);
         if received < snapshot.size {
             ctx.report_moment(&moments::SNAPSHOT_PART, Some(from));
-            return ctx.send(
-                from,
-                Message::SnapshotReceived {
-                    epoch,
-                    last: last.index,
-                    received,
-                },
-            );
+            let response = Message::SnapshotReceived {
+                epoch,
+                last: last.index,
+                received,
+            };
+            return ctx.send(from, response);
         }
 
+        self.install_snapshot(snapshot, ctx);
+        ctx.send(from, self.create_append_response(epoch, 0, result));
+        ctx.report_moment(&moments::SNAPSHOT_INSTALLED, Some(from));
+        self.continue_polling(1, result, ctx);
+    }
+
+    /// Replaces the whole log and the state with a snapshot of the primary.
+    fn install_snapshot(&mut self, snapshot: &Arc<Snapshot<M>>, ctx: &mut Context<Self>) {
         self.incoming_snapshot = None;
-        self.log.base = last;
+        self.log.base = snapshot.covers.last;
         self.log.entries = Vec::new();
 
         if self.config.bugs.has_bug(Bug::SkipsMissingRange) {
             // Planted bug: the replica marks the entries of the snapshot as applied, but keeps its
             // old state.
             let machine = self.machine.clone();
-            self.restore_snapshot(Arc::new(Snapshot::new(
-                snapshot.covers,
-                COVERED_RANGE_BYTES,
-                machine,
-            )));
+            let outdated = Snapshot::new(snapshot.covers, COVERED_RANGE_BYTES, machine);
+            self.restore_snapshot(Arc::new(outdated));
         } else {
             self.restore_snapshot(snapshot.clone());
         }
@@ -244,11 +246,9 @@ impl<M: StateMachine> Replica<M> {
         self.verified_epoch = Some(self.epoch);
         self.rewrite_journal(ctx);
         self.emit_restored_event(ctx);
-        ctx.send(from, self.create_append_response(epoch, 0, result));
-        ctx.report_moment(&moments::SNAPSHOT_INSTALLED, Some(from));
-        self.continue_polling(1, result, ctx);
     }
 
+    /// Schedules the next poll after a response with `count` entries.
     pub(super) fn continue_polling(
         &mut self,
         count: usize,
@@ -268,6 +268,7 @@ impl<M: StateMachine> Replica<M> {
         } else {
             self.config.poll_min
         };
+
         if count >= self.config.max_entries && !has_conflict {
             return self.poll_primary(ctx);
         }

@@ -19,6 +19,7 @@ use crate::replication::{
 #[cfg(test)]
 mod tests;
 
+/// The number of a period with at most one primary. The first epoch is 1.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Epoch(pub u64);
 
@@ -27,7 +28,9 @@ debug_as_number!(Epoch);
 /// An assignment names the primary and the in-sync set. Each assignment has a new revision.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
 pub struct Assignment {
+    /// The epoch of `primary`. It never decreases from one revision to the next.
     pub epoch: Epoch,
+    /// The version of the assignment. Each change by compare-and-swap increments it.
     pub revision: u64,
     /// `primary` is `None` until the supervisors have selected a primary.
     pub primary: Option<NodeId>,
@@ -112,12 +115,16 @@ impl Assignment {
 
     pub fn decode_roles(packed: i64) -> Self {
         let mut rest = packed.cast_unsigned();
-        let sizes = [Self::MAX_REPLICAS, PRIMARY_BITS, REVISION_BITS, EPOCH_BITS];
-        let [in_sync, primary, revision, epoch] = sizes.map(|bits| {
+        let mut take_low_bits = |bits: u32| {
             let field = rest & ((1 << bits) - 1);
             rest >>= bits;
             field
-        });
+        };
+
+        let in_sync = take_low_bits(Self::MAX_REPLICAS);
+        let primary = take_low_bits(PRIMARY_BITS);
+        let revision = take_low_bits(REVISION_BITS);
+        let epoch = take_low_bits(EPOCH_BITS);
         let primary = (primary != NO_PRIMARY).then_some(NodeId(primary as u32));
 
         Assignment {
@@ -131,25 +138,44 @@ impl Assignment {
 
 #[derive(Clone, Debug)]
 pub struct Supervisor {
+    /// The settings, which do not change during an incarnation.
     config: Config,
+    /// Reads and changes the assignment through this node's member of the group. A change of
+    /// leadership cancels its requests.
     pub(super) register_client: SupervisorClient,
+    /// The latest term in which this supervisor led the group. It never decreases, and stays after
+    /// the supervisor steps down.
     term: Option<u64>,
+    /// True while this node leads the group. Only the leader records heartbeats and replaces a
+    /// primary.
     is_leader: bool,
+    /// The time at which the supervisor began to lead in `term`, and the start of `first_grace`.
     leader_since: SimTime,
+    /// For each replica, the arrival and the content of its latest heartbeat in `term`. Each new
+    /// term clears the list.
     heartbeats: Vec<Option<(SimTime, ReplicaStatus)>>,
+    /// For each replica, the highest heartbeat number received, even as a follower. Heartbeats
+    /// without a higher number are ignored.
     beats: Vec<u64>,
+    /// The assignment that the supervisor last read or wrote in `term`. The register may already
+    /// have a later one.
     assignment: Option<Assignment>,
     /// Only the planted bug [`Bug::FailsOverUnconditionally`] uses the assignment of the previous
     /// check.
     previous_assignment: Option<Assignment>,
-    /// The supervisor reads the assignment before each check of the replicas.
+    /// True from a supervision interval of the leader until the check of the replicas. In between,
+    /// the supervisor reads the assignment.
     is_check_due: bool,
 }
 
 impl Supervisor {
     /// During a failover, the assignment has no primary, or a change of the assignment is pending.
     pub(super) fn abstract_state(&self) -> AbstractState {
-        let known = self.assignment.filter(|_| self.is_leader);
+        let known = if self.is_leader {
+            self.assignment
+        } else {
+            None
+        };
         let failover = known.map(|known| {
             (
                 known.primary.is_none(),
@@ -197,7 +223,9 @@ impl Supervisor {
         term: Option<u64>,
         ctx: &mut Context<impl DataNode>,
     ) {
-        let was_leader = std::mem::replace(&mut self.is_leader, term.is_some());
+        let was_leader = self.is_leader;
+        self.is_leader = term.is_some();
+
         if term.is_some() && self.term < term {
             self.register_client.cancel_requests(ctx);
             self.term = term;
@@ -225,15 +253,14 @@ impl Supervisor {
             return;
         };
 
-        let Some(latest) = self
-            .beats
-            .get_mut(from.index())
-            .filter(|latest| **latest < *beat)
-        else {
+        let Some(latest) = self.beats.get_mut(from.index()) else {
             return;
         };
-
+        if *beat <= *latest {
+            return;
+        }
         *latest = *beat;
+
         if self.is_leader {
             let clock = ctx.now();
             let has_all_data = status.has_all_data;
@@ -284,23 +311,25 @@ impl Supervisor {
             return;
         };
 
-        if self.assignment.replace(assignment) != Some(assignment) {
+        if self.assignment != Some(assignment) {
+            self.assignment = Some(assignment);
             ctx.observe(assignment.create_assignment_event());
             for replica in self.config.replica_ids() {
                 ctx.send(replica, Message::Assigned(assignment));
             }
         }
 
-        if self.is_leader
-            && self.register_client.is_idle()
-            && std::mem::take(&mut self.is_check_due)
-        {
-            let previous = self.previous_assignment.replace(assignment);
-            let uses_previous = self.config.bugs.has_bug(Bug::FailsOverUnconditionally);
-            self.replace_failed_primary(
-                previous.filter(|_| uses_previous).unwrap_or(assignment),
-                ctx,
-            );
+        if self.is_leader && self.register_client.is_idle() && self.is_check_due {
+            self.is_check_due = false;
+
+            let current = match self.previous_assignment {
+                Some(previous) if self.config.bugs.has_bug(Bug::FailsOverUnconditionally) => {
+                    previous
+                }
+                _ => assignment,
+            };
+            self.previous_assignment = Some(assignment);
+            self.replace_failed_primary(current, ctx);
         }
     }
 
@@ -373,20 +402,17 @@ impl Supervisor {
             ReplicationMode::SemiSynchronous => {
                 let mut fenced = self.find_available_replicas(others, clock);
                 fenced.retain(|(_, status)| status.epoch == current.epoch);
-                let has_enough = fenced.len() >= self.config.min_replicas_for_failover() as usize;
-                let primary = self
-                    .select_most_up_to_date_replica(&fenced)
-                    .filter(|_| has_enough)?;
+                if fenced.len() < self.config.min_replicas_for_failover() as usize {
+                    return None;
+                }
+
+                let primary = self.select_most_up_to_date_replica(&fenced)?;
                 Some(current.with_next_revision(Some(primary), current.in_sync))
             }
             ReplicationMode::Asynchronous => {
                 let candidates = self.find_available_replicas(others, clock);
-                Some(
-                    current.with_next_epoch(
-                        Some(self.select_most_up_to_date_replica(&candidates)?),
-                        all,
-                    ),
-                )
+                let primary = self.select_most_up_to_date_replica(&candidates)?;
+                Some(current.with_next_epoch(Some(primary), all))
             }
         }
     }
@@ -398,8 +424,8 @@ impl Supervisor {
     ) -> Vec<(NodeId, ReplicaStatus)> {
         let find_status = |node: NodeId| {
             let (at, status) = self.heartbeats[node.index()]?;
-            (clock.since(at) <= self.config.ok_threshold && status.has_all_data)
-                .then_some((node, status))
+            let is_recent = clock.since(at) <= self.config.ok_threshold;
+            (is_recent && status.has_all_data).then_some((node, status))
         };
         set.iter(self.config.replicas)
             .filter_map(find_status)
@@ -451,13 +477,12 @@ impl Supervisor {
                     needed: 1,
                 };
 
-                vec![
-                    successor,
-                    Quorum {
-                        needed: self.config.min_in_sync as usize,
-                        ..all
-                    },
-                ]
+                let writers = Quorum {
+                    needed: self.config.min_in_sync as usize,
+                    ..all
+                };
+
+                vec![successor, writers]
             }
             ReplicationMode::SemiSynchronous => {
                 let needed = self
@@ -481,22 +506,38 @@ const REGISTER: u32 = 0;
 /// - If the result of a change is unknown, the client reads the register, which shows the result.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SupervisorClient {
+    /// The nodes that the client may ask. The client of a supervisor asks only its own node.
     supervisors: Vec<NodeId>,
+    /// The time after which the client resends the pending request.
     timeout: SimDuration,
+    /// The number of replicas, which determines the assignment that an empty register stands for.
     replicas: u32,
+    /// The index in `supervisors` of the node that receives requests.
     target: usize,
-    /// `hint` is the leader according to another supervisor.
+    /// The index of the leader according to another supervisor. It becomes `target` at the next
+    /// timeout.
     hint: Option<usize>,
-    /// `has_followed_hint` prevents a loop between two supervisors that redirect the client to each
-    /// other.
+    /// True if the client has followed a hint since the last timeout or completed request. It
+    /// prevents a loop between two supervisors that redirect the client to each other.
     has_followed_hint: bool,
-    /// The upper 32 bits of a request number count restarts, so request numbers never repeat.
+    /// The number of the latest request. Responses with another number are ignored. The upper 32
+    /// bits count restarts, so request numbers never repeat.
     number: u64,
+    /// The request that has no response yet. A resent request keeps its number.
     pending: Option<KvRequest>,
+    /// A request to the group member on the same node, with its number. It does not use the
+    /// network: the node takes it from here.
     pub(super) local_request: Option<(u64, KvRequest)>,
+    /// The session of all commands. It is `None` before the first change, and after the supervisors
+    /// have ended the session.
     session: Option<SessionId>,
+    /// The sequence number of the latest command in `session`, or 0 in a new session.
     sequence: u32,
+    /// True if a read must still be sent. A read that is already pending may be outdated, so the
+    /// client discards its result.
     wants_read: bool,
+    /// The assignment that the client tries to store, and the next step. The client ignores other
+    /// changes until the result of this change is known.
     pub(super) change: Option<(Assignment, ChangePhase)>,
 }
 
@@ -594,7 +635,11 @@ impl SupervisorClient {
         response: KvResponse,
         ctx: &mut Context<impl DataNode>,
     ) -> Option<Assignment> {
-        let request = self.pending.filter(|_| id == self.number)?;
+        if id != self.number {
+            return None;
+        }
+        let request = self.pending?;
+
         let mut assignment = None;
         match (request, response, self.change) {
             (_, KvResponse::NotLeader { leader }, _) => {
@@ -627,9 +672,9 @@ impl SupervisorClient {
             ) => {
                 // After a failed command, a read of the register shows whether the change took
                 // effect.
-                self.session = self
-                    .session
-                    .filter(|_| response != KvResponse::SessionEnded);
+                if response == KvResponse::SessionEnded {
+                    self.session = None;
+                }
                 self.change = Some((to, ChangePhase::Read));
                 self.wants_read = true;
             }
@@ -686,9 +731,11 @@ impl SupervisorClient {
                 }))
             }
             (Some(_), None) => Some(KvRequest::OpenSession),
-            (None, _) => {
-                std::mem::take(&mut self.wants_read).then_some(KvRequest::Read { key: REGISTER })
+            (None, _) if self.wants_read => {
+                self.wants_read = false;
+                Some(KvRequest::Read { key: REGISTER })
             }
+            (None, _) => None,
         };
 
         if self.pending.is_some() {
@@ -706,13 +753,11 @@ impl SupervisorClient {
         if to == ctx.id() {
             self.local_request = Some((self.number, request));
         } else {
-            ctx.send(
-                to,
-                Message::Ask {
-                    request_id: self.number,
-                    request,
-                },
-            );
+            let ask = Message::Ask {
+                request_id: self.number,
+                request,
+            };
+            ctx.send(to, ask);
         }
     }
 
