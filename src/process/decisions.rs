@@ -11,30 +11,44 @@ use crate::base::{
 
 /// Identifies one random draw in a run.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-#[expect(missing_docs, reason = "the names of the fields say enough")]
 pub enum RandomDrawId {
-    /// A random number that influences the delivery of a message. `draw` is an index from
-    /// [`network::draws`](crate::network::draws), such as `LOSS`. `nth` is the number of earlier
-    /// messages with the same sender and send time.
+    /// A random number that influences the delivery of a message.
     Message {
+        /// The link on which the message travels.
         link: LinkId,
+        /// The simulated time at which the message was sent.
         sent: SimTime,
+        /// The number of earlier messages with the same sender and send time.
         nth: u32,
+        /// An index from [`network::draws`](crate::network::draws), such as `LOSS`.
         draw: u32,
     },
     /// A random number that influences the bursts of message loss on a link.
-    Weather { link: LinkId, nth: u32 },
-    /// A random number from the stream `name`.
-    Stream { name: RandomStreamId, nth: u64 },
+    Weather {
+        /// The link that has the bursts.
+        link: LinkId,
+        /// The position of the number among the draws for this link, from 0.
+        nth: u32,
+    },
+    /// A random number from a stream that serves one purpose.
+    Stream {
+        /// The stream.
+        name: RandomStreamId,
+        /// The number of earlier draws from this stream.
+        nth: u64,
+    },
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct RandomDraws {
     seed: Seed,
+    /// The draws for a message are hashes of this seed, the link and the send time.
     keys: NetworkRngSeed,
+    /// The draws for bursts of loss are hashes of this seed and the link.
     burst_keys: NetworkRngSeed,
-    /// A random stream is created at its first draw.
+    /// Indexed by `random_stream_index`. A random stream is created at its first draw.
     streams: [Vec<Option<RandomStream>>; PURPOSES],
+    /// The numbers that replace seeded draws. An overridden draw still advances its stream.
     script: HashTable<RandomDrawId, u64>,
 }
 
@@ -130,10 +144,8 @@ impl RandomDraws {
             .skip_draws(nth)
             .next_u64();
 
-        self.script
-            .get(&RandomDrawId::Weather { link, nth })
-            .copied()
-            .unwrap_or(seeded)
+        let id = RandomDrawId::Weather { link, nth };
+        self.script.get(&id).copied().unwrap_or(seeded)
     }
 
     /// Inlining turns `purpose` into a compile-time constant.
@@ -159,13 +171,12 @@ impl RandomDraws {
         let drawn = self.streams[purpose][index]
             .as_ref()
             .map_or(1, RandomStream::count_drawn_numbers);
-        self.script
-            .get(&RandomDrawId::Stream {
-                name,
-                nth: drawn - 1,
-            })
-            .copied()
-            .unwrap_or(seeded)
+
+        let id = RandomDrawId::Stream {
+            name,
+            nth: drawn - 1,
+        };
+        self.script.get(&id).copied().unwrap_or(seeded)
     }
 
     #[cold]
@@ -219,24 +230,15 @@ impl Draw for MessageRandomDraws<'_> {
     #[inline]
     fn next_u64(&mut self) -> u64 {
         let seeded = self.seeded.next_u64();
-        let MessageRandomDraws {
-            link,
-            sent,
-            nth,
-            draw,
-            ..
-        } = *self;
+        let id = RandomDrawId::Message {
+            link: self.link,
+            sent: self.sent,
+            nth: self.nth,
+            draw: self.draw,
+        };
         self.draw = self.draw.wrapping_add(1);
 
-        self.script
-            .get(&RandomDrawId::Message {
-                link,
-                sent,
-                nth,
-                draw,
-            })
-            .copied()
-            .unwrap_or(seeded)
+        self.script.get(&id).copied().unwrap_or(seeded)
     }
 }
 

@@ -200,10 +200,10 @@ impl<R> Boot<R> {
     /// Removes and returns the surviving records of `journal`, including damaged records.
     /// [`Boot::recover`] handles the damage.
     pub fn take(&mut self, journal: JournalId) -> Vec<Result<R, Damaged>> {
-        let place = self.journals.iter().position(|(id, _)| *id == journal);
-        place
-            .map(|place| self.journals.swap_remove(place).1)
-            .unwrap_or_default()
+        match self.journals.iter().position(|(id, _)| *id == journal) {
+            Some(position) => self.journals.swap_remove(position).1,
+            None => Vec::new(),
+        }
     }
 
     /// Returns the records of a nested process, and all damaged records, which could belong to any
@@ -213,19 +213,20 @@ impl<R> Boot<R> {
         inner: impl Fn(JournalId) -> Option<JournalId>,
         mut record: impl FnMut(&R) -> Option<Q>,
     ) -> Boot<Q> {
-        let journals = self.journals.iter().filter_map(|(id, records)| {
-            let claimed = records.iter().filter_map(|stored| match stored {
+        let mut journals = Vec::new();
+        for (outer_id, records) in &self.journals {
+            let Some(inner_id) = inner(*outer_id) else {
+                continue;
+            };
+
+            let selected = records.iter().filter_map(|stored| match stored {
                 Ok(outer) => record(outer).map(Ok),
                 Err(damaged) => Some(Err(*damaged)),
             });
-            Some((inner(*id)?, claimed.collect()))
-        });
-
-        Boot {
-            kind: self.kind,
-            incarnation: self.incarnation,
-            journals: journals.collect(),
+            journals.push((inner_id, selected.collect()));
         }
+
+        Boot::new(self.kind, self.incarnation, journals)
     }
 }
 

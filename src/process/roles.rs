@@ -157,6 +157,7 @@ impl<Q: Payload, R: Payload, M: Payload> Payload for Call<Q, R, M> {
 /// ```
 #[derive(Clone, Debug)]
 pub struct TwoRoles<A, B> {
+    /// The process of this node. The node's id determines the role, so the variant never changes.
     process: Either<A, B>,
     nodes: RoleNodes,
 }
@@ -176,7 +177,9 @@ struct BackEndScope(RoleNodes);
 
 #[derive(Clone, Copy, Debug)]
 struct RoleNodes {
+    /// The plural name of each role, for messages.
     names: [&'static str; 2],
+    /// The number of nodes in each role. The ids of the second role start at `counts[0]`.
     counts: [u32; 2],
 }
 
@@ -228,8 +231,9 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload>
     }
 
     fn receiving_node(&self, to: NodeId, message: &A::Message) -> NodeId {
-        self.0
-            .cluster_node_id(usize::from(matches!(message, Call::Request(..))), to)
+        // Only requests go to the second role.
+        let role = usize::from(matches!(message, Call::Request(..)));
+        self.0.cluster_node_id(role, to)
     }
 }
 
@@ -274,16 +278,12 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload>
         response: B::Response,
     ) -> ResponseDestination<TwoRoles<A, B>> {
         let first_client = TwoRoles::<A, B>::client_id_of_node(NodeId(0)).0;
-        match client
-            .0
-            .checked_sub(first_client)
-            .filter(|caller| *caller < self.0.counts[0])
-            .map(NodeId)
-        {
-            Some(caller) => {
-                ResponseDestination::Node(caller, Either::First(Call::Response(id, response)))
+        match client.0.checked_sub(first_client) {
+            Some(caller) if caller < self.0.counts[0] => {
+                let message = Either::First(Call::Response(id, response));
+                ResponseDestination::Node(NodeId(caller), message)
             }
-            None => ResponseDestination::Client(Either::Second(response)),
+            _ => ResponseDestination::Client(Either::Second(response)),
         }
     }
 }
@@ -320,25 +320,30 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> TwoRol
 
 /// If the protocol of a role declares neither quorums nor voters, `default` is the only quorum.
 fn quorums_within_role<P: Process>(available: &[(NodeId, &P)], default: Quorum) -> Vec<Quorum> {
-    P::quorums(available).unwrap_or_else(|| {
-        let leader = available
-            .iter()
-            .filter_map(|(_, process)| Some((process.leads()?, *process)));
-        let leader = leader
-            .max_by_key(|(term, _)| *term)
-            .map(|(_, process)| process);
-        let sets = leader.map_or(Vec::new(), P::electorates);
-        let sets = sets.into_iter().filter(|set| !set.is_empty());
-        let majorities: Vec<Quorum> = sets
-            .map(|set| Quorum::majority(default.role, set))
-            .collect();
+    if let Some(quorums) = P::quorums(available) {
+        return quorums;
+    }
 
-        if majorities.is_empty() {
-            vec![default]
-        } else {
-            majorities
+    // The leader with the highest term knows the current voters.
+    let leaders = available
+        .iter()
+        .filter_map(|(_, process)| Some((process.leads()?, *process)));
+    let Some((_, leader)) = leaders.max_by_key(|(term, _)| *term) else {
+        return vec![default];
+    };
+
+    let mut majorities = Vec::new();
+    for voters in leader.electorates() {
+        if !voters.is_empty() {
+            majorities.push(Quorum::majority(default.role, voters));
         }
-    })
+    }
+
+    if majorities.is_empty() {
+        vec![default]
+    } else {
+        majorities
+    }
 }
 
 impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Process
@@ -529,16 +534,15 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Proces
         }
 
         let all = |role: usize| (0..nodes[role]).map(NodeId).collect();
-        let mut quorums = quorums_within_role(
-            &first,
-            Quorum {
-                role: names[0],
-                members: all(0),
-                needed: 1,
-            },
-        );
+        let any_of_first = Quorum {
+            role: names[0],
+            members: all(0),
+            needed: 1,
+        };
+        let majority_of_second = Quorum::majority(names[1], all(1));
 
-        for mut quorum in quorums_within_role(&second, Quorum::majority(names[1], all(1))) {
+        let mut quorums = quorums_within_role(&first, any_of_first);
+        for mut quorum in quorums_within_role(&second, majority_of_second) {
             for node in &mut quorum.members {
                 node.0 += nodes[0];
             }

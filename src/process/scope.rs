@@ -9,14 +9,21 @@ use crate::base::keys::Moment;
 use crate::base::{ClientId, JournalId, NodeId, SimDuration, SimTime, Ticket};
 
 /// Converts messages, records and timers of an inner process `Q` to those of the outer process `P`.
-#[expect(missing_docs, reason = "the names of the methods say enough")]
 pub trait OutputWrapper<P: Process, Q: Process> {
+    /// Wraps a message. The receiving outer process must pass it to its own inner process.
     fn wrap_message(&self, inner: Q::Message) -> P::Message;
+
+    /// Wraps a record. After a restart,
+    /// [`select_nested_process_records`](super::Boot::select_nested_process_records) unwraps it.
     fn wrap_record(&self, inner: Q::Record) -> P::Record;
+
+    /// Wraps a timer. Different timers must stay different, also from those of the outer process.
     fn wrap_timer(&self, inner: Q::Timer) -> P::Timer;
+
+    /// Wraps a response that [`route_response`](Self::route_response) sends to a client.
     fn wrap_response(&self, inner: Q::Response) -> P::Response;
 
-    /// `None` discards the observation.
+    /// Wraps an observation for the monitors of the outer process. `None` discards it.
     fn wrap_observation(&self, inner: Q::Observation) -> Option<P::Observation>;
 
     /// Converts a journal id of the inner process to a journal id of the outer process. A process
@@ -137,7 +144,7 @@ impl<P: Process, Q: Process, S: OutputWrapper<P, Q>> ProcessHost<Q>
     }
 
     fn report_moment(&mut self, moment: &'static Moment, peer: Option<NodeId>) {
-        self.outer
-            .report_moment(moment, peer.map(|peer| self.scope.to_cluster_node_id(peer)));
+        let peer = peer.map(|peer| self.scope.to_cluster_node_id(peer));
+        self.outer.report_moment(moment, peer);
     }
 }

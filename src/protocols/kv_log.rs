@@ -7,6 +7,7 @@ use crate::process::{Context, Payload, Process, RequestId};
 use crate::replication::{KvCommand, LogResponse, StateMachine};
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[doc(hidden)]
 pub enum Command<Members, C = KvCommand> {
     Noop,
     /// A command for the state machine.
@@ -76,14 +77,20 @@ pub(super) fn hash_value(value: &impl Hash) -> u64 {
 
 pub(super) type RequestOrigin = (ClientId, RequestId);
 
+/// A client's read of one key, which waits until the node may answer it.
 #[derive(Clone, Copy, Debug)]
 pub struct Read {
+    /// The client that receives the response.
     pub client: ClientId,
+    /// The request that the response answers.
     pub id: RequestId,
+    /// The key to read.
     pub key: u32,
 }
 
 impl Read {
+    /// Responds with the current value in `machine`. The caller must first ensure that `machine` is
+    /// recent enough for its consistency level.
     #[inline]
     pub fn send_value<M: StateMachine, P: Process<Response = LogResponse<M::Answer>>>(
         self,

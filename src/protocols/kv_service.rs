@@ -6,13 +6,17 @@ use crate::process::Process;
 use crate::replication::{KvAnswer, KvCommand, KvOp, KvRequest, KvResponse, SessionId};
 use crate::workload::{Answer, Operation, Reply, Service};
 
-/// Each write belongs to a client session, so that a retried write takes effect only once.
+/// Connects the standard clients to a replicated key-value store. Each write belongs to a client
+/// session, so that a retried write takes effect only once.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct KvService {
+    /// True if clients may send reads to any node. Otherwise they send reads to the leader.
     pub any_node_reads: bool,
 }
 
 impl KvService {
+    /// The [kinds](crate::process::Payload::kind) of all requests and responses. A protocol adds
+    /// them to its own message kinds.
     pub const MESSAGE_KINDS: &'static [&'static str] = &[
         "OpenSession",
         "Propose",

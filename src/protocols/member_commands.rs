@@ -42,10 +42,16 @@ pub(super) fn parse_admin_command<'a>(
     let mut words = text.split_whitespace();
     let name = words.next()?;
     let command = all.iter().find(|command| command.name == name)?;
-    let nodes: Option<Vec<NodeId>> = words.map(|word| word.parse().ok().map(NodeId)).collect();
-    nodes
-        .filter(|nodes| nodes.len() <= command.max_arguments())
-        .map(|nodes| (name, nodes))
+
+    let mut nodes = Vec::new();
+    for word in words {
+        nodes.push(NodeId(word.parse().ok()?));
+    }
+
+    if nodes.len() > command.max_arguments() {
+        return None;
+    }
+    Some((name, nodes))
 }
 
 pub(super) fn format_node_range(count: u32) -> String {

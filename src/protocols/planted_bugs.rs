@@ -2,6 +2,7 @@
 
 macro_rules! planted_bugs {
     ($Bugs:ident { $($(#[doc = $doc:literal])+ $Bug:ident = $name:literal,)+ }) => {
+        /// A known mistake that a scenario can plant in this protocol, to test the checks.
         #[derive(Clone, Copy, PartialEq, Eq, Debug)]
         pub enum Bug { $($(#[doc = $doc])+ $Bug,)+ }
 
@@ -17,20 +18,23 @@ macro_rules! planted_bugs {
             }
         }
 
+        /// The planted bugs that are enabled. The default enables none.
         #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
         pub struct $Bugs(u64);
 
         impl $Bugs {
-            /// Ignores the names of bugs in other protocols.
+            /// Enables the bugs with these names. Ignores the names of bugs in other protocols.
             pub fn from_names(names: &[String]) -> Self {
                 let index = |name: &String| BUGS.iter().position(|bug| bug.name == name);
                 $Bugs(names.iter().filter_map(index).fold(0, |set, index| set | 1 << index))
             }
 
+            /// Enables only `bug`.
             pub const fn from_bug(bug: Bug) -> Self {
                 $Bugs(1 << bug as u8)
             }
 
+            /// Returns true if `bug` is enabled.
             #[inline]
             pub const fn has_bug(self, bug: Bug) -> bool {
                 self.0 >> (bug as u8) & 1 == 1

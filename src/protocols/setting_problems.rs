@@ -25,13 +25,17 @@ pub(super) fn check_heartbeat_interval(
     (key, timeout): (&'static str, SimDuration),
     receivers: &str,
 ) -> Option<KeyProblem> {
-    let [found, limit] = [interval, timeout].map(format_exact_duration);
+    if interval < timeout {
+        return None;
+    }
+
+    let found = format_exact_duration(interval);
+    let limit = format_exact_duration(timeout);
     let message = format!(
         "heartbeats must arrive before {receivers} time out: `heartbeat_interval` ({found}) is \
          not below `{key}` ({limit})"
     );
-    (interval >= timeout)
-        .then(|| KeyProblem::new("heartbeat_interval", message).conflicting_with(key))
+    Some(KeyProblem::new("heartbeat_interval", message).conflicting_with(key))
 }
 
 /// Votes must arrive before a candidate times out (Raft §5.6). `slowest_key` is the scenario key
@@ -44,7 +48,12 @@ pub(super) fn check_election_timeout(
     max_back_off: u64,
 ) -> Option<KeyProblem> {
     let limit = timeout * max_back_off;
-    let [vote, longest] = [round_trip, limit].map(format_exact_duration);
+    if round_trip < limit {
+        return None;
+    }
+
+    let vote = format_exact_duration(round_trip);
+    let longest = format_exact_duration(limit);
     let factor = if max_back_off == 1 {
         String::new()
     } else {
@@ -55,7 +64,7 @@ pub(super) fn check_election_timeout(
          and a candidate waits at most {longest} ({factor}`{key}`)"
     );
 
-    (round_trip >= limit).then(|| KeyProblem::new(key, message).conflicting_with(slowest_key))
+    Some(KeyProblem::new(key, message).conflicting_with(slowest_key))
 }
 
 /// A run may be shorter than a default timeout, but not shorter than a timeout that the scenario
@@ -66,8 +75,11 @@ pub(super) fn check_run_duration(
     (key, timeout): (&'static str, SimDuration),
     consequence: &str,
 ) -> Option<KeyProblem> {
-    let duration =
-        duration.filter(|duration| timeout >= *duration && settings.is_set_by_scenario(key))?;
+    let duration = duration?;
+    if timeout < duration || !settings.is_set_by_scenario(key) {
+        return None;
+    }
+
     let message = format!(
         "{consequence}: the run ends after {}",
         format_exact_duration(duration)
@@ -81,22 +93,26 @@ pub(super) fn check_quorum_grid(
     quorums: QuorumSystem,
     members: u32,
 ) -> Vec<KeyProblem> {
-    let problem = |(key, phase): (&'static str, PaxosPhase)| {
-        let size = quorums.min_quorum_size(phase, members as usize);
-        settings
-            .count(key)
-            .filter(|written| *written != size as u64)?;
-        let row_or_column = format!("a complete row or column of {size} nodes");
-        let message = format!("in this grid, a quorum of this phase is {row_or_column}");
-        Some(KeyProblem::new(key, message).conflicting_with("grid_rows"))
-    };
+    if !settings.has_key("grid_rows") {
+        return Vec::new();
+    }
 
     let keys = [
         ("phase1_quorum", PaxosPhase::One),
         ("phase2_quorum", PaxosPhase::Two),
     ];
-    keys.into_iter()
-        .filter(|_| settings.has_key("grid_rows"))
-        .filter_map(problem)
-        .collect()
+    let mut problems = Vec::new();
+    for (key, phase) in keys {
+        let size = quorums.min_quorum_size(phase, members as usize);
+        if settings
+            .count(key)
+            .is_some_and(|written| written != size as u64)
+        {
+            let row_or_column = format!("a complete row or column of {size} nodes");
+            let message = format!("in this grid, a quorum of this phase is {row_or_column}");
+            problems.push(KeyProblem::new(key, message).conflicting_with("grid_rows"));
+        }
+    }
+
+    problems
 }

@@ -5,11 +5,14 @@ use crate::base::{HashTable, debug_as_number, mix_bits};
 use crate::history::Value;
 use crate::process::{Lineage, Payload};
 
+/// A store of integer keys and values, with client sessions. It is the default [`StateMachine`].
 #[derive(Clone, Debug)]
 pub struct KvMachine {
+    /// The current value of each key that has been written. No operation removes a key.
     store: HashTable<u32, i64>,
     /// `None` in a run without monitors.
     evidence: Option<Evidence>,
+    /// The open client sessions, which are part of the replicated state.
     pub sessions: ClientSessions,
 }
 
@@ -18,10 +21,13 @@ pub struct KvMachine {
 struct Evidence {
     /// The sum of the hashes of all key-value pairs.
     digest: u64,
+    /// The writes that led to `store`, including overwritten ones.
     lineage: Lineage,
 }
 
 impl KvMachine {
+    /// Creates an empty store with room for `max_sessions` open sessions. Without `has_digest`, the
+    /// store maintains no [digest](Self::digest) and no [lineage](Self::lineage).
     pub fn new(max_sessions: usize, has_digest: bool) -> Self {
         let sessions = ClientSessions::new(max_sessions, has_digest);
         KvMachine {
@@ -31,7 +37,8 @@ impl KvMachine {
         }
     }
 
-    /// Returns no response if the client has already sent a later command.
+    /// Applies a committed command once. A duplicate receives the stored answer. Returns no
+    /// response if the client has already sent a later command.
     pub fn apply(&mut self, command: &KvCommand) -> Option<KvResponse> {
         let KvMachine {
             store,
@@ -46,10 +53,12 @@ impl KvMachine {
         execute(&mut self.store, &mut self.evidence, op)
     }
 
+    /// Returns the current value of `key` as a [`KvAnswer::Value`].
     pub fn read(&self, key: u32) -> KvAnswer {
         KvAnswer::Value(self.store.get(&key).copied())
     }
 
+    /// Returns the values of the keys `0..keys`, with [`Value::Nil`] for a key without a value.
     pub fn values(&self, keys: u32) -> Vec<Value> {
         (0..keys)
             .map(|key| {
@@ -60,6 +69,7 @@ impl KvMachine {
             .collect()
     }
 
+    /// Returns a hash of the values and the sessions, or 0 if the machine has no digest.
     pub fn digest(&self) -> u64 {
         self.evidence.as_ref().map_or(0, |evidence| evidence.digest)
             ^ self.sessions.digest().rotate_left(32)
@@ -70,6 +80,7 @@ impl KvMachine {
         self.evidence.as_ref().map(|evidence| &evidence.lineage)
     }
 
+    /// Returns the size of a snapshot in bytes.
     pub fn size(&self) -> u64 {
         // In a snapshot, a key-value pair takes 12 bytes, and a session 17 bytes.
         self.store.len() as u64 * 12 + self.sessions.len() as u64 * 17
@@ -143,30 +154,62 @@ fn hash_key_value_pair(key: u32, value: i64) -> u64 {
     mix_bits(mix_bits(u64::from(key)) ^ value.cast_unsigned())
 }
 
-/// The operation `Create` writes a value only if the key has no value.
+/// An operation on one key of a [`KvMachine`].
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum KvOp {
-    Read { key: u32 },
-    Write { key: u32, value: i64 },
-    Cas { key: u32, old: i64, new: i64 },
-    Create { key: u32, value: i64 },
+    /// Returns the value of a key.
+    Read {
+        /// The key to read.
+        key: u32,
+    },
+    /// Stores a value unconditionally.
+    Write {
+        /// The key to change.
+        key: u32,
+        /// The value to store.
+        value: i64,
+    },
+    /// Compare-and-set: stores `new` only if the key has the value `old`.
+    Cas {
+        /// The key to change.
+        key: u32,
+        /// The expected value. A key without a value never matches.
+        old: i64,
+        /// The value to store.
+        new: i64,
+    },
+    /// Stores a value only if the key has no value.
+    Create {
+        /// The key to create.
+        key: u32,
+        /// The value to store.
+        value: i64,
+    },
 }
 
+/// An operation with the identity that lets replicas recognize a retry.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct KvCommand {
+    /// The session that the client opened before its first command.
     pub session: SessionId,
     /// Sequence numbers increase within a session, but may have gaps.
     pub sequence: u32,
+    /// The operation, which takes effect at most once for each sequence number.
     pub op: KvOp,
 }
 
+/// The result of a [`KvOp`].
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum KvAnswer {
+    /// The result of a read: `None` if the key has no value.
     Value(Option<i64>),
+    /// The operation has stored its value.
     Written,
+    /// The condition of a `Cas` or a `Create` did not hold, so the key is unchanged.
     CasFailed,
 }
 
+/// Identifies a client session. A state machine numbers its sessions from 1, and reuses no id.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SessionId(pub u32);
 
@@ -179,23 +222,34 @@ debug_as_number!(SessionId);
 /// - Replicas reject commands of an ended session, because they can no longer recognize duplicates.
 #[derive(Clone, Default, Debug)]
 pub struct ClientSessions {
+    /// The length of `open` at which a new session ends the least recently used one.
     max_sessions: usize,
+    /// The number of sessions ever opened, which is also the id of the latest session.
     opened: u32,
+    /// Counts opened sessions and their commands. This logical clock is equal on all replicas.
     uses: u64,
+    /// The sessions that have not ended, in no particular order.
     open: Vec<ClientSession>,
+    /// Invariant: `open[positions[id]].id == id` for each open session, and no other id is a key.
     positions: HashTable<SessionId, u32>,
+    /// The wrapping sum of the digests of all open sessions. `None` in a run without monitors.
     digest: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct ClientSession {
     id: SessionId,
+    /// The highest sequence number that has been applied, or 0 before the first command.
     latest: u32,
+    /// The answer to the command `latest`, which a retry receives again.
     answer: KvAnswer,
+    /// The value of `ClientSessions::uses` at the latest use. No two sessions have the same value.
     last_use: u64,
 }
 
 impl ClientSessions {
+    /// Creates an empty table with room for `max_sessions` sessions. `has_digest` makes the
+    /// sessions part of the digest of the state machine.
     pub fn new(max_sessions: usize, has_digest: bool) -> Self {
         ClientSessions {
             max_sessions,
@@ -204,6 +258,7 @@ impl ClientSessions {
         }
     }
 
+    /// Opens a session. If the table is full, the least recently used session ends first.
     pub fn open_session(&mut self) -> SessionId {
         if self.open.len() >= self.max_sessions {
             self.end_least_recently_used_session();
@@ -219,9 +274,9 @@ impl ClientSessions {
             last_use: self.uses,
         };
 
-        self.digest = self
-            .digest
-            .map(|digest| digest.wrapping_add(session.digest()));
+        if let Some(digest) = &mut self.digest {
+            *digest = digest.wrapping_add(session.digest());
+        }
         self.positions.insert(id, self.open.len() as u32);
         self.open.push(session);
 
@@ -261,15 +316,16 @@ impl ClientSessions {
         (sequence == session.latest).then_some(KvResponse::Done(session.answer))
     }
 
+    #[doc(hidden)]
     pub fn end_least_recently_used_session(&mut self) {
         let Some(position) = (0..self.open.len()).min_by_key(|i| self.open[*i].last_use) else {
             return;
         };
 
         let ended = self.open.swap_remove(position);
-        self.digest = self
-            .digest
-            .map(|digest| digest.wrapping_sub(ended.digest()));
+        if let Some(digest) = &mut self.digest {
+            *digest = digest.wrapping_sub(ended.digest());
+        }
         self.positions.remove(&ended.id);
 
         if let Some(moved) = self.open.get(position) {

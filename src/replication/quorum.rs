@@ -4,6 +4,7 @@ use super::NodeSet;
 use crate::base::NodeId;
 use crate::base::keys::Settings;
 
+/// Returns the smallest number that is more than half of `nodes`.
 pub const fn majority_size(nodes: usize) -> usize {
     nodes / 2 + 1
 }
@@ -37,14 +38,26 @@ pub const QUORUM_KEYS: [&str; 3] = ["grid_rows", "phase1_quorum", "phase2_quorum
 /// 2016).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub enum QuorumSystem {
+    /// In both phases, any majority of the members is a quorum.
     #[default]
     Majority,
-    /// The quorum size of each phase.
-    Sizes { phase1: u32, phase2: u32 },
-    /// A row of the grid is a quorum of phase 1. A column is a quorum of phase 2.
-    Grid { rows: u32 },
+    /// Any set of members of a given size is a quorum. The sum of the two sizes must exceed the
+    /// number of members.
+    Sizes {
+        /// The number of promises that a proposer needs.
+        phase1: u32,
+        /// The number of acceptances that choose a value.
+        phase2: u32,
+    },
+    /// The members fill a grid row by row, in the order of their ids. A row is a quorum of phase 1.
+    /// A column is a quorum of phase 2.
+    Grid {
+        /// The number of rows, which must divide the number of members.
+        rows: u32,
+    },
 }
 
+/// One of the two round trips of a ballot, which can have different quorums.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum PaxosPhase {
     /// In phase 1, a proposer learns which value may already be chosen.
@@ -75,6 +88,8 @@ impl QuorumSystem {
         }
     }
 
+    /// Returns true if `responded` contains a quorum of `members` for `phase`. Other nodes in
+    /// `responded` do not count.
     #[inline]
     pub fn is_quorum(self, phase: PaxosPhase, members: NodeSet, responded: NodeSet) -> bool {
         let responded = responded.intersection(members);
@@ -85,6 +100,7 @@ impl QuorumSystem {
             >= self.min_quorum_size(phase, members.len(NodeSet::CAPACITY))
     }
 
+    /// Returns the size of the smallest quorum of `phase` among `count` members.
     #[inline]
     pub fn min_quorum_size(self, phase: PaxosPhase, count: usize) -> usize {
         match (self, phase) {
@@ -98,8 +114,9 @@ impl QuorumSystem {
 
     /// Returns how many nodes can fail, in any combination, while both phases still have a quorum.
     pub fn max_failures(self, count: usize) -> usize {
-        let [one, two] =
-            [PaxosPhase::One, PaxosPhase::Two].map(|phase| self.min_quorum_size(phase, count));
+        let one = self.min_quorum_size(PaxosPhase::One, count);
+        let two = self.min_quorum_size(PaxosPhase::Two, count);
+
         match self {
             // Phase 1 fails if every row has a failed node. Phase 2 fails if every column has a
             // failed node.
@@ -111,8 +128,9 @@ impl QuorumSystem {
     /// In a grid, one complete row and one complete column are enough for both phases.
     pub fn min_available_nodes(self, members: NodeSet, available: NodeSet) -> usize {
         let count = members.len(NodeSet::CAPACITY);
-        let [one, two] =
-            [PaxosPhase::One, PaxosPhase::Two].map(|phase| self.min_quorum_size(phase, count));
+        let one = self.min_quorum_size(PaxosPhase::One, count);
+        let two = self.min_quorum_size(PaxosPhase::Two, count);
+
         let has = |phase| self.is_quorum(phase, members, available);
         match self {
             QuorumSystem::Grid { .. } if has(PaxosPhase::One) && has(PaxosPhase::Two) => {
@@ -122,9 +140,11 @@ impl QuorumSystem {
         }
     }
 
+    /// Explains why these quorums are impossible or unsafe with `count` members, if they are.
     pub fn find_quorum_size_problem(self, count: usize) -> Option<String> {
-        let [one, two] =
-            [PaxosPhase::One, PaxosPhase::Two].map(|phase| self.min_quorum_size(phase, count));
+        let one = self.min_quorum_size(PaxosPhase::One, count);
+        let two = self.min_quorum_size(PaxosPhase::Two, count);
+
         Some(match self {
             QuorumSystem::Sizes { .. } if one.min(two) == 0 || one.max(two) > count => {
                 format!("quorums of {one} and {two} are impossible with {count} members")

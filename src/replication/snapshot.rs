@@ -14,14 +14,17 @@ pub struct LogIndex(pub u64);
 debug_as_number!(LogIndex);
 
 impl LogIndex {
+    /// Returns the index of the following entry.
     pub const fn next(self) -> LogIndex {
         self.advance_by(1)
     }
 
+    /// Returns the index that is `count` entries later.
     pub const fn advance_by(self, count: usize) -> LogIndex {
         LogIndex(self.0 + count as u64)
     }
 
+    /// Counts the entries after `earlier` up to this index. Returns 0 if `earlier` is not lower.
     pub const fn entries_since(self, earlier: LogIndex) -> u64 {
         self.0.saturating_sub(earlier.0)
     }
@@ -37,6 +40,7 @@ impl LogIndex {
 
 /// Clones of a batch share their commands. A batch with a single command needs no heap allocation.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[doc(hidden)]
 pub enum CommandBatch<T> {
     None,
     One(T),
@@ -84,9 +88,13 @@ impl<T: Clone> From<&[T]> for CommandBatch<T> {
 
 /// Two snapshots are equal if they cover the same log entries and have the same size in bytes.
 #[derive(Clone)]
+#[doc(hidden)]
 pub struct Snapshot<C, M = KvMachine> {
+    /// The protocol's description of the log entries that the snapshot replaces.
     pub covers: C,
+    /// The state after the last covered entry.
     pub machine: M,
+    /// The number of bytes that a transfer or a disk write takes, including `covers`.
     pub size: u64,
 }
 
@@ -129,6 +137,7 @@ impl<C: Hash, M> Hash for Snapshot<C, M> {
 
 /// The way in which a leader currently sends its log to a follower.
 #[derive(Clone, Default, Debug)]
+#[doc(hidden)]
 pub enum LogTransferMode<C, M = KvMachine> {
     /// The leader sends one message at a time to find the last log entry that both nodes share.
     #[default]
@@ -138,7 +147,9 @@ pub enum LogTransferMode<C, M = KvMachine> {
     /// The leader sends a snapshot, because the follower lacks entries that the leader has
     /// discarded.
     Snapshot {
+        /// The transfer keeps this snapshot, even if the leader takes a later one.
         snapshot: Arc<Snapshot<C, M>>,
+        /// The number of bytes that the follower last reported, and the offset of the next piece.
         received: u64,
     },
 }
@@ -165,10 +176,15 @@ impl<C, M: StateMachine> LogTransferMode<C, M> {
     }
 }
 
+/// A follower's progress with the snapshot that it currently receives.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[doc(hidden)]
 pub struct SnapshotTransfer {
+    /// The index of the last log entry that the snapshot covers.
     pub last: u64,
+    /// A piece from another sender, or of another snapshot, restarts the transfer.
     pub sender: NodeId,
+    /// The number of bytes that have arrived without a gap. A piece at another offset is dropped.
     pub received: u64,
 }
 
@@ -191,7 +207,9 @@ impl SnapshotTransfer {
         if offset == progress.received {
             progress.received += u64::from(length);
         }
-        known.insert(progress).received
+
+        *known = Some(progress);
+        progress.received
     }
 }
 

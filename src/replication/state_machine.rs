@@ -85,22 +85,34 @@ pub trait StateMachine: Clone + Debug {
     }
 }
 
-/// A request to a replicated log. `Propose` contains a command that the leader replicates.
+/// A client's request to a replicated log.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum LogRequest<C> {
+    /// Asks for a session, in which a retried command takes effect only once.
     OpenSession,
+    /// Asks the leader to replicate a command and apply it.
     Propose(C),
-    Read { key: u32 },
+    /// Asks for the result of [`StateMachine::read`].
+    Read {
+        /// The key to read.
+        key: u32,
+    },
 }
 
-/// The response to a [`LogRequest`]. After `SessionEnded`, the result of the client's command is
-/// unknown.
+/// The response to a [`LogRequest`].
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum LogResponse<A> {
+    /// The answer of the state machine to a command or a read.
     Done(A),
+    /// The response to [`LogRequest::OpenSession`].
     Opened(SessionId),
+    /// The session of the command has ended. An earlier attempt may or may not have taken effect.
     SessionEnded,
-    NotLeader { leader: Option<NodeId> },
+    /// The client must try another node. A deposed leader's command may still take effect.
+    NotLeader {
+        /// The current leader, if the node knows it.
+        leader: Option<NodeId>,
+    },
 }
 
 /// The kind and the number of a request.
