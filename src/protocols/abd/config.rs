@@ -10,6 +10,7 @@ use crate::protocols::{moments, ms};
 use crate::replication::NodeSet;
 use crate::replication::quorum::majority_size;
 
+#[doc(hidden)]
 pub const SECTION: Section = Section {
     name: "abd",
     doc: "Settings of ABD, which has one register per key and no leader. ABD does not support \
@@ -69,15 +70,18 @@ fn min_write_quorum_size(settings: &Settings, nodes: u32) -> u32 {
         .max(majority_size(nodes as usize) as u32)
 }
 
+/// The names of the faults that ABD tolerates, from which swarm testing chooses.
 pub const TOLERATED_FAULTS: &[&str] = ToleratedFaults::tolerated_by_default()
     .without_fault("admin")
     .names();
 
 impl AbdConfig {
+    /// Returns the limit up to which a coordinator doubles `resend_after`.
     pub fn max_retry_interval(&self) -> SimDuration {
         self.resend_after * 16
     }
 
+    #[doc(hidden)]
     pub fn is_read_quorum(&self, answered: NodeSet) -> bool {
         let broken = self.bugs.has_bug(Bug::QuorumsDoNotMeet);
         let least = if broken {
@@ -88,18 +92,22 @@ impl AbdConfig {
         answered.len(self.nodes) >= least as usize
     }
 
+    #[doc(hidden)]
     pub fn is_write_quorum(&self, holders: NodeSet) -> bool {
         holders.len(self.nodes) >= self.write_quorum as usize
     }
 
+    /// Returns how many nodes must be available for both phases of an operation.
     pub fn max_quorum_size(&self) -> usize {
         self.read_quorum.max(self.write_quorum) as usize
     }
 
+    /// Returns how many nodes can be without their state at once, and still recover it.
     pub fn max_damaged_disks(&self) -> u32 {
         self.nodes - self.max_quorum_size() as u32
     }
 
+    /// Lists the settings that are impossible with this many nodes, or let quorums miss each other.
     pub fn problems(&self) -> Vec<KeyProblem> {
         let AbdConfig {
             nodes,
@@ -135,6 +143,7 @@ impl AbdConfig {
     }
 }
 
+#[doc(hidden)]
 pub const VARIATIONS: &[Variation] = &[Variation::new("resend_after", &[ms(10), ms(200)])];
 
 planted_bugs! {

@@ -7,10 +7,14 @@ use crate::concat_slices;
 use crate::monitor::{Incarnation, Tag};
 use crate::replication::payload_sizes;
 
+/// Identifies a register.
 pub type Key = u32;
 
+/// A value with the tag that orders it among the writes of its register.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
+#[doc(hidden)]
 pub struct Version {
+    /// A tag belongs to one value. `Tag::NONE` means that the register has no value.
     pub tag: Tag,
     pub value: i64,
 }
@@ -19,6 +23,7 @@ pub struct Version {
 /// the highest generation for each node with a replaced disk, like a crash vector (Michael et al.,
 /// DISC 2017).
 #[derive(Clone, PartialEq, Eq, Hash, Default, Debug)]
+#[doc(hidden)]
 pub struct ReplacedDisks(Vec<(NodeId, u32)>);
 
 impl ReplacedDisks {
@@ -48,15 +53,20 @@ impl ReplacedDisks {
     }
 }
 
+/// Identifies an operation in the whole cluster, also across restarts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+#[doc(hidden)]
 pub struct OperationId {
+    /// The incarnation of the coordinator.
     pub incarnation: Incarnation,
+    /// The incarnation numbers its operations from 1.
     pub number: u32,
 }
 
 /// A response contains the disk generation of its sender. Coordinators ignore responses from
 /// replaced disks.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[doc(hidden)]
 pub enum Message {
     /// Phase 1: a coordinator asks replicas for their version of a register.
     Query { operation: OperationId, key: Key },
@@ -90,31 +100,44 @@ pub enum Message {
 
 /// The record `Recovered` marks the end of the state that a node has copied from other nodes.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[doc(hidden)]
 pub enum DiskRecord {
     Stored { key: Key, version: Version },
     Disk { node: NodeId, disk: u32 },
     Recovered,
 }
 
+/// A client's request to a coordinator.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum AbdRequest {
+    /// Asks the node to coordinate the client's writes.
     Open,
+    /// Reads a register. Any node can coordinate a read.
     Read {
+        /// The register to read.
         key: Key,
     },
+    /// Writes a register. Only the coordinator of the session executes the write.
     Write {
+        /// The incarnation from [`AbdResponse::Opened`].
         session: Incarnation,
+        /// The register to write.
         key: Key,
+        /// The value to store.
         value: i64,
     },
 }
 
+/// The response to an [`AbdRequest`].
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum AbdResponse {
     /// The responding node coordinates all writes of the client until the node restarts.
     Opened(Incarnation),
+    /// The result of a read: `None` if the register has no value.
     Value(Option<i64>),
+    /// A write quorum has stored the value, or a later one.
     Written,
+    /// The given node coordinates the session, so the client must send its write there.
     Elsewhere(NodeId),
     /// The coordinator has restarted, so the client does not know whether its write took effect.
     SessionEnded,

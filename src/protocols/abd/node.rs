@@ -16,77 +16,114 @@ use crate::process::{AbstractState, Boot, BootKind, Context, OnCorruption, Proce
 use crate::protocols::moments;
 use crate::replication::NodeSet;
 
+/// A node of ABD: a replica of all registers, and a coordinator of operations. [`AbdConfig`]
+/// contains its settings.
 #[derive(Clone, Debug)]
 pub struct Abd {
+    /// The settings with which the node started.
     pub(super) config: AbdConfig,
+    /// The coordinator counts its own replica towards quorums under this id, without messages.
     id: NodeId,
+    /// Differs for each start of each node, which makes tags, operation ids and sessions unique.
     pub(super) incarnation: Incarnation,
+    /// Unless the node is available, it answers neither clients nor coordinators.
     status: NodeStatus,
-    /// A replica persists each version before it reports the version to a coordinator.
+    /// The replica's versions. A replica persists each version before it reports the version to a
+    /// coordinator. A register without an element has no value.
     registers: BTreeMap<Key, StoredRegister>,
+    /// The highest known disk generation of each node, including this one. None ever decreases
+    /// within an incarnation.
     pub(super) disks: ReplacedDisks,
+    /// The unanswered operations that this node coordinates. Invariant: each is the operation of an
+    /// element of `latest_requests`, and `Timer::Operation` is set for each.
     operations: BTreeMap<OperationId, ClientOperation>,
+    /// The number of the latest operation of this incarnation.
     pub(super) started_operations: u32,
+    /// The latest request of each client and lane, with which the node recognizes retries.
     /// [`RequestId::lane`] distinguishes concurrent requests of a client.
     latest_requests: HashTable<(ClientId, u32), LatestRequest>,
-    /// The highest tag of each register that this node has read or written for a client.
+    /// The highest tag of each register that this node has read or written for a client. A read
+    /// without `write_back` does not count. Only an assertion depends on it.
     answered: HashTable<Key, Tag>,
+    /// The versions that wait for a disk write, in the order of their tickets.
     unsynced: VecDeque<UnsyncedVersion>,
 }
 
-/// After a failed write, a node stops, because the content of the disk is unknown until a restart.
+/// Says whether the node can trust its disk.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum NodeStatus {
     Available,
+    /// The node has lost records, and copies the state of other nodes.
     Recovering {
+        /// The nodes that have sent their state for the current disk generation.
         copied: NodeSet,
+        /// The write of the copied state, which starts once `copied` is a quorum. The node becomes
+        /// available when this write is durable.
         write: Option<Ticket>,
     },
+    /// A write has failed, so the content of the disk is unknown until a restart.
     Stopped,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub(super) struct StoredRegister {
+    /// The version with the highest tag that the replica has received. It may be unsynced.
     pub(super) latest: Version,
+    /// The disk contains this tag or a higher one. During a recovery, it also covers copied
+    /// versions.
+    ///
     /// Invariant: `durable <= latest.tag`.
     durable: Tag,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct UnsyncedVersion {
+    /// Once this write is durable, the disk contains `tag` or a higher tag for `key`.
     ticket: Ticket,
     key: Key,
     tag: Tag,
-    /// The coordinator counts its own copy towards the write quorum only when this copy is durable.
+    /// Set if this node coordinates the operation that stores the version. The coordinator counts
+    /// its own copy towards the write quorum only when this copy is durable.
     operation: Option<OperationId>,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct LatestRequest {
-    /// The boolean is false for an `Open` request, which has the same `RequestId` as the following
-    /// write.
+    /// Orders the requests of a lane. The boolean is false for an `Open` request, which has the
+    /// same `RequestId` as the following write.
     number: (RequestId, bool),
+    /// The operation that serves the request. A later request of the lane abandons it.
     operation: OperationId,
+    /// The response that a retry receives. `None` until the operation completes.
     response: Option<AbdResponse>,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct ClientOperation {
+    /// The key of the operation's element in `latest_requests`.
     lane: (ClientId, u32),
+    /// The request that the operation serves.
     request: AbdRequest,
+    /// The register of `request`. An `Open` request queries register 0.
     key: Key,
+    /// The nodes that have reported their version in phase 1. It stops growing at a read quorum.
     responded: NodeSet,
     /// At the start of the operation, a write quorum held `min_tag` or a higher tag.
     min_tag: Tag,
     /// In phase 1, `version` has the highest reported tag. In phase 2, replicas store `version`.
     version: Version,
-    /// The nodes in `holders` store `version` or a later version.
+    /// The nodes that durably store `version` or a later version. A change of `version` empties the
+    /// set, and a node leaves it when its disk is replaced.
     holders: NodeSet,
+    /// False in phase 1, and true in phase 2. An operation never returns to phase 1.
     is_storing: bool,
+    /// The time until the coordinator repeats its messages. Each timeout doubles it up to
+    /// `config.max_retry_interval()`, and phase 2 resets it.
     resend_after: SimDuration,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[doc(hidden)]
 pub enum Timer {
     Operation(OperationId),
     Recovery,
@@ -153,18 +190,12 @@ impl Process for Abd {
             Message::Everything { .. } => self.on_peer_state(from, &message, ctx),
             _ if self.status != NodeStatus::Available => {}
             Message::Query { operation, key } => {
-                let version = self.find_register(key).latest;
-                let disks = self.disks.clone();
-                self.send_after_register_sync(
-                    from,
-                    key,
-                    Message::Held {
-                        operation,
-                        version,
-                        disks,
-                    },
-                    ctx,
-                );
+                let held = Message::Held {
+                    operation,
+                    version: self.find_register(key).latest,
+                    disks: self.disks.clone(),
+                };
+                self.send_after_register_sync(from, key, held, ctx);
             }
             Message::Store {
                 operation,
@@ -230,20 +261,15 @@ impl Process for Abd {
             return ctx.reply(client, id, response);
         }
 
-        let key = match request {
-            AbdRequest::Open => 0,
-            AbdRequest::Read { key } | AbdRequest::Write { key, .. } => key,
-        };
-
         // A retry of the last request receives the stored response. Earlier requests are ignored.
         let lane = (client, id.lane());
         let number = (id, request != AbdRequest::Open);
-        if let Some(latest) = self
-            .latest_requests
-            .get(&lane)
-            .filter(|latest| latest.number >= number)
+        if let Some(latest) = self.latest_requests.get(&lane)
+            && latest.number >= number
         {
-            if let Some(response) = latest.response.filter(|_| latest.number == number) {
+            if latest.number == number
+                && let Some(response) = latest.response
+            {
                 ctx.reply(client, id, response);
             }
             return;
@@ -265,27 +291,7 @@ impl Process for Abd {
             ctx.cancel_timer(Timer::Operation(abandoned.operation));
         }
 
-        let responded = NodeSet::EMPTY;
-        let holders = NodeSet::EMPTY;
-        let version = Version::default();
-        let is_storing = false;
-        let resend_after = self.config.resend_after;
-        let min_tag = self.answered.get(&key).copied().unwrap_or_default();
-        let new = ClientOperation {
-            lane,
-            request,
-            key,
-            responded,
-            min_tag,
-            version,
-            holders,
-            is_storing,
-            resend_after,
-        };
-
-        self.operations.insert(operation, new);
-        self.request_missing_responses(operation, ctx);
-        self.on_query_response(self.id, operation, self.find_register(key).latest, ctx);
+        self.start_query_phase(operation, lane, request, ctx);
     }
 
     fn on_durable(
@@ -304,11 +310,8 @@ impl Process for Abd {
             self.report_state_to_monitor(ctx);
         }
 
-        while let Some(synced) = self
-            .unsynced
-            .front()
-            .copied()
-            .filter(|unsynced| unsynced.ticket <= write)
+        while let Some(&synced) = self.unsynced.front()
+            && synced.ticket <= write
         {
             self.unsynced.pop_front();
             let register = self.registers.entry(synced.key).or_default();
@@ -351,10 +354,12 @@ impl Process for Abd {
             AbdRequest::Write { key, value, .. } => format!("writes {value} to key {key}"),
         };
 
-        let phase = match operation.is_storing {
-            false => format!("has received the tags of {:?}", operation.responded),
-            true => format!("has stored the value on {:?}", operation.holders),
+        let phase = if operation.is_storing {
+            format!("has stored the value on {:?}", operation.holders)
+        } else {
+            format!("has received the tags of {:?}", operation.responded)
         };
+
         let more = self.operations.len() - 1;
         let more = if more == 0 {
             String::new()
@@ -438,6 +443,7 @@ impl Abd {
                 self.on_store_acknowledgement(self.id, id, ctx);
             }
         } else if let Some(last) = self.unsynced.back().copied() {
+            // The last unsynced write covers an equal or later version.
             self.unsynced.push_back(UnsyncedVersion {
                 tag,
                 key,
@@ -445,6 +451,35 @@ impl Abd {
                 ..last
             });
         }
+    }
+
+    #[inline]
+    fn start_query_phase(
+        &mut self,
+        id: OperationId,
+        lane: (ClientId, u32),
+        request: AbdRequest,
+        ctx: &mut Context<Self>,
+    ) {
+        let key = match request {
+            AbdRequest::Open => 0,
+            AbdRequest::Read { key } | AbdRequest::Write { key, .. } => key,
+        };
+        let operation = ClientOperation {
+            lane,
+            request,
+            key,
+            responded: NodeSet::EMPTY,
+            min_tag: self.answered.get(&key).copied().unwrap_or_default(),
+            version: Version::default(),
+            holders: NodeSet::EMPTY,
+            is_storing: false,
+            resend_after: self.config.resend_after,
+        };
+        self.operations.insert(id, operation);
+
+        self.request_missing_responses(id, ctx);
+        self.on_query_response(self.id, id, self.find_register(key).latest, ctx);
     }
 
     fn on_query_response(
@@ -527,6 +562,8 @@ impl Abd {
                     self.incarnation
                 };
                 let tag = Tag::new(highest.tag_counter() + 1, writer);
+
+                // The monitor identifies a write by its client and its value.
                 let write = u64::from(operation.lane.0.0) << 32 | value as u64 & 0xffff_ffff;
                 ctx.observe(RegisterEvent::Tagged { key, tag, write });
                 operation.version = Version { tag, value };
@@ -551,13 +588,12 @@ impl Abd {
     }
 
     fn on_store_acknowledgement(&mut self, from: NodeId, id: OperationId, ctx: &mut Context<Self>) {
-        let Some(operation) = self
-            .operations
-            .get_mut(&id)
-            .filter(|known| known.is_storing)
-        else {
+        let Some(operation) = self.operations.get_mut(&id) else {
             return;
         };
+        if !operation.is_storing {
+            return;
+        }
 
         operation.holders = operation.holders.with_node(from);
         if self.config.is_write_quorum(operation.holders) {
@@ -620,21 +656,21 @@ impl Abd {
             ..
         } = self.operations[&operation];
 
-        let (responded, message) = match is_storing {
-            false => (responded, Message::Query { operation, key }),
-            true => (
-                holders,
-                Message::Store {
-                    operation,
-                    key,
-                    version,
-                },
-            ),
+        let (responded, message) = if is_storing {
+            let store = Message::Store {
+                operation,
+                key,
+                version,
+            };
+            (holders, store)
+        } else {
+            (responded, Message::Query { operation, key })
         };
 
-        let missing = self.peers().filter(|node| !responded.contains(*node));
-        for node in missing {
-            ctx.send_now(node, message.clone());
+        for node in self.peers() {
+            if !responded.contains(node) {
+                ctx.send_now(node, message.clone());
+            }
         }
         ctx.set_timer(Timer::Operation(operation), resend_after);
     }
@@ -668,9 +704,10 @@ impl Abd {
         };
 
         let disk = self.disks.disk_generation(self.id);
-        let missing = self.peers().filter(|node| !copied.contains(*node));
-        for node in missing {
-            ctx.send_now(node, Message::Recover { disk });
+        for node in self.peers() {
+            if !copied.contains(node) {
+                ctx.send_now(node, Message::Recover { disk });
+            }
         }
         ctx.set_timer(Timer::Recovery, self.config.max_retry_interval());
     }
@@ -683,19 +720,18 @@ impl Abd {
 
         self.handle_disk_replacement(from, disk);
         ctx.persist(DiskRecord::Disk { node: from, disk });
+
         let registers: Arc<[_]> = self
             .registers
             .iter()
             .map(|(key, stored)| (*key, stored.latest))
             .collect();
-        ctx.send(
-            from,
-            Message::Everything {
-                disk,
-                registers,
-                disks: self.disks.clone(),
-            },
-        );
+        let state = Message::Everything {
+            disk,
+            registers,
+            disks: self.disks.clone(),
+        };
+        ctx.send(from, state);
     }
 
     /// A node that lost its disk copies the state of a quorum, which contains every completed
@@ -734,20 +770,25 @@ impl Abd {
         let mut write = None;
         if copied.len(self.config.nodes) >= self.config.max_quorum_size() {
             ctx.cancel_timer(Timer::Recovery);
-            let disks = self
-                .disks
-                .replaced_disks()
-                .map(|(node, disk)| DiskRecord::Disk { node, disk });
-            let stored = self.registers.iter();
-            let stored = stored.map(|(&key, register)| DiskRecord::Stored {
-                key,
-                version: register.latest,
-            });
-
-            write = Some(ctx.compact(disks.chain(stored).chain([DiskRecord::Recovered]).collect()));
+            write = Some(self.persist_copied_state(ctx));
         }
 
         self.status = NodeStatus::Recovering { copied, write };
+    }
+
+    /// Replaces the journal atomically, so a crash cannot leave a part of the copied state.
+    fn persist_copied_state(&self, ctx: &mut Context<Self>) -> Ticket {
+        let mut records = Vec::new();
+        for (node, disk) in self.disks.replaced_disks() {
+            records.push(DiskRecord::Disk { node, disk });
+        }
+        for (&key, register) in &self.registers {
+            let version = register.latest;
+            records.push(DiskRecord::Stored { key, version });
+        }
+        records.push(DiskRecord::Recovered);
+
+        ctx.compact(records)
     }
 
     fn is_response_from_current_disk(&mut self, from: NodeId, disks: &ReplacedDisks) -> bool {
@@ -759,8 +800,7 @@ impl Abd {
 
     fn handle_disk_replacement(&mut self, node: NodeId, disk: u32) {
         if self.disks.record_new_disk(node, disk) {
-            let operations = self.operations.values_mut();
-            for operation in operations {
+            for operation in self.operations.values_mut() {
                 operation.holders = operation.holders.without_node(node);
             }
         }

@@ -84,17 +84,14 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
     });
     let write_log = WriteLog::default();
 
+    let monitors = RegisterMonitors::new(scenario.nodes, config.write_quorum)
+        .with_write_log(write_log.clone());
+    let clients = ServiceClient::all(AbdService, &scenario.clients, scenario.nodes);
+
     Simulation::<Abd, _, _>::new(config)
         .with_node_settings(scenario, read_config)
-        .with_clients(ServiceClient::all(
-            AbdService,
-            &scenario.clients,
-            scenario.nodes,
-        ))
-        .with_monitor(
-            RegisterMonitors::new(scenario.nodes, config.write_quorum)
-                .with_write_log(write_log.clone()),
-        )
+        .with_clients(clients)
+        .with_monitor(monitors)
         .with_surviving_writes(move |state| list_surviving_writes(state, &write_log))
         .with_model_name(ModelName::Register)
         .with_max_damaged_disks(config.max_damaged_disks())
@@ -103,6 +100,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .run(scenario, seed, watcher)
 }
 
+/// Connects the standard clients to ABD. It turns each compare-and-set into a write.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct AbdService;
 

@@ -12,6 +12,7 @@ use crate::protocols::setting_problems::{check_node_count, check_node_count_of_r
 use crate::protocols::{moments, ms};
 use crate::replication::{NodeSet, PaxosPhase, QuorumSystem};
 
+#[doc(hidden)]
 pub const SECTION: Section = Section {
     name: "paxos",
     doc: "Settings of single-decree Paxos.",
@@ -79,11 +80,13 @@ choices! {
     }
 }
 
+/// The names of the faults that Paxos tolerates, from which swarm testing chooses.
 pub const TOLERATED_FAULTS: &[&str] = ToleratedFaults::tolerated_by_default()
     .without_fault("admin")
     .names();
 
 impl PaxosConfig {
+    #[doc(hidden)]
     pub fn is_quorum(&self, phase: PaxosPhase, answered: NodeSet) -> bool {
         let broken = self.bugs.has_bug(Bug::QuorumsDoNotMeet) && phase == PaxosPhase::Two;
         let met = self
@@ -95,14 +98,17 @@ impl PaxosConfig {
                 .is_quorum(phase, NodeSet::from_node_count(self.nodes), answered)
     }
 
+    /// Returns how many nodes can lose their disks while both phases still have a quorum.
     pub fn max_damaged_disks(&self) -> u32 {
         self.quorums.max_failures(self.nodes as usize) as u32
     }
 
+    /// Returns how many nodes, in any combination, contain a quorum of both phases.
     pub fn min_nodes_for_quorums(&self) -> usize {
         (self.nodes - self.max_damaged_disks()) as usize
     }
 
+    /// Lists the settings that contradict each other or the size of the cluster.
     pub fn problems(&self) -> Vec<KeyProblem> {
         let PaxosConfig {
             nodes,
@@ -136,33 +142,39 @@ impl PaxosConfig {
         problems.into_iter().flatten().collect()
     }
 
+    #[doc(hidden)]
     pub fn find_message_loss_problem(&self) -> Option<KeyProblem> {
         let needs_others = |phase| self.quorums.min_quorum_size(phase, self.nodes as usize) > 1;
-        (needs_others(PaxosPhase::One) || needs_others(PaxosPhase::Two)).then(|| {
-            KeyProblem::new(
-                "loss",
-                "no value can be decided: every message between nodes is lost",
-            )
-        })
+        if !needs_others(PaxosPhase::One) && !needs_others(PaxosPhase::Two) {
+            return None;
+        }
+
+        let message = "no value can be decided: every message between nodes is lost";
+        Some(KeyProblem::new("loss", message))
     }
 
+    #[doc(hidden)]
     pub fn check_backoff(
         &self,
         round_trip: SimDuration,
         slowest_key: &'static str,
     ) -> Option<KeyProblem> {
         let ballot = round_trip + round_trip;
-        (self.proposers > 1 && ballot >= self.backoff_max).then(|| {
-            let [ballot, wait] = [ballot, self.backoff_max].map(format_exact_duration);
-            let message = format!(
-                "proposers may pre-empt each other forever: a ballot takes at least {ballot}, \
-                 but a proposer waits at most {wait} (`backoff_max`)"
-            );
-            KeyProblem::new("backoff_max", message).conflicting_with(slowest_key)
-        })
+        if self.proposers <= 1 || ballot < self.backoff_max {
+            return None;
+        }
+
+        let ballot = format_exact_duration(ballot);
+        let wait = format_exact_duration(self.backoff_max);
+        let message = format!(
+            "proposers may pre-empt each other forever: a ballot takes at least {ballot}, but a \
+             proposer waits at most {wait} (`backoff_max`)"
+        );
+        Some(KeyProblem::new("backoff_max", message).conflicting_with(slowest_key))
     }
 }
 
+#[doc(hidden)]
 pub const VARIATIONS: &[Variation] = &[
     Variation::new("proposers", &[Count(1)]),
     Variation::new("learning", &[Word("proposer")]),

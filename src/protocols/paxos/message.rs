@@ -3,12 +3,14 @@
 use crate::base::NodeId;
 use crate::replication::{Ballot, payload_sizes};
 
+/// Identifies one independent decision. Clients use their key as the instance.
 pub type InstanceId = u32;
 
 /// `Prepare` and `Promise` are phase 1 of *Paxos Made Simple* (§2.2). `Accept` and `Accepted` are
 /// phase 2. An acceptor sends `Nack` if it has promised a higher ballot. `Learn` reports the
 /// decision.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[doc(hidden)]
 pub enum Message {
     Prepare {
         instance: InstanceId,
@@ -42,6 +44,7 @@ pub enum Message {
 
 /// An acceptor also promises each ballot in which it accepts a value.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[doc(hidden)]
 pub enum DiskRecord {
     Promised {
         instance: InstanceId,
@@ -54,15 +57,28 @@ pub enum DiskRecord {
     },
 }
 
+/// A client's request to a node.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum PaxosRequest {
-    Propose { instance: InstanceId, value: i64 },
+    /// Asks for the decision of an instance, and proposes a value in case there is none.
+    Propose {
+        /// The instance to decide.
+        instance: InstanceId,
+        /// The client's value. The decision can be the value of another client.
+        value: i64,
+    },
 }
 
+/// The response to a [`PaxosRequest`].
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum PaxosResponse {
+    /// The value that the instance has chosen. It never changes.
     Decided(i64),
-    NotProposer { proposer: NodeId },
+    /// The node is no proposer, and does not know the decision.
+    NotProposer {
+        /// The node that the client should try next.
+        proposer: NodeId,
+    },
 }
 
 impl Message {
@@ -83,6 +99,7 @@ const PREPARE_BYTES: u32 = 13;
 /// A `Promise` has the same size with and without an accepted proposal.
 const PROMISE_BYTES: u32 = 30;
 
+#[doc(hidden)]
 pub const VOTE_BYTES: u64 = (PREPARE_BYTES + PROMISE_BYTES) as u64;
 
 payload_sizes! { Message:

@@ -20,32 +20,52 @@ use crate::protocols::kv_log::RequestOrigin;
 use crate::protocols::moments;
 use crate::replication::{Ballot, NodeSet, PaxosPhase};
 
+/// A node of single-decree Paxos: an acceptor and a learner, and possibly a proposer.
+/// [`PaxosConfig`] contains its settings.
 #[derive(Clone, Debug)]
 pub struct Paxos {
+    /// The settings with which the node started.
     pub(super) config: PaxosConfig,
+    /// The node is a proposer if its id is below `config.proposers`.
     id: NodeId,
-    /// A disk is intact if it contains every promise and acceptance that the node sent.
+    /// A disk is intact if it contains every promise and acceptance that the node sent. Once this
+    /// is false, the node ignores all input until it restarts.
     has_intact_disk: bool,
-    /// An acceptor persists each change before it sends a message about the change.
+    /// The only durable state. An acceptor persists each change before it sends a message about the
+    /// change. An instance without an element has promised and accepted nothing.
     acceptors: HashTable<InstanceId, Acceptor>,
+    /// The decisions, and the votes that may lead to one. A restart loses them.
     learners: HashTable<InstanceId, Learner>,
+    /// The instances for which clients wait at this node. Invariant: the node knows no decision for
+    /// them, and `Timer::Proposal` is set for each.
     proposals: BTreeMap<InstanceId, Proposal>,
-    /// After a pre-empted ballot in any instance, the proposer backs off for at most `max_backoff`.
+    /// After a pre-empted ballot in any instance, the proposer backs off for at most this time.
+    /// Each pre-emption doubles it, and each successful proposal shortens it.
+    ///
+    /// Invariant: `config.backoff_min <= max_backoff <= config.backoff_max`.
     pub(super) max_backoff: SimDuration,
-    /// A node counts its own vote only after the corresponding write is durable.
+    /// The node's `Promise` and `Accepted` messages to itself, in the order of their writes. A node
+    /// counts its own vote only after the corresponding write is durable.
     own_votes: VecDeque<(Ticket, Message)>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 struct Acceptor {
+    /// The acceptor rejects ballots below this one. It never decreases, and starts as
+    /// `Ballot::NONE`.
     promised: Ballot,
-    /// Invariant: the ballot of the accepted proposal is at most `promised`.
+    /// The ballot and the value of the latest accepted proposal.
+    ///
+    /// Invariant: its ballot is at most `promised`.
     accepted: Option<(Ballot, i64)>,
 }
 
 #[derive(Clone, Default, Debug)]
 struct Learner {
+    /// The chosen value. Once it is set, it never changes.
     decided: Option<i64>,
+    /// The acceptors that have accepted each ballot. A ballot occurs at most once, and the list is
+    /// empty after the decision.
     votes: Vec<(Ballot, NodeSet)>,
 }
 
@@ -53,27 +73,43 @@ struct Learner {
 struct Proposal {
     /// The proposer proposes `value` if no acceptor reports an accepted value.
     value: i64,
+    /// The requests that receive the decision. The list is never empty and has no duplicates.
     requests: Vec<RequestOrigin>,
+    /// The latest ballot that this node has started for the proposal.
     ballot: Ballot,
+    /// The highest ballot that the proposal has met, which the next ballot must exceed.
+    ///
+    /// Invariant: `ballot <= highest_ballot`.
     highest_ballot: Ballot,
+    /// The time until the proposer repeats its messages. Each timeout doubles it up to a limit, and
+    /// each phase resets it.
     resend_after: SimDuration,
+    /// The progress of `ballot`.
     stage: BallotStage,
 }
 
-/// Of the accepted proposals that acceptors reported, `adopted` has the highest ballot.
+/// A ballot passes through these stages in order. A rejection ends it in either phase.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum BallotStage {
+    /// Phase 1: the proposer collects promises.
     Preparing {
+        /// The acceptors that have promised the ballot. They are no quorum yet.
         promised: NodeSet,
+        /// Of the accepted proposals that these acceptors reported, the one with the highest
+        /// ballot.
         adopted: Option<(Ballot, i64)>,
     },
+    /// Phase 2: the proposer waits for the decision.
     Accepting {
+        /// The only value that the proposer sends in this ballot.
         value: i64,
     },
+    /// The proposer waits for a random time before it starts a higher ballot.
     BackingOff,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[doc(hidden)]
 pub enum Timer {
     Proposal(InstanceId),
 }
@@ -118,36 +154,7 @@ impl Process for Paxos {
                 instance,
                 ballot,
                 value,
-            } => {
-                if let Some(value) = self.decided_value(instance) {
-                    return ctx.send(from, Message::Learn { instance, value });
-                }
-
-                let Acceptor { promised, accepted } = *self.acceptor(instance);
-                if ballot < promised && !self.config.bugs.has_bug(Bug::AcceptsBelowPromise) {
-                    ctx.send(
-                        from,
-                        Message::Nack {
-                            instance,
-                            ballot,
-                            promised,
-                        },
-                    );
-                } else if accepted == Some((ballot, value)) {
-                    ctx.send(
-                        from,
-                        Message::Accepted {
-                            instance,
-                            ballot,
-                            value,
-                        },
-                    );
-                } else {
-                    self.accept_value(instance, ballot, value, ctx);
-                    self.restart_back_off_timer(instance, ballot, ctx);
-                    ctx.report_moment(&moments::STORED, Some(from));
-                }
-            }
+            } => self.on_accept(from, instance, ballot, value, ctx),
             Message::Accepted { .. } => self.on_accepted(from, message, ctx),
             Message::Nack {
                 instance,
@@ -173,18 +180,20 @@ impl Process for Paxos {
             BallotStage::Preparing { promised, .. } => {
                 (promised, Message::Prepare { instance, ballot })
             }
-            BallotStage::Accepting { value } => (
-                self.nodes_that_accepted_ballot(instance, ballot),
-                Message::Accept {
+            BallotStage::Accepting { value } => {
+                let accept = Message::Accept {
                     instance,
                     ballot,
                     value,
-                },
-            ),
+                };
+                (self.nodes_that_accepted_ballot(instance, ballot), accept)
+            }
         };
 
-        for node in self.peers().filter(|node| !responded.contains(*node)) {
-            ctx.send(node, message);
+        for node in self.peers() {
+            if !responded.contains(node) {
+                ctx.send(node, message);
+            }
         }
         ctx.set_timer(Timer::Proposal(instance), resend_after);
     }
@@ -211,17 +220,13 @@ impl Process for Paxos {
                 proposal.requests.push((client, id));
             }
         } else {
-            let ballot = Ballot::NONE;
-            let stage = BallotStage::BackingOff;
-            let requests = vec![(client, id)];
-            let resend_after = self.config.resend_after;
             let proposal = Proposal {
                 value,
-                requests,
-                ballot,
-                highest_ballot: ballot,
-                resend_after,
-                stage,
+                requests: vec![(client, id)],
+                ballot: Ballot::NONE,
+                highest_ballot: Ballot::NONE,
+                resend_after: self.config.resend_after,
+                stage: BallotStage::BackingOff,
             };
 
             self.proposals.insert(instance, proposal);
@@ -240,11 +245,8 @@ impl Process for Paxos {
             return self.stop_node(ctx);
         }
 
-        while let Some((ticket, vote)) = self
-            .own_votes
-            .front()
-            .copied()
-            .filter(|vote| vote.0 <= write)
+        while let Some(&(ticket, vote)) = self.own_votes.front()
+            && ticket <= write
         {
             self.own_votes.pop_front();
             assert!(
@@ -282,15 +284,12 @@ impl Process for Paxos {
         let PaxosConfig {
             nodes, proposers, ..
         } = self.config;
-        let sets = if proposers < nodes {
-            vec![nodes, proposers]
-        } else {
-            Vec::new()
-        };
+        if proposers >= nodes {
+            return Vec::new();
+        }
 
-        sets.into_iter()
-            .map(|count| NodeSet::from_node_count(count).iter(nodes).collect())
-            .collect()
+        let first = |count: u32| NodeSet::from_node_count(count).iter(nodes).collect();
+        vec![first(nodes), first(proposers)]
     }
 
     fn quorums(available: &[(NodeId, &Self)]) -> Option<Vec<Quorum>> {
@@ -349,6 +348,7 @@ impl Process for Paxos {
 }
 
 impl Paxos {
+    /// Returns the decision of `instance`, if this node has learned it since its last start.
     pub fn decided_value(&self, instance: InstanceId) -> Option<i64> {
         self.learners
             .get(&instance)
@@ -391,22 +391,28 @@ impl Paxos {
         }
 
         for instance in instances {
-            let Acceptor {
-                promised: ballot,
-                accepted,
-            } = *self.acceptor(instance);
-            let slot = u64::from(instance);
-            ctx.observe(match accepted.filter(|(accepted, _)| *accepted == ballot) {
-                Some((_, value)) => SlotEvent::Accepted {
-                    slot,
-                    ballot,
-                    value: value as u64,
-                },
-                None => SlotEvent::Promised { slot, ballot },
-            });
+            self.report_acceptor_to_monitor(instance, ctx);
         }
 
         true
+    }
+
+    fn report_acceptor_to_monitor(&mut self, instance: InstanceId, ctx: &mut Context<Self>) {
+        let Acceptor { promised, accepted } = *self.acceptor(instance);
+        let slot = u64::from(instance);
+
+        let event = match accepted {
+            Some((ballot, value)) if ballot == promised => SlotEvent::Accepted {
+                slot,
+                ballot,
+                value: value as u64,
+            },
+            _ => SlotEvent::Promised {
+                slot,
+                ballot: promised,
+            },
+        };
+        ctx.observe(event);
     }
 
     fn stop_node(&mut self, ctx: &mut Context<Self>) {
@@ -448,14 +454,12 @@ impl Paxos {
         let acceptor = self.acceptor(instance);
         let Acceptor { promised, accepted } = *acceptor;
         if ballot < promised {
-            return ctx.send(
-                from,
-                Message::Nack {
-                    instance,
-                    ballot,
-                    promised,
-                },
-            );
+            let nack = Message::Nack {
+                instance,
+                ballot,
+                promised,
+            };
+            return ctx.send(from, nack);
         }
 
         let is_earlier = accepted.is_none_or(|(accepted, _)| accepted <= ballot);
@@ -478,14 +482,51 @@ impl Paxos {
             ctx.report_moment(&moments::VOTED, Some(from));
         }
 
-        ctx.send(
-            from,
-            Message::Promise {
+        let promise = Message::Promise {
+            instance,
+            ballot,
+            accepted,
+        };
+        ctx.send(from, promise);
+    }
+
+    /// An acceptor accepts a proposal unless it has promised a higher ballot (§2.2).
+    #[inline]
+    fn on_accept(
+        &mut self,
+        from: NodeId,
+        instance: InstanceId,
+        ballot: Ballot,
+        value: i64,
+        ctx: &mut Context<Self>,
+    ) {
+        if let Some(value) = self.decided_value(instance) {
+            return ctx.send(from, Message::Learn { instance, value });
+        }
+
+        let Acceptor { promised, accepted } = *self.acceptor(instance);
+        if ballot < promised && !self.config.bugs.has_bug(Bug::AcceptsBelowPromise) {
+            let nack = Message::Nack {
                 instance,
                 ballot,
-                accepted,
-            },
-        );
+                promised,
+            };
+            return ctx.send(from, nack);
+        }
+
+        // A repeated request needs no further disk write.
+        if accepted == Some((ballot, value)) {
+            let vote = Message::Accepted {
+                instance,
+                ballot,
+                value,
+            };
+            return ctx.send(from, vote);
+        }
+
+        self.accept_value(instance, ballot, value, ctx);
+        self.restart_back_off_timer(instance, ballot, ctx);
+        ctx.report_moment(&moments::STORED, Some(from));
     }
 
     fn accept_value(
@@ -553,20 +594,21 @@ impl Paxos {
             adopted: None,
         };
         proposal.resend_after = self.config.resend_after;
+
+        // Only a planted bug reuses old ballots.
         if ballot < promised {
-            return self.on_nack(instance, ballot, promised, ctx); // Only a planted bug reuses old ballots.
+            return self.on_nack(instance, ballot, promised, ctx);
         }
 
         self.acceptor(instance).promised = ballot;
         let ticket = ctx.persist(DiskRecord::Promised { instance, ballot });
-        self.own_votes.push_back((
-            ticket,
-            Message::Promise {
-                instance,
-                ballot,
-                accepted,
-            },
-        ));
+        let promise = Message::Promise {
+            instance,
+            ballot,
+            accepted,
+        };
+        self.own_votes.push_back((ticket, promise));
+
         ctx.observe(SlotEvent::Promised {
             slot: instance.into(),
             ballot,
@@ -634,15 +676,13 @@ impl Paxos {
 
         // The proposer can send `Accept` before its own vote is durable, because only durable votes
         // count.
+        let accept = Message::Accept {
+            instance,
+            ballot,
+            value,
+        };
         for acceptor in self.peers() {
-            ctx.send_now(
-                acceptor,
-                Message::Accept {
-                    instance,
-                    ballot,
-                    value,
-                },
-            );
+            ctx.send_now(acceptor, accept);
         }
 
         ctx.set_timer(Timer::Proposal(instance), self.config.resend_after);
@@ -700,14 +740,14 @@ impl Paxos {
     }
 
     fn nodes_that_accepted_ballot(&self, instance: InstanceId, ballot: Ballot) -> NodeSet {
-        let votes = self
-            .learners
-            .get(&instance)
-            .map_or(&[][..], |learner| &learner.votes[..]);
-        votes
-            .iter()
-            .find(|(other, _)| *other == ballot)
-            .map_or(NodeSet::EMPTY, |(_, voters)| *voters)
+        let Some(learner) = self.learners.get(&instance) else {
+            return NodeSet::EMPTY;
+        };
+
+        match learner.votes.iter().find(|(other, _)| *other == ballot) {
+            Some((_, voters)) => *voters,
+            None => NodeSet::EMPTY,
+        }
     }
 
     fn on_accepted(&mut self, from: NodeId, vote: Message, ctx: &mut Context<Self>) {
@@ -730,10 +770,13 @@ impl Paxos {
             .votes
             .iter()
             .position(|(other, _)| *other == ballot || mixes_ballots);
-        let voters = index
-            .map_or(NodeSet::EMPTY, |index| learner.votes.swap_remove(index).1)
-            .with_node(from);
+        let earlier_voters = match index {
+            Some(index) => learner.votes.swap_remove(index).1,
+            None => NodeSet::EMPTY,
+        };
+        let voters = earlier_voters.with_node(from);
         learner.votes.push((ballot, voters));
+
         if !self.config.is_quorum(PaxosPhase::Two, voters) {
             return;
         }
@@ -776,8 +819,8 @@ impl Paxos {
             if matches!(proposal.stage, BallotStage::Accepting { .. }) {
                 self.shorten_backoff();
             }
-            let requests = proposal.requests.into_iter();
-            for (client, id) in requests {
+
+            for (client, id) in proposal.requests {
                 ctx.reply(client, id, PaxosResponse::Decided(value));
             }
         }

@@ -34,7 +34,9 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
 
     if around.loses_all_messages() {
         problems.extend(config.find_message_loss_problem());
-    } else if let (true, Some(trip)) = (problems.is_empty(), around.min_round_trip(VOTE_BYTES)) {
+    } else if problems.is_empty()
+        && let Some(trip) = around.min_round_trip(VOTE_BYTES)
+    {
         problems.extend(config.check_backoff(trip.total(), trip.find_key_with_longest_delay()));
     }
 
@@ -111,7 +113,9 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
 /// A decided Paxos instance never changes, so clients regularly start a new one for each key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PaxosClientAdapter {
+    /// The number of instances that clients use at the same time.
     keys: u32,
+    /// The interval at which clients move on to the next `keys` instances.
     fresh_after: SimDuration,
 }
 

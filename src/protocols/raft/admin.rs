@@ -13,21 +13,31 @@ use crate::replication::{NodeSet, payload_sizes};
 /// command omits a node, the leader chooses the node.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum RaftAdmin {
+    /// Starts an election on the node that receives the command.
     Campaign,
+    /// Transfers leadership to a voter, by default to the most up-to-date one.
     Transfer(Option<NodeId>),
+    /// Makes a node a voter, after it has caught up with the log.
     Add(Option<NodeId>),
+    /// Makes a node a learner, which receives the log but does not vote.
     AddLearner(Option<NodeId>),
+    /// Removes a voter or a learner. By default, the leader prefers an unresponsive voter.
     Remove(Option<NodeId>),
+    /// Removes one voter and adds another.
     Replace {
+        /// The voter to remove.
         out: Option<NodeId>,
+        /// The node that becomes a voter.
         by: Option<NodeId>,
     },
+    /// Makes these nodes the only voters.
     Members(Option<NodeSet>),
 }
 
 const SPARE_NODES: &str = "[raft]\nvoters = 3\n";
 
 impl RaftAdmin {
+    /// The names, arguments and descriptions of the commands that scenarios can use.
     pub const COMMANDS: &'static [AdminCommand] = admin_commands! {
         /// Start an election now.
         COMMAND "campaign";
@@ -49,6 +59,7 @@ impl RaftAdmin {
         MEMBERSHIP_CHANGE "members" { nodes: AdminArguments::Any };
     };
 
+    /// Parses a command such as `replace 0 3`. Returns `None` for an unknown name or invalid nodes.
     pub fn parse(text: &str) -> Option<Self> {
         let (name, nodes) = parse_admin_command(RaftAdmin::COMMANDS, text)?;
         let node = nodes.first().copied();
@@ -69,6 +80,7 @@ impl RaftAdmin {
         })
     }
 
+    /// Explains why a command of a scenario can have no effect, if that is known before the run.
     pub fn find_command_problem(command: &AdminRequest<'_>) -> Option<KeyProblem> {
         let config = RaftConfig::from_settings(command.settings, command.nodes, &[]);
         let RaftConfig { nodes, voters, .. } = config;
@@ -80,11 +92,13 @@ impl RaftAdmin {
 
         match (name, named.as_slice()) {
             ("campaign", _) => {
-                let has_no_voter =
-                    command.has_fixed_members && !command.target_nodes()?.iter().any(is_voter);
+                if !command.has_fixed_members || command.target_nodes()?.iter().any(is_voter) {
+                    return None;
+                }
+
                 let message =
                     format!("nodes without a vote cannot become leader; only {range} vote");
-                has_no_voter.then(|| KeyProblem::new("target", message).conflicting_with("voters"))
+                Some(KeyProblem::new("target", message).conflicting_with("voters"))
             }
             ("transfer", _) if nodes > 1 && !command.has_fixed_members => None,
             ("transfer", [NodeId(node)]) if nodes > 1 && *node >= voters => {

@@ -11,6 +11,7 @@ use crate::protocols::planted_bugs::planted_bugs;
 use crate::protocols::{moments, ms, setting_problems};
 use crate::replication::NodeSet;
 
+#[doc(hidden)]
 pub const SECTION: Section = Section {
     name: "raft",
     doc: "Settings of Raft.",
@@ -94,6 +95,7 @@ choices! {
 }
 
 choices! {
+    /// The moment at which a node starts to use a new configuration.
     pub enum MembershipActivation {
         /// A node uses the new members as soon as the change is in its log, as in the dissertation.
         Append = "append",
@@ -103,6 +105,7 @@ choices! {
 }
 
 choices! {
+    /// How nodes answer reads.
     pub enum ReadMode {
         /// The leader confirms its leadership before it answers a read (dissertation §6.4).
         ReadIndex = "read-index",
@@ -117,22 +120,27 @@ choices! {
     }
 }
 
+/// The names of the faults that Raft tolerates, from which swarm testing chooses.
 pub const TOLERATED_FAULTS: &[&str] = ToleratedFaults::tolerated_by_default().names();
 
 impl RaftConfig {
     /// If 2,000 nodes start elections at the same time, the messages need a gigabyte of memory.
     pub const MAX_NODES: u32 = 2_000;
 
+    /// Returns the default settings for a cluster of `nodes` voters.
     pub fn with_node_count(nodes: u32) -> Self {
         RaftConfig::from_settings(&Settings::default(), nodes, &[])
     }
 
+    /// Reads the section `[raft]` of a scenario, with defaults for missing keys. `bugs` names the
+    /// planted bugs to enable. [`Self::problems`] validates the result.
     pub fn from_settings(settings: &Settings, nodes: u32, bugs: &[String]) -> Self {
         let mut config = RaftConfig::read_settings(settings, nodes, bugs);
         config.check_quorum |= config.reads == ReadMode::Lease;
         config
     }
 
+    /// Returns false if the cluster has too many nodes for a [`NodeSet`], so its members are fixed.
     pub fn supports_member_changes(&self) -> bool {
         self.nodes < NodeSet::CAPACITY
     }
@@ -142,13 +150,16 @@ impl RaftConfig {
         self.max_in_flight.min(self.max_entries as u64)
     }
 
+    /// Lists the settings that contradict each other or the size of the cluster.
     pub fn problems(&self) -> Vec<KeyProblem> {
         let RaftConfig { nodes, voters, .. } = *self;
-        let fixed_members = (voters < nodes && !self.supports_member_changes()).then(|| {
+        let mut fixed_members = None;
+        if voters < nodes && !self.supports_member_changes() {
             let needs = format!("member changes need fewer than {} nodes", NodeSet::CAPACITY);
             let message = format!("a cluster of {nodes} nodes cannot have spare nodes: {needs}");
-            KeyProblem::new("voters", message).conflicting_with("nodes")
-        });
+            fixed_members = Some(KeyProblem::new("voters", message).conflicting_with("nodes"));
+        }
+
         let min = ("election_timeout_min", self.election_timeout_min);
         let problems = [
             setting_problems::check_node_count(nodes, RaftConfig::MAX_NODES),

@@ -65,10 +65,13 @@ impl<M: StateMachine> Raft<M> {
         }
 
         self.leader = None;
-        (self.term, self.voted_for) = (Term(self.term.0 + 1), Some(self.id));
+        self.term = Term(self.term.0 + 1);
+        self.voted_for = Some(self.id);
+        let own_vote = self.persist_vote(ctx);
+
         self.role = Role::Candidate {
             votes: Vec::new(),
-            own_vote: self.persist_vote(ctx),
+            own_vote,
         };
         ctx.observe(LogEvent::Role {
             role: monitor::Role::Candidate,
@@ -99,10 +102,12 @@ impl<M: StateMachine> Raft<M> {
             && ballot != VoteKind::PreVote
             && self.unsynced_write.is_none();
         let voters = members.voters.union(members.outgoing);
-        for peer in voters
-            .iter(self.config.nodes)
-            .filter(|peer| *peer != self.id)
-        {
+
+        for peer in voters.iter(self.config.nodes) {
+            if peer == self.id {
+                continue;
+            }
+
             let request = Message::RequestVote {
                 term,
                 ballot,
@@ -153,7 +158,8 @@ impl<M: StateMachine> Raft<M> {
             term == self.term && has_free_vote && self.is_up_to_date(candidate) && !refuses;
 
         if granted {
-            let is_new = self.voted_for.replace(candidate.id).is_none();
+            let is_new = self.voted_for.is_none();
+            self.voted_for = Some(candidate.id);
             if is_new && !self.has_bug(Bug::VoteNotPersisted) {
                 self.persist_vote(ctx);
             }
@@ -161,14 +167,12 @@ impl<M: StateMachine> Raft<M> {
             ctx.report_moment(&moments::VOTED, Some(candidate.id));
         }
 
-        ctx.send(
-            candidate.id,
-            Message::Vote {
-                term: self.term,
-                granted,
-                pre: false,
-            },
-        );
+        let vote = Message::Vote {
+            term: self.term,
+            granted,
+            pre: false,
+        };
+        ctx.send(candidate.id, vote);
         self.report_commit_index(candidate, ctx);
     }
 
@@ -185,15 +189,13 @@ impl<M: StateMachine> Raft<M> {
             .map_or(self.leader.is_none(), |node| node == candidate.id);
         let could_vote = term > self.term || (term == self.term && has_free_vote);
         let granted = could_vote && self.is_up_to_date(candidate) && !self.has_recent_leader(ctx);
-        let term = if granted { term } else { self.term };
-        ctx.send(
-            candidate.id,
-            Message::Vote {
-                term,
-                granted,
-                pre: true,
-            },
-        );
+
+        let vote = Message::Vote {
+            term: if granted { term } else { self.term },
+            granted,
+            pre: true,
+        };
+        ctx.send(candidate.id, vote);
 
         if !self.has_recent_leader(ctx) {
             self.report_commit_index(candidate, ctx);
@@ -249,12 +251,11 @@ impl<M: StateMachine> Raft<M> {
             Some(self.id),
             "a candidate votes for itself"
         );
-        self.role = Role::Leader(Box::new(LeaderState::new(
-            &self.config,
-            self.id,
-            self.log.last_index(),
-        )));
+
+        let state = LeaderState::new(&self.config, self.id, self.log.last_index());
+        self.role = Role::Leader(Box::new(state));
         self.leader = Some(self.id);
+
         ctx.cancel_timer(Timer::Election);
         ctx.observe(LogEvent::Role {
             role: monitor::Role::Leader,
@@ -270,7 +271,9 @@ impl<M: StateMachine> Raft<M> {
         for peer in self.peers() {
             self.send_append_entries(peer, ctx);
         }
-        ctx.report_moment(&moments::ELECTED, self.last_leader.replace(self.id));
+
+        ctx.report_moment(&moments::ELECTED, self.last_leader);
+        self.last_leader = Some(self.id);
     }
 
     pub(super) fn enter_term(&mut self, term: Term, ctx: &mut Context<Self>) {
@@ -283,11 +286,15 @@ impl<M: StateMachine> Raft<M> {
     }
 
     pub(super) fn become_follower(&mut self, leader: Option<NodeId>, ctx: &mut Context<Self>) {
-        (self.leader, self.last_leader) = (leader, leader.or(self.last_leader));
+        self.leader = leader;
+        if leader.is_some() {
+            self.last_leader = leader;
+        }
 
         // If every term restarted the election timer, an outdated candidate could delay elections
         // (§3.6.1).
-        if let Role::Leader(state) = std::mem::replace(&mut self.role, Role::Follower) {
+        let old_role = std::mem::replace(&mut self.role, Role::Follower);
+        if let Role::Leader(state) = old_role {
             let timers = [Timer::Heartbeat, Timer::Quorum, Timer::Transfer];
             for timer in timers {
                 ctx.cancel_timer(timer);
@@ -310,9 +317,9 @@ impl<M: StateMachine> Raft<M> {
         let Role::Leader(_) = self.role else { return };
         let timeout = self.config.election_timeout_min;
         let members = self.membership.active_members;
-        if members.has_quorum(self.config.nodes, |node| {
-            self.is_peer_responsive(node, timeout)
-        }) {
+        let is_responsive = |node| self.is_peer_responsive(node, timeout);
+
+        if members.has_quorum(self.config.nodes, is_responsive) {
             ctx.set_timer(Timer::Quorum, timeout);
         } else {
             self.become_follower(None, ctx);

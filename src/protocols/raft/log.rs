@@ -14,26 +14,32 @@ use crate::replication::{
     SnapshotTransfer, StateMachine,
 };
 
+/// The number of an election. A term has at most one leader (Raft §5.1).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Term(pub u64);
 
 debug_as_number!(Term);
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[doc(hidden)]
 pub struct Entry<C = KvCommand> {
     pub term: Term,
     pub command: Command<C>,
 }
 
+#[doc(hidden)]
 pub type Command<C = KvCommand> = kv_log::Command<Configuration, C>;
 
+#[doc(hidden)]
 pub type Entries<C = KvCommand> = CommandBatch<Entry<C>>;
 
 /// Terms never decrease along the log.
 #[derive(Clone, Debug)]
+#[doc(hidden)]
 pub struct Log<C = KvCommand> {
-    /// Index and term of the last discarded entry, or 0.
+    /// Index and term of the last discarded entry, or 0. Only committed entries are discarded.
     pub(super) base: (LogIndex, Term),
+    /// The entries after `base`: `entries[i]` has the index `base.0 + 1 + i`.
     pub(super) entries: Vec<Entry<C>>,
 }
 
@@ -73,10 +79,8 @@ impl<C: Clone> Log<C> {
     }
 
     pub fn replace_entries_from(&mut self, first: LogIndex, entries: &[Entry<C>]) {
-        let Some(position) = first
-            .position_after(self.base.0)
-            .filter(|at| *at <= self.entries.len())
-        else {
+        let position = first.position_after(self.base.0);
+        let Some(position) = position.filter(|at| *at <= self.entries.len()) else {
             let base = self.base.0;
             let last = self.last_index();
             panic!("entry {first:?} does not continue a log from {base:?} to {last:?}");
@@ -102,10 +106,9 @@ impl<C: Clone> Log<C> {
         let Some(term) = self.term_at_index(index) else {
             return self.last_index().next();
         };
-        self.base
-            .0
-            .advance_by(self.entries.partition_point(|entry| entry.term < term))
-            .next()
+
+        let earlier_entries = self.entries.partition_point(|entry| entry.term < term);
+        self.base.0.advance_by(earlier_entries).next()
     }
 
     pub fn last_index_of_term(&self, term: Term) -> Option<LogIndex> {
@@ -122,12 +125,17 @@ impl<C: Clone> Log<C> {
     }
 }
 
+#[doc(hidden)]
 pub type Snapshot<M = KvMachine> = crate::replication::Snapshot<SnapshotMetadata, M>;
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[doc(hidden)]
 pub struct SnapshotMetadata {
+    /// The last entry that the snapshot covers. It is committed and applied.
     pub last_index: LogIndex,
+    /// The term of the entry at `last_index`.
     pub last_term: Term,
+    /// The latest configuration up to `last_index`, with the index of its entry.
     pub configuration: (LogIndex, Configuration),
 }
 
@@ -147,9 +155,8 @@ impl<M: StateMachine> Raft<M> {
         };
 
         let mut machine = self.machine.create_snapshot();
-        if let Some(sessions) = machine
-            .sessions_mut()
-            .filter(|_| self.has_bug(Bug::SnapshotWithoutSessions))
+        if let Some(sessions) = machine.sessions_mut()
+            && self.has_bug(Bug::SnapshotWithoutSessions)
         {
             *sessions = ClientSessions::new(self.config.max_sessions as usize, ctx.has_monitors());
         }
@@ -186,6 +193,7 @@ impl<M: StateMachine> Raft<M> {
             entries,
             commit: self.commit_index,
         };
+
         let ticket = if self.has_bug(Bug::SnapshotInTwoSteps) {
             ctx.compact(vec![vote]);
             ctx.persist(snapshot);
@@ -201,23 +209,7 @@ impl<M: StateMachine> Raft<M> {
     #[cold]
     pub(super) fn send_snapshot(&mut self, peer: NodeId, ctx: &mut Context<Self>) {
         if self.has_bug(Bug::SendsFromZero) {
-            let first = self.log.base.0.next();
-            let max = self.config.max_entries;
-            let entries = Entries::from(self.log.entries_from(first, max));
-            let term = self.term;
-            let commit = self.commit_index;
-            let prev_index = LogIndex(0);
-            let prev_term = Term(0);
-            let append = Message::AppendEntries {
-                term,
-                prev_index,
-                prev_term,
-                entries,
-                commit,
-                round: 0,
-            };
-
-            return ctx.send(peer, append);
+            return self.send_log_as_if_complete(peer, ctx);
         }
 
         let Some(latest) = &self.snapshot else { return };
@@ -228,15 +220,28 @@ impl<M: StateMachine> Raft<M> {
         let progress = &mut leader.progress[peer.index()];
         let (snapshot, offset, length) =
             progress.mode.next_piece(latest, self.config.snapshot_chunk);
-        ctx.send(
-            peer,
-            Message::InstallSnapshot {
-                term: self.term,
-                snapshot,
-                offset,
-                length,
-            },
-        );
+        let piece = Message::InstallSnapshot {
+            term: self.term,
+            snapshot,
+            offset,
+            length,
+        };
+        ctx.send(peer, piece);
+    }
+
+    /// The planted bug [`Bug::SendsFromZero`] sends the remaining entries in place of a snapshot.
+    fn send_log_as_if_complete(&self, peer: NodeId, ctx: &mut Context<Self>) {
+        let first = self.log.base.0.next();
+        let entries = self.log.entries_from(first, self.config.max_entries);
+        let append = Message::AppendEntries {
+            term: self.term,
+            prev_index: LogIndex(0),
+            prev_term: Term(0),
+            entries: Entries::from(entries),
+            commit: self.commit_index,
+            round: 0,
+        };
+        ctx.send(peer, append);
     }
 
     pub(super) fn on_snapshot_received(
@@ -305,39 +310,44 @@ impl<M: StateMachine> Raft<M> {
             let received = SnapshotTransfer::receive_piece(&mut self.incoming, id, piece);
             if received < snapshot.size {
                 ctx.report_moment(&moments::SNAPSHOT_PART, Some(from));
-                return ctx.send(
-                    from,
-                    Message::SnapshotReceived {
-                        term: self.term,
-                        last_index,
-                        received,
-                    },
-                );
+                let response = Message::SnapshotReceived {
+                    term: self.term,
+                    last_index,
+                    received,
+                };
+                return ctx.send(from, response);
             }
 
-            self.incoming = None;
-            self.log = Log {
-                base: (last_index, last_term),
-                ..Log::default()
-            };
-            self.restore_snapshot(snapshot.clone());
-            self.rewrite_journal(ctx);
-            self.emit_restored_event(ctx);
-
-            // Some reads may wait for an entry that the snapshot covers.
-            self.answer_forwarded_reads(ctx);
-            ctx.report_moment(&moments::SNAPSHOT_INSTALLED, Some(from));
+            self.install_snapshot(from, snapshot.clone(), ctx);
         }
 
-        let result = AppendResult::Matched(last_index);
-        ctx.send(
-            from,
-            Message::Appended {
-                term: self.term,
-                round: 0,
-                result,
-            },
-        );
+        let response = Message::Appended {
+            term: self.term,
+            round: 0,
+            result: AppendResult::Matched(last_index),
+        };
+        ctx.send(from, response);
+    }
+
+    /// Replaces the log and the state machine with a completely received snapshot.
+    fn install_snapshot(
+        &mut self,
+        from: NodeId,
+        snapshot: Arc<Snapshot<M>>,
+        ctx: &mut Context<Self>,
+    ) {
+        self.incoming = None;
+        self.log = Log {
+            base: (snapshot.covers.last_index, snapshot.covers.last_term),
+            ..Log::default()
+        };
+        self.restore_snapshot(snapshot);
+        self.rewrite_journal(ctx);
+        self.emit_restored_event(ctx);
+
+        // Some reads may wait for an entry that the snapshot covers.
+        self.answer_forwarded_reads(ctx);
+        ctx.report_moment(&moments::SNAPSHOT_INSTALLED, Some(from));
     }
 
     pub(super) fn restore_snapshot(&mut self, snapshot: Arc<Snapshot<M>>) {
@@ -345,6 +355,7 @@ impl<M: StateMachine> Raft<M> {
         if self.has_bug(Bug::SnapshotForgetsJoint) {
             members = members.without_old_voters();
         }
+
         self.membership = Membership::new(at, members, self.config.activation);
         self.machine = snapshot.machine.clone();
         self.commit_index = snapshot.covers.last_index;
@@ -353,9 +364,12 @@ impl<M: StateMachine> Raft<M> {
     }
 
     pub(super) fn emit_restored_event(&self, ctx: &mut Context<Self>) {
-        let Some(snapshot) = self.snapshot.as_ref().filter(|_| ctx.has_monitors()) else {
+        let Some(snapshot) = &self.snapshot else {
             return;
         };
+        if !ctx.has_monitors() {
+            return;
+        }
 
         let index = snapshot.covers.last_index.0;
         let term = snapshot.covers.last_term.0;

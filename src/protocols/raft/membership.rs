@@ -23,13 +23,19 @@ use crate::protocols::member_commands::{MIN_MEMBERS, pick_node_by_hash};
 use crate::protocols::moments;
 use crate::replication::{Configuration, NodeSet, StateMachine};
 
+/// The configurations in a node's log, and the members that follow from them.
 #[derive(Clone, Debug)]
 pub(super) struct Membership {
-    /// The configurations in log order, beginning with the configuration at the start of the log.
+    /// The configurations with the indices of their entries, in log order. It is never empty, and
+    /// begins with the configuration at the start of the log or in the restored snapshot.
     history: Vec<(LogIndex, Configuration)>,
+    /// Selects which element of `history` is `active_members`.
     activation: MembershipActivation,
+    /// The configuration that decides elections and commits: the latest one in the log, or with
+    /// `activation = "apply"` the latest applied one.
     pub(super) active_members: Configuration,
-    /// The members of the active configuration and of the latest configuration.
+    /// The members of the active configuration and of the latest configuration. A leader sends its
+    /// log to all of them.
     pub(super) all_members: NodeSet,
 }
 
@@ -133,22 +139,30 @@ impl Membership {
     }
 }
 
+/// The leader's progress with an operator's request. The default means that there is no request.
 #[derive(Clone, Default, Debug)]
 pub(super) struct MembershipChange {
+    /// The requested members, which may take several log entries to reach. It is never joint.
     pub(super) goal: Option<Configuration>,
+    /// The new voters of `goal` that have caught up with the log.
     caught_up: NodeSet,
+    /// The new voter that catches up now. Meanwhile the leader proposes no step towards `goal`.
     pub(super) catching_up: Option<CatchUpRound>,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CatchUpRound {
+    /// A voter of the goal that is no voter of the latest configuration.
     pub(super) node: NodeId,
+    /// Invariant: `1 <= round <= MAX_ROUNDS`.
     round: u32,
+    /// The start of this round, on the leader's clock.
     started_at: SimTime,
     /// The catch-up round ends when the new voter has the entry at index `until`.
     until: LogIndex,
 }
 
+/// If a new voter has not caught up after this many rounds, the leader cancels the change.
 const MAX_ROUNDS: u32 = 10;
 
 impl<M: StateMachine> Raft<M> {
@@ -209,10 +223,11 @@ impl<M: StateMachine> Raft<M> {
                 new.learners = learners.with_node(node);
             }
             RaftAdmin::Remove(node) => {
-                let can_pick = voters.len(nodes) > MIN_MEMBERS;
-                let node = node
-                    .or_else(|| can_pick.then(any_voter).flatten())
-                    .filter(exists)?;
+                let node = match node {
+                    Some(node) if exists(&node) => node,
+                    None if voters.len(nodes) > MIN_MEMBERS => any_voter().filter(exists)?,
+                    _ => return None,
+                };
                 new.voters = voters.without_node(node);
                 new.learners = learners.without_node(node);
             }
@@ -226,12 +241,12 @@ impl<M: StateMachine> Raft<M> {
         }
 
         new.learners = new.learners.difference(new.voters);
-        let all_exist = new
-            .voters
-            .difference(NodeSet::from_node_count(nodes))
-            .is_empty();
+        let unknown = new.voters.difference(NodeSet::from_node_count(nodes));
+        if !unknown.is_empty() || new.voters.is_empty() || new == now {
+            return None;
+        }
 
-        (all_exist && !new.voters.is_empty() && new != now).then_some(new)
+        Some(new)
     }
 
     fn responds(&self, node: NodeId) -> bool {
@@ -276,7 +291,8 @@ impl<M: StateMachine> Raft<M> {
             return self.start_catch_up(node, ctx);
         }
         if goal == now {
-            return leader.change = MembershipChange::default();
+            leader.change = MembershipChange::default();
+            return;
         }
 
         let step = match self.config.change {
@@ -302,11 +318,8 @@ impl<M: StateMachine> Raft<M> {
             return;
         };
 
-        for node in members
-            .members()
-            .difference(receivers)
-            .iter(NodeSet::CAPACITY)
-        {
+        let new_members = members.members().difference(receivers);
+        for node in new_members.iter(NodeSet::CAPACITY) {
             leader.progress[node.index()] =
                 FollowerProgress::new(&self.config, self.log.last_index());
         }
@@ -362,14 +375,9 @@ impl<M: StateMachine> Raft<M> {
         } else if catch_up.round == MAX_ROUNDS {
             *change = MembershipChange::default();
         } else {
-            let round = catch_up.round + 1;
-            let until = self.log.last_index();
-            *catch_up = CatchUpRound {
-                round,
-                started_at: ctx.now(),
-                until,
-                ..*catch_up
-            };
+            catch_up.round += 1;
+            catch_up.started_at = ctx.now();
+            catch_up.until = self.log.last_index();
         }
     }
 
@@ -381,13 +389,12 @@ impl<M: StateMachine> Raft<M> {
             return;
         };
 
-        let started_at = leader
-            .change
-            .catching_up
-            .map(|catch_up| catch_up.started_at);
+        let Some(CatchUpRound { started_at, .. }) = leader.change.catching_up else {
+            return;
+        };
 
         // If a catch-up round starts in the future, the leader's clock was set back.
-        if started_at.is_some_and(|start| now < start || now.since(start) > timeout) {
+        if now < started_at || now.since(started_at) > timeout {
             leader.change = MembershipChange::default();
         }
     }
@@ -468,28 +475,19 @@ impl<M: StateMachine> Raft<M> {
         }
 
         let index = self.commit_index;
-        let Some(term) = self
-            .log
-            .term_at_index(index)
-            .filter(|_| index > LogIndex(0))
-        else {
+        if index == LogIndex(0) {
+            return;
+        }
+        let Some(term) = self.log.term_at_index(index) else {
             return;
         };
 
-        let is_member = self
-            .membership
-            .latest_configuration()
-            .1
-            .members()
-            .contains(candidate.id);
+        let (_, latest) = self.membership.latest_configuration();
+        let is_member = latest.members().contains(candidate.id);
 
         if is_member || (candidate.last_index >= index && candidate.last_term >= term) {
-            let to = self
-                .membership
-                .all_members
-                .without_node(self.id)
-                .with_node(candidate.id);
-            for node in to.iter(self.config.nodes) {
+            let peers = self.membership.all_members.without_node(self.id);
+            for node in peers.with_node(candidate.id).iter(self.config.nodes) {
                 ctx.send(node, Message::Committed { index, term });
             }
         }
@@ -512,7 +510,7 @@ impl<M: StateMachine> Raft<M> {
         );
         let is_needed = is_candidate && members.is_voter(node) && its_commit < changed_at;
 
-        if let Some(term) = self.log.term_at_index(index).filter(|_| is_needed) {
+        if is_needed && let Some(term) = self.log.term_at_index(index) {
             ctx.send(node, Message::Committed { index, term });
         }
     }
@@ -558,14 +556,13 @@ impl<M: StateMachine> Raft<M> {
             .map(|(id, _)| *id)
             .collect();
 
+        let majorities = self.required_majorities();
         self.membership.can_campaign(self.id, self.commit_index)
-            && self
-                .required_majorities()
-                .iter()
-                .all(|quorum| quorum.is_met(&voters))
+            && majorities.iter().all(|quorum| quorum.is_met(&voters))
     }
 }
 
+/// Returns the next step from `now` to `goal`. Additions come first, and the leader leaves last.
 fn change_one_voter(now: Configuration, goal: Configuration, leader: NodeId) -> Configuration {
     let first = |set: NodeSet| set.iter(NodeSet::CAPACITY).next();
     let removed = now.voters.difference(goal.voters);

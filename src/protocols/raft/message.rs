@@ -10,6 +10,7 @@ use crate::protocols::kv_service::KvService;
 use crate::replication::{KvCommand, StateMachine, payload_sizes};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[doc(hidden)]
 pub enum Message<C = KvCommand, S = Snapshot> {
     /// A candidate requests a vote, and reports the last entry of its log (Raft §5.4.1).
     RequestVote {
@@ -71,6 +72,7 @@ pub enum Message<C = KvCommand, S = Snapshot> {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[doc(hidden)]
 pub enum VoteKind {
     Vote,
     /// The current leader has chosen the candidate as its successor.
@@ -79,6 +81,7 @@ pub enum VoteKind {
     PreVote,
 }
 
+/// The sender of a vote request, with the last entry of its log.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Candidate {
     pub(super) id: NodeId,
@@ -87,6 +90,7 @@ pub(super) struct Candidate {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[doc(hidden)]
 pub enum AppendResult {
     /// The logs of the follower and the leader match up to the given index.
     Matched(LogIndex),
@@ -103,6 +107,7 @@ pub enum AppendResult {
 /// The record `Entries` replaces all log entries from index `first` on. The record `Snapshot`
 /// empties the log, which then continues after the entry `base`.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[doc(hidden)]
 pub enum DiskRecord<C = KvCommand, S = Snapshot> {
     Vote {
         term: Term,
@@ -119,10 +124,13 @@ pub enum DiskRecord<C = KvCommand, S = Snapshot> {
     },
 }
 
+#[doc(hidden)]
 pub type MessageOf<M> = Message<<M as StateMachine>::Command, Snapshot<M>>;
+#[doc(hidden)]
 pub type RecordOf<M> = DiskRecord<<M as StateMachine>::Command, Snapshot<M>>;
 
 impl Message {
+    /// The kinds of all messages, requests and responses.
     pub const KINDS: &'static [&'static str] = concat_slices![
         &[
             "RequestVote",
@@ -176,6 +184,7 @@ const ENTRY_BYTES: u32 = 45;
 const REQUEST_VOTE_BYTES: u32 = 25;
 const VOTE_RESPONSE_BYTES: u32 = 10;
 
+#[doc(hidden)]
 pub const VOTE_BYTES: u64 = (REQUEST_VOTE_BYTES + VOTE_RESPONSE_BYTES) as u64;
 
 fn count_entry_bytes<C: Payload>(entries: &Entries<C>) -> u32 {

@@ -20,60 +20,97 @@ use crate::replication::{
     Configuration, KvMachine, LogRequest, LogResponse, NodeSet, SnapshotTransfer, StateMachine,
 };
 
+/// A Raft node, which replicates the state machine `M`. [`RaftConfig`] contains its settings, and
+/// [`StateMachine`] shows how to replicate your own state.
 #[derive(Clone, Debug)]
 pub struct Raft<M: StateMachine = KvMachine> {
+    /// The settings with which the node started.
     pub(super) config: RaftConfig,
+    /// This node's id within the Raft group.
     pub(super) id: NodeId,
 
-    // Durable state.
+    // Durable state, which `recover` restores after a restart.
+    /// The highest term that the node has entered. It never decreases.
     pub(super) term: Term,
+    /// The candidate that received the node's vote in `term`. Once set, it changes only with
+    /// `term`.
     pub(super) voted_for: Option<NodeId>,
+    /// Invariant: no entry has a term above `term`. A leader only appends to its log.
     pub(super) log: Log<M::Command>,
+    /// The latest snapshot, which exists if the log has discarded entries.
+    ///
+    /// Invariant: `log.base.0 <= covers.last_index <= last_applied`.
     pub(super) snapshot: Option<Arc<Snapshot<M>>>,
 
     // Volatile state.
     /// The latest unsynced log write, for which vote requests wait even with `parallel_vote`.
     pub(super) unsynced_write: Option<Ticket>,
+    /// The latest rewrite of the journal, until it is durable. Meanwhile the node takes no
+    /// snapshot.
     pub(super) journal_rewrite: Option<Ticket>,
+    /// The node's role in `term`. After a restart, a node is a follower or stopped.
     pub(super) role: Role<M>,
+    /// The leader of `term`, which may be this node. `None` until a message of that leader arrives,
+    /// and after the node has stepped down, stopped or timed out.
     pub(super) leader: Option<NodeId>,
-    /// The last known leader, which may be this node.
+    /// The last known leader of any term, which may be this node. Only critical moments use it.
     pub(super) last_leader: Option<NodeId>,
+    /// The highest index that the node knows to be committed. It never decreases within an
+    /// incarnation, but a restart can lose its latest value.
+    ///
+    /// Invariant: `commit_index <= log.last_index()`.
     pub(super) commit_index: LogIndex,
+    /// The index of the last entry that `machine` reflects.
+    ///
     /// Invariant: `last_applied <= commit_index`.
     pub(super) last_applied: LogIndex,
+    /// The state after all entries up to `last_applied`.
     pub(super) machine: M,
+    /// The configurations in `snapshot` and `log`. Each change of the log updates it.
     pub(super) membership: Membership,
-    /// The time of the last message from a leader, on the node's clock.
+    /// The time of the last message from a leader, on the node's clock. Only `check_quorum` and
+    /// `pre_vote` maintain it. With `check_quorum`, a restart counts as such a message.
     pub(super) leader_contact: Option<SimTime>,
+    /// The latest snapshot of which the node has received only a part.
     pub(super) incoming: Option<SnapshotTransfer>,
+    /// The reads that the node serves as a follower, with `reads = "follower"`.
     pub(super) forwarded_reads: ForwardedReads,
     /// Only the planted bug [`Bug::SessionsByClock`] uses the time at which the latest session
     /// expired.
     pub(super) session_expired_at: SimTime,
 }
 
-/// A pre-candidate asks whether it would win an election (dissertation §9.6).
+/// The states of Raft §5.1, with the data that only one state needs.
 #[derive(Clone, Debug)]
 pub(super) enum Role<M: StateMachine> {
     Follower,
+    /// The node asks whether it would win an election (dissertation §9.6).
     PreCandidate {
+        /// The nodes that would vote for this node in the next term, without duplicates.
         votes: Vec<NodeId>,
     },
     Candidate {
+        /// The nodes that have voted for this node in the current term, without duplicates.
         votes: Vec<NodeId>,
+        /// The write of the node's own vote. With `parallel_vote`, the vote counts once it is
+        /// durable.
         own_vote: Ticket,
     },
     Leader(Box<LeaderState<M>>),
+    /// The disk has failed or may have lost records. The node ignores all input until it restarts.
     Stopped,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[doc(hidden)]
 pub enum Timer {
+    /// A node that is not the leader has waited too long for a leader.
     Election,
+    /// The leader sends `AppendEntries` to all followers.
     Heartbeat,
     /// The leader checks that a majority still responds.
     Quorum,
+    /// The leader gives up a leadership transfer, and accepts proposals again.
     Transfer,
 }
 
@@ -116,14 +153,12 @@ impl<M: StateMachine> Process for Raft<M> {
                 let result = self.on_append_entries(prev_index, prev_term, entries, commit, ctx);
 
                 // The engine sends this response when the new entries are durable.
-                ctx.send(
-                    from,
-                    Message::Appended {
-                        term,
-                        round,
-                        result,
-                    },
-                );
+                let response = Message::Appended {
+                    term,
+                    round,
+                    result,
+                };
+                ctx.send(from, response);
             }
             Message::AppendEntries { prev_index, .. } => {
                 self.reject_old_leader(from, prev_index, ctx);
@@ -165,13 +200,11 @@ impl<M: StateMachine> Process for Raft<M> {
                 self.start_election(VoteKind::Transfer, ctx);
             }
             Message::ReadIndex { question, .. } if in_term => {
-                self.queue_read(
-                    ReadRequester::Follower {
-                        node: from,
-                        question,
-                    },
-                    ctx,
-                );
+                let reader = ReadRequester::Follower {
+                    node: from,
+                    question,
+                };
+                self.queue_read(reader, ctx);
             }
             Message::ReadIndexIs {
                 question, index, ..
@@ -218,13 +251,10 @@ impl<M: StateMachine> Process for Raft<M> {
                 ctx.reply(client, id, LogResponse::NotLeader { leader: None });
             }
             Role::Leader(_) => self.propose(command, Some((client, id)), ctx),
-            _ => ctx.reply(
-                client,
-                id,
-                LogResponse::NotLeader {
-                    leader: self.leader,
-                },
-            ),
+            _ => {
+                let leader = self.leader;
+                ctx.reply(client, id, LogResponse::NotLeader { leader });
+            }
         }
     }
 
@@ -250,13 +280,19 @@ impl<M: StateMachine> Process for Raft<M> {
             return self.stop_node(ctx);
         }
 
-        self.unsynced_write = self.unsynced_write.filter(|latest| *latest != write);
-        self.journal_rewrite = self.journal_rewrite.filter(|latest| *latest != write);
+        if self.unsynced_write == Some(write) {
+            self.unsynced_write = None;
+        }
+        if self.journal_rewrite == Some(write) {
+            self.journal_rewrite = None;
+        }
+
         let is_own_vote =
             matches!(self.role, Role::Candidate { own_vote, .. } if own_vote == write);
         if self.config.parallel_vote && is_own_vote {
             self.on_vote(self.id, self.term, false, ctx);
         }
+
         self.on_entries_durable(write, ctx);
     }
 
@@ -298,12 +334,12 @@ impl<M: StateMachine> Process for Raft<M> {
     }
 
     fn electorates(&self) -> Vec<Vec<NodeId>> {
-        let sets = self
-            .config
-            .supports_member_changes()
-            .then(|| self.membership.voter_sets());
+        if !self.config.supports_member_changes() {
+            return Vec::new();
+        }
+
+        let sets = self.membership.voter_sets();
         sets.into_iter()
-            .flatten()
             .map(|set| set.iter(NodeSet::CAPACITY).collect())
             .collect()
     }
@@ -311,33 +347,27 @@ impl<M: StateMachine> Process for Raft<M> {
     fn quorums(available: &[(NodeId, &Self)]) -> Option<Vec<Quorum>> {
         let mut nodes: Vec<&Self> = available.iter().map(|(_, node)| *node).collect();
         nodes.sort_by_key(|node| Reverse((node.log.last_term(), node.log.last_index())));
-        let latest = nodes
-            .first()
-            .filter(|node| node.config.supports_member_changes())?;
+        let latest = nodes.first()?;
+        if !latest.config.supports_member_changes() {
+            return None;
+        }
 
         // A node that can win an election has the latest committed configuration. A removed node
         // may lack it.
         let electable = nodes.iter().find(|node| node.can_win_election(available));
         let node = electable.unwrap_or(latest);
 
-        let members: Vec<NodeId> = node
-            .membership
-            .active_members
-            .learners
-            .iter(node.config.nodes)
-            .collect();
-        let learners = (!members.is_empty()).then_some(Quorum {
-            role: "learners",
-            members,
-            needed: 0,
-        });
+        let mut quorums = node.required_majorities();
+        let learners = node.membership.active_members.learners;
+        if !learners.is_empty() {
+            quorums.push(Quorum {
+                role: "learners",
+                members: learners.iter(node.config.nodes).collect(),
+                needed: 0,
+            });
+        }
 
-        Some(
-            node.required_majorities()
-                .into_iter()
-                .chain(learners)
-                .collect(),
-        )
+        Some(quorums)
     }
 
     fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
@@ -415,9 +445,12 @@ impl<M: StateMachine> Raft<M> {
 
         // A node without its old records could vote twice in a term (dissertation §3.8).
         let lost_disk = boot.kind == BootKind::Replacement && !config.bugs.has_bug(Bug::Amnesia);
-        let Some(commit_index) = node.recover(&mut boot).filter(|_| !lost_disk) else {
-            node.stop_node(ctx);
-            return node;
+        let commit_index = match node.recover(&mut boot) {
+            Some(commit_index) if !lost_disk => commit_index,
+            _ => {
+                node.stop_node(ctx);
+                return node;
+            }
         };
 
         if config.check_quorum && boot.kind != BootKind::First {
@@ -456,17 +489,16 @@ impl<M: StateMachine> Raft<M> {
 
     /// A response with round 0 never confirms a read.
     fn reject_old_leader(&mut self, from: NodeId, prev_index: LogIndex, ctx: &mut Context<Self>) {
-        if !self.has_bug(Bug::DropsLowerTerms) {
-            let result = self.create_conflict_result(prev_index);
-            ctx.send(
-                from,
-                Message::Appended {
-                    term: self.term,
-                    round: 0,
-                    result,
-                },
-            );
+        if self.has_bug(Bug::DropsLowerTerms) {
+            return;
         }
+
+        let response = Message::Appended {
+            term: self.term,
+            round: 0,
+            result: self.create_conflict_result(prev_index),
+        };
+        ctx.send(from, response);
     }
 
     /// Returns the commit index. Returns `None` if the disk may have lost a vote or an acknowledged
@@ -534,13 +566,13 @@ impl<M: StateMachine> Raft<M> {
     fn stop_node(&mut self, ctx: &mut Context<Self>) {
         self.role = Role::Stopped;
         self.leader = None;
+
         let timers = [
             Timer::Election,
             Timer::Heartbeat,
             Timer::Quorum,
             Timer::Transfer,
         ];
-
         for timer in timers {
             ctx.cancel_timer(timer);
         }
@@ -566,9 +598,10 @@ impl<M: StateMachine> Raft<M> {
         let Role::Leader(leader) = &self.role else {
             return members;
         };
-        leader
-            .change
-            .catching_up
-            .map_or(members, |catch_up| members.with_node(catch_up.node))
+
+        match leader.change.catching_up {
+            Some(catch_up) => members.with_node(catch_up.node),
+            None => members,
+        }
     }
 }

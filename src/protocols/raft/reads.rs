@@ -26,24 +26,33 @@ pub(super) enum ReadRequester {
     Follower { node: NodeId, question: u64 },
 }
 
+/// The leader's confirmation rounds, and the reads and the lease that depend on them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PendingReads {
+    /// The number that each `AppendEntries` carries. It increases by one for each round, and is 0
+    /// before the first round of the term.
     pub(super) latest_round: u64,
+    /// The reads that wait for a round. Invariant: `queue.round() <= latest_round`.
     pub(super) queue: ReadQueue<ReadRequester>,
     /// The commit index at the time when the leader started to confirm the current reads.
+    ///
+    /// Invariant: `read_index <= last_applied`.
     read_index: LogIndex,
     /// For leases: number and start time of each round that no majority has confirmed, oldest
     /// first.
     unconfirmed_rounds: VecDeque<(u64, SimTime)>,
+    /// For leases: the start time of the latest confirmed round, on the leader's clock. The lease
+    /// counts from this time, because no follower received that round earlier.
     confirmed_at: Option<SimTime>,
     /// A leadership transfer ends the lease for the rest of the term.
     pub(super) is_lease_revoked: bool,
 }
 
+/// The reads for which a follower asks the leader for its commit index.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ForwardedReads {
-    /// The upper half of each request ID is the node's incarnation, so no ID is reused after a
-    /// crash.
+    /// The ID of the latest request to the leader. The upper half of each ID is the node's
+    /// incarnation, so no ID is reused after a crash.
     pub(super) last_id: u64,
     /// Reads that wait for the leader's commit index, with the ID of the request to the leader.
     requested_reads: Vec<(u64, Read)>,
@@ -61,13 +70,7 @@ impl<M: StateMachine> Raft<M> {
                 self.serve_read_as_leader(read, ctx);
             }
             (_, ReadMode::Follower) => self.request_read_index(read, ctx),
-            _ => ctx.reply(
-                read.client,
-                read.id,
-                LogResponse::NotLeader {
-                    leader: self.leader,
-                },
-            ),
+            _ => redirect_read(read, self.leader, ctx),
         }
     }
 
@@ -144,10 +147,8 @@ impl<M: StateMachine> Raft<M> {
         leader.progress[self.id.index()].round = round;
 
         if self.config.reads == ReadMode::Lease {
-            leader
-                .reads
-                .unconfirmed_rounds
-                .push_back((round, ctx.now()));
+            let reads = &mut leader.reads;
+            reads.unconfirmed_rounds.push_back((round, ctx.now()));
         }
     }
 
@@ -185,14 +186,12 @@ impl<M: StateMachine> Raft<M> {
                 match reader {
                     ReadRequester::Client(read) => read.send_value(&self.machine, ctx),
                     ReadRequester::Follower { node, question } => {
-                        ctx.send(
-                            node,
-                            Message::ReadIndexIs {
-                                term,
-                                question,
-                                index,
-                            },
-                        );
+                        let response = Message::ReadIndexIs {
+                            term,
+                            question,
+                            index,
+                        };
+                        ctx.send(node, response);
                     }
                 }
             }
@@ -203,11 +202,7 @@ impl<M: StateMachine> Raft<M> {
 
     fn request_read_index(&mut self, read: Read, ctx: &mut Context<Self>) {
         let Some(leader) = self.leader else {
-            return ctx.reply(
-                read.client,
-                read.id,
-                LogResponse::NotLeader { leader: None },
-            );
+            return redirect_read(read, None, ctx);
         };
 
         let question = if self.has_bug(Bug::ReusesQuestions) {
@@ -222,13 +217,9 @@ impl<M: StateMachine> Raft<M> {
             self.forwarded_reads.last_id
         };
         self.forwarded_reads.requested_reads.push((question, read));
-        ctx.send(
-            leader,
-            Message::ReadIndex {
-                term: self.term,
-                question,
-            },
-        );
+
+        let term = self.term;
+        ctx.send(leader, Message::ReadIndex { term, question });
     }
 
     pub(super) fn on_read_index_response(
@@ -249,11 +240,8 @@ impl<M: StateMachine> Raft<M> {
     #[inline]
     pub(super) fn answer_forwarded_reads(&mut self, ctx: &mut Context<Self>) {
         let is_ready = |(index, _): &mut (LogIndex, Read)| *index <= self.last_applied;
-        for (_, read) in self
-            .forwarded_reads
-            .confirmed_reads
-            .extract_if(.., is_ready)
-        {
+        let confirmed = &mut self.forwarded_reads.confirmed_reads;
+        for (_, read) in confirmed.extract_if(.., is_ready) {
             read.send_value(&self.machine, ctx);
         }
     }
@@ -261,13 +249,12 @@ impl<M: StateMachine> Raft<M> {
     /// An unavailable old leader would never answer the forwarded reads.
     pub(super) fn redirect_forwarded_reads(&mut self, ctx: &mut Context<Self>) {
         for (_, read) in self.forwarded_reads.requested_reads.drain(..) {
-            ctx.reply(
-                read.client,
-                read.id,
-                LogResponse::NotLeader {
-                    leader: self.leader,
-                },
-            );
+            redirect_read(read, self.leader, ctx);
         }
     }
+}
+
+#[inline]
+fn redirect_read<M: StateMachine>(read: Read, leader: Option<NodeId>, ctx: &mut Context<Raft<M>>) {
+    ctx.reply(read.client, read.id, LogResponse::NotLeader { leader });
 }

@@ -25,37 +25,72 @@ use crate::monitor::LogEvent;
 use crate::process::Context;
 use crate::protocols::kv_log::{RequestOrigin, state_digest};
 use crate::protocols::moments;
-use crate::replication::{
-    ClientSessions, Configuration, LogResponse, LogTransferMode, NodeSet, StateMachine,
-};
+use crate::replication::{Configuration, LogResponse, LogTransferMode, NodeSet, StateMachine};
 
+/// The state that a node has only while it leads. Each election creates it anew.
 #[derive(Clone, Debug)]
 pub(super) struct LeaderState<M> {
-    /// The leader's own `match_index` is the index of its last durable entry.
+    /// Indexed by node id, with an element for every node of the cluster. The leader's own element
+    /// uses only `match_index` and `round`, with which the leader counts towards quorums.
     pub(super) progress: Vec<FollowerProgress<M>>,
+    /// The leader's own unsynced log writes, oldest first, with the index of the written entry.
     writes: VecDeque<(Ticket, LogIndex)>,
+    /// The entries that a client waits for, in log order. Invariant: each index exceeds
+    /// `last_applied`.
     proposals: VecDeque<(LogIndex, RequestOrigin)>,
+    /// The reads that wait for a confirmation round, and the lease.
     pub(super) reads: PendingReads,
-    /// After the commit of the no-op, the leader knows which earlier entries are committed.
+    /// The index of the first entry of this term. After the commit of this no-op, the leader knows
+    /// which earlier entries are committed.
     pub(super) noop_index: LogIndex,
+    /// The membership change that an operator has requested from this leader.
     pub(super) change: MembershipChange,
+    /// The target of a leadership transfer, until `Timer::Transfer` fires. While it is set, the
+    /// leader refuses proposals, so that the successor can catch up.
     pub(super) successor: Option<NodeId>,
-    /// The confirmation round after which a removed leader steps down.
+    /// Set once the leader's own removal is committed. Messages of this confirmation round and of
+    /// later rounds report that commit. While it is set, the leader refuses proposals.
     pub(super) resign_round: Option<u64>,
+    /// The nodes that store the removal and have responded to `resign_round` or a later round. When
+    /// they form a quorum, the leader steps down. Empty while `resign_round` is `None`.
     pub(super) informed_members: NodeSet,
+    /// A buffer for quorum calculations, which avoids allocations. Its content has no meaning.
     pub(super) scratch: Vec<u64>,
 }
 
-/// Invariant for followers: `match_index < next_index`.
+/// The leader's view of one follower. It starts anew when the node joins the replication targets.
 #[derive(Clone, Debug)]
 pub(super) struct FollowerProgress<M> {
-    /// The node has durable copies of the leader's entries up to `match_index`.
+    /// The node has durable copies of the leader's entries up to this index. It starts at 0 and
+    /// never decreases, so a delayed response cannot undo progress.
+    ///
+    /// For the leader itself, it is the last durable entry of this term.
     pub(super) match_index: LogIndex,
+    /// The first entry of the next `AppendEntries`. In the mode `Stream`, it advances with each
+    /// message, and the entries between `match_index` and `next_index` are in flight. In the other
+    /// modes, only a response moves it. Only a conflict moves it back.
+    ///
+    /// Invariant for followers: `match_index < next_index`.
     pub(super) next_index: LogIndex,
+    /// Starts as `Probe`, and a conflict returns from `Stream` to `Probe`. It becomes `Snapshot` if
+    /// the leader has discarded the entry at `next_index`. A match that reaches the probed entry or
+    /// the end of the snapshot starts `Stream`.
     pub(super) mode: LogTransferMode<SnapshotMetadata, M>,
+    /// The maximum number of entries between `match_index` and the end of a message. It grows with
+    /// each advance of `match_index`, and a conflict resets it.
+    ///
+    /// Invariant: `config.window_growth() <= window <= config.max_in_flight`.
     pub(super) window: u64,
+    /// The highest confirmation round to which the node has responded. The node still followed this
+    /// leader after that round started. It never decreases.
+    ///
+    /// Invariant: `round <= reads.latest_round`.
     pub(super) round: u64,
+    /// True if a response has arrived since the last heartbeat. It starts as true, so that a new
+    /// follower does not miss a heartbeat that was never sent.
     pub(super) has_responded: bool,
+    /// The number of consecutive heartbeat intervals that ended without a response. Only a
+    /// heartbeat updates it. The leader uses it to decide whether the node is responsive.
     pub(super) missed_heartbeats: u32,
 }
 
@@ -140,12 +175,12 @@ impl<M: StateMachine> Raft<M> {
         self.membership
             .add_configurations(index, std::slice::from_ref(&entry));
 
-        let entries = Entries::One(entry);
-        let ticket = ctx.write(DiskRecord::Entries {
+        let record = DiskRecord::Entries {
             first: index,
-            entries,
+            entries: Entries::One(entry),
             commit: self.commit_index,
-        });
+        };
+        let ticket = ctx.write(record);
         leader.writes.push_back((ticket, index));
         self.unsynced_write = Some(ticket);
 
@@ -153,7 +188,9 @@ impl<M: StateMachine> Raft<M> {
             leader.progress[self.id.index()].match_index = index;
         }
 
-        leader.proposals.extend(from.map(|client| (index, client)));
+        if let Some(client) = from {
+            leader.proposals.push_back((index, client));
+        }
         self.emit_appended_events(index, self.commit_index, ctx);
 
         for peer in self.peers() {
@@ -187,13 +224,13 @@ impl<M: StateMachine> Raft<M> {
 
         let round = leader.reads.latest_round;
         let progress = &mut leader.progress[peer.index()];
+        if matches!(progress.mode, LogTransferMode::Snapshot { .. }) {
+            return self.send_snapshot(peer, ctx);
+        }
+
         let prev_index = LogIndex(progress.next_index.0 - 1);
-        let sends_snapshot = matches!(progress.mode, LogTransferMode::Snapshot { .. });
-        let Some(prev_term) = self
-            .log
-            .term_at_index(prev_index)
-            .filter(|_| !sends_snapshot)
-        else {
+        let Some(prev_term) = self.log.term_at_index(prev_index) else {
+            // The leader has discarded the entries that the follower needs.
             return self.send_snapshot(peer, ctx);
         };
 
@@ -207,19 +244,15 @@ impl<M: StateMachine> Raft<M> {
             progress.next_index = progress.next_index.advance_by(entries.len());
         }
 
-        let term = self.term;
-        let commit = self.commit_index;
-        ctx.send(
-            peer,
-            Message::AppendEntries {
-                term,
-                prev_index,
-                prev_term,
-                entries,
-                commit,
-                round,
-            },
-        );
+        let append = Message::AppendEntries {
+            term: self.term,
+            prev_index,
+            prev_term,
+            entries,
+            commit: self.commit_index,
+            round,
+        };
+        ctx.send(peer, append);
     }
 
     /// Heartbeats resend lost entries.
@@ -304,37 +337,7 @@ impl<M: StateMachine> Raft<M> {
         };
 
         if stored < sent.len() {
-            let first = first.advance_by(stored);
-            let entries = entries.skip(stored);
-            let moment = if first <= self.log.last_index() {
-                &moments::TRUNCATED
-            } else {
-                &moments::STORED
-            };
-            self.log.replace_entries_from(first, entries.as_slice());
-
-            if !self.has_bug(Bug::KeepsTruncatedMembers) {
-                self.membership.roll_back_configurations(first);
-            }
-
-            self.membership
-                .add_configurations(first, entries.as_slice());
-
-            // With `activation = "apply"`, a restarted node finds its members with the stored
-            // commit index.
-            let known_commit = commit.max(self.commit_index);
-            let record = DiskRecord::Entries {
-                first,
-                entries,
-                commit: known_commit,
-            };
-            self.unsynced_write = Some(ctx.persist(record));
-            self.emit_appended_events(first, known_commit, ctx);
-            ctx.report_moment(moment, self.leader);
-
-            if self.membership.latest_configuration().0 >= first {
-                ctx.report_moment(&moments::RECONFIGURED, self.leader);
-            }
+            self.store_entries(first.advance_by(stored), entries.skip(stored), commit, ctx);
         }
 
         assert!(
@@ -347,6 +350,45 @@ impl<M: StateMachine> Raft<M> {
             self.commit_entries_up_to(commit, ctx);
         }
         AppendResult::Matched(matched)
+    }
+
+    /// Replaces the follower's log from the index `first` on, and persists the new entries.
+    #[inline]
+    fn store_entries(
+        &mut self,
+        first: LogIndex,
+        entries: Entries<M::Command>,
+        commit: LogIndex,
+        ctx: &mut Context<Self>,
+    ) {
+        let moment = if first <= self.log.last_index() {
+            &moments::TRUNCATED
+        } else {
+            &moments::STORED
+        };
+
+        self.log.replace_entries_from(first, entries.as_slice());
+        if !self.has_bug(Bug::KeepsTruncatedMembers) {
+            self.membership.roll_back_configurations(first);
+        }
+        self.membership
+            .add_configurations(first, entries.as_slice());
+
+        // With `activation = "apply"`, a restarted node finds its members with the stored commit
+        // index.
+        let known_commit = commit.max(self.commit_index);
+        let record = DiskRecord::Entries {
+            first,
+            entries,
+            commit: known_commit,
+        };
+        self.unsynced_write = Some(ctx.persist(record));
+        self.emit_appended_events(first, known_commit, ctx);
+
+        ctx.report_moment(moment, self.leader);
+        if self.membership.latest_configuration().0 >= first {
+            ctx.report_moment(&moments::RECONFIGURED, self.leader);
+        }
     }
 
     /// A follower reports the start of the conflicting term, which the leader then skips (Raft
@@ -393,12 +435,8 @@ impl<M: StateMachine> Raft<M> {
                 first,
             } => {
                 let last_of_term = term.and_then(|term| self.log.last_index_of_term(term));
-                self.on_log_conflict(
-                    from,
-                    prev_index,
-                    last_of_term.map_or(first, LogIndex::next),
-                    ctx,
-                );
+                let next = last_of_term.map_or(first, LogIndex::next);
+                self.on_log_conflict(from, prev_index, next, ctx);
             }
         }
     }
@@ -427,16 +465,15 @@ impl<M: StateMachine> Raft<M> {
         }
 
         self.send_entries_within_window(from, ctx);
+
         let Role::Leader(leader) = &self.role else {
             return;
         };
 
         if leader.successor == Some(from) {
             self.continue_leadership_transfer(ctx);
-        } else if leader
-            .change
-            .catching_up
-            .is_some_and(|catch_up| catch_up.node == from)
+        } else if let Some(catch_up) = &leader.change.catching_up
+            && catch_up.node == from
         {
             self.on_catch_up_progress(ctx);
         }
@@ -469,7 +506,10 @@ impl<M: StateMachine> Raft<M> {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
-        if let Some(&(_, index)) = leader.writes.front().filter(|(ticket, _)| *ticket == write) {
+
+        if let Some(&(ticket, index)) = leader.writes.front()
+            && ticket == write
+        {
             leader.writes.pop_front();
             leader.progress[self.id.index()].match_index = index;
             self.advance_commit_index(ctx);
@@ -535,24 +575,12 @@ impl<M: StateMachine> Raft<M> {
             self.last_applied = next;
             let response = self.apply(&entry, ctx);
             if ctx.has_monitors() {
-                let index = next.0;
-                let term = entry.term.0;
-                let digest = entry.command.digest();
-                let state = state_digest(
-                    &self.machine,
-                    &self.membership.configuration_at_index(next).1,
-                );
-                ctx.observe(LogEvent::Applied {
-                    index,
-                    term,
-                    digest,
-                    state,
-                });
+                self.emit_applied_event(next, &entry, ctx);
             }
 
             if let Role::Leader(leader) = &mut self.role
-                && let Some(&(_, (client, id))) =
-                    leader.proposals.front().filter(|(index, _)| *index == next)
+                && let Some(&(proposed, (client, id))) = leader.proposals.front()
+                && proposed == next
             {
                 leader.proposals.pop_front();
                 if let Some(response) = response {
@@ -562,6 +590,7 @@ impl<M: StateMachine> Raft<M> {
         }
 
         self.answer_forwarded_reads(ctx);
+
         let new_entries = self.last_applied.0 - self.last_index_in_snapshot().0;
         if new_entries >= self.config.snapshot_after && self.journal_rewrite.is_none() {
             self.take_snapshot(ctx);
@@ -578,9 +607,9 @@ impl<M: StateMachine> Raft<M> {
             Command::Configure(_) => self.membership.activate_configuration(self.last_applied),
             Command::Kv(_) if self.has_bug(Bug::SessionsByClock) && is_due() => {
                 self.session_expired_at = ctx.now();
-                self.machine
-                    .sessions_mut()
-                    .map(ClientSessions::end_least_recently_used_session);
+                if let Some(sessions) = self.machine.sessions_mut() {
+                    sessions.end_least_recently_used_session();
+                }
             }
             _ => {}
         }
@@ -591,6 +620,22 @@ impl<M: StateMachine> Raft<M> {
         )
     }
 
+    #[inline]
+    fn emit_applied_event(
+        &self,
+        index: LogIndex,
+        entry: &Entry<M::Command>,
+        ctx: &mut Context<Self>,
+    ) {
+        let (_, members) = self.membership.configuration_at_index(index);
+        ctx.observe(LogEvent::Applied {
+            index: index.0,
+            term: entry.term.0,
+            digest: entry.command.digest(),
+            state: state_digest(&self.machine, &members),
+        });
+    }
+
     /// `commit` is the commit index when the node appends the entries.
     pub(super) fn emit_appended_events(
         &self,
@@ -598,8 +643,11 @@ impl<M: StateMachine> Raft<M> {
         commit: LogIndex,
         ctx: &mut Context<Self>,
     ) {
-        let max = if ctx.has_monitors() { usize::MAX } else { 0 };
-        for (i, entry) in self.log.entries_from(first, max).iter().enumerate() {
+        if !ctx.has_monitors() {
+            return;
+        }
+
+        for (i, entry) in self.log.entries_from(first, usize::MAX).iter().enumerate() {
             let index = first.advance_by(i).0;
             ctx.observe(LogEvent::Appended {
                 index,
