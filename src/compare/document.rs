@@ -418,16 +418,21 @@ fn detect_change(
     b: &[Option<f64>],
     shared: &[(usize, usize)],
 ) -> Option<[f64; 2]> {
-    let value = |values: &[Option<f64>], index: usize| values.get(index).copied().flatten();
     let (a, b, pairing): (Vec<f64>, Vec<f64>, _) = if shared.is_empty() {
         let all = |values: &[Option<f64>]| values.iter().copied().flatten().collect();
         (all(a), all(b), Pairing::Unpaired)
     } else {
-        let (a, b) = shared
-            .iter()
-            .filter_map(|&(i, j)| Some((value(a, i)?, value(b, j)?)))
-            .unzip();
-        (a, b, Pairing::Paired)
+        let mut paired_a = Vec::new();
+        let mut paired_b = Vec::new();
+        for &(in_a, in_b) in shared {
+            if let Some(&Some(a)) = a.get(in_a)
+                && let Some(&Some(b)) = b.get(in_b)
+            {
+                paired_a.push(a);
+                paired_b.push(b);
+            }
+        }
+        (paired_a, paired_b, Pairing::Paired)
     };
     let mean = |values: &[f64]| values.iter().sum::<f64>() / values.len() as f64;
 

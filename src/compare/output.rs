@@ -481,37 +481,28 @@ pub fn create_html_page(comparison: &Comparison, pictures: &[ComparisonChart]) -
          results are compared seed by seed."
     );
 
-    let differences = describe_contestant_differences(comparison).into_iter();
-    let differences = differences.map(|(title, lines)| {
-        let mut title = title.to_owned();
-        title[..1].make_ascii_uppercase();
-        format!("{title}: {}.", lines.join("; "))
-    });
-    let skipped = describe_skipped_faults(comparison)
-        .into_iter()
-        .map(|line| line + ".");
-    let summary = differences.chain(skipped).collect::<Vec<_>>().join("\n\n");
-    let latencies = format_html_table(&create_latency_table_rows(comparison));
     let mut sections = String::new();
     let losses_and_outages = describe_losses_and_outages(comparison);
-
     if !losses_and_outages.is_empty() {
-        sections += &format_html_section(
-            "Losses, unanswered operations and outages",
-            &(losses_and_outages.join(".\n\n") + "."),
-            "",
-        );
+        let words = losses_and_outages.join(".\n\n") + ".";
+        sections += &format_html_section("Losses, unanswered operations and outages", &words, "");
     }
 
-    sections += &format_html_section("Latency comparison", &summary, &latencies);
-    for ComparisonChart {
-        heading,
-        words,
-        svg,
-        ..
-    } in pictures
-    {
-        sections += &format_html_section(heading, words, &format!("<figure>\n{svg}</figure>\n"));
+    let mut paragraphs = Vec::new();
+    for (title, lines) in describe_contestant_differences(comparison) {
+        let mut title = title.to_owned();
+        title[..1].make_ascii_uppercase();
+        paragraphs.push(format!("{title}: {}.", lines.join("; ")));
+    }
+    for line in describe_skipped_faults(comparison) {
+        paragraphs.push(line + ".");
+    }
+    let latencies = format_html_table(&create_latency_table_rows(comparison));
+    sections += &format_html_section("Latency comparison", &paragraphs.join("\n\n"), &latencies);
+
+    for chart in pictures {
+        let figure = format!("<figure>\n{}</figure>\n", chart.svg);
+        sections += &format_html_section(chart.heading, chart.words, &figure);
     }
 
     let words = "Means over all seeds, with their 95 % confidence intervals.";

@@ -131,45 +131,45 @@ impl Reference {
 
         let mut checks = BTreeSet::new();
         for protocol in &self.protocols {
-            topics.extend(protocol.bugs.iter().map(|bug| Topic::Bug(protocol, bug)));
-            let new_checks =
-                list_protocol_checks(protocol).filter(|check| checks.insert(check.name));
-            topics.extend(new_checks.map(Topic::Check));
-            topics.extend(
-                protocol
-                    .message_kinds
-                    .iter()
-                    .map(|kind| Topic::Message(protocol, kind)),
-            );
-            topics.extend(
-                protocol
-                    .admin_commands
-                    .iter()
-                    .map(|command| Topic::Command(protocol, command)),
-            );
+            for bug in protocol.bugs {
+                topics.push(Topic::Bug(protocol, bug));
+            }
+            for check in list_protocol_checks(protocol) {
+                if checks.insert(check.name) {
+                    topics.push(Topic::Check(check));
+                }
+            }
+            for kind in protocol.message_kinds {
+                topics.push(Topic::Message(protocol, kind));
+            }
+            for command in protocol.admin_commands {
+                topics.push(Topic::Command(protocol, command));
+            }
         }
 
         topics.extend(self.list_moments().into_iter().map(Topic::Moment));
 
         // If a consistency level and a check have the same name, one help topic explains both.
-        let levels = list_valid_names_with_docs(ScenarioItem::Level, &self.protocols).into_iter();
-        let levels = levels.filter(|(name, _)| !checks.contains(name));
-        topics.extend(levels.map(|(name, doc)| Topic::Level(name, doc)));
+        for (name, doc) in list_valid_names_with_docs(ScenarioItem::Level, &self.protocols) {
+            if !checks.contains(name) {
+                topics.push(Topic::Level(name, doc));
+            }
+        }
+
         topics.extend(OBSERVATIONS.iter().map(Topic::Observation));
         topics.extend(ModelName::ALL.map(Topic::Model));
         topics.extend(Target::DESCRIPTIONS.map(|(target, meaning)| Topic::Target(target, meaning)));
 
         // A constant latency such as `"1ms"` contains no name of a distribution.
-        topics.extend(
-            explain::DISTRIBUTIONS
-                .iter()
-                .filter_map(|&(syntax, meaning)| {
-                    let name = syntax.strip_prefix("{ ")?.split(' ').next()?;
-                    Some(Topic::Distribution(name, syntax, meaning))
-                }),
-        );
-        topics.extend(PRESETS.iter().map(Topic::Preset));
+        for &(syntax, meaning) in explain::DISTRIBUTIONS.iter() {
+            if let Some(table) = syntax.strip_prefix("{ ")
+                && let Some(name) = table.split(' ').next()
+            {
+                topics.push(Topic::Distribution(name, syntax, meaning));
+            }
+        }
 
+        topics.extend(PRESETS.iter().map(Topic::Preset));
         topics
     }
 
@@ -196,20 +196,20 @@ impl Reference {
     }
 
     fn list_all_topics(&self) -> Vec<Topic<'_>> {
-        let rows = output_names::list_output_name_rows()
-            .into_iter()
-            .map(Topic::OutputNames);
+        let mut topics = self.list_topics();
 
         // `list_topics` already contains the counters of faults, as observations for `[[expect]]`.
-        let counters = COUNTERS
-            .iter()
-            .filter(|counter| !counter.is_fault)
-            .map(Topic::Counter);
-        self.list_topics()
-            .into_iter()
-            .chain(counters)
-            .chain(rows)
-            .collect()
+        for counter in COUNTERS.iter() {
+            if !counter.is_fault {
+                topics.push(Topic::Counter(counter));
+            }
+        }
+
+        for row in output_names::list_output_name_rows() {
+            topics.push(Topic::OutputNames(row));
+        }
+
+        topics
     }
 
     #[doc(hidden)]
@@ -238,14 +238,12 @@ impl Reference {
             NameCategory::Protocols => list_names(ScenarioItem::Protocol),
             NameCategory::Bugs => list_names(ScenarioItem::Bug),
             NameCategory::Faults => {
-                let random = self.list_keys_of_random_faults().map(|(entry, key)| {
+                let mut names = list_names(ScenarioItem::Fault);
+                for (entry, key) in self.list_keys_of_random_faults() {
                     let name = join_key_path(entry.section.name, key.name);
-                    (name, format!("Scenario key for random faults. {}", key.doc))
-                });
-                list_names(ScenarioItem::Fault)
-                    .into_iter()
-                    .chain(random)
-                    .collect()
+                    names.push((name, format!("Scenario key for random faults. {}", key.doc)));
+                }
+                names
             }
             NameCategory::Models => ModelName::ALL
                 .map(|model| item((model.name(), model.doc())))
@@ -338,17 +336,16 @@ impl Topic<'_> {
             }
             // The short name of `raft/vote-not-persisted` is `vote-not-persisted`.
             Topic::Bug(_, bug) => {
-                names.extend(bug.name.split_once('/').map(|(_, bug)| bug.to_owned()));
+                if let Some((_, short)) = bug.name.split_once('/') {
+                    names.push(short.to_owned());
+                }
             }
             Topic::Model(model) => {
                 names.extend(model.list_aliases().into_iter().map(str::to_owned));
             }
             Topic::OutputNames(row) => {
-                names = parse_documentation_table_row(row)
-                    .0
-                    .into_iter()
-                    .map(str::to_owned)
-                    .collect();
+                let (in_row, _) = parse_documentation_table_row(row);
+                names = in_row.into_iter().map(str::to_owned).collect();
             }
             Topic::Counter(counter) => {
                 names.extend(counter.names.iter().map(|&name| name.to_owned()));

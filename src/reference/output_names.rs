@@ -20,19 +20,26 @@ const HEADINGS: [&str; 6] = [
 /// Skips tables that do not describe the output, such as the table of consistency levels.
 pub(super) fn list_output_name_rows() -> Vec<&'static str> {
     let lines: Vec<&str> = PAGES.into_iter().flat_map(str::lines).collect();
-    let tables = lines.split(|line| !line.starts_with('|'));
-    let describes_output = |table: &&[&str]| {
-        table
-            .first()
-            .is_some_and(|head| HEADINGS.iter().any(|heading| head.starts_with(*heading)))
-    };
 
-    let rows = tables
-        .filter(describes_output)
-        .flat_map(|table| &table[2..])
-        .copied();
-    rows.filter(|row| !parse_documentation_table_row(row).0.is_empty())
-        .collect()
+    let mut rows = Vec::new();
+    for table in lines.split(|line| !line.starts_with('|')) {
+        let describes_output = table
+            .first()
+            .is_some_and(|head| HEADINGS.iter().any(|heading| head.starts_with(*heading)));
+        if !describes_output {
+            continue;
+        }
+
+        // The rows follow the heading and the rule below it.
+        for &row in &table[2..] {
+            let (names, _) = parse_documentation_table_row(row);
+            if !names.is_empty() {
+                rows.push(row);
+            }
+        }
+    }
+
+    rows
 }
 
 /// Splits a table row into the names in backquotes and the last cell, which describes the names.

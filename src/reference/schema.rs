@@ -139,11 +139,12 @@ impl Reference {
             } else {
                 Vec::new()
             };
-            let keys = entry.section.keys.iter().chain(fault_keys);
-            let schema = |key: &Key| create_protocol_value_schema(protocol, key.kind);
-            let own: Map<_, _> = keys
-                .filter_map(|key| Some((key.name.to_owned(), schema(key)?)))
-                .collect();
+            let mut own = Map::new();
+            for key in entry.section.keys.iter().chain(fault_keys) {
+                if let Some(schema) = create_protocol_value_schema(protocol, key.kind) {
+                    own.insert(key.name.to_owned(), schema);
+                }
+            }
 
             if name.is_empty() {
                 properties.extend(own);

@@ -303,24 +303,17 @@ impl Reference {
     fn format_expect_section(&self, protocol: &ProtocolSpec) -> String {
         let mut text = format_toml_comment(EXPECT.doc);
         text.extend(EXPECT.keys.iter().map(format_key_comment));
-        let lines = protocol.checks.first().map_or(String::new(), |check| {
-            format!(
-                "[[expect]]\nverdict = \"valid\"\ncheck = \"{}\"\n",
-                check.name
-            )
-        });
-        let sometimes = EXPECT.keys.iter().filter(|key| key.name == "sometimes");
-        let example = format!(
-            "[[expect]]\n{}",
-            self.format_example_lines(EXPECT.name, sometimes)
-        );
 
-        text.extend(
-            lines
-                .lines()
-                .chain(example.lines())
-                .map(|line| format!("#{line}\n")),
-        );
+        if let Some(check) = protocol.checks.first() {
+            text += "#[[expect]]\n#verdict = \"valid\"\n";
+            text += &format!("#check = \"{}\"\n", check.name);
+        }
+
+        text += "#[[expect]]\n";
+        let sometimes = EXPECT.keys.iter().filter(|key| key.name == "sometimes");
+        for line in self.format_example_lines(EXPECT.name, sometimes).lines() {
+            text += &format!("#{line}\n");
+        }
 
         text + "\n"
     }

@@ -436,11 +436,11 @@ fn explain_violations(level: &LevelResult, case: &CheckInput) -> String {
             .collect::<String>();
         text += &format!("\n\n{capital}{}.", story.as_str());
 
-        let operations = example
-            .operations
-            .iter()
-            .filter_map(|&at| case.create_reported_operation(at));
-        text.extend(operations.map(|operation| format!("\n  {operation}")));
+        for &at in &example.operations {
+            if let Some(operation) = case.create_reported_operation(at) {
+                text += &format!("\n  {operation}");
+            }
+        }
     }
 
     text

@@ -43,27 +43,43 @@ pub fn summary(
     text += &format_measures(&outcome.measures, outcome.losses.is_some());
     text += &format!("\n{}\n", format_operation_counts(results));
 
+    text += &format_run_figures(outcome, results, &figures);
+    text += &format_protocol_counters(outcome, &figures, verbose);
+    text += &format!("\n{}", format_counters(outcome, results, verbose));
+
+    let timeline = draw_timeline_of_run(outcome, operations);
+    if !timeline.is_empty() {
+        text += &format!("\n{timeline}");
+    }
+
+    if outcome.report.first_impossible.is_some() {
+        text += &format!("\n{}", outcome.report.format_report());
+    }
+
+    text
+}
+
+/// Formats the rows from `throughput` to `run`.
+fn format_run_figures(outcome: &Outcome, results: &RunResults, figures: &RunFigures) -> String {
     let RunResults {
         events,
         sim_seconds,
         digest,
         ..
     } = results;
+    let mut text = String::new();
     let mut row = |label: &str, value: String| text += &format!("{label:<14}{value}\n");
-    let rate = results.operations.ok as f64 / sim_seconds;
-    let throughput = format!("{rate:.1} successful operations a simulated second");
-    row(
-        "throughput",
-        if *sim_seconds == 0.0 {
-            "the run ended at time 0".to_owned()
-        } else {
-            throughput
-        },
-    );
-    row(
-        "leader terms",
-        format_if_reported(&figures, OptionalFigure::LeaderTerms, results.leader_terms),
-    );
+
+    let throughput = if *sim_seconds == 0.0 {
+        "the run ended at time 0".to_owned()
+    } else {
+        let rate = results.operations.ok as f64 / sim_seconds;
+        format!("{rate:.1} successful operations a simulated second")
+    };
+    row("throughput", throughput);
+
+    let terms = format_if_reported(figures, OptionalFigure::LeaderTerms, results.leader_terms);
+    row("leader terms", terms);
 
     if let Some(election) = outcome.election {
         row("election", describe_election(election));
@@ -80,40 +96,23 @@ pub fn summary(
         "run",
         format!("{events} events in {sim_seconds:.3} simulated seconds{wall}, digest {digest}"),
     );
-    text += &format_protocol_counters(outcome, &figures, verbose);
-    text += &format!("\n{}", format_counters(outcome, results, verbose));
-
-    let successful = operations
-        .iter()
-        .filter(|operation| operation.outcome == Completion::Ok);
-    let completed =
-        successful.filter_map(|operation| outcome.history.events[operation.returned?].time);
-    let violation = outcome.checks.iter().filter_map(|check| check.at).min();
-    let timeline = draw_timeline(
-        outcome.ended,
-        &completed.collect::<Vec<_>>(),
-        &outcome.strikes,
-        violation,
-    );
-
-    let violation = outcome
-        .report
-        .first_impossible
-        .as_ref()
-        .map(|_| outcome.report.format_report());
-    let sections = [
-        Some(timeline).filter(|timeline| !timeline.is_empty()),
-        violation,
-    ];
-
-    text.extend(
-        sections
-            .into_iter()
-            .flatten()
-            .map(|section| format!("\n{section}")),
-    );
 
     text
+}
+
+fn draw_timeline_of_run(outcome: &Outcome, operations: &[HistoryOperation]) -> String {
+    let mut completed = Vec::new();
+    for operation in operations {
+        if operation.outcome == Completion::Ok
+            && let Some(returned) = operation.returned
+            && let Some(time) = outcome.history.events[returned].time
+        {
+            completed.push(time);
+        }
+    }
+
+    let violation = outcome.checks.iter().filter_map(|check| check.at).min();
+    draw_timeline(outcome.ended, &completed, &outcome.strikes, violation)
 }
 
 #[doc(hidden)]
@@ -221,11 +220,10 @@ fn format_checks(outcome: &Outcome) -> String {
     // Further lines of a detail begin below its first line.
     let line_break = format!("\n  {:width$}  {:VERDICT_WIDTH$}  ", "", "");
     for (index, check) in all().enumerate() {
-        let detail = check
-            .detail
-            .as_ref()
-            .map(|detail| detail.replace('\n', &line_break));
-        let detail = detail.map_or(String::new(), |detail| format!("  {detail}"));
+        let detail = match &check.detail {
+            Some(detail) => format!("  {}", detail.replace('\n', &line_break)),
+            None => String::new(),
+        };
         let pad = if detail.is_empty() { 0 } else { VERDICT_WIDTH };
 
         let verdict = if index < outcome.checks.len() {

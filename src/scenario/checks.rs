@@ -137,8 +137,8 @@ impl Decoder<'_> {
                 .collect(),
             None => self.find_default_levels(own, node_settings, stops_at_violation),
         };
-
         levels.sort_unstable();
+
         let duration = self.top.settings.duration("duration");
         let clients_stop =
             duration.is_none_or(|duration| until.is_some_and(|until| until < duration));
@@ -344,7 +344,6 @@ impl Decoder<'_> {
         let is_too_slow =
             is_slow && spans.is_some_and(|(new, old)| self.sources.takes_precedence(new, old));
         let needs_more_time = is_too_slow || self.needs_longer_liveness_limit(&table, own);
-
         if needs_more_time {
             within = None;
         }

@@ -234,14 +234,15 @@ fn select_compared_scenarios<'a>(
 
     let all = match (selection, in_file) {
         (ContestantSelection::Protocols(list), in_file) => {
+            let in_file = in_file.unwrap_or_default();
             let mut all = make_contestant_names_unique(parse_protocol_list(list, argument_start));
             for (_, table) in &mut all {
                 let protocol = read_protocol_name(table);
-                let mut others = in_file.iter().flatten();
-                if let Some((_, other)) =
-                    others.find(|(_, other)| read_protocol_name(other) == protocol)
-                {
-                    *table = other.clone();
+                let written = in_file
+                    .iter()
+                    .find(|(_, other)| read_protocol_name(other) == protocol);
+                if let Some((_, written)) = written {
+                    *table = written.clone();
                 }
             }
 
@@ -394,12 +395,13 @@ fn merge_contestant_into_scenario<'a>(
         .or(read_protocol_name(root))
         .map(str::to_owned);
 
-    let mut unused_sections: Vec<&str> = ignored.iter().map(|spec| spec.name).collect();
+    let mut unused_sections: Vec<&str> = Vec::new();
     for (_, rival) in &all {
         if let Some(section) = read_protocol_name(rival) {
             unused_sections.push(section);
         }
     }
+    unused_sections.extend(ignored.iter().map(|spec| spec.name));
 
     for section in unused_sections {
         if Some(section) != protocol.as_deref() {

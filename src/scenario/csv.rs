@@ -75,51 +75,42 @@ impl CsvTable {
         if let Some(span) = unmatched_quote {
             let label =
                 "expected a quote at the end of the cell, and two quotes for each quote inside";
-            return Err(vec![Diagnostic::new(
-                span,
-                "the quotes of this cell do not match",
-                label,
-            )]);
+            let problem = Diagnostic::new(span, "the quotes of this cell do not match", label);
+            return Err(vec![problem]);
         }
 
         let mut below = rows.split_off(header.unwrap_or(0).min(rows.len()));
         if below.is_empty() {
             let label = "expected a header, such as `from,to,rtt_ms`, and rows below it";
-            return Err(vec![Diagnostic::new(
-                file.start..file.start,
-                "this table is empty",
-                label,
-            )]);
+            let problem = Diagnostic::new(file.start..file.start, "this table is empty", label);
+            return Err(vec![problem]);
         }
 
         let above = rows;
         let mut header = below.remove(0);
         let mut rows = below;
-        remove_trailing_empty_cells(&mut header, 1);
 
-        for row in rows.iter_mut() {
+        remove_trailing_empty_cells(&mut header, 1);
+        for row in &mut rows {
             remove_trailing_empty_cells(row, header.len());
         }
 
         let problems = find_table_errors(&above, &header, &rows);
-        if rows.is_empty() && problems.is_empty() {
-            let at = header[0].span.clone();
-            return Err(vec![Diagnostic::new(
-                at,
-                "this table is empty",
-                "expected rows below the header",
-            )]);
+        if !problems.is_empty() {
+            return Err(problems);
         }
 
-        if problems.is_empty() {
-            Ok(CsvTable {
-                header,
-                rows,
-                separator,
-            })
-        } else {
-            Err(problems)
+        if rows.is_empty() {
+            let at = header[0].span.clone();
+            let label = "expected rows below the header";
+            return Err(vec![Diagnostic::new(at, "this table is empty", label)]);
         }
+
+        Ok(CsvTable {
+            header,
+            rows,
+            separator,
+        })
     }
 
     pub(super) fn cells_in_column(&self, column: usize) -> impl Iterator<Item = &CsvCell> {
@@ -525,6 +516,7 @@ impl CommaMeaning {
         let has_exponent = text.contains(['e', 'E']);
         let (text, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
         let exponent: i32 = exponent.parse().ok()?;
+
         let text = text.strip_prefix('+').unwrap_or(text);
         let (sign, text) = text
             .strip_prefix('-')
@@ -535,6 +527,7 @@ impl CommaMeaning {
             ('.', ',')
         };
         let (whole, fraction) = text.split_once(point).unwrap_or((text, ""));
+
         let mut groups = whole.split(separator);
         let first = groups.next().unwrap_or_default();
         let is_grouped = whole.contains(separator);
@@ -545,6 +538,9 @@ impl CommaMeaning {
             && (!is_grouped || (first.len() <= 3 && !first.starts_with('0') && !has_exponent))
             && groups.all(|group| group.len() == 3 && is_digits(group))
             && exponent.abs() <= MAX_EXPONENT;
+        if !is_valid {
+            return None;
+        }
 
         let whole = if whole.is_empty() {
             "0".to_owned()
@@ -552,7 +548,8 @@ impl CommaMeaning {
             whole.replace(separator, "")
         };
 
-        is_valid.then(|| format!("{sign}{}", shift_decimal_point(&whole, fraction, exponent)))
+        let digits = shift_decimal_point(&whole, fraction, exponent);
+        Some(format!("{sign}{digits}"))
     }
 }
 

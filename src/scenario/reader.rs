@@ -138,7 +138,9 @@ impl<'a> Reader<'a> {
         let mut root = tables.reduce(merge_tables).unwrap_or_default();
         let files_end = set_values.first().map_or(0, |file| file.start);
         for file in set_values {
-            problems.extend(overrides::apply_override(file, &mut root, files_end).err());
+            if let Err(problem) = overrides::apply_override(file, &mut root, files_end) {
+                problems.push(problem);
+            }
         }
 
         root.remove(EXTENDS);
@@ -155,11 +157,10 @@ impl<'a> Reader<'a> {
         decoder.contestant = contestant;
         decoder.problems = problems;
 
-        let scenario = decoder.decode_scenario(name);
-        let scenario = scenario.map(|scenario| Scenario {
-            overrides: self.overrides.to_vec(),
-            ..scenario
-        });
+        let mut scenario = decoder.decode_scenario(name);
+        if let Some(scenario) = &mut scenario {
+            scenario.overrides = self.overrides.to_vec();
+        }
 
         let is_valid = decoder.problems.is_empty() && decoder.missing.is_empty();
         let warnings = match &scenario {
@@ -168,14 +169,11 @@ impl<'a> Reader<'a> {
         };
 
         // If a base file is unreadable, the missing keys may be in that file.
-        let missing = if sources.chain_error.is_none() {
-            decoder.missing
-        } else {
-            Vec::new()
-        };
-        decoder
-            .problems
-            .extend(sources.chain_error.as_deref().cloned());
+        let mut missing = decoder.missing;
+        if let Some(error) = sources.chain_error.as_deref() {
+            missing.clear();
+            decoder.problems.push(error.clone());
+        }
 
         let problems = syntax.merge_syntax_and_decoder_errors(decoder.problems, missing);
         let attachments = decoder.attachments;

@@ -177,35 +177,38 @@ pub fn list_sections(protocols: &[ProtocolSpec]) -> Vec<ScenarioSection> {
         section,
         repeats: SectionRepetition::Always,
     };
+
     let mut all = vec![
         once(TOP),
         once(network::SECTION),
         many(network::LINK_SECTION),
-    ];
-
-    all.extend([
         once(network::topology::SECTION),
         many(network::topology::ROUTE_SECTION),
-    ]);
-    all.extend([
         once(storage::SECTION),
         once(clocks::SECTION),
         once(NODE),
         once(workload::SECTION),
-    ]);
-    all.extend(protocols.iter().map(|protocol| once(protocol.section)));
+    ];
+
+    for protocol in protocols {
+        all.push(once(protocol.section));
+    }
+
+    let expect = ScenarioSection {
+        section: EXPECT,
+        repeats: SectionRepetition::Maybe,
+    };
     all.extend([
         many(NODE_SETTINGS),
         many(faults::SECTION),
         once(SWARM),
         once(LIVENESS),
         once(CHECK),
+        expect,
+        once(COMPARE),
+        many(CONTESTANT),
+        once(LIMITS),
     ]);
-    all.push(ScenarioSection {
-        section: EXPECT,
-        repeats: SectionRepetition::Maybe,
-    });
-    all.extend([once(COMPARE), many(CONTESTANT), once(LIMITS)]);
 
     all
 }

@@ -218,9 +218,18 @@ fn find_first_occurrence_of_key(text: &str, table: &DeTable<'_>, second: &Span) 
             if is_same && found.as_ref().is_none_or(|found| found.start < span.start) {
                 found = Some(span);
             }
-            tables.extend(value.get_ref().as_table());
-            let entries = value.get_ref().as_array().into_iter().flatten();
-            tables.extend(entries.filter_map(|entry| entry.get_ref().as_table()));
+
+            match value.get_ref() {
+                DeValue::Table(inner) => tables.push(inner),
+                DeValue::Array(entries) => {
+                    tables.extend(
+                        entries
+                            .iter()
+                            .filter_map(|entry| entry.get_ref().as_table()),
+                    );
+                }
+                _ => {}
+            }
         }
     }
 

@@ -285,14 +285,14 @@ impl<'p> Decoder<'p> {
         };
 
         for (index, (link, table)) in links.iter().zip(&tables).enumerate() {
-            let names = LINK_SECTION
-                .keys
-                .iter()
-                .map(|key| key.name)
-                .filter(|key| !["from", "to"].contains(key));
-            let keys: Vec<_> = names
-                .filter_map(|key| Some((key, locate_key(table, key)?)))
-                .collect();
+            let mut keys = Vec::new();
+            for key in LINK_SECTION.keys {
+                if !["from", "to"].contains(&key.name)
+                    && let Some(span) = locate_key(table, key.name)
+                {
+                    keys.push((key.name, span));
+                }
+            }
 
             if keys.is_empty() {
                 warnings.add(

@@ -45,9 +45,10 @@ pub(super) fn shorten_debug_text(text: &str) -> String {
 /// ones.
 pub(super) fn fit_debug_text(mut text: String, max_characters: usize) -> String {
     let find_excess = |text: &str| {
-        (text.len() > max_characters)
-            .then(|| text.char_indices().nth(max_characters))
-            .flatten()
+        if text.len() <= max_characters {
+            return None;
+        }
+        text.char_indices().nth(max_characters)
     };
 
     if find_excess(&text).is_none() {
@@ -67,9 +68,10 @@ pub(super) fn fit_debug_text(mut text: String, max_characters: usize) -> String 
         }
     }
 
-    find_excess(&text)
-        .map(|(end, _)| format!("{}…", &text[..end]))
-        .unwrap_or(text)
+    match find_excess(&text) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text,
+    }
 }
 
 fn omit_nested_values(text: &str, max_depth: usize) -> String {

@@ -234,35 +234,25 @@ impl<'a> Explanation<'a> {
         // checker.
         let needs_reason = is_minimal.is_some() && !(3..=MAX_OPERATIONS).contains(&all.len());
         if needs_reason && let Some(reason) = &reason {
-            self.add(
-                0,
-                format!("The result of the last operation below is impossible, because {reason}."),
-                None,
-            );
+            let text =
+                format!("The result of the last operation below is impossible, because {reason}.");
+            self.add(0, text, None);
         }
 
         if *is_minimal == Some(false) {
-            self.add(
-                0,
-                "Fewer operations may be enough: the search reached its limit.".to_owned(),
-                None,
-            );
+            let text = "Fewer operations may be enough: the search reached its limit.";
+            self.add(0, text.to_owned(), None);
         }
 
         if all.len() > MAX_OPERATIONS {
-            self.add(
-                0,
-                format!("These are the last {MAX_OPERATIONS} of the operations:"),
-                None,
-            );
+            let text = format!("These are the last {MAX_OPERATIONS} of the operations:");
+            self.add(0, text, None);
         }
 
         let others: Vec<usize> = all.iter().copied().filter(|&index| index != last).collect();
-        let mut listed = [
-            &others[others.len().saturating_sub(MAX_OPERATIONS - 1)..],
-            &[last],
-        ]
-        .concat();
+        let omitted = others.len().saturating_sub(MAX_OPERATIONS - 1);
+        let mut listed = others[omitted..].to_vec();
+        listed.push(last);
         listed.sort_unstable();
 
         for index in listed {
@@ -270,11 +260,8 @@ impl<'a> Explanation<'a> {
         }
 
         if let Some(writer) = writer.and_then(|writer| operations.find_by_source(writer)) {
-            self.add(
-                0,
-                "The impossible value comes from this operation:".to_owned(),
-                None,
-            );
+            let text = "The impossible value comes from this operation:";
+            self.add(0, text.to_owned(), None);
             self.explain_operation(writer, false);
         }
 
@@ -342,22 +329,16 @@ impl<'a> Explanation<'a> {
             operation.key_value.as_ref(),
         );
 
+        if !is_impossible {
+            return;
+        }
+
         let chain = recording.find_causal_chain(origin.created_in, self.operations);
-        let is_local = chain
-            .iter()
-            .all(|&step| recording.steps[step].kind != "message");
-        if is_impossible
-            && is_local
-            && chain
-                .iter()
-                .any(|&step| recording.steps[step].kind == "request")
-        {
-            self.add(
-                2,
-                format!("{node} answered without waiting for a message from another node."),
-                None,
-            );
-        } else if is_impossible {
+        let has_step = |kind: &str| chain.iter().any(|&step| recording.steps[step].kind == kind);
+        if has_step("request") && !has_step("message") {
+            let text = format!("{node} answered without waiting for a message from another node.");
+            self.add(2, text, None);
+        } else {
             self.explain_chain(origin.created_in);
         }
     }
@@ -635,22 +616,16 @@ impl<'a> Explanation<'a> {
             return;
         };
 
-        let describe = |role: &RolePeriod| {
-            format!(
-                "{}, since {}",
-                describe_role(role),
-                format_time(role.period.start)
-            )
-        };
-
-        let role = recording.find_role(lane, at).map(describe);
-        let status = if recording.steps[last].kind == "crash" {
-            Some("crashed".to_owned())
+        let has_crashed = recording.steps[last].kind == "crash";
+        let status = if has_crashed {
+            "crashed".to_owned()
+        } else if let Some(role) = recording.find_role(lane, at) {
+            let start = format_time(role.period.start);
+            format!("{}, since {start}", describe_role(role))
         } else {
-            role
+            "running".to_owned()
         };
         let node = &recording.lane_names[lane];
-        let status = status.unwrap_or_else(|| "running".to_owned());
         self.add(1, format!("At the end, {node} is {status}."), None);
 
         if let Some(observation) = recording.find_latest_observations(lane, last, None).last() {
@@ -664,9 +639,15 @@ impl<'a> Explanation<'a> {
             );
         }
 
-        if recording.steps[last].kind == "crash" {
-            return;
+        if !has_crashed {
+            self.explain_sent_messages(lane, since, at);
         }
+    }
+
+    /// Counts the messages that a node sent to other nodes from `since` to `at`, and quotes the last.
+    fn explain_sent_messages(&mut self, lane: usize, since: SimTime, at: SimTime) {
+        let recording = self.recording;
+        let node = &recording.lane_names[lane];
 
         // Maps each kind of message to the number of sent messages, and to the last one.
         let mut kinds: BTreeMap<&str, (usize, usize)> = BTreeMap::new();

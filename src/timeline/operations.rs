@@ -159,12 +159,9 @@ impl Operations {
         // nanoseconds.
         let first = times.as_ref().map_or(0, |times| times[0].as_ns());
         let base = if first >= 1 << 50 { first } else { 0 };
-        let time = |event: usize| {
-            SimTime::from_ns(
-                times
-                    .as_ref()
-                    .map_or(event as u64 + 1, |all| all[event].as_ns() - base),
-            )
+        let time = |event: usize| match &times {
+            Some(times) => SimTime::from_ns(times[event].as_ns() - base),
+            None => SimTime::from_ns(event as u64 + 1),
         };
 
         let all = case.operations();
@@ -175,16 +172,16 @@ impl Operations {
         let shown = last.saturating_sub(MAX_OPERATIONS)..last;
         recording.is_truncated = shown.len() < all.len();
 
-        let is_shown = |source: &usize| {
-            shown.contains(source) || violation.iter().any(|found| found.includes(*source))
-        };
-        let list = (0..all.len())
-            .filter(is_shown)
-            .map(|source| place(history, source, &all[source], &time));
-        let mut operations = Operations {
-            list: list.collect(),
-            violation,
-        };
+        let mut list = Vec::new();
+        for (source, operation) in all.iter().enumerate() {
+            let is_in_violation = violation
+                .as_ref()
+                .is_some_and(|found| found.includes(source));
+            if shown.contains(&source) || is_in_violation {
+                list.push(place(history, source, operation, &time));
+            }
+        }
+        let mut operations = Operations { list, violation };
 
         recording.lane_names = operations.assign_lanes(history, all);
         let start = operations

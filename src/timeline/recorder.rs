@@ -404,23 +404,27 @@ impl<'a> RunRecorder<'a> {
 
     fn change_role(&mut self, lane: usize, new: Option<(Role, String)>) {
         let roles = &mut self.recording.roles;
-        if let Some(old) = self.nodes[lane].role.map(|index| &mut roles[index]) {
-            if new
-                .as_ref()
-                .is_some_and(|(role, term)| (role, term) == (&old.role, &old.term))
+        if let Some(index) = self.nodes[lane].role {
+            let old = &mut roles[index];
+            if let Some((role, term)) = &new
+                && *role == old.role
+                && *term == old.term
             {
                 return;
             }
             old.period.end = self.now;
         }
 
-        self.nodes[lane].role = new.is_some().then_some(roles.len());
-        roles.extend(new.map(|(role, term)| RolePeriod {
-            lane,
-            period: self.now..SimTime::MAX,
-            role,
-            term,
-        }));
+        self.nodes[lane].role = None;
+        if let Some((role, term)) = new {
+            self.nodes[lane].role = Some(roles.len());
+            roles.push(RolePeriod {
+                lane,
+                period: self.now..SimTime::MAX,
+                role,
+                term,
+            });
+        }
     }
 
     fn on_node_state(&mut self, lane: usize, leads: Option<u64>, writes: u64, held_outputs: usize) {

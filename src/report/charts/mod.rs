@@ -50,12 +50,9 @@ pub fn draw_latency_distribution(curves: &[Curve]) -> String {
                 .find(|point| point.1 >= share && point.0.is_finite())
         };
 
-        let [median, p99] =
-            [0.5, 0.99].map(|share| latency(share).map(|point| format_short_number(point.0)));
-        Some(format!(
-            "half within {} ms, 99 % within {} ms",
-            median?, p99?
-        ))
+        let median = format_short_number(latency(0.5)?.0);
+        let p99 = format_short_number(latency(0.99)?.0);
+        Some(format!("half within {median} ms, 99 % within {p99} ms"))
     };
 
     let x = (
@@ -353,11 +350,11 @@ impl CurveChart<'_> {
         let mut path = String::new();
         let mut dots = String::new();
 
-        for section in curve
-            .points
-            .split(is_gap)
-            .filter(|section| !section.is_empty())
-        {
+        for section in curve.points.split(is_gap) {
+            if section.is_empty() {
+                continue;
+            }
+
             let convert =
                 |&(x, y): &(f64, f64)| (self.convert_x_to_pixels(x), self.convert_y_to_pixels(y));
             let pixels = remove_hidden_points(&section.iter().map(convert).collect::<Vec<_>>());

@@ -69,15 +69,12 @@ pub(super) fn render_page(
         recording.messages[index].text.clone()
     });
     add_texts("step", recording.steps.len(), &|index| {
-        let observed = recording
-            .list_observations(index)
-            .iter()
-            .map(|observation| &*observation.text);
-        [&*recording.steps[index].text]
-            .into_iter()
-            .chain(observed)
-            .collect::<Vec<_>>()
-            .join("\n")
+        let mut text = recording.steps[index].text.clone();
+        for observation in recording.list_observations(index) {
+            text.push('\n');
+            text += &observation.text;
+        }
+        text
     });
     add_texts("operation", operations.list.len(), &|index| {
         operations.list[index].origin.clone()
@@ -99,25 +96,20 @@ fn create_summary(
     explanation: &Explanation,
     notes: &PageNotes,
 ) -> Value {
-    let sentence = |Sentence {
-                        depth,
-                        number,
-                        text,
-                        subject,
-                    }: &Sentence| {
-        let subject = subject.map(|subject| match subject {
-            Subject::Operation(index) => json!({"type": "operation", "index": index}),
-            Subject::Message(index) => json!({"type": "message", "index": index}),
-            Subject::Step(index) => json!({"type": "step", "index": index}),
-            Subject::Fault(index) => json!({"type": "fault", "index": index}),
-        });
-        json!({"depth": depth, "number": number, "text": text, "subject": subject})
-    };
-
-    let shares = notes
-        .failure_share
+    let sentences: Value = explanation
+        .sentences
         .iter()
-        .filter(|(_, share)| share.is_finite());
+        .map(convert_sentence_to_json)
+        .collect();
+    let key_times: Value = explanation.times.iter().map(|time| time.as_ns()).collect();
+
+    let mut failure_share = Vec::new();
+    for (at, share) in &notes.failure_share {
+        if share.is_finite() {
+            failure_share.push((at.as_ns(), share.clamp(0.0, 1.0)));
+        }
+    }
+
     json!({
         "title": heading.title,
         "verdict": heading.verdict.name(),
@@ -130,12 +122,28 @@ fn create_summary(
         "countsEvents": recording.counts_history_events,
         "textsPerBlock": TEXTS_PER_BLOCK,
         "failedAt": explanation.failed_at.map(SimTime::as_ns),
-        "sentences": explanation.sentences.iter().map(sentence).collect::<Value>(),
+        "sentences": sentences,
         "contradicting": explanation.contradicting,
         "causes": explanation.messages,
-        "keyTimes": explanation.times.iter().map(|time| time.as_ns()).collect::<Value>(),
+        "keyTimes": key_times,
         "sections": notes.sections,
-        "failureShare": shares.map(|(at, share)| (at.as_ns(), share.clamp(0.0, 1.0))).collect::<Vec<_>>(),
+        "failureShare": failure_share,
+    })
+}
+
+fn convert_sentence_to_json(sentence: &Sentence) -> Value {
+    let subject = sentence.subject.map(|subject| match subject {
+        Subject::Operation(index) => json!({"type": "operation", "index": index}),
+        Subject::Message(index) => json!({"type": "message", "index": index}),
+        Subject::Step(index) => json!({"type": "step", "index": index}),
+        Subject::Fault(index) => json!({"type": "fault", "index": index}),
+    });
+
+    json!({
+        "depth": sentence.depth,
+        "number": sentence.number,
+        "text": sentence.text,
+        "subject": subject,
     })
 }
 
