@@ -5,12 +5,11 @@
 //! order.
 
 use std::fmt;
-use std::hash::Hasher;
+use std::hash::{Hash, Hasher};
 
 use super::fate::{GOLDEN, mix_bits, multiply_and_fold};
 
-/// The version of the digest algorithm. Increase the version if an unchanged scenario gets a new
-/// digest.
+/// The version of the digest algorithm. Digests of different versions cannot be compared.
 pub const DIGEST_SCHEME: u32 = 4;
 
 /// A 64-bit hash that is the same on every platform. It prints in hexadecimal.
@@ -43,7 +42,16 @@ impl Digest {
             multiply_and_fold(self.0 ^ first, GOLDEN ^ second).wrapping_add(self.0.rotate_left(23));
     }
 
+    /// Returns the hash of `value` alone.
+    #[inline(always)]
+    pub(crate) fn of(value: impl Hash) -> u64 {
+        let mut digest = Digest::new();
+        value.hash(&mut digest);
+        digest.value()
+    }
+
     /// Returns the hash of all data so far.
+    #[inline]
     pub const fn value(self) -> u64 {
         mix_bits(self.0)
     }
@@ -71,10 +79,12 @@ macro_rules! fold_integers {
 }
 
 impl Hasher for Digest {
+    #[inline]
     fn finish(&self) -> u64 {
         self.value()
     }
 
+    #[inline]
     fn write(&mut self, bytes: &[u8]) {
         self.hash_u64(bytes.len() as u64);
         for chunk in bytes.chunks(8) {
@@ -97,27 +107,19 @@ impl Hasher for Digest {
 
 #[cfg(test)]
 mod tests {
-    use std::hash::Hash;
-
     use super::*;
-
-    fn compute_digest(value: impl Hash) -> u64 {
-        let mut digest = Digest::new();
-        value.hash(&mut digest);
-        digest.value()
-    }
 
     #[test]
     fn digest_depends_on_order_and_values() {
-        assert_ne!(compute_digest((1u64, 2u64)), compute_digest((2u64, 1u64)));
-        assert_ne!(compute_digest(0u64), compute_digest((0u64, 0u64)));
-        assert_ne!(compute_digest(Some(0u8)), compute_digest(None::<u8>));
-        assert_ne!(compute_digest("ab"), compute_digest("abc"));
+        assert_ne!(Digest::of((1u64, 2u64)), Digest::of((2u64, 1u64)));
+        assert_ne!(Digest::of(0u64), Digest::of((0u64, 0u64)));
+        assert_ne!(Digest::of(Some(0u8)), Digest::of(None::<u8>));
+        assert_ne!(Digest::of("ab"), Digest::of("abc"));
     }
 
     #[test]
     fn integer_width_does_not_change_the_digest() {
-        assert_eq!(compute_digest(7usize), compute_digest(7u64));
-        assert_eq!(compute_digest(-7isize), compute_digest(-7i64));
+        assert_eq!(Digest::of(7usize), Digest::of(7u64));
+        assert_eq!(Digest::of(-7isize), Digest::of(-7i64));
     }
 }

@@ -6,7 +6,7 @@
 
 use std::collections::HashMap;
 use std::fmt;
-use std::hash::{BuildHasherDefault, Hash};
+use std::hash::{BuildHasher, Hash};
 
 use super::Digest;
 
@@ -14,7 +14,25 @@ use super::Digest;
 ///
 /// For iteration, use a `Vec` or a `BTreeMap`.
 #[derive(Clone)]
-pub struct HashTable<K, V>(HashMap<K, V, BuildHasherDefault<Digest>>);
+pub struct HashTable<K, V>(HashMap<K, V, DigestBuilder>);
+
+/// Unlike the builder of the standard library, this one is inlined into every lookup.
+#[derive(Clone, Default)]
+struct DigestBuilder;
+
+impl BuildHasher for DigestBuilder {
+    type Hasher = Digest;
+
+    #[inline]
+    fn build_hasher(&self) -> Digest {
+        Digest::new()
+    }
+
+    #[inline(always)]
+    fn hash_one<T: Hash>(&self, value: T) -> u64 {
+        Digest::of(value)
+    }
+}
 
 impl<K: Hash + Eq, V> HashTable<K, V> {
     /// Creates an empty table, without an allocation.
@@ -24,10 +42,7 @@ impl<K: Hash + Eq, V> HashTable<K, V> {
 
     /// Creates an empty table with room for at least `count` entries.
     pub fn with_capacity(count: usize) -> Self {
-        HashTable(HashMap::with_capacity_and_hasher(
-            count,
-            BuildHasherDefault::default(),
-        ))
+        HashTable(HashMap::with_capacity_and_hasher(count, DigestBuilder))
     }
 
     /// Returns the number of entries.

@@ -480,7 +480,7 @@ impl<P: Process> EngineState<P> {
         )
     }
 
-    #[inline]
+    #[inline(always)]
     fn schedule_message_arrival(
         &mut self,
         link: LinkId,

@@ -301,7 +301,8 @@ impl<P: Process, C: Client<P>> World<P, C> {
         self.step_until(LAST_TIME, observer)
     }
 
-    /// Unlike `execute_next_event_if_due`, this function is not always inlined.
+    /// Executes the next event. Returns false if no event is due until `end`.
+    #[inline(always)]
     pub(crate) fn step_until<O: Observer<P>>(&mut self, end: SimTime, observer: &mut O) -> bool {
         self.execute_next_event_if_due(end.min(LAST_TIME), observer)
     }
@@ -400,7 +401,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
     }
 
     /// Executes an event on the slow path. Returns false for a timer that is not due.
-    #[inline]
+    #[inline(always)]
     fn execute_queued_event<O: Observer<P>>(&mut self, entry: Entry, observer: &mut O) -> bool {
         let core = &mut self.core;
         let Entry {
@@ -438,7 +439,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn execute_event<O: Observer<P>>(&mut self, event: Event<P>, sequence: u64, observer: &mut O) {
         if let Some(link) = event.find_network_link() {
             if !self.core.all_links_open {

@@ -412,6 +412,7 @@ impl Invariant for ElectionSafety {
         doc: "A term has at most one leader.",
     };
 
+    #[inline(always)]
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
         let LogEvent::Role {
             role: Role::Leader,
@@ -463,6 +464,7 @@ impl Invariant for LogMatching {
         doc: "If two logs have an entry with the same index and term, they are equal up to that entry.",
     };
 
+    #[inline(always)]
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
         if let Err(evidence) = &step.updated {
             return Err(evidence.clone());
@@ -530,6 +532,7 @@ impl Invariant for LeaderCompleteness {
         doc: "A leader has every entry that was committed in an earlier term.",
     };
 
+    #[inline(always)]
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
         match *step.event {
             LogEvent::Role {
@@ -677,6 +680,7 @@ impl Invariant for LeaderAppendOnly {
         doc: "A leader never replaces or removes entries of its own log.",
     };
 
+    #[inline(always)]
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
         let log = &step.logs[step.node.index()];
         let last = step.last_index_before;
@@ -714,6 +718,7 @@ impl Invariant for CommitDurability {
         doc: "A node never loses a committed entry that it holds.",
     };
 
+    #[inline(always)]
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
         let node = step.node;
         let now = step.logs[step.node.index()].term;
@@ -756,6 +761,7 @@ impl Invariant for OnePendingMembershipChange {
         }
     }
 
+    #[inline(always)]
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
         let node = step.node;
         let changes = &mut self.changes[step.node.index()];

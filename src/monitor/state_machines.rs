@@ -30,6 +30,7 @@ impl Invariant for StateMachineSafety {
         }
     }
 
+    #[inline(always)]
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
         let node = step.node;
         let has_started = matches!(step.event, LogEvent::Recovered);
@@ -116,6 +117,7 @@ impl Invariant for ReplicaEquality {
               sessions.",
     };
 
+    #[inline(always)]
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
         let node = step.node;
         match *step.event {

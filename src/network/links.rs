@@ -184,6 +184,7 @@ impl Network {
     }
 
     /// The caller must pass each arrival time to `enforce_fifo_order`.
+    #[inline]
     pub(crate) fn decide_message_delivery<D: SkipAhead>(
         &mut self,
         sent: SentMessage,
@@ -191,19 +192,30 @@ impl Network {
         word: impl Fn(u32) -> u64,
     ) -> Delivery {
         let SentMessage { link, now, .. } = sent;
-        let own_config = (!self.config.overrides.is_empty()).then(|| self.find_link_config(link));
+        let own_config = if self.config.overrides.is_empty() {
+            None
+        } else {
+            Some(self.find_link_config(link))
+        };
         let has_own_latency = self
             .find_link_overrides(link)
             .any(|matching| matching.latency.is_some());
-        let topology = self.config.topology.as_deref().filter(|_| !has_own_latency);
+        let topology = if has_own_latency {
+            None
+        } else {
+            self.config.topology.as_deref()
+        };
         let config = own_config.as_ref().unwrap_or(&self.config.links);
+
         let mut own = draws.skip_draws(draws::LOSS);
         let is_lost = own.chance(config.loss);
         let is_duplicated = own.chance(config.duplicate);
+
         let limit = self.link_faults.find_bandwidth_limit(link);
         let is_narrowed =
             limit.is_some_and(|max| config.bandwidth.is_none_or(|bandwidth| max < bandwidth));
         let bandwidth = if is_narrowed { limit } else { config.bandwidth };
+
         let mut sent_at = now;
         let mut is_queued = false;
         let mut overflows = false;
@@ -292,7 +304,7 @@ impl Network {
     }
 
     /// On FIFO links, a message never arrives before earlier messages.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn enforce_fifo_order(&mut self, link: LinkId, at: SimTime) -> SimTime {
         if self.is_fifo_link(link) {
             self.find_fifo_arrival_time(link, at)
@@ -303,6 +315,10 @@ impl Network {
 
     #[inline]
     pub(crate) fn is_fifo_link(&self, link: LinkId) -> bool {
+        if self.config.overrides.is_empty() {
+            return self.config.fifo;
+        }
+
         let own = self
             .find_link_overrides(link)
             .filter_map(|matching| matching.fifo)

@@ -204,6 +204,7 @@ impl Topology {
     }
 
     /// Returns `None` if the sender or the receiver has no place.
+    #[inline]
     pub(crate) fn sample_latency(
         &self,
         link: LinkId,
