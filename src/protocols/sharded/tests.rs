@@ -1,4 +1,4 @@
-//! Tests of the state machines, the router and the invariants. `tests/sharded.rs` tests whole
+//! Tests of the state machines, the router and the invariants. `tests/protocols/` tests whole
 //! clusters.
 
 use std::sync::Arc;

@@ -6,7 +6,7 @@ use crate::support::golden::Mode;
 
 /// Markers before and after the generated tables.
 const MARKERS: [&str; 2] = [
-    "<!-- made by tests/losses from the table -->",
+    "<!-- generated from results/reference/primary-secondary.csv -->",
     "<!-- up to here -->",
 ];
 
