@@ -194,8 +194,9 @@ fn create_protocol_package(
         .replace("pub(crate) ", "")
         .replace("REGISTER", "PROTOCOL");
 
-    let about = "The protocol `NAME`. It begins as a register on a primary and its backups: \
-         replace `Node` by your protocol.";
+    let about = "The protocol `NAME`.\n\
+                 //!\n\
+                 //! It begins as a register on a primary and its backups: replace `Node` by your protocol.";
     let files = [
         (
             "Cargo.toml",

@@ -46,7 +46,7 @@ pub(super) fn make_faults_explicit(draft: &Draft, log: &InjectionLog) -> Draft {
             && when.after.is_zero()
         {
             let step = SimDuration::from_ns(1);
-            fault.at = fault.at + step;
+            fault.at += step;
             fault.lasts = fault.lasts.map(|lasts| lasts.max(step * 2) - step);
         }
 

@@ -1,5 +1,6 @@
-//! The protocol `my-protocol`. It begins as a register on a primary and its backups: replace `Node`
-//! by your protocol.
+//! The protocol `my-protocol`.
+//!
+//! It begins as a register on a primary and its backups: replace `Node` by your protocol.
 
 use atropos::prelude::*;
 

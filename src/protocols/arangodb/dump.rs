@@ -105,7 +105,7 @@ impl DumpTool {
 
         match (phase, result) {
             (Phase::Dumping, ShardResult::Dumped(documents)) => {
-                self.on_dumped(shard, documents, ctx)
+                self.on_dumped(shard, documents, ctx);
             }
             (Phase::Verifying, ShardResult::Dumped(documents)) => {
                 if documents == self.dump[shard] {

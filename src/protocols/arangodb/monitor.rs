@@ -808,7 +808,7 @@ impl ClusterMonitor {
                 }
                 Entry::Health(_, Health::Failed) => self.count("servers_failed", 1),
                 Entry::Server(server, record) => {
-                    self.count_changes_of_server(before.servers[server.index()], record)
+                    self.count_changes_of_server(before.servers[server.index()], record);
                 }
                 _ => {}
             }

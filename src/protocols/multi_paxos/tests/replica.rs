@@ -303,7 +303,7 @@ fn snapshot_and_remaining_log_replace_the_journal() {
         DiskRecord::Promise { ballot: promised },
         DiskRecord::Snapshot { snapshot, base },
         DiskRecord::Kept { .. },
-    ] = &node.host.records()[..]
+    ] = node.host.records()
     else {
         panic!("{:?}", node.host.records().to_vec())
     };

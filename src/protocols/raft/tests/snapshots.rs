@@ -416,7 +416,6 @@ fn installed_snapshot_answers_waiting_reads() {
         panic!()
     };
 
-    let question = question;
     let index = LogIndex(5);
     node.receive_message(
         1,
