@@ -9,19 +9,23 @@ use atropos::prelude::*;
 #[derive(Clone, Copy)]
 struct Config {
     nodes: u32,
+    /// Enables the bug `chain/reads-anywhere`.
     reads_anywhere: bool,
 }
 
 struct Node {
     config: Config,
+    /// The result of all requests that have passed this node. A restart rebuilds it from the disk.
     registers: Registers,
 }
 
 impl Node {
     fn execute_and_pass_on(&mut self, request: ClientRequest, ctx: &mut Context<Self>) {
         let answer = self.registers.execute(request);
+
         // The message and the response below wait until the request is on the disk.
         ctx.persist(request);
+
         let next = NodeId(ctx.id().0 + 1);
         if next.0 < self.config.nodes {
             ctx.send(next, request);
@@ -42,14 +46,15 @@ impl Process for Node {
     type Timer = ();
 
     fn start(config: &Config, mut boot: Boot<ClientRequest>, _: &mut Context<Self>) -> Self {
-        let mut node = Node {
-            config: *config,
-            registers: Registers::default(),
-        };
+        let mut registers = Registers::default();
         for request in boot.take(JournalId::default()).into_iter().flatten() {
-            node.registers.execute(request);
+            registers.execute(request);
         }
-        node
+
+        Node {
+            config: *config,
+            registers,
+        }
     }
 
     fn on_request(
@@ -87,18 +92,16 @@ const CHAIN: Protocol = Protocol::new("chain", "Chain replication without reconf
     }]);
 
 fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
-    let reads_anywhere = scenario.has_bug("chain/reads-anywhere");
-    Simulation::<Node, _, _>::new(Config {
+    let config = Config {
         nodes: scenario.nodes,
-        reads_anywhere,
-    })
-    .with_clients(ServiceClient::all(
-        DirectService,
-        &scenario.clients,
-        scenario.nodes,
-    ))
-    .with_quorum(scenario.nodes as usize)
-    .run(scenario, seed, watcher)
+        reads_anywhere: scenario.has_bug("chain/reads-anywhere"),
+    };
+    let clients = ServiceClient::all(DirectService, &scenario.clients, scenario.nodes);
+
+    Simulation::<Node, _, _>::new(config)
+        .with_clients(clients)
+        .with_quorum(scenario.nodes as usize)
+        .run(scenario, seed, watcher)
 }
 
 fn main() -> ExitCode {

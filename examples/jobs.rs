@@ -46,6 +46,7 @@ struct Config {
 
 struct Node {
     config: Config,
+    /// The jobs that were added and not yet taken.
     jobs: BTreeSet<i64>,
     /// The latest request of each client, with its result. A client repeats a request without a
     /// response.
@@ -55,11 +56,11 @@ struct Node {
 impl Node {
     /// Returns the result, and whether the command is new.
     fn execute(&mut self, command: &Command) -> (Option<i64>, bool) {
-        match self.latest.get(&command.client) {
-            Some((id, result)) if *id >= command.id && !self.config.repeats_requests => {
-                return (*result, false);
-            }
-            _ => {}
+        if let Some((id, result)) = self.latest.get(&command.client)
+            && *id >= command.id
+            && !self.config.repeats_requests
+        {
+            return (*result, false);
         }
 
         let result = match command.request {
@@ -101,6 +102,7 @@ impl Process for Node {
         for command in boot.take(JournalId::default()).into_iter().flatten() {
             node.execute(&command);
         }
+
         node
     }
 
@@ -112,14 +114,12 @@ impl Process for Node {
         ctx: &mut Context<Self>,
     ) {
         if ctx.id() == NodeId(0) {
-            self.pass_on(
-                Command {
-                    client,
-                    id,
-                    request,
-                },
-                ctx,
-            );
+            let command = Command {
+                client,
+                id,
+                request,
+            };
+            self.pass_on(command, ctx);
         } else {
             ctx.reply(client, id, Response::Ask(NodeId(0)));
         }
@@ -133,10 +133,14 @@ impl Process for Node {
         }
 
         if ctx.id() != NodeId(0) {
-            return self.pass_on(command, ctx);
+            self.pass_on(command, ctx);
+            return;
         }
 
-        if let (Some(job), true, true) = (result, is_new, is_take) {
+        if is_new
+            && is_take
+            && let Some(job) = result
+        {
             ctx.observe(Taken(job));
         }
         ctx.reply(command.client, command.id, Response::Done(result));
@@ -149,8 +153,11 @@ impl Process for Node {
 struct Worker {
     config: WorkloadConfig,
     schedule: OperationSchedule,
+    /// The id of the latest request. All attempts of a request have the same id.
     id: RequestId,
+    /// The latest request, until its result arrives.
     open: Option<Request>,
+    /// The node that receives the next attempt.
     node: NodeId,
 }
 
@@ -174,16 +181,14 @@ impl Worker {
             Request::Add(job) => ("add-job", Value::Int(job)),
             Request::Take => ("take-job", result.map_or(Value::Nil, Value::Int)),
         };
-        let process = ctx.id().0.into();
-        let f = Function::parse(f);
-        let time = Some(ctx.now());
+
         ctx.record(Event {
-            process,
+            process: ctx.id().0.into(),
             kind,
-            f,
+            f: Function::parse(f),
             key: None,
             value,
-            time,
+            time: Some(ctx.now()),
         });
     }
 }
@@ -211,6 +216,7 @@ impl Client<Node> for Worker {
                 } else {
                     Request::Take
                 };
+
                 self.open = Some(request);
                 self.record(request, Kind::Invoke, None, ctx);
                 self.send(request, ctx);
@@ -226,7 +232,10 @@ impl Client<Node> for Worker {
         response: Response,
         ctx: &mut ClientContext<Node>,
     ) {
-        let Some(request) = self.open.filter(|_| id == self.id) else {
+        if id != self.id {
+            return;
+        }
+        let Some(request) = self.open else {
             return;
         };
 
@@ -357,10 +366,9 @@ fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
 fn main() -> ExitCode {
     let doc =
         "A job queue. A worker takes the job with the lowest number. An empty queue returns null.";
-    atropos::cli::run(
-        &Registry::builtin()
-            .with(JOBS)
-            .with_model("job-queue", doc, JobQueue),
-    )
-    .into()
+    let registry = Registry::builtin()
+        .with(JOBS)
+        .with_model("job-queue", doc, JobQueue);
+
+    atropos::cli::run(&registry).into()
 }

@@ -60,9 +60,11 @@ struct FrontEndConfig {
 /// Translates requests of clients into commands for the Raft group.
 struct FrontEnd {
     config: FrontEndConfig,
+    /// The server that receives the next attempt. It may have lost its leadership.
     leader: NodeId,
     /// The calls of the Raft group without a response, at most one for each client.
     calls: BTreeMap<RequestId, PendingCall>,
+    /// The id of the latest call. No key of `calls` is higher.
     last_call: RequestId,
 }
 
@@ -83,16 +85,15 @@ impl FrontEnd {
         request: KvRequest,
         ctx: &mut Context<Self>,
     ) {
+        let call = PendingCall {
+            client,
+            id,
+            request,
+            server: self.leader,
+        };
+
         self.last_call.0 += 1;
-        self.calls.insert(
-            self.last_call,
-            PendingCall {
-                client,
-                id,
-                request,
-                server: self.leader,
-            },
-        );
+        self.calls.insert(self.last_call, call);
         self.send(self.last_call, ctx);
     }
 
@@ -105,6 +106,21 @@ impl FrontEnd {
         call.server = self.leader;
         ctx.send(call.server, Call::Request(id, call.request));
         ctx.set_timer(id, self.config.timeout);
+    }
+
+    /// Returns the operation that sets a free lock to held, with the next token.
+    fn create_acquire_operation(&self, expected: Option<i64>) -> KvOp {
+        let value = expected.map_or(1, |free| free + 3);
+
+        match expected {
+            None => KvOp::Create { key: LOCK, value },
+            Some(_) if self.config.ignores_holder => KvOp::Write { key: LOCK, value },
+            Some(free) => KvOp::Cas {
+                key: LOCK,
+                old: free,
+                new: value,
+            },
+        }
     }
 }
 
@@ -138,69 +154,50 @@ impl Process for FrontEnd {
     ) {
         // A client may repeat its request before the Raft group can respond. The pending call
         // continues.
-        if self
+        let is_repeated = self
             .calls
             .values()
-            .any(|call| call.client == client && call.id >= id)
-        {
+            .any(|call| call.client == client && call.id >= id);
+        if is_repeated {
             return;
         }
 
         self.calls.retain(|_, call| call.client != client);
-        let (session, sequence, op) = match request {
-            Request::OpenSession => return self.call(client, id, KvRequest::OpenSession, ctx),
+
+        let request = match request {
+            Request::OpenSession => KvRequest::OpenSession,
             Request::Acquire {
                 session,
                 sequence,
                 expected,
-            } => {
-                let value = expected.map_or(1, |free| free + 3);
-                (
-                    session,
-                    sequence,
-                    match expected {
-                        None => KvOp::Create { key: LOCK, value },
-                        Some(_) if self.config.ignores_holder => KvOp::Write { key: LOCK, value },
-                        Some(free) => KvOp::Cas {
-                            key: LOCK,
-                            old: free,
-                            new: value,
-                        },
-                    },
-                )
-            }
+            } => KvRequest::Propose(KvCommand {
+                session,
+                sequence,
+                op: self.create_acquire_operation(expected),
+            }),
             Request::Release {
                 session,
                 sequence,
                 token,
-            } => (
-                session,
-                sequence,
-                KvOp::Cas {
+            } => {
+                let op = KvOp::Cas {
                     key: LOCK,
                     old: 2 * token + 1,
                     new: 2 * token,
-                },
-            ),
+                };
+                KvRequest::Propose(KvCommand {
+                    session,
+                    sequence,
+                    op,
+                })
+            }
         };
-
-        self.call(
-            client,
-            id,
-            KvRequest::Propose(KvCommand {
-                session,
-                sequence,
-                op,
-            }),
-            ctx,
-        );
+        self.call(client, id, request, ctx);
     }
 
     fn on_timer(&mut self, call: RequestId, ctx: &mut Context<Self>) {
-        if self
-            .calls
-            .get(&call)
-            .is_some_and(|pending| pending.server == self.leader)
+        if let Some(pending) = self.calls.get(&call)
+            && pending.server == self.leader
         {
             self.leader = NodeId((self.leader.0 + 1) % self.config.servers);
         }
@@ -222,7 +219,10 @@ impl Process for FrontEnd {
         let response = match response {
             KvResponse::NotLeader { leader } => {
                 // Without the id of another server, the front end waits for the timer.
-                if let Some(leader) = leader.filter(|leader| from == server && *leader != from) {
+                if from == server
+                    && let Some(leader) = leader
+                    && leader != from
+                {
                     self.leader = leader;
                     self.send(call, ctx);
                 }
@@ -253,13 +253,19 @@ struct Worker {
     schedule: OperationSchedule,
     retry: SimDuration,
     front_ends: u32,
+    /// The front end that receives the next attempt.
     node: NodeId,
+    /// The id of the latest request. All attempts of a request have the same id.
     id: RequestId,
+    /// `None` until the Raft group has opened a session. The session never changes afterwards.
     session: Option<SessionId>,
+    /// The number of the latest command in the session, from 1.
     sequence: u32,
     /// The value of the lock, as far as the client knows.
     lock: Option<i64>,
+    /// The client has acquired the lock, so its next operation is a release.
     is_holder: bool,
+    /// The history has an invocation of this client without a completion.
     is_waiting: bool,
 }
 
@@ -292,11 +298,11 @@ impl Worker {
 
     fn record(&self, kind: Kind, ctx: &mut ClientContext<FrontEnd>) {
         let f = Function::parse(if self.is_holder { "release" } else { "acquire" });
-        let token = self
-            .lock
-            .filter(|_| kind == Kind::Ok && !self.is_holder)
-            .map(|value| value / 2);
-        let value = token.map_or(Value::Nil, Value::Int);
+        let value = match self.lock {
+            Some(lock) if kind == Kind::Ok && !self.is_holder => Value::Int(lock / 2),
+            _ => Value::Nil,
+        };
+
         ctx.record(Event {
             process: ctx.id().0.into(),
             kind,
@@ -335,21 +341,22 @@ impl Client<FrontEnd> for Worker {
         response: Response,
         ctx: &mut ClientContext<FrontEnd>,
     ) {
-        match response {
-            _ if id != self.id => return,
-            Response::Opened(session) if self.session.is_none() => self.session = Some(session),
-            Response::Done if self.is_waiting => {
-                let before = self.lock;
-                let acquired = before.map_or(1, |value| value / 2 * 2 + 3);
-                if !self.is_holder {
-                    self.lock = Some(acquired);
-                }
+        if id != self.id {
+            return;
+        }
 
+        match response {
+            Response::Opened(session) if self.session.is_none() => self.session = Some(session),
+            Response::Done if self.is_waiting && self.is_holder => {
                 self.record(Kind::Ok, ctx);
-                if self.is_holder {
-                    self.lock = before.map(|held| held - 1);
-                }
-                self.is_holder = !self.is_holder;
+                self.lock = self.lock.map(|held| held - 1);
+                self.is_holder = false;
+            }
+            Response::Done if self.is_waiting => {
+                // The completion contains the new token.
+                self.lock = Some(self.lock.map_or(1, |value| value / 2 * 2 + 3));
+                self.record(Kind::Ok, ctx);
+                self.is_holder = true;
             }
             Response::Refused(value) if self.is_waiting => {
                 self.record(Kind::Fail, ctx);
@@ -403,12 +410,11 @@ fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
 
     let front_ends = count("front-end");
     let servers = count("server");
-    let ignores_holder = scenario.has_bug("locks/ignores-holder");
-    let timeout = scenario.estimate_slow_round_trip() * 4;
+
     let config = FrontEndConfig {
         servers,
-        timeout,
-        ignores_holder,
+        timeout: scenario.estimate_slow_round_trip() * 4,
+        ignores_holder: scenario.has_bug("locks/ignores-holder"),
     };
     let front_end = RoleConfig {
         name: "front ends",

@@ -5,8 +5,11 @@ use atropos::prelude::*;
 const PRIMARY: NodeId = NodeId(0);
 
 struct Node {
+    /// The next node in the ring. The last backup sends to the primary.
     next: NodeId,
+    /// Enables the planted bug: backups respond to clients, too.
     responds_early: bool,
+    /// The result of all writes that this node has received. A restart rebuilds it from the disk.
     registers: Registers,
 }
 
@@ -26,9 +29,8 @@ impl Process for Node {
             registers.execute(request);
         }
 
-        let next = NodeId((ctx.id().0 + 1) % scenario.nodes);
         Node {
-            next,
+            next: NodeId((ctx.id().0 + 1) % scenario.nodes),
             responds_early: scenario.has_bug("register/responds-early"),
             registers,
         }
@@ -59,8 +61,10 @@ impl Process for Node {
     /// A write passes from backup to backup, and returns to the primary.
     fn on_message(&mut self, _: NodeId, request: ClientRequest, ctx: &mut Context<Self>) {
         let answer = self.registers.execute(request);
+
         // The messages below wait until the request is on the disk.
         ctx.persist(request);
+
         if ctx.id() != PRIMARY {
             ctx.send(self.next, request);
         }
@@ -79,12 +83,10 @@ pub(crate) const REGISTER: Protocol =
     ]);
 
 fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
+    let clients = ServiceClient::all(DirectService, &scenario.clients, scenario.nodes);
+
     Simulation::<Node, _, _>::new(scenario.clone())
-        .with_clients(ServiceClient::all(
-            DirectService,
-            &scenario.clients,
-            scenario.nodes,
-        ))
+        .with_clients(clients)
         .with_quorum(scenario.nodes as usize)
         .run(scenario, seed, watcher)
 }

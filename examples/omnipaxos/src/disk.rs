@@ -143,7 +143,7 @@ impl<const SNAPSHOTS: bool> Storage<Entry<SNAPSHOTS>> for SharedDisk<SNAPSHOTS> 
         operations: Vec<StorageOp<Entry<SNAPSHOTS>>>,
     ) -> StorageResult<()> {
         let mut image = self.0.borrow_mut();
-        for operation in operations.iter() {
+        for operation in &operations {
             image.apply(operation);
         }
         image.unsynced.push(Record(Rc::new(operations)));

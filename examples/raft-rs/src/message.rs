@@ -71,7 +71,7 @@ impl Hash for Message {
     fn hash<H: Hasher>(&self, state: &mut H) {
         hash_encoded(&self.inner, state);
         self.snapshot.hash(state);
-        for goal in &self.goal {
+        if let Some(goal) = &self.goal {
             goal.hash(state);
         }
     }

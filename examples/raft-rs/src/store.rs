@@ -59,10 +59,10 @@ impl Hash for Record {
                 hard_state,
                 entries,
             } => {
-                for hard_state in hard_state.iter() {
+                if let Some(hard_state) = hard_state {
                     hash_encoded(hard_state, state);
                 }
-                for entry in entries.iter() {
+                for entry in entries {
                     hash_encoded(entry, state);
                 }
             }
