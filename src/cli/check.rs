@@ -11,13 +11,15 @@ use super::history_file::{HistoryFile, suggest_initial_value, suggest_models};
 use super::{CommandContext, CommandError, ExitCode, Result, results_folder};
 use crate::check::{
     CheckInput, ConsistencyReport, Durability, Level, LevelResult, ModelName, NamedModel, NilReads,
-    SelectedModel, Specification, Staleness, Verbosity, Verdict,
+    Report, SelectedModel, Specification, Staleness, Verbosity, Verdict,
 };
 use crate::history::{History, HistoryError, HistoryOperation, KeyDetection, Value};
 use crate::report::FileBatch;
 use crate::report::history_check::HistoryCheckResults;
 use crate::report::summary_line::pluralize;
-use crate::sweep::{self, CheckLimits, RequestedConsistency, Stopwatch, read_peak_memory};
+use crate::sweep::{
+    self, CheckLimits, Interrupt, RequestedConsistency, Stopwatch, read_peak_memory,
+};
 use crate::timeline::{CheckedHistory, render_history_page};
 
 /// Check a history file of atropos, Jepsen, Knossos, Porcupine or elle-cli
@@ -147,15 +149,11 @@ pub(super) fn check_history_file(
     session: &mut CommandContext,
 ) -> Result<()> {
     let watch = Stopwatch::start();
-    let invalid = |error: HistoryError| args.source.describe_history_error(&error);
+
     let NamedModel { name, model, .. } = select_model(args, session.models)?;
     let specification = || model.specification.as_ref().map_err(String::clone);
 
-    let history = args.source.read(KeyDetection::Recognised)?;
-    let operations = history.operations().map_err(invalid)?;
-    if let Ok(specification) = specification() {
-        reject_reads_with_steps(specification, &history, &operations).map_err(invalid)?;
-    }
+    let (history, operations) = read_history(args, &model)?;
 
     let mut remarks = args.source.list_parser_assumptions(&history);
     let load_seconds = watch.elapsed_seconds();
@@ -169,22 +167,11 @@ pub(super) fn check_history_file(
     };
     let threads = sweep::count_available_threads();
     let interrupt = &session.interrupt;
-    let case = model
-        .split_history_unless_interrupted(&history, operations, &|| {
-            !limits.is_check_cancelled(interrupt)
-        })
-        .map_err(|mut error| {
-            if let Ok(specification) = specification() {
-                error = suggest_models(error, &history, specification.model);
-                error.message += &describe_custom_models(session.models);
-            }
-            invalid(error)
-        })?;
+    let case = split_history(args, &model, &history, operations, &limits, session)?;
 
     let question = args.choose_question();
     let mut levels = None;
     let mut report = None;
-
     if let Some(asked) = question {
         let mut found =
             sweep::check_consistency(&case, specification()?, asked, threads, &limits, interrupt)?;
@@ -193,14 +180,7 @@ pub(super) fn check_history_file(
     } else if args.has_analysis() {
         remarks.push("linearizability was not checked; add --level linearizable".to_owned());
     } else {
-        let wanted = if args.verdict_only {
-            Verbosity::Verdict
-        } else {
-            Verbosity::Explanation
-        };
-        let found = sweep::check_history(&case, wanted, threads, &limits, interrupt)?;
-        let found = case.require_evidence(found);
-
+        let found = check_linearizability(args, &case, threads, &limits, interrupt)?;
         if let Some(first) = &found.first_impossible
             && let Ok(specification) = specification()
         {
@@ -220,12 +200,8 @@ pub(super) fn check_history_file(
     let wall_seconds = limits.start.elapsed_seconds();
     let peak_memory_bytes = read_peak_memory();
 
-    let staleness = args
-        .staleness
-        .then(|| Staleness::of(&history, case.operations(), specification()?));
-    let durability = args
-        .durability
-        .then(|| Durability::from_proven_losses(&case, specification()?));
+    let staleness = measure_staleness(args, &model, &history, &case)?;
+    let durability = measure_durability(args, &model, &case)?;
 
     let unchecked_nil_reads = specification().map_or(0, |model| {
         model.count_unchecked_nil_reads(case.operations())
@@ -235,6 +211,7 @@ pub(super) fn check_history_file(
         .and_then(|model| describe_nil_reads(unchecked_nil_reads, model));
 
     remarks.extend(nil_reads_note.clone());
+
     let ladder = levels.as_ref().map(|levels| &levels.ladder);
     let results = HistoryCheckResults {
         file: &args.source.file,
@@ -252,12 +229,8 @@ pub(super) fn check_history_file(
             .zip(ladder)
             .map(|(asked, ladder)| (choose_reported_level(asked, ladder), ladder)),
         lists_all_levels: question == Some(RequestedConsistency::Strongest),
-        staleness: staleness
-            .transpose()
-            .map_err(|why| format!("--staleness: {why}"))?,
-        durability: durability
-            .transpose()
-            .map_err(|why| format!("--durability: {why}"))?,
+        staleness,
+        durability,
     };
 
     if let Some(path) = &args.html {
@@ -265,6 +238,100 @@ pub(super) fn check_history_file(
     }
 
     write_results(&results, nil_reads_note, args.json, session)
+}
+
+fn read_history(
+    args: &CheckArguments,
+    model: &SelectedModel,
+) -> Result<(History, Vec<HistoryOperation>)> {
+    let invalid = |error: HistoryError| args.source.describe_history_error(&error);
+
+    let history = args.source.read(KeyDetection::Recognised)?;
+    let operations = history.operations().map_err(invalid)?;
+    if let Ok(specification) = &model.specification {
+        reject_reads_with_steps(specification, &history, &operations).map_err(invalid)?;
+    }
+
+    Ok((history, operations))
+}
+
+/// Sorts the operations by key. If `model` rejects an operation, the error suggests other models.
+fn split_history(
+    args: &CheckArguments,
+    model: &SelectedModel,
+    history: &History,
+    operations: Vec<HistoryOperation>,
+    limits: &CheckLimits,
+    session: &CommandContext,
+) -> Result<CheckInput> {
+    let may_continue = || !limits.is_check_cancelled(&session.interrupt);
+    let mut error = match model.split_history_unless_interrupted(history, operations, &may_continue)
+    {
+        Ok(case) => return Ok(case),
+        Err(error) => error,
+    };
+
+    if let Ok(specification) = &model.specification {
+        error = suggest_models(error, history, specification.model);
+        error.message += &describe_custom_models(session.models);
+    }
+    Err(args.source.describe_history_error(&error))
+}
+
+fn check_linearizability(
+    args: &CheckArguments,
+    case: &CheckInput,
+    threads: usize,
+    limits: &CheckLimits,
+    interrupt: &Interrupt,
+) -> Result<Report> {
+    let wanted = if args.verdict_only {
+        Verbosity::Verdict
+    } else {
+        Verbosity::Explanation
+    };
+
+    let found = sweep::check_history(case, wanted, threads, limits, interrupt)?;
+    Ok(case.require_evidence(found))
+}
+
+/// Returns `None` without `--staleness`.
+fn measure_staleness(
+    args: &CheckArguments,
+    model: &SelectedModel,
+    history: &History,
+    case: &CheckInput,
+) -> Result<Option<Staleness>> {
+    if !args.staleness {
+        return Ok(None);
+    }
+
+    let staleness = model
+        .specification
+        .as_ref()
+        .map_err(String::clone)
+        .and_then(|specification| Staleness::of(history, case.operations(), specification))
+        .map_err(|why| format!("--staleness: {why}"))?;
+    Ok(Some(staleness))
+}
+
+/// Returns `None` without `--durability`.
+fn measure_durability(
+    args: &CheckArguments,
+    model: &SelectedModel,
+    case: &CheckInput,
+) -> Result<Option<Durability>> {
+    if !args.durability {
+        return Ok(None);
+    }
+
+    let durability = model
+        .specification
+        .as_ref()
+        .map_err(String::clone)
+        .and_then(|specification| Durability::from_proven_losses(case, specification))
+        .map_err(|why| format!("--durability: {why}"))?;
+    Ok(Some(durability))
 }
 
 fn reject_reads_with_steps(

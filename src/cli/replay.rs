@@ -153,54 +153,15 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
     let known_seed = known.iter().find(|known| known.forked_seed() == seed);
     let regression = path.as_deref().zip(known_seed);
 
-    let earlier_trail = fs::read(folder.join(results_folder::TRAIL));
-    let prints_lines = match args.trace {
-        Some(format) => format == TraceFormat::Jsonl,
-        None => !args.json && !session.quiet,
-    };
-    let mut tracer = TraceWriter {
-        // The replay prints the trace even if `trace.jsonl` cannot be written.
-        file: open_trace_file(&folder),
-        bytes_left: Some(MAX_TRACE_BYTES),
-        recorder: EventDigestRecorder::new(earlier_trail.unwrap_or_default()),
-        line: None,
-        args,
-        out: prints_lines.then_some(&mut *session.out),
-        prints_all_lines: session.verbose || args.trace.is_some(),
-        similar: Vec::new(),
-        print_error: None,
-    };
-
-    let watch = Stopwatch::start();
-    let outcome = run_guarded(
-        session.runner,
-        &scenario,
-        seed.seed,
-        &mut tracer,
-        &session.interrupt,
-    );
-    tracer.write_to_trace_file(Write::flush);
-    tracer.flush_similar_lines();
-
-    let TraceWriter {
+    let TracedRun {
+        run,
         file,
-        bytes_left,
-        recorder,
+        is_trace_truncated,
+        event,
         line,
         print_error,
-        ..
-    } = tracer;
-    let event = recorder.find_first_different_event();
-    let mut run = FinishedRun {
-        trail: recorder.trail,
-        ..FinishedRun::new(&scenario, outcome?, watch)
-    };
+    } = run_with_trace(args, &scenario, &seed, &folder, session)?;
 
-    run.add_timeline(&scenario, session)?;
-    let printed_for_viewer = print_trace_for_viewer(args, &scenario, &run.outcome, session)?;
-    let print_error = print_error.or(printed_for_viewer.err());
-
-    let line = line.filter(|line| Some(line.event) == event);
     let old = folder.join(results_folder::RESULTS);
     let current = (&run.results.digest, &scenario.list_fingerprints()[..]);
     let difference = if has_exhausted_memory(&run.outcome) {
@@ -237,7 +198,7 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
         ),
     };
 
-    if bytes_left.is_none() && !session.quiet {
+    if is_trace_truncated && !session.quiet {
         let _ = writeln!(
             session.err,
             "note: trace.jsonl has reached 1 GiB, and omits the later events"
@@ -247,6 +208,72 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
     // The command prints the report even if the results could not be saved.
     saved?;
     Ok(written?)
+}
+
+/// A finished replay. Its trace is printed, but its files are not yet saved.
+struct TracedRun {
+    run: FinishedRun,
+    /// `trace.jsonl`, or the first error in writing it.
+    file: Result<(PartialFileWriter, FileBatch), FileError>,
+    is_trace_truncated: bool,
+    /// The first event that differs from the recorded run.
+    event: Option<u64>,
+    /// The first line of that event in the trace.
+    line: Option<TraceLine>,
+    print_error: Option<io::Error>,
+}
+
+fn run_with_trace(
+    args: &ReplayArguments,
+    scenario: &Scenario,
+    seed: &ForkedSeed,
+    folder: &Path,
+    session: &mut CommandContext,
+) -> Result<TracedRun> {
+    let mut tracer = TraceWriter::new(
+        args,
+        folder,
+        &mut *session.out,
+        session.quiet,
+        session.verbose,
+    );
+
+    let watch = Stopwatch::start();
+    let outcome = run_guarded(
+        session.runner,
+        scenario,
+        seed.seed,
+        &mut tracer,
+        &session.interrupt,
+    );
+    tracer.write_to_trace_file(Write::flush);
+    tracer.flush_similar_lines();
+
+    let TraceWriter {
+        file,
+        bytes_left,
+        recorder,
+        line,
+        print_error,
+        ..
+    } = tracer;
+    let event = recorder.find_first_different_event();
+    let mut run = FinishedRun {
+        trail: recorder.trail,
+        ..FinishedRun::new(scenario, outcome?, watch)
+    };
+
+    run.add_timeline(scenario, session)?;
+    let printed_for_viewer = print_trace_for_viewer(args, scenario, &run.outcome, session)?;
+
+    Ok(TracedRun {
+        run,
+        file,
+        is_trace_truncated: bytes_left.is_none(),
+        event,
+        line: line.filter(|line| Some(line.event) == event),
+        print_error: print_error.or(printed_for_viewer.err()),
+    })
 }
 
 fn open_trace_file(folder: &Path) -> Result<(PartialFileWriter, FileBatch), FileError> {
@@ -359,7 +386,35 @@ impl Watcher for TraceWriter<'_> {
     }
 }
 
-impl TraceWriter<'_> {
+impl<'a> TraceWriter<'a> {
+    /// `folder` may contain the event digests of an earlier run, for comparison with the replay.
+    fn new(
+        args: &'a ReplayArguments,
+        folder: &Path,
+        out: &'a mut dyn Write,
+        is_quiet: bool,
+        is_verbose: bool,
+    ) -> Self {
+        let earlier_trail = fs::read(folder.join(results_folder::TRAIL));
+        let prints_lines = match args.trace {
+            Some(format) => format == TraceFormat::Jsonl,
+            None => !args.json && !is_quiet,
+        };
+
+        TraceWriter {
+            // The replay prints the trace even if `trace.jsonl` cannot be written.
+            file: open_trace_file(folder),
+            bytes_left: Some(MAX_TRACE_BYTES),
+            recorder: EventDigestRecorder::new(earlier_trail.unwrap_or_default()),
+            line: None,
+            args,
+            out: prints_lines.then_some(out),
+            prints_all_lines: is_verbose || args.trace.is_some(),
+            similar: Vec::new(),
+            print_error: None,
+        }
+    }
+
     fn write_to_trace_file(
         &mut self,
         write: impl FnOnce(&mut PartialFileWriter) -> io::Result<()>,

@@ -75,6 +75,7 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     let scenario = scenario.with_forks(&seed);
     let results = results_folder::prepare_results_folder(&args.out, &scenario, session);
     let folder = results.join(format!("shrunk-{seed}"));
+
     let watch = Stopwatch::start();
     let Some(outcome) = reproduce_failure(&scenario, &seed, &results, session)? else {
         session.exit_code = ExitCode::Mismatch;
@@ -84,12 +85,7 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     // A folder that cannot be written must not waste the search.
     let mut batch = FileBatch::new(&folder)?;
     let mut scenario_file = batch.open(SCENARIO)?;
-    for name in [SCENARIO, results_folder::TIMELINE, REPORT] {
-        if folder.join(name).is_dir() {
-            let error = io::Error::new(ErrorKind::IsADirectory, "there is a folder of that name");
-            return Err(batch.create_file_error(name, error).into());
-        }
-    }
+    check_result_paths(&folder, &batch)?;
 
     let saved = read_saved_result(&folder, &scenario, &outcome, session)?;
 
@@ -108,19 +104,7 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     if let Some(saved) = saved
         && saved.cost < cost
     {
-        let note = format!(
-            "The saved scenario ({}) is smaller than the result of this search ({size}), and \
-             stays.\n\
-             To replace it, remove the folder {}.\n\
-             \n",
-            saved.size,
-            folder.display()
-        );
-        let mut report = saved.report;
-        report["kept_saved_result"] = true.into();
-
-        let seconds = watch.elapsed_seconds();
-        return print_result(args, &folder, report, &note, seconds, session);
+        return print_saved_result(args, &folder, saved, size, watch, session);
     }
 
     let text = copy_referenced_files(shrunk.text.clone(), &files, &mut batch)?;
@@ -131,30 +115,9 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
 
     let timeline = Timeline::record_again(session.runner, &small, &run, &|| true);
     let explanation = timeline.explain_failure(&run);
-    let notes = PageNotes {
-        sections: shrunk.list_findings(),
-        failure_share: shrunk.list_failure_shares(),
-    };
-    batch.write(results_folder::TIMELINE, |file| {
-        file.write_all(timeline.render_page(&run, &notes).as_bytes())
-    })?;
+    write_timeline(&timeline, &run, &shrunk, &mut batch)?;
 
-    let report = json!({
-        "scenario": scenario.name,
-        "seed": seed.to_string(),
-        "settings": scenario.fingerprint().to_string(),
-        "kind": shrink::find_reason(&run),
-        "check": run.violation().map(|check| check.name),
-        "detail": run.violation().and_then(|check| check.detail.as_ref()),
-        "original": shrunk.original_size,
-        "shrunk": shrunk.size,
-        "digest": run.digest.to_string(),
-        "explicit_faults": shrunk.has_explicit_faults,
-        "removed_kinds": shrunk.removed_kinds,
-        "ablation": shrunk.ablation,
-        "explanation": explanation,
-        "runs": shrunk.runs,
-    });
+    let report = create_report(&scenario, &seed, &shrunk, &run, json!(explanation));
     batch.write(REPORT, |file| writeln!(file, "{report:#}"))?;
     batch.save_files()?;
 
@@ -166,6 +129,61 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     };
 
     print_result(args, &folder, report, &details, seconds, session)
+}
+
+/// Fails if a folder has the name of a result file.
+fn check_result_paths(folder: &Path, batch: &FileBatch) -> Result<()> {
+    for name in [SCENARIO, results_folder::TIMELINE, REPORT] {
+        if folder.join(name).is_dir() {
+            let error = io::Error::new(ErrorKind::IsADirectory, "there is a folder of that name");
+            return Err(batch.create_file_error(name, error).into());
+        }
+    }
+
+    Ok(())
+}
+
+fn write_timeline(
+    timeline: &Timeline,
+    run: &Outcome,
+    shrunk: &ShrunkScenario,
+    batch: &mut FileBatch,
+) -> Result<()> {
+    let notes = PageNotes {
+        sections: shrunk.list_findings(),
+        failure_share: shrunk.list_failure_shares(),
+    };
+    batch.write(results_folder::TIMELINE, |file| {
+        file.write_all(timeline.render_page(run, &notes).as_bytes())
+    })?;
+
+    Ok(())
+}
+
+/// Returns the content of `shrink.json`. `scenario` is the original, and `run` is the shrunk run.
+fn create_report(
+    scenario: &Scenario,
+    seed: &ForkedSeed,
+    shrunk: &ShrunkScenario,
+    run: &Outcome,
+    explanation: Value,
+) -> Value {
+    json!({
+        "scenario": scenario.name,
+        "seed": seed.to_string(),
+        "settings": scenario.fingerprint().to_string(),
+        "kind": shrink::find_reason(run),
+        "check": run.violation().map(|check| check.name),
+        "detail": run.violation().and_then(|check| check.detail.as_ref()),
+        "original": shrunk.original_size,
+        "shrunk": shrunk.size,
+        "digest": run.digest.to_string(),
+        "explicit_faults": shrunk.has_explicit_faults,
+        "removed_kinds": shrunk.removed_kinds,
+        "ablation": shrunk.ablation,
+        "explanation": explanation,
+        "runs": shrunk.runs,
+    })
 }
 
 /// The result of an earlier search for the same failure.
@@ -225,6 +243,29 @@ fn read_saved_result(
     Ok(has_same_reason.then_some(SavedResult { report, size, cost }))
 }
 
+/// Reports that the saved scenario stays. `size` is that of the result of this search.
+fn print_saved_result(
+    args: &ShrinkArguments,
+    folder: &Path,
+    saved: SavedResult,
+    size: RunSize,
+    watch: Stopwatch,
+    session: &mut CommandContext,
+) -> Result<()> {
+    let note = format!(
+        "The saved scenario ({}) is smaller than the result of this search ({size}), and stays.\n\
+         To replace it, remove the folder {}.\n\
+         \n",
+        saved.size,
+        folder.display()
+    );
+    let mut report = saved.report;
+    report["kept_saved_result"] = true.into();
+
+    let seconds = watch.elapsed_seconds();
+    print_result(args, folder, report, &note, seconds, session)
+}
+
 fn print_result(
     args: &ShrinkArguments,
     folder: &Path,
@@ -234,6 +275,7 @@ fn print_result(
     session: &mut CommandContext,
 ) -> Result<()> {
     session.exit_code = ExitCode::Success;
+
     let path = folder.join(SCENARIO);
     if args.json {
         report["file"] = path.to_string_lossy().into();
