@@ -55,30 +55,37 @@ impl<P> Default for DataDescription<P> {
 
 impl<P: Process> DataDescription<P> {
     pub(super) fn take_accounts<C>(&self, world: &World<P, C>, run: &EndedRun<'_>) -> Accounts {
-        let scenario = run.scenario;
-        let shards = self
-            .sharding
-            .as_ref()
-            .map_or(Vec::new(), |own| own.assign_parts(run.operations));
+        let mut accounts = run.measure_outages(self.sharding.as_ref(), self.first_tool_process);
+        accounts.losses = LossAccount::of_run(
+            world,
+            self.find_survivors.as_deref(),
+            run.operations,
+            run.model,
+        );
+        accounts
+    }
+}
+
+impl EndedRun<'_> {
+    /// Returns the accounts without `losses`, which depend on the protocol's state.
+    fn measure_outages(&self, sharding: Option<&Sharding>, first_tool_process: u64) -> Accounts {
+        let scenario = self.scenario;
+        let shards = sharding.map_or(Vec::new(), |own| own.assign_parts(self.operations));
+
         let slow_write = scenario.estimate_slow_round_trip() * ROUND_TRIPS_OF_SLOW_WRITE;
         let meter = OutageMeter {
-            part_name: self.sharding.as_ref().map(|sharding| sharding.part_name),
+            part_name: sharding.map(|sharding| sharding.part_name),
             parts: &shards,
-            first_tool_process: self.first_tool_process,
+            first_tool_process,
             min_duration: slow_write.max(MIN_OUTAGE).min(scenario.clients.timeout),
-            first_fault: run.first_fault,
-            run_end: run.ended,
-            has_stopped_clients: scenario.end_of_workload() < run.ended,
+            first_fault: self.first_fault,
+            run_end: self.ended,
+            has_stopped_clients: scenario.end_of_workload() < self.ended,
         };
-        let (outages, outage_periods) = meter.measure(run.history, run.operations).unzip();
+        let (outages, outage_periods) = meter.measure(self.history, self.operations).unzip();
 
         Accounts {
-            losses: LossAccount::of_run(
-                world,
-                self.find_survivors.as_deref(),
-                run.operations,
-                run.model,
-            ),
+            losses: None,
             outages,
             outage_periods: outage_periods.unwrap_or_default(),
             shards,

@@ -84,23 +84,21 @@ impl HistoryChecker<'_> {
             results.push((promise.find_check_name(), found));
         }
 
-        let checks = results
-            .into_iter()
-            .map(|(name, ((verdict, detail, event), kind))| {
-                let at = event.and_then(|event| self.history.events[event].time);
-                if verdict == Verdict::Invalid {
-                    self.causes.push(Cause::new(name, kind.unwrap_or(name)));
-                }
+        let mut checks = Vec::with_capacity(results.len());
+        for (name, ((verdict, detail, event), kind)) in results {
+            if verdict == Verdict::Invalid {
+                self.causes.push(Cause::new(name, kind.unwrap_or(name)));
+            }
 
-                CheckResult {
-                    name,
-                    verdict,
-                    detail,
-                    at,
-                }
+            checks.push(CheckResult {
+                name,
+                verdict,
+                detail,
+                at: event.and_then(|event| self.history.events[event].time),
             });
+        }
 
-        (report, checks.collect())
+        (report, checks)
     }
 
     /// Checks only the writes, because reads may return stale values.
@@ -113,14 +111,10 @@ impl HistoryChecker<'_> {
 
         let kind = writes.case.classify_impossible_result(first.index);
         let first = writes.find_original_operation(&first, self.history);
-        (
-            (
-                report.verdict,
-                Some(format!("first impossible operation: {first}")),
-                Some(first.index),
-            ),
-            Some(kind),
-        )
+        let detail = format!("first impossible operation: {first}");
+        let verdict = (report.verdict, Some(detail), Some(first.index));
+
+        (verdict, Some(kind))
     }
 }
 

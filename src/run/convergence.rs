@@ -123,10 +123,11 @@ fn describe_values(values: &[(NodeId, &Value)]) -> String {
 fn explain_missing_leader(world: &dyn ClusterView, quorum: usize) -> Option<String> {
     let is_incomplete =
         world.leader().is_none() && world.check_availability_of_all_nodes().is_err();
-    let why = world
-        .check_availability_of_quorums(quorum)
-        .err()
-        .filter(|_| is_incomplete)?;
+    if !is_incomplete {
+        return None;
+    }
+
+    let why = world.check_availability_of_quorums(quorum).err()?;
     Some(format!(
         "there is no leader, and no node can become leader: {why}"
     ))

@@ -130,14 +130,18 @@ impl DetailReporter {
         use Happening::*;
         let text = &|| TraceLine::new(0, SimTime::ZERO, happening, roles).text;
         let mut handle = |place: Address, kind| {
-            self.active_nodes.extend(place.as_node());
+            if let Some(node) = place.as_node() {
+                self.active_nodes.push(node);
+            }
             report(RunDetail::Handled { place, kind, text });
         };
 
         match *happening {
             Message { .. } | Request { .. } | Response { .. } => {
                 describe_message(happening, roles, &mut |message| {
-                    self.active_nodes.extend(message.link.to.as_node());
+                    if let Some(node) = message.link.to.as_node() {
+                        self.active_nodes.push(node);
+                    }
                     report(RunDetail::Received(message));
                 });
             }
@@ -200,7 +204,9 @@ impl DetailReporter {
             });
         }
 
-        if std::mem::take(&mut self.have_partitions_changed) {
+        if self.have_partitions_changed {
+            self.have_partitions_changed = false;
+
             let unreachable =
                 (0..self.nodes).map(|node| world.view().list_unreachable_nodes(NodeId(node)));
             report(RunDetail::Unreachable(&unreachable.collect::<Vec<_>>()));

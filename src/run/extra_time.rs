@@ -18,7 +18,7 @@ use super::invariants::check_invariants;
 use super::limits::RunLimitChecker;
 use super::liveness::{LivenessChecker, LivenessVerdict};
 use super::observer::RunObserver;
-use super::outcome::Outcome;
+use super::outcome::{CheckResult, Outcome};
 use super::panics::{CaughtPanic, catch_panic_in_sweep};
 use super::recovery::{Backlog, Cluster, RecoveryResults};
 use super::trace::Watcher;
@@ -79,31 +79,14 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
         // A clock that was set back still delays the timers of its node.
         let from = end.max(world.find_end_of_clock_steps());
         let pending = list_pending_operations(outcome);
-        let has_kind = |is_read| {
-            outcome
-                .history
-                .events
-                .iter()
-                .any(|event| event.f.is_read() == is_read)
-        };
-
         let continued = liveness.continue_after_run(from, &pending, outcome.operations.info);
-        let service = ServiceProgress {
-            from,
-            is_served: vec![false; scenario.clients.clients as usize],
-            unserved_clients: scenario.clients.clients as usize,
-            reads: Demand::new(has_kind(true)),
-            writes: Demand::new(has_kind(false)),
-            operations: outcome.operations.total(),
-            last_event: from,
-        };
 
         ExtraTime {
             scenario,
             world,
             quorum,
             observer: RunObserver::for_extra_time(monitor, continued, unwatched),
-            service,
+            service: ServiceProgress::new(scenario, outcome, from),
             limits: RunLimitChecker::new(scenario.limits),
             max_events: outcome.counters.events * (1 + EVENTS_PER_EVENT) + MIN_EVENTS,
             backlog: None,
@@ -294,7 +277,9 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
             .inconclusive_reason
             .clone()
             .or_else(|| liveness.explain_missing_bound());
-        if let Some(why) = excuse.filter(|_| elapsed >= MAX_INCONCLUSIVE) {
+        if elapsed >= MAX_INCONCLUSIVE
+            && let Some(why) = excuse
+        {
             return Some(LivenessVerdict::Inconclusive(why));
         }
 
@@ -326,29 +311,7 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
         let mut causes = Vec::new();
         let checks = check_invariants(&self.observer.monitor, panic, self.world.now(), &mut causes);
 
-        // Without its own kind, shrinking would move each violation into the extra time, where
-        // events cost nothing.
-        outcome.causes.extend(
-            causes
-                .iter()
-                .map(|cause| Cause::new(cause.check, "in-extra-time")),
-        );
-
-        let end = self.scenario.duration;
-        for mut check in checks
-            .into_iter()
-            .filter(|check| check.verdict == Verdict::Invalid)
-        {
-            let hint =
-                format!("to trace it, set `liveness.after` to {end} and a longer `duration`");
-            let note =
-                format!("\nthis happened in the extra time after the end of the run: {hint}");
-            check.detail = check.detail.map(|detail| detail + &note);
-            check.at = None;
-
-            outcome.checks.retain(|earlier| earlier.name != check.name);
-            outcome.checks.push(check);
-        }
+        add_violations(checks, &causes, self.scenario.duration, outcome);
 
         LivenessVerdict::Inconclusive("a violation ended the extra time after the run".to_owned())
     }
@@ -375,6 +338,36 @@ fn explain_interruption(watcher: &mut dyn Watcher) -> Option<String> {
     Some(format!(
         "the extra time after the run was interrupted{limit}"
     ))
+}
+
+/// Replaces the checks of `outcome` that failed in the extra time, which began at `end`.
+fn add_violations(
+    checks: Vec<CheckResult>,
+    causes: &[Cause],
+    end: SimDuration,
+    outcome: &mut Outcome,
+) {
+    // Without its own kind, shrinking would move each violation into the extra time, where
+    // events cost nothing.
+    for cause in causes {
+        outcome
+            .causes
+            .push(Cause::new(cause.check, "in-extra-time"));
+    }
+
+    for mut check in checks {
+        if check.verdict != Verdict::Invalid {
+            continue;
+        }
+
+        let hint = format!("to trace it, set `liveness.after` to {end} and a longer `duration`");
+        let note = format!("\nthis happened in the extra time after the end of the run: {hint}");
+        check.detail = check.detail.map(|detail| detail + &note);
+        check.at = None;
+
+        outcome.checks.retain(|earlier| earlier.name != check.name);
+        outcome.checks.push(check);
+    }
 }
 
 /// Returns the invocations that have no completion, the oldest first.
@@ -415,6 +408,26 @@ struct ServiceProgress {
 }
 
 impl ServiceProgress {
+    fn new(scenario: &Scenario, outcome: &Outcome, from: SimTime) -> Self {
+        let has_kind = |is_read| {
+            outcome
+                .history
+                .events
+                .iter()
+                .any(|event| event.f.is_read() == is_read)
+        };
+
+        ServiceProgress {
+            from,
+            is_served: vec![false; scenario.clients.clients as usize],
+            unserved_clients: scenario.clients.clients as usize,
+            reads: Demand::new(has_kind(true)),
+            writes: Demand::new(has_kind(false)),
+            operations: outcome.operations.total(),
+            last_event: from,
+        }
+    }
+
     fn observe(&mut self, event: &Event, liveness: &mut LivenessChecker) {
         let client = liveness.find_client(event);
         let is_new = liveness

@@ -56,7 +56,10 @@ impl FaultRecorder {
                 let until = match action {
                     // If a fault crashes or pauses several nodes, each node gets its own record.
                     Crash(_) | Pause(_) | CrashLoop { .. } | RollingRestart { .. } => return,
-                    Restart(_) => return self.restarted = Some(at),
+                    Restart(_) => {
+                        self.restarted = Some(at);
+                        return;
+                    }
                     Clock {
                         change: ClockChange::Ahead(_) | ClockChange::Back(_),
                         ..
@@ -67,13 +70,7 @@ impl FaultRecorder {
                 };
 
                 if matches!(action, Heal) {
-                    let partitions = self
-                        .recorded
-                        .iter_mut()
-                        .filter(|fault| fault.kind == "partition");
-                    for partition in partitions {
-                        partition.until = partition.until.min(at);
-                    }
+                    self.end_partitions(at);
                 }
 
                 self.push(None, action.kind(), at, until);
@@ -108,17 +105,26 @@ impl FaultRecorder {
     /// If `node` is set, the fault ends no later than the next crash or restart of this node.
     fn push(&mut self, node: Option<NodeId>, kind: &'static str, at: SimTime, until: SimTime) {
         if self.recorded.len() < FaultOccurrence::MAX_RECORDED {
-            self.affected
-                .extend(node.map(|node| (node, self.recorded.len())));
+            if let Some(node) = node {
+                self.affected.push((node, self.recorded.len()));
+            }
             self.recorded.push(FaultOccurrence { kind, at, until });
         }
     }
 
+    fn end_partitions(&mut self, at: SimTime) {
+        for fault in &mut self.recorded {
+            if fault.kind == "partition" {
+                fault.until = fault.until.min(at);
+            }
+        }
+    }
+
     fn end_faults_of_node(&mut self, node: NodeId, at: SimTime) {
-        for (_, fault) in self
+        let ended = self
             .affected
-            .extract_if(.., |(affected, _)| *affected == node)
-        {
+            .extract_if(.., |(affected, _)| *affected == node);
+        for (_, fault) in ended {
             self.recorded[fault].until = self.recorded[fault].until.min(at);
         }
     }

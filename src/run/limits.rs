@@ -30,13 +30,11 @@ pub(super) struct RunProgress {
 
 impl RunLimitChecker {
     pub(super) fn new(limits: Limits) -> Self {
-        let max_pending = limits.pending.min(MAX_PENDING);
-        let instant = (SimTime::ZERO, 0);
         RunLimitChecker {
             limits,
-            max_pending,
+            max_pending: limits.pending.min(MAX_PENDING),
             next_check: 0,
-            instant,
+            instant: (SimTime::ZERO, 0),
             next_measurement: 0,
         }
     }
@@ -82,13 +80,13 @@ impl RunLimitChecker {
             return None;
         };
 
-        let (what, limit) = match bytes > message_bytes {
-            true => (format!("a message of {bytes} bytes"), "message_bytes"),
-            false if total <= transit_bytes => return None,
-            false => (
-                format!("{total} bytes in transit, and the largest message"),
-                "transit_bytes",
-            ),
+        let (what, limit) = if bytes > message_bytes {
+            (format!("a message of {bytes} bytes"), "message_bytes")
+        } else if total > transit_bytes {
+            let what = format!("{total} bytes in transit, and the largest message");
+            (what, "transit_bytes")
+        } else {
+            return None;
         };
 
         Some(format!(

@@ -104,11 +104,12 @@ impl LivenessChecker {
             loss
         };
         let random_fault = find_endless_random_fault(scenario, random_loss);
-        let no_bound = endless
-            .as_ref()
-            .filter(|_| scenario.liveness.within.is_none());
-        let no_bound =
-            no_bound.map(|why| format!("{why}, and the scenario sets no `liveness.within`"));
+        let from = match (&faults_end, endless) {
+            (Ok(_), Some(why)) if scenario.liveness.within.is_none() => {
+                Err(format!("{why}, and the scenario sets no `liveness.within`"))
+            }
+            _ => faults_end.clone(),
+        };
 
         let has_faults = has_scheduled_faults(scenario);
         let clients = &scenario.clients;
@@ -129,9 +130,7 @@ impl LivenessChecker {
         let bound = within.unwrap_or(default_bound.max(MIN_BOUND));
 
         LivenessChecker {
-            from: faults_end
-                .clone()
-                .and_then(|end| no_bound.map_or(Ok(end), Err)),
+            from,
             faults_end: faults_end.and_then(|end| random_fault.map_or(Ok(end), Err)),
             bound,
             default_bound: default_bound.max(MIN_BOUND),
@@ -226,9 +225,10 @@ impl LivenessChecker {
 
     #[inline]
     pub(super) fn observe(&mut self, event: &Event) {
-        let (Some(now), false) = (event.time, self.clients.is_empty()) else {
+        let Some(now) = event.time else { return };
+        if self.clients.is_empty() {
             return;
-        };
+        }
 
         let is_read = event.f.is_read();
         if event.kind == Kind::Ok && !is_read {
@@ -258,13 +258,11 @@ impl LivenessChecker {
                 self.groups[group as usize].start_operation(now);
             }
 
-            self.pending[client].insert(
-                event.process,
-                PendingOperation {
-                    invocation: event.clone(),
-                    group,
-                },
-            );
+            let operation = PendingOperation {
+                invocation: event.clone(),
+                group,
+            };
+            self.pending[client].insert(event.process, operation);
             return;
         }
 
@@ -414,20 +412,22 @@ impl LivenessChecker {
             return LivenessVerdict::Inconclusive("there are no clients".to_owned());
         }
 
-        match self
+        let stall = self
             .find_start_of_bound(end, state)
-            .and_then(|from| self.find_stall(from, end, state))
-        {
-            Err(why) => LivenessVerdict::Undecided(why),
-            Ok(None) => LivenessVerdict::Live,
-            Ok(Some(stall)) => match state
-                .inconclusive_reason
-                .clone()
-                .or_else(|| self.explain_backlog())
-            {
-                Some(why) => LivenessVerdict::Inconclusive(why),
-                None => LivenessVerdict::Stalled(stall),
-            },
+            .and_then(|from| self.find_stall(from, end, state));
+        let stall = match stall {
+            Ok(Some(stall)) => stall,
+            Ok(None) => return LivenessVerdict::Live,
+            Err(why) => return LivenessVerdict::Undecided(why),
+        };
+
+        let excuse = state
+            .inconclusive_reason
+            .clone()
+            .or_else(|| self.explain_backlog());
+        match excuse {
+            Some(why) => LivenessVerdict::Inconclusive(why),
+            None => LivenessVerdict::Stalled(stall),
         }
     }
 
@@ -466,13 +466,8 @@ impl LivenessChecker {
         };
 
         // The widest scope describes a stall best.
-        if let Some(late) = self
-            .late
-            .iter()
-            .rev()
-            .flatten()
-            .find(|late| is_checked(late.scope))
-        {
+        let mut widest_first = self.late.iter().rev().flatten();
+        if let Some(late) = widest_first.find(|late| is_checked(late.scope)) {
             return Ok(Some(late.clone()));
         }
 
@@ -520,9 +515,10 @@ impl LivenessChecker {
         let Some((client, waited)) = paused else {
             // A stall that has not yet exceeded the bound proves neither liveness nor its
             // violation.
-            return unfinished.map_or(Ok(None), |open_for| {
-                Err(format!("a wait of {open_for} was still open at the end"))
-            });
+            return match unfinished {
+                Some(open_for) => Err(format!("a wait of {open_for} was still open at the end")),
+                None => Ok(None),
+            };
         };
 
         let story = format!(
@@ -732,11 +728,12 @@ impl ClientWaitState {
             .unwrap_or(SimDuration::from_ns(u64::MAX));
 
         // `max_attempt` applies only after the recovery period `bound` has passed.
-        let recovered = if self.is_served {
+        let recovery_start = if self.is_served {
             wait.since.max(from)
         } else {
             from
-        } + bound;
+        };
+        let recovered = recovery_start + bound;
 
         for (start, waited, max) in [
             (attempt.max(from), &mut wait.waited, bound),
@@ -779,22 +776,19 @@ fn find_end_of_faults(scenario: &Scenario) -> Result<SimTime, String> {
         return Ok(healing.at);
     }
 
-    let end_of = |fault: &Fault| {
-        let end = fault.find_time_of_last_effect(scenario.nodes, scenario.disk.sync.max_sample());
-        let endless = || {
-            format!(
-                "the `{}` fault may go on to the end of the run",
-                fault.action.kind()
-            )
+    let max_sync = scenario.disk.sync.max_sample();
+    let mut end = SimTime::ZERO;
+    for fault in &scenario.faults {
+        let Some(last_effect) = fault.find_time_of_last_effect(scenario.nodes, max_sync) else {
+            let kind = fault.action.kind();
+            return Err(format!(
+                "the `{kind}` fault may go on to the end of the run"
+            ));
         };
-        end.map(|end| end + find_delay_of_timers(fault))
-            .ok_or_else(endless)
-    };
+        end = end.max(last_effect + find_delay_of_timers(fault));
+    }
 
-    scenario
-        .faults
-        .iter()
-        .try_fold(SimTime::ZERO, |end, fault| Ok(end.max(end_of(fault)?)))
+    Ok(end)
 }
 
 /// A clock that is set back delays the pending timers of its node.

@@ -78,10 +78,9 @@ struct TrackedWrite {
 impl Accesses {
     /// Returns `None` if a lineage cannot identify each acknowledged write.
     fn of(operations: &[HistoryOperation]) -> Option<Self> {
-        let positions = HashTable::with_capacity(operations.len() / 2);
         let mut accesses = Accesses {
             writes: Vec::new(),
-            positions,
+            positions: HashTable::with_capacity(operations.len() / 2),
             reads: Vec::new(),
         };
 
@@ -91,9 +90,9 @@ impl Accesses {
             let has_lost_vote =
                 operation.f == Function::Propose && is_ok && operation.output != operation.input;
             if operation.f.is_read() || has_lost_vote {
-                accesses
-                    .reads
-                    .extend(identify_write(operation, &operation.output));
+                if let Some(write) = identify_write(operation, &operation.output) {
+                    accesses.reads.push(write);
+                }
                 continue;
             }
 

@@ -143,7 +143,9 @@ impl OutageMeter<'_> {
             }
         }
 
-        attempts.first()?;
+        if attempts.is_empty() {
+            return None;
+        }
 
         let cluster = self.view_cluster(&attempts);
         let since = cluster.since;
@@ -166,14 +168,10 @@ impl OutageMeter<'_> {
             writes,
         };
 
-        Some((
-            account,
-            [write_outages, read_outages]
-                .into_iter()
-                .flatten()
-                .flatten()
-                .collect(),
-        ))
+        let mut periods = write_outages.unwrap_or_default();
+        periods.extend(read_outages.unwrap_or_default());
+
+        Some((account, periods))
     }
 
     fn describe_attempt(
@@ -248,13 +246,11 @@ impl OutageMeter<'_> {
         // Of equally long outages, the first one that names a part is reported.
         let all = || of_parts.iter().chain(&of_cluster);
         let Some(longest) = all().rev().max_by_key(|outage| outage.duration).copied() else {
-            return (
-                OutageSummary {
-                    keys: all_keys,
-                    ..OutageSummary::default()
-                },
-                Vec::new(),
-            );
+            let summary = OutageSummary {
+                keys: all_keys,
+                ..OutageSummary::default()
+            };
+            return (summary, Vec::new());
         };
 
         let during_outages = merge_periods(all().map(OutagePeriod::as_period).collect());

@@ -254,10 +254,9 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             Ok(ending) => (ending, None),
             Err(panic) => (RunEnd::Violation, Some(panic)),
         };
-        let limit = if let RunEnd::Limit(why) = &ending {
-            Some(why.clone())
-        } else {
-            None
+        let limit = match &ending {
+            RunEnd::Limit(why) => Some(why.clone()),
+            _ => None,
         };
 
         let is_complete = !matches!(ending, RunEnd::Limit(_) | RunEnd::Violation);
@@ -327,23 +326,16 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         let measures = if is_complete {
             Measures::with_losses(scenario, &history, &case, &model, losses)
         } else {
-            let why = limit
-                .clone()
-                .unwrap_or_else(|| format!("by a violation, at {ended}"));
-            Measures::not_measured(scenario, &format!("the run was cut short: {why}"))
+            explain_missing_measures(scenario, limit.as_deref(), ended)
         };
+
         let invariants = check_invariants(&monitor, panic, ended, &mut causes);
         let invariant_count = invariants.len();
-        let mut checks = sort_checks(scenario, [invariants, history_checks, recovery.judged]);
-
-        if let Some(why) = limit {
-            checks.push(CheckResult {
-                name: LIMITS,
-                verdict: Verdict::Unknown,
-                detail: Some(why),
-                at: None,
-            });
-        }
+        let checks = sort_checks(
+            scenario,
+            [invariants, history_checks, recovery.judged],
+            limit,
+        );
 
         let mut outcome = Outcome {
             checks,
@@ -421,6 +413,7 @@ impl<P: Process> ClusterSetup<P> {
         if scenario.records_injections {
             world.record_injections();
         }
+
         world
     }
 }
@@ -461,10 +454,17 @@ fn check_final_state(
     }
 
     let excuse = liveness.explain_incomplete_convergence(ended);
-    (
-        Convergence::check(world, scenario.clients.keys, quorum, excuse),
-        recovery,
-    )
+    let convergence = Convergence::check(world, scenario.clients.keys, quorum, excuse);
+    (convergence, recovery)
+}
+
+/// `limit` describes the limit that ended the run. Without a limit, a violation ended it.
+fn explain_missing_measures(scenario: &Scenario, limit: Option<&str>, ended: SimTime) -> Measures {
+    let why = match limit {
+        Some(limit) => limit.to_owned(),
+        None => format!("by a violation, at {ended}"),
+    };
+    Measures::not_measured(scenario, &format!("the run was cut short: {why}"))
 }
 
 /// Returns an outcome with the figures of the engine and of the monitor, and without checks.
@@ -493,14 +493,27 @@ fn collect_figures<P: Process, C: Client<P>>(
 }
 
 /// Scripts depend on the order of the checks in the results of a run.
+/// If a `limit` ended the run, its check comes last.
 fn sort_checks(
     scenario: &Scenario,
     [invariants, history, end]: [Vec<CheckResult>; 3],
+    limit: Option<String>,
 ) -> Vec<CheckResult> {
     let (first, last): (Vec<_>, Vec<_>) = end
         .into_iter()
         .partition(|check| precedes_history(scenario, check));
-    [invariants, first, history, last].concat()
+    let mut checks = [invariants, first, history, last].concat();
+
+    if let Some(why) = limit {
+        checks.push(CheckResult {
+            name: LIMITS,
+            verdict: Verdict::Unknown,
+            detail: Some(why),
+            at: None,
+        });
+    }
+
+    checks
 }
 
 /// Gives `liveness`, which the extra time has appended, the place that it has in a longer run.

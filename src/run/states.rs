@@ -117,11 +117,8 @@ impl StateRecorder {
                     link,
                 ];
 
-                for (view, hash) in self.nodes[node.index()]
-                    .hash_views(state)
-                    .into_iter()
-                    .enumerate()
-                {
+                let hashes = self.nodes[node.index()].hash_views(state);
+                for (view, hash) in hashes.into_iter().enumerate() {
                     let mut digest = common;
                     (view, hash, surroundings[view]).hash(&mut digest);
                     let signature = digest.value();

@@ -75,14 +75,14 @@ fn draw_random_settings(scenario: &Scenario, swarm: &Swarm, seed: Seed) -> Scena
     let end_of = |fault: &Fault| {
         fault.find_time_of_last_effect(scenario.nodes, scenario.disk.sync.max_sample())
     };
-    if let Some(at) = scenario
+    let all_faults_end = scenario
         .faults
         .iter()
         .map(end_of)
         .fold(faults_end, |all, one| {
             Some(all?.max(one? + SimDuration::from_ns(1)))
-        })
-    {
+        });
+    if let Some(at) = all_faults_end {
         end_faults_early(&mut unfolded, at);
     }
 
@@ -96,11 +96,11 @@ fn end_faults_early(scenario: &mut Scenario, at: SimTime) {
     };
 
     healing.at = healing.at.min(at);
-    for table in scenario
-        .tables
-        .iter_mut()
-        .filter(|table| table.header == "[liveness]")
-    {
+    for table in &mut scenario.tables {
+        if table.header != "[liveness]" {
+            continue;
+        }
+
         table.settings.insert_setting(
             "after",
             SettingValue::Duration(healing.at.since(SimTime::ZERO)),
@@ -152,15 +152,13 @@ fn apply_random_settings(
     unfolded.tables.retain(|table| table.header != "[swarm]");
     let own = format!("[{}]", scenario.protocol);
     let headers = ["[network]", "[disk]", "[clock]", "[clients]", own.as_str()];
-    for (header, drawn) in headers
-        .into_iter()
-        .zip([&network, &disk, &clock, &clients, &protocol])
-    {
-        if let Some(table) = unfolded
+    let sections = [&network, &disk, &clock, &clients, &protocol];
+    for (header, drawn) in headers.into_iter().zip(sections) {
+        let table = unfolded
             .tables
             .iter_mut()
-            .find(|table| table.header == header)
-        {
+            .find(|table| table.header == header);
+        if let Some(table) = table {
             add_missing_settings(&mut table.settings, drawn);
         }
     }
@@ -179,7 +177,8 @@ fn apply_random_settings(
     }
 
     add_missing_settings(&mut unfolded.protocol_settings, &protocol);
-    apply_settings_to_scenario(&mut unfolded).map(|()| unfolded)
+    apply_settings_to_scenario(&mut unfolded)?;
+    Ok(unfolded)
 }
 
 fn add_missing_settings(settings: &mut Settings, drawn: &Settings) {
@@ -198,14 +197,11 @@ fn apply_settings_to_scenario(scenario: &mut Scenario) -> Result<(), KeyProblem>
         .iter()
         .filter(|table| table.header == format!("[[{}]]", LINK_SECTION.name));
     let links: Vec<Settings> = links.map(|table| table.settings.clone()).collect();
-    let sections = [
-        network::SECTION,
-        storage::SECTION,
-        clocks::SECTION,
-        workload::SECTION,
-    ];
-    let [network, disk, clock, clients] =
-        sections.map(|section| scenario.section_settings(&section));
+
+    let network = scenario.section_settings(&network::SECTION);
+    let disk = scenario.section_settings(&storage::SECTION);
+    let clock = scenario.section_settings(&clocks::SECTION);
+    let clients = scenario.section_settings(&workload::SECTION);
 
     let topology = scenario.network.topology.clone();
     let clients = WorkloadConfig::from_settings(&clients)?;

@@ -147,7 +147,9 @@ impl OperationSchedule {
         const MAX_THINK: SimDuration = SimDuration::from_ms(250);
 
         // The operations that were due since `until` must not all start at once.
-        if let Some(arrivals) = self.arrivals.as_mut().filter(|_| self.end <= now) {
+        if let Some(arrivals) = &mut self.arrivals
+            && self.end <= now
+        {
             while arrivals.next_start_time(draws) < now {}
         }
 

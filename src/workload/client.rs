@@ -245,19 +245,19 @@ impl<S> ServiceClient<S> {
         let operation = self.setup.service.offer(drawn, unique, now);
         let value = operation.invocation_value();
         let invoke = |process| create_history_event(process, operation, Kind::Invoke, value, now);
-        let Some(index) = self
+        let free_lane = self
             .free_lanes
             .pop()
-            .or_else(|| self.create_operation_slot())
-        else {
+            .or_else(|| self.create_operation_slot());
+        let Some(index) = free_lane else {
             let process = self
                 .free_processes
                 .pop()
                 .unwrap_or_else(|| self.allocate_process_number());
             ctx.record(invoke(process));
-            return self
-                .waiting
+            self.waiting
                 .push_back((operation, process, self.started_operations));
+            return;
         };
 
         let lane = &mut self.lanes[index as usize];
@@ -281,8 +281,11 @@ impl<S> ServiceClient<S> {
         }
 
         let config = &self.setup.config;
-        let key =
-            Some(self.next_read_back).filter(|key| config.reads_back && *key < config.keys)?;
+        let key = self.next_read_back;
+        if !config.reads_back || key >= config.keys {
+            return None;
+        }
+
         let pause = (self.schedule.end() + config.reads_back_after).since(ctx.now());
         if !pause.is_zero() {
             ctx.set_timer(NEXT, pause);
@@ -302,16 +305,18 @@ impl<S> ServiceClient<S> {
             .map_or(1, |open| open.in_flight.unwrap_or(u32::MAX));
         let index = self.lanes.len() as u32;
 
-        (index < max_lanes).then(|| {
-            let number = self.allocate_process_number();
-            self.lanes.push(Lane {
-                index,
-                process: number,
-                default_session: number,
-                ..Lane::default()
-            });
-            index
-        })
+        if index >= max_lanes {
+            return None;
+        }
+
+        let number = self.allocate_process_number();
+        self.lanes.push(Lane {
+            index,
+            process: number,
+            default_session: number,
+            ..Lane::default()
+        });
+        Some(index)
     }
 
     fn allocate_process_number(&mut self) -> u32 {
@@ -339,18 +344,15 @@ impl<S> ServiceClient<S> {
 
         let unknown = (Kind::Info, operation.invocation_value());
         let (kind, value) = answer.map_or(unknown, |answer| operation.completion_event(answer));
-        ctx.record(create_history_event(
-            lane.process,
-            operation,
-            kind,
-            value,
-            ctx.now(),
-        ));
+        let completion = create_history_event(lane.process, operation, kind, value, ctx.now());
+        ctx.record(completion);
+
         self.router
             .update_preferred_node_or_leader(&lane.route, answer.is_some(), ctx.now());
 
         if let Some(answer) = answer {
-            if std::mem::take(&mut self.is_reading_back) {
+            if self.is_reading_back {
+                self.is_reading_back = false;
                 self.next_read_back += self.setup.config.clients;
             }
             if self.setup.config.open.is_none() {
@@ -369,15 +371,17 @@ impl<S> ServiceClient<S> {
 
         if let Some((operation, process, request_number)) = self.waiting.pop_front() {
             let lane = &mut self.lanes[index];
-            self.free_processes
-                .push(std::mem::replace(&mut lane.process, process));
-            return lane.start(
+            self.free_processes.push(lane.process);
+            lane.process = process;
+
+            lane.start(
                 operation,
                 request_number,
                 &mut self.router,
                 &self.setup,
                 ctx,
             );
+            return;
         }
 
         self.free_lanes.push(index as u32);
@@ -396,13 +400,11 @@ fn create_history_event(
     value: Value,
     now: SimTime,
 ) -> Event {
-    let process = u64::from(process);
-    let key = Some(Value::Int(i64::from(operation.key())));
     Event {
-        process,
+        process: u64::from(process),
         kind,
         f: operation.function(),
-        key,
+        key: Some(Value::Int(i64::from(operation.key()))),
         value,
         time: Some(now),
     }
@@ -458,10 +460,8 @@ impl Lane {
         self.request = RequestId::from_lane_and_number(self.index, request_number);
         self.route = router.start(setup.service.can_any_node_serve(operation), ctx.now());
 
-        if let Some((balancer, nodes)) = router
-            .balancer
-            .as_deref_mut()
-            .filter(|_| self.route.any_node)
+        if let Some((balancer, nodes)) = router.balancer.as_deref_mut()
+            && self.route.any_node
         {
             let request = balancer.start_request(
                 nodes,
@@ -487,13 +487,14 @@ impl Lane {
             return;
         };
 
-        let open = setup
-            .service
-            .open(operation)
-            .filter(|_| self.session.is_none());
-        let session = self.session.unwrap_or(self.default_session);
-        let request =
-            open.unwrap_or_else(|| setup.service.request(session, self.sequence, operation));
+        let request = match setup.service.open(operation) {
+            Some(open) if self.session.is_none() => open,
+            _ => {
+                let session = self.session.unwrap_or(self.default_session);
+                setup.service.request(session, self.sequence, operation)
+            }
+        };
+
         ctx.send(self.route.node, self.request, request);
         self.has_sent = true;
         ctx.set_timer(self.calculate_timer_id(RETRY), setup.config.retry);
@@ -568,7 +569,10 @@ impl RequestRouter {
         };
         let is_due = any_node && now >= self.retry_nearest_at;
 
-        if let Some(nearest) = self.nearest.filter(|nearest| is_due && *nearest != first) {
+        if let Some(nearest) = self.nearest
+            && is_due
+            && nearest != first
+        {
             self.retry_nearest_at = now + self.retry_nearest_after;
             first = nearest;
         }
