@@ -164,10 +164,12 @@ impl HistoryOperation {
         }
 
         if event.key.is_some() && event.key != self.key {
-            let [found, expected] = [&event.key, &self.key].map(|key| {
-                key.as_ref()
-                    .map_or("no key".into(), |key| format!("key {}", shorten_text(key)))
-            });
+            let describe = |key: Option<&Value>| match key {
+                Some(key) => format!("key {}", shorten_text(key)),
+                None => "no key".to_owned(),
+            };
+            let found = describe(event.key.as_ref());
+            let expected = describe(self.key.as_ref());
             return Err(format!("returns with {found} instead of {expected}"));
         }
 

@@ -75,6 +75,7 @@ impl HistoryBuilder {
                 });
                 named.len() - 1
             });
+
             let process = &mut self.named[position];
             process.is_client |= parsed.is_known_client_event();
             process.invokes |=
@@ -85,10 +86,10 @@ impl HistoryBuilder {
                 let passed = &text.as_bytes()[parsed.start..error.offset];
                 place.advance_past_text(passed).create_error(error.message)
             };
-            process.error = process
-                .error
-                .take()
-                .or_else(|| parsed.first_error_to_report().map(locate));
+            if process.error.is_none() {
+                process.error = parsed.first_error_to_report().map(locate);
+            }
+
             parsed.event.process = FIRST_NAMED + position as u64;
         }
 
@@ -161,9 +162,10 @@ impl HistoryBuilder {
 
         let clients = self.named.iter().filter(|process| process.is_client);
         let errors = clients.filter_map(|process| process.error.as_ref());
-        errors
-            .min_by_key(|error| (error.line, error.column))
-            .map_or(Ok(()), |first| Err(first.clone()))
+        match errors.min_by_key(|error| (error.line, error.column)) {
+            Some(first) => Err(first.clone()),
+            None => Ok(()),
+        }
     }
 
     fn is_client(&self, event: &Event) -> bool {
@@ -300,16 +302,15 @@ fn find_matching_invocation(
         .clone()
         .find(|(_, one)| is_possible_result(&one.value, &completion.value));
 
-    // The value of a `fail` or `info` event is often an error message.
-    let any = || {
-        if completion.kind == Kind::Ok {
-            None
-        } else {
-            candidates.next()
-        }
-    };
+    if let Some((position, _)) = matching {
+        return Some(position);
+    }
+    if completion.kind == Kind::Ok {
+        return None;
+    }
 
-    matching.or_else(any).map(|(position, _)| position)
+    // The value of a `fail` or `info` event is often an error message.
+    candidates.next().map(|(position, _)| position)
 }
 
 fn is_possible_result(argument: &Value, result: &Value) -> bool {
@@ -442,11 +443,10 @@ pub(super) fn sort_events_by_time(mut history: History) -> Result<History, Histo
     let mut order: Vec<u32> = (0..events.len() as u32).collect();
     order.sort_by_key(time);
 
-    for group in order
-        .chunk_by_mut(|one, other| time(one) == time(other))
-        .filter(|group| group.len() > 1)
-    {
-        sort_invocations_before_completions(events, group);
+    for group in order.chunk_by_mut(|one, other| time(one) == time(other)) {
+        if group.len() > 1 {
+            sort_invocations_before_completions(events, group);
+        }
     }
 
     if !order.is_sorted() {

@@ -171,33 +171,41 @@ impl ParsedEvent {
 
         self.given |= field.presence_bit();
         let start = *parser.position();
-        let parsed = match field {
-            Field::Process => parser
-                .parse_process()
-                .map(|process| self.set_process(process)),
-            Field::Type => parser.parse_type().map(|kind| self.event.kind = kind),
-            Field::F => parser.parse_function().map(|f| {
+        match self.parse_value_of_field(field, parser) {
+            Ok(()) => Ok(()),
+            Err(error) => self.skip_invalid_field(error, field, start, parser),
+        }
+    }
+
+    #[inline]
+    fn parse_value_of_field(&mut self, field: Field, parser: &mut impl FieldParser) -> ParseResult {
+        match field {
+            Field::Process => self.set_process(parser.parse_process()?),
+            Field::Type => self.event.kind = parser.parse_type()?,
+            Field::F => {
+                let f = parser.parse_function()?;
                 self.has_f = f.is_some();
                 self.event.f = f.unwrap_or(Function::Txn);
-            }),
-            Field::Key => parser
-                .parse_value()
-                .map(|key| self.event.key = (!key.is_nil()).then_some(key)),
-            Field::Value => parser.parse_value().map(|value| self.event.value = value),
-            Field::Time => parser.parse_number().map(|time| {
+            }
+            Field::Key => {
+                let key = parser.parse_value()?;
+                self.event.key = (!key.is_nil()).then_some(key);
+            }
+            Field::Value => self.event.value = parser.parse_value()?,
+            Field::Time => {
+                let time = parser.parse_number()?;
                 self.event.time = time.map(|(whole, _)| SimTime::from_ns(whole));
                 self.fraction = time.map_or(0, |(_, billionths)| billionths);
-            }),
-            Field::Index => parser.parse_number().map(|number| {
+            }
+            Field::Index => {
+                let number = parser.parse_number()?;
                 self.jepsen_index = number.and_then(|(whole, _)| u32::try_from(whole).ok());
-            }),
-            Field::Final => parser
-                .parse_value()
-                .map(|mark| self.is_final = mark == Value::Bool(true)),
-            Field::Other => parser.skip_value(),
-        };
+            }
+            Field::Final => self.is_final = parser.parse_value()? == Value::Bool(true),
+            Field::Other => parser.skip_value()?,
+        }
 
-        parsed.or_else(|error| self.skip_invalid_field(error, field, start, parser))
+        Ok(())
     }
 
     pub(super) fn set_process(&mut self, process: Option<ProcessId>) {

@@ -86,8 +86,8 @@ fn parse_operation(
     let mut output = Value::Nil;
     let mut call = None;
     let mut ret = None;
-    parser.expect_byte(b'{')?;
 
+    parser.expect_byte(b'{')?;
     while !parser.take_byte(b'}') {
         let name = parser.parse_string()?.to_string();
         parser.expect_byte(b':')?;
@@ -134,12 +134,6 @@ fn parse_operation(
         _ => return expected("an `Op` in `Input`: a name, or 0 for get, 1 for put, 2 for append"),
     };
 
-    let value = |map: &Map| {
-        find_json_field(map, VALUE_FIELDS)
-            .cloned()
-            .unwrap_or_default()
-    };
-
     add_ignored_fields(
         "Input",
         input,
@@ -147,6 +141,35 @@ fn parse_operation(
         ignored_fields,
     );
 
+    let (output, error) = interpret_output(output, &f, ignored_fields);
+
+    // Go writes the unused `Value` of a get, too.
+    let argument = if f.is_read() {
+        Value::Nil
+    } else {
+        find_value_field(input)
+    };
+
+    Ok(PorcupineOperation {
+        place,
+        client: u64::try_from(client).unwrap_or_default(),
+        f,
+        key: find_json_field(input, &["key"]).cloned(),
+        input: argument,
+        output,
+        error,
+        call,
+        ret,
+    })
+}
+
+/// Returns the value that the field `Output` contains, and the error that it reports.
+#[inline]
+fn interpret_output(
+    mut output: Value,
+    f: &Function,
+    ignored_fields: &mut BTreeSet<String>,
+) -> (Value, Option<OutputError>) {
     let mut error = None;
     if let Value::Map(fields) = &output {
         add_ignored_fields(
@@ -155,35 +178,22 @@ fn parse_operation(
             &[VALUE_FIELDS, &["err"], &["error"], &["unknown"], &["ok"]],
             ignored_fields,
         );
-        error = find_output_error(fields, &f);
-        output = value(fields);
+        error = find_output_error(fields, f);
+        output = find_value_field(fields);
     }
 
     if error.is_some() || output == "".into() {
         output = Value::Nil;
     }
 
-    let client = u64::try_from(client).unwrap_or_default();
-    let key = find_json_field(input, &["key"]).cloned();
+    (output, error)
+}
 
-    // Go writes the unused `Value` of a get, too.
-    let input = if f.is_read() {
-        Value::Nil
-    } else {
-        value(input)
-    };
-
-    Ok(PorcupineOperation {
-        place,
-        client,
-        key,
-        input,
-        output,
-        error,
-        call,
-        ret,
-        f,
-    })
+#[inline]
+fn find_value_field(map: &Map) -> Value {
+    find_json_field(map, VALUE_FIELDS)
+        .cloned()
+        .unwrap_or_default()
 }
 
 fn find_json_field<'m>(map: &'m Map, names: &[&str]) -> Option<&'m Value> {
@@ -301,18 +311,19 @@ fn convert_operations_to_history(
         .unwrap_or(0);
     let mut busy_until: HashTable<u64, i64> = HashTable::new();
 
-    for PorcupineOperation {
-        place,
-        client,
-        f,
-        key,
-        input,
-        output,
-        error,
-        call,
-        ret,
-    } in operations
-    {
+    for operation in operations {
+        let PorcupineOperation {
+            place,
+            client,
+            f,
+            key,
+            input,
+            output,
+            error,
+            call,
+            ret,
+        } = operation;
+
         // A process has at most one open operation, so concurrent operations need different
         // processes.
         let mut process = client;
@@ -320,23 +331,19 @@ fn convert_operations_to_history(
             process = next;
             next += 1;
         }
-
         busy_until.insert(process, ret);
+
         let result = if f.is_read() { output } else { input.clone() };
         let mut push = |kind, value, time: i64| {
-            let time = Some(SimTime::from_ns(time.abs_diff(origin)));
-            history.push(
-                place,
-                None,
-                Event {
-                    process,
-                    kind,
-                    f: f.clone(),
-                    key: key.clone(),
-                    value,
-                    time,
-                },
-            );
+            let event = Event {
+                process,
+                kind,
+                f: f.clone(),
+                key: key.clone(),
+                value,
+                time: Some(SimTime::from_ns(time.abs_diff(origin))),
+            };
+            history.push(place, None, event);
         };
 
         push(Kind::Invoke, input, call);
@@ -344,11 +351,8 @@ fn convert_operations_to_history(
             continue;
         }
 
-        push(
-            error.as_ref().map_or(Kind::Ok, |error| error.outcome),
-            result,
-            ret,
-        );
+        let outcome = error.as_ref().map_or(Kind::Ok, |error| error.outcome);
+        push(outcome, result, ret);
 
         if let Some(OutputError { text, outcome }) = error {
             *history.remarks.errors.entry((text, outcome)).or_default() += 1;
