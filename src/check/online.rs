@@ -67,23 +67,16 @@ impl Online {
         model: Arc<dyn ErasedModel>,
         configurations_max: usize,
     ) -> Self {
-        let open = HashTable::new();
-        let places = HashTable::new();
-        let objects = Vec::new();
-        let found = None;
-        let is_over = false;
-        let gave_up = false;
-
         Online {
             model,
             events: 0,
-            open,
-            places,
-            objects,
+            open: HashTable::new(),
+            places: HashTable::new(),
+            objects: Vec::new(),
             configurations_max,
-            found,
-            is_over,
-            gave_up,
+            found: None,
+            is_over: false,
+            gave_up: false,
         }
     }
 
@@ -158,12 +151,10 @@ impl Online {
         let place = *self.places.get_or_insert_with(key, || next);
         if place == next {
             let configurations = SearchConfigurations::new(&*self.model, self.configurations_max);
-            let waiting = VecDeque::new();
-            let operations = HashTable::new();
             self.objects.push(ObjectChecker {
                 configurations,
-                waiting,
-                operations,
+                waiting: VecDeque::new(),
+                operations: HashTable::new(),
                 is_violated: false,
             });
         }
@@ -298,25 +289,20 @@ struct SearchConfigurations {
 impl SearchConfigurations {
     fn new(model: &dyn ErasedModel, count_max: usize) -> Self {
         let automaton = Automaton::new(model, None);
-        let cache = SearchCache::new();
         let start = SearchConfiguration {
             state: 0,
             linearized: 0,
             crashed: SearchCache::NO_PENDING,
         };
-        let configurations = vec![start];
-        let bytes_max = STATES_BYTES_MIN;
-        let open = Vec::new();
-        let crashed = Vec::new();
 
         SearchConfigurations {
             automaton,
-            configurations,
-            cache,
-            open,
-            crashed,
+            configurations: vec![start],
+            cache: SearchCache::new(),
+            open: Vec::new(),
+            crashed: Vec::new(),
             count_max,
-            bytes_max,
+            bytes_max: STATES_BYTES_MIN,
         }
     }
 

@@ -118,7 +118,6 @@ impl CheckInput {
             splitter.finish_history_partitions(history.events.len())
         };
         let origin = history.file_positions().clone();
-        let refutations = OnceLock::new();
 
         Ok(CheckInput {
             partitions,
@@ -127,7 +126,7 @@ impl CheckInput {
             operations,
             model,
             origin,
-            refutations,
+            refutations: OnceLock::new(),
         })
     }
 
@@ -350,19 +349,21 @@ impl<'m> HistorySplitter<'m> {
             Completion::Info => self.counts.info += 1,
             Completion::Fail => {
                 self.counts.fail += 1;
-                return self.model.classify_effect(operation).map(drop);
+
+                // A failed operation has no effect, but the model must support it.
+                self.model.classify_effect(operation)?;
+                return Ok(());
             }
         }
 
         let create_entry = |guard, leaves| {
-            let returned = operation
-                .returned
-                .filter(|_| operation.outcome == Completion::Ok);
-            let call = operation.invoked as u32;
-            let ret = returned.map_or(NEVER, |at| at as u32);
+            let ret = match operation.returned {
+                Some(at) if operation.outcome == Completion::Ok => at as u32,
+                _ => NEVER,
+            };
 
             OperationEntry {
-                call,
+                call: operation.invoked as u32,
                 ret,
                 guard,
                 leaves,
@@ -536,12 +537,11 @@ fn renumber_event_times(partitions: &mut [HistoryPartition], events: usize) {
         *end += 1;
     }
 
-    for entry in partitions
-        .iter_mut()
-        .flat_map(|partition| &mut partition.entries)
-    {
-        entry.call = times[entry.call as usize];
-        entry.ret = times.get(entry.ret as usize).copied().unwrap_or(NEVER);
+    for partition in partitions {
+        for entry in &mut partition.entries {
+            entry.call = times[entry.call as usize];
+            entry.ret = times.get(entry.ret as usize).copied().unwrap_or(NEVER);
+        }
     }
 }
 

@@ -80,18 +80,19 @@ pub struct ViolationExplanation {
 
 impl Report {
     pub(super) fn new(operations: OutcomeCounts, partitions: usize, has_constraints: bool) -> Self {
-        let note = match (operations.total(), has_constraints) {
-            (0, _) => Some("the history has no operations"),
-            (_, true) => None,
-            (_, false) => Some("no completed operation constrains the order: every order is legal"),
-        };
-
-        let verdict = if operations.total() == 0 {
+        let is_empty = operations.total() == 0;
+        let verdict = if is_empty {
             Verdict::Unknown
         } else {
             Verdict::Valid
         };
-        let note = note.map(str::to_owned);
+        let note = if is_empty {
+            Some("the history has no operations".to_owned())
+        } else if has_constraints {
+            None
+        } else {
+            Some("no completed operation constrains the order: every order is legal".to_owned())
+        };
 
         Report {
             verdict,
@@ -142,7 +143,9 @@ impl Report {
     pub fn format_report(&self) -> String {
         let counts = Report::describe_operation_counts(self.operations, self.partitions);
         let mut lines = vec![format!("{}: {counts}", self.verdict)];
-        lines.extend(self.note.iter().map(|note| format!("note: {note}")));
+        if let Some(note) = &self.note {
+            lines.push(format!("note: {note}"));
+        }
 
         let (Some(first), Some(why)) = (&self.first_impossible, &self.explanation) else {
             return lines.join("\n") + "\n";
@@ -154,16 +157,19 @@ impl Report {
             "An impossible"
         };
         lines.push(format!("{which} operation: {first}."));
-        lines.extend(why.reason.iter().map(|reason| format!("Reason: {reason}.")));
+        if let Some(reason) = &why.reason {
+            lines.push(format!("Reason: {reason}."));
+        }
 
         let count = why.possible_before;
         let on_key = first.describe_key_of_operation();
         if why.is_first && count > 0 {
-            let [operations, have] = if count == 1 {
-                ["operation", "has"]
+            let operations = if count == 1 {
+                "operation"
             } else {
-                ["operations", "have"]
+                "operations"
             };
+            let have = if count == 1 { "has" } else { "have" };
             let earlier = format!("the {count} {operations}{on_key} that returned earlier");
             lines.push(format!(
                 "Without this operation, {earlier} {have} a legal order."
@@ -298,9 +304,11 @@ pub(super) fn draw_operation_timeline<'o>(
 
 /// The timeline shows the return of an operation only if the operation succeeded.
 fn find_return_event(operation: &HistoryOperation) -> Option<usize> {
-    operation
-        .returned
-        .filter(|_| operation.outcome == Completion::Ok)
+    if operation.outcome == Completion::Ok {
+        operation.returned
+    } else {
+        None
+    }
 }
 
 /// The timeline always shows `cause`, and the last write of the value that `impossible` returned.
@@ -324,11 +332,9 @@ fn choose_timeline_operations<'o>(
             continue;
         }
 
-        if !is_read && row.input == impossible.output {
-            writer = writer
-                .into_iter()
-                .chain([row])
-                .max_by_key(|writer| time(writer));
+        let writes_result = !is_read && row.input == impossible.output;
+        if writes_result && writer.is_none_or(|earlier| time(earlier) <= time(row)) {
+            writer = Some(row);
         }
 
         latest.insert(latest.partition_point(|other| time(other) < time(row)), row);
@@ -338,11 +344,11 @@ fn choose_timeline_operations<'o>(
     }
 
     let mut rows = vec![impossible];
-    for operation in cause
+    let by_priority = cause
         .into_iter()
         .chain(writer)
-        .chain(latest.into_iter().rev())
-    {
+        .chain(latest.into_iter().rev());
+    for operation in by_priority {
         if rows.len() < ROWS_MAX && rows.iter().all(|row| row.invoked != operation.invoked) {
             rows.push(operation);
         }

@@ -112,7 +112,10 @@ impl<'a> WitnessSearch<'a> {
 
             let is_affordable =
                 prefix.open.len() <= MAX_OPEN && self.states.memory_bytes() <= MAX_BYTES;
-            let Some(due) = due.filter(|_| is_affordable) else {
+            if !is_affordable {
+                break;
+            }
+            let Some(due) = due else {
                 break;
             };
 
@@ -213,11 +216,13 @@ impl<'a> WitnessSearch<'a> {
     /// Returns `None` if the operation is illegal in `state`.
     fn apply(&mut self, index: usize, state: StateId) -> Option<StateId> {
         match self.operations[index] {
-            (_, _, Effect::Assign { guard, leaves }) => guard
-                .is_none_or(|guard| guard == state)
-                .then_some(leaves.unwrap_or(state)),
+            (_, _, Effect::Assign { guard, leaves }) => {
+                let is_legal = guard.is_none_or(|guard| guard == state);
+                is_legal.then_some(leaves.unwrap_or(state))
+            }
             (_, operation, _) => {
-                Some(self.states.next_state(state, operation, &mut self.ids)).filter(|s| *s != NONE)
+                let next = self.states.next_state(state, operation, &mut self.ids);
+                (next != NONE).then_some(next)
             }
         }
     }

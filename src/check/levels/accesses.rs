@@ -131,18 +131,13 @@ impl<'o> KeyAccesses<'o> {
             return Err(format!("process {process} {why}"));
         }
 
-        let keys = Vec::new();
-        let versions = Vec::new();
-        let sessions = Vec::new();
-        let thin_air_reads = Vec::new();
-        let all = Vec::with_capacity(operations.all.len());
         let accesses = KeyAccesses {
             operations,
-            keys,
-            versions,
-            all,
-            sessions,
-            thin_air_reads,
+            keys: Vec::new(),
+            versions: Vec::new(),
+            all: Vec::with_capacity(operations.all.len()),
+            sessions: Vec::new(),
+            thin_air_reads: Vec::new(),
         };
 
         let written = Vec::with_capacity(operations.all.len());
@@ -313,12 +308,8 @@ impl<'o> RegisterAccessesBuilder<'o> {
             return Ok(Some(source.copied().unwrap_or(WriterOfValue::Failed(NONE))));
         };
 
-        let [first, second] = [first, second].map(|write| {
-            let write = self.accesses.operations.all.get(write as usize);
-            write.map_or("the beginning".to_owned(), |write| {
-                format!("process {}", write.process)
-            })
-        });
+        let first = self.describe_writer(first);
+        let second = self.describe_writer(second);
         let key = operation
             .key
             .as_ref()
@@ -328,6 +319,13 @@ impl<'o> RegisterAccessesBuilder<'o> {
             "the value {value}{key} is read, and both {first} and {second} wrote it: the weaker \
              levels need values that are written once"
         ))
+    }
+
+    fn describe_writer(&self, write: u32) -> String {
+        match self.accesses.operations.all.get(write as usize) {
+            Some(write) => format!("process {}", write.process),
+            None => "the beginning".to_owned(),
+        }
     }
 
     fn add_version(&mut self, key: u32, operation: u32) -> u32 {
@@ -449,15 +447,13 @@ impl Timelines {
                 acknowledged
             };
 
-            let first_read = NEVER;
-            let last_read = 0;
             let timed = TimedVersion {
                 operation,
                 invoked,
                 acknowledged,
                 confirmed,
-                first_read,
-                last_read,
+                first_read: NEVER,
+                last_read: 0,
             };
 
             let versions = &mut each[version.key as usize].versions;
@@ -466,18 +462,18 @@ impl Timelines {
         }
 
         let mut future_reads = Vec::new();
-        for &KeyAccess {
-            operation,
-            key,
-            version,
-            ..
-        } in accesses.all.iter().filter(|one| one.is_read)
-        {
+        for access in &accesses.all {
+            if !access.is_read {
+                continue;
+            }
+
+            let operation = access.operation;
             let read = &accesses.operations[operation];
             let invoked = find_invocation_time(read);
             let returned = find_completion_time(read);
-            let register = &mut each[key as usize];
-            let version = places[version as usize];
+
+            let register = &mut each[access.key as usize];
+            let version = places[access.version as usize];
             let timed_version = &mut register.versions[version as usize];
             if returned < timed_version.invoked {
                 future_reads.push(operation);

@@ -181,7 +181,9 @@ impl<'a> ReadDependencies<'a> {
         let mut moved_keys = BTreeSet::new();
         let mut has_moved = true;
 
-        while mem::take(&mut has_moved) {
+        while has_moved {
+            has_moved = false;
+
             for (batch, &read) in (0..reads.len() as u32).zip(reads).rev() {
                 if let Some((key, earliest)) = self.find_first_read_depending_on_write(read)
                     && earliest < batch
@@ -220,7 +222,11 @@ impl<'a> ReadDependencies<'a> {
 
     fn find_first_read_depending_on_write(&self, read: u32) -> Option<(u32, u32)> {
         let batch = *self.batch.get(self.accesses.find_write(read) as usize)?;
-        (batch != NONE).then_some((self.accesses[read].key, batch))
+        if batch == NONE {
+            return None;
+        }
+
+        Some((self.accesses[read].key, batch))
     }
 
     /// A read of an initial value is stale if the read depends on a write to the key.
@@ -229,12 +235,15 @@ impl<'a> ReadDependencies<'a> {
             let from = *self.writes[self.accesses[read].key as usize].first()?;
             let is_stale =
                 self.accesses.find_write(read) == NONE && self.batch[from as usize] <= batch;
-            let reason = EdgeReason::CausalPast(self.accesses[from].session);
-            is_stale.then_some(Edge {
+            if !is_stale {
+                return None;
+            }
+
+            Some(Edge {
                 from,
                 to: read,
                 proof: read,
-                reason,
+                reason: EdgeReason::CausalPast(self.accesses[from].session),
             })
         })
     }
@@ -344,16 +353,15 @@ impl LastWriteConstraints {
         // For each group, `latest` contains the last write in each strongly connected component.
         let mut latest: HashTable<(u32, u32), u32> = HashTable::new();
         for (group, writes) in (0..).zip(&self.groups) {
-            for (&write, component) in writes
-                .iter()
-                .filter_map(|write| Some((write, component(*write)?)))
-            {
-                let latest = latest.get_or_insert_with((group, component), || write);
-                *latest = if rank(*latest) < rank(write) {
-                    write
-                } else {
-                    *latest
+            for &write in writes {
+                let Some(component) = component(write) else {
+                    continue;
                 };
+
+                let latest = latest.get_or_insert_with((group, component), || write);
+                if rank(*latest) < rank(write) {
+                    *latest = write;
+                }
             }
         }
 
@@ -374,11 +382,9 @@ impl LastWriteConstraints {
             }
 
             let others = self.groups[last.group as usize].iter().filter(contradicts);
-            edges.extend(
-                others
-                    .take(EXAMPLES)
-                    .map(|&other| last.create_edge_to_last_write(accesses, other)),
-            );
+            for &other in others.take(EXAMPLES) {
+                edges.push(last.create_edge_to_last_write(accesses, other));
+            }
         }
 
         edges

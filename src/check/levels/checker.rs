@@ -68,10 +68,13 @@ impl<'o> WeakLevelChecker<'o> {
     /// witness.
     pub fn prove_sequential_consistency(&self) -> Option<LevelResult> {
         let witness = &self.0.as_ref().ok()?.witness;
-        let result = LevelResult::new_valid(Level::Sequential);
-        witness.explains_all.then_some(LevelResult {
+        if !witness.explains_all {
+            return None;
+        }
+
+        Some(LevelResult {
             algorithm: "one order of all writes",
-            ..result
+            ..LevelResult::new_valid(Level::Sequential)
         })
     }
 
@@ -221,9 +224,11 @@ impl WriteOrder {
             let mut last_write = 0;
             let mut last_read = 0;
             for pair in of_key.windows(2) {
-                let [version, following] = [pair[0], pair[1]];
+                let version = pair[0];
+                let following = pair[1];
                 next[version as usize] = following;
                 previous[following as usize] = version;
+
                 last_write = accesses.find_invocation_of_write(following).max(last_write);
                 last_read = last_invocation[version as usize].max(last_read);
                 effect[following as usize] =
@@ -233,12 +238,10 @@ impl WriteOrder {
 
         all.sort_by_cached_key(|&version| effect[version as usize]);
         let mut rank = vec![0; versions.len()];
-        let written = (1..)
-            .zip(&all)
-            .filter(|(_, v)| !versions[**v as usize].is_initial_version());
-
-        for (position, &version) in written {
-            rank[version as usize] = position;
+        for (position, &version) in (1..).zip(&all) {
+            if !versions[version as usize].is_initial_version() {
+                rank[version as usize] = position;
+            }
         }
 
         WriteOrder {
@@ -257,12 +260,18 @@ impl WriteOrder {
         read: Option<&KeyAccess>,
     ) -> bool {
         let HistoryOperation { f, input, .. } = &all.operations[write.operation];
-        let Some((old, _)) = input.as_pair().filter(|_| *f == Function::Cas) else {
+        if *f != Function::Cas {
+            return true;
+        }
+        let Some((old, _)) = input.as_pair() else {
             return true;
         };
+
         let previous = self.previous[write.version as usize];
-        let has_old_value = || previous != NONE && all.written_value(previous) == Some(old);
-        read.map_or_else(has_old_value, |read| read.version == previous)
+        match read {
+            Some(read) => read.version == previous,
+            None => previous != NONE && all.written_value(previous) == Some(old),
+        }
     }
 }
 

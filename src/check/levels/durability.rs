@@ -200,10 +200,11 @@ impl DurabilityCheck<'_> {
                 (seen, version.last_read, true),
             ];
 
-            for (after, before, was_seen) in spans
-                .into_iter()
-                .filter(|(after, before, _)| after < before)
-            {
+            for (after, before, was_seen) in spans {
+                if after >= before {
+                    continue;
+                }
+
                 queries.push(StaleReadSearch {
                     version: place,
                     after,
@@ -275,13 +276,11 @@ impl DurabilityCheck<'_> {
         let operations = self.operations;
         let mut elements: HashTable<&Value, SetElement> = HashTable::new();
         for element in specification.initial.elements_of_list() {
-            elements.insert(
-                element,
-                SetElement {
-                    added: Some(0),
-                    ..SetElement::default()
-                },
-            );
+            let initial = SetElement {
+                added: Some(0),
+                ..SetElement::default()
+            };
+            elements.insert(element, initial);
         }
 
         let reads = list_reads_of_set(operations)?;
@@ -297,16 +296,20 @@ impl DurabilityCheck<'_> {
                 element.failed_add = Some(index);
                 continue;
             }
+
             element.added.get_or_insert(find_invocation_time(add));
-            element.is_acknowledged |= add.outcome == Completion::Ok;
-            self.found.acknowledged += u64::from(add.outcome == Completion::Ok);
+            if add.outcome == Completion::Ok {
+                element.is_acknowledged = true;
+                self.found.acknowledged += 1;
+            }
         }
 
         self.found.reads = reads.len() as u64;
-        for element in reads.last().iter().flat_map(|(_, elements)| *elements) {
-            elements
-                .get_or_insert_with(element, SetElement::default)
-                .is_in_last_read = true;
+        if let Some((_, returned)) = reads.last() {
+            for value in *returned {
+                let element = elements.get_or_insert_with(value, SetElement::default);
+                element.is_in_last_read = true;
+            }
         }
 
         let last = reads.last().map(|(read, _)| *read);

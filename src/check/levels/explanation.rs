@@ -143,7 +143,9 @@ impl KeyAccesses<'_> {
 
     fn explain_ordering_edge(&self, edge: &Edge) -> String {
         let process = self.describe_process_of_access(edge.proof);
-        let [from, to] = [edge.from, edge.to].map(|access| self.describe_value_and_key(access));
+        let from = self.describe_value_and_key(edge.from);
+        let to = self.describe_value_and_key(edge.to);
+
         let verb = |access: u32| {
             if self[access].is_read {
                 "read"
@@ -156,6 +158,7 @@ impl KeyAccesses<'_> {
         let last_verb = verb(edge.proof);
         let had_seen = format!("{process} {last_verb} {to} after it had seen a write that");
         let of = |session: u32| self.describe_process_of_access(self.sessions[session as usize][0]);
+
         match edge.reason {
             EdgeReason::WriteThenWrite => format!("{process} wrote {from} before {to}"),
             EdgeReason::ReadThenWrite => format!("{process} read {from} before it wrote {to}"),

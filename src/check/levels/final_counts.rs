@@ -101,11 +101,11 @@ impl Counter<'_> {
         let last_start = last.map_or(0, |(read, _)| find_invocation_time(&operations[*read]));
 
         found.reads += self.reads.len() as u64;
-        for &(add, _) in self
-            .adds
-            .iter()
-            .filter(|(add, _)| operations[*add].outcome == Completion::Ok)
-        {
+        for &(add, _) in &self.adds {
+            if operations[add].outcome != Completion::Ok {
+                continue;
+            }
+
             found.acknowledged += 1;
             if find_completion_time(&operations[add]) > last_start {
                 found.unread.push(add as usize);

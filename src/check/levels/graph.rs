@@ -94,15 +94,12 @@ impl CausalOrder {
             );
         }
 
-        let waiting_sessions = HashTable::new();
-        let ready_sessions = Vec::new();
-        let next = vec![0; accesses.sessions.len()];
         let mut builder = CausalOrderBuilder {
             accesses,
             order,
-            waiting_sessions,
-            next,
-            ready_sessions,
+            waiting_sessions: HashTable::new(),
+            next: vec![0; accesses.sessions.len()],
+            ready_sessions: Vec::new(),
         };
 
         builder.sort_accesses_causally();

@@ -71,13 +71,12 @@ impl LevelResult {
     fn new_valid(level: Level) -> Self {
         let verdict = Verdict::Valid;
         let algorithm = level.describe_algorithm();
-        let examples = Vec::new();
         LevelResult {
             level,
             verdict,
             algorithm,
             violations: 0,
-            examples,
+            examples: Vec::new(),
             note: None,
         }
     }

@@ -169,11 +169,8 @@ impl Proof {
             ..Proof::default()
         };
         for register in &registers {
-            proof.add_rollbacks(
-                register.timeline,
-                &register.find_witnesses(is_witness),
-                operations,
-            );
+            let witnesses = register.find_witnesses(is_witness);
+            proof.add_rollbacks(register.timeline, &witnesses, operations);
         }
 
         let failed_reads = accesses
@@ -226,11 +223,10 @@ impl Proof {
             }
         }
 
-        for read in timeline
-            .reads
-            .iter()
-            .filter(|read| operations[read.operation].f.is_read())
-        {
+        for read in &timeline.reads {
+            if !operations[read.operation].f.is_read() {
+                continue;
+            }
             let Some(witness) = witnesses[read.version as usize] else {
                 continue;
             };
@@ -338,11 +334,11 @@ impl<'t> Register<'t> {
         let mut horizons = vec![(NEVER, NONE); reads.len() + 1];
         let mut survivors = Vec::new();
         let mut unconfirmed = self.by_confirmation.iter().copied().peekable();
-        for (place, read) in reads
-            .iter()
-            .enumerate()
-            .filter(|(_, read)| is_witness(read))
-        {
+        for (place, read) in reads.iter().enumerate() {
+            if !is_witness(read) {
+                continue;
+            }
+
             while let Some(version) =
                 unconfirmed.next_if(|&next| versions[next].confirmed < read.invoked)
             {
@@ -357,10 +353,8 @@ impl<'t> Register<'t> {
             }
 
             let earlier = survivors.last().map_or(0, |&last| versions[last].confirmed);
-            horizons[place] = (
-                earlier.max(versions[read.version as usize].confirmed),
-                read.operation,
-            );
+            let horizon = earlier.max(versions[read.version as usize].confirmed);
+            horizons[place] = (horizon, read.operation);
         }
 
         // Each entry becomes the lowest horizon of this and all later witnesses.
@@ -399,19 +393,22 @@ fn list_predecessors(timeline: &Timeline, operations: HistoryOperations<'_>) -> 
 
     for (place, version) in writes() {
         let write = &operations[version.operation];
-        let new = write
-            .input
-            .as_pair()
-            .filter(|_| write.f == Function::Cas)
-            .map(|(_, new)| new);
-        written.insert(new.unwrap_or(&write.input), place);
+        let value = match write.input.as_pair() {
+            Some((_, new)) if write.f == Function::Cas => new,
+            _ => &write.input,
+        };
+        written.insert(value, place);
     }
 
     for (place, version) in writes() {
         let write = &operations[version.operation];
-        let Some((old, _)) = write.input.as_pair().filter(|_| write.f == Function::Cas) else {
+        if write.f != Function::Cas {
+            continue;
+        }
+        let Some((old, _)) = write.input.as_pair() else {
             continue;
         };
+
         predecessors[place] = match write.outcome {
             Completion::Ok => expected.get(&version.operation).copied(),
             Completion::Info | Completion::Fail => written.get(&old).copied(),

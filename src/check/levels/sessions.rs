@@ -324,11 +324,11 @@ fn find_violating_edges(
 
     let weaker = OrderingEdges::new(without_rule(&shared.all), shared.rank);
     let mut caused_by_rule = Vec::new();
-    for (own, found) in by_session
-        .iter()
-        .zip(all)
-        .filter(|(_, found)| !found.is_empty())
-    {
+    for (own, found) in by_session.iter().zip(all) {
+        if found.is_empty() {
+            continue;
+        }
+
         let remaining = weaker.find_cycle_closing_edges(&without_rule(own));
         caused_by_rule.extend(found.into_iter().filter(|edge| !remaining.contains(edge)));
     }
@@ -517,7 +517,8 @@ impl<'a> ConstraintBuilder<'a> {
                     let handled = self
                         .handled_counts
                         .get_or_insert_with((pair, access.is_read, session), || 0);
-                    let skipped = ordered.max(mem::replace(handled, seen));
+                    let skipped = ordered.max(*handled);
+                    *handled = seen;
                     start = accesses[..start].partition_point(|&(position, _)| position < skipped);
                 }
             }

@@ -126,22 +126,25 @@ impl Staleness {
         };
         let accesses = KeyAccesses::new(operations, objects)?;
         let registers = Timelines::new(&accesses);
+
         let note = require_ascending_event_times(history, ": --by-time sorts the events").err();
         let has_times = note.is_none();
-        let time = |event: &Event| event.time.filter(|_| has_times).unwrap_or_default().as_ns();
+        let time = |event: &Event| match event.time {
+            Some(time) if has_times => time.as_ns(),
+            _ => 0,
+        };
         let times: Vec<u64> = iter::once(0)
             .chain(history.events.iter().map(time))
             .collect();
+
         let orders: Vec<Vec<u32>> = registers
             .each
             .iter()
             .map(sort_versions_by_confirmation)
             .collect();
-        let registers_and_orders = || registers.each.iter().zip(&orders);
         let mut lags = Vec::new();
         let mut delta = 0;
-
-        for (register, order) in registers_and_orders() {
+        for (register, order) in registers.each.iter().zip(&orders) {
             lags.extend(measure_read_lags(register, order, &times));
             delta = find_min_atomicity_delta(register, order, delta, &times);
         }
@@ -152,49 +155,61 @@ impl Staleness {
             .map(|register| register.reads.len() as u64)
             .sum();
         let versions = list_sorted_read_lags(&lags, reads, |lag| lag.versions);
-        let quantiles =
-            || compute_staleness_quantiles(&list_sorted_read_lags(&lags, reads, |lag| lag.time));
-        let impossible = (accesses.thin_air_reads.len() + registers.future_reads.len()) as u64;
-        let k = (impossible == 0).then(|| {
-            let least = if delta > 0 {
-                (versions.last().copied().unwrap_or(0) + 1).max(2)
-            } else {
-                1
-            };
-            let bounds = registers_and_orders()
-                .map(|(r, order)| find_upper_staleness_bound(r, order, least));
-
-            StalenessBounds {
-                least,
-                most: if least == 1 {
-                    1
-                } else {
-                    bounds.fold(least, u64::max)
-                },
-            }
-        });
-
         let versions_behind = versions
             .chunk_by(u64::eq)
             .map(|same| (same[0], same.len() as u64))
             .collect();
-        let stale = lags.len() as u64;
-        let worst = find_stalest_read(&lags, operations, has_times);
-        let time_behind = has_times.then(quantiles);
-        let delta = (has_times && impossible == 0).then(|| SimDuration::from_ns(delta));
 
-        Ok(Staleness {
+        let mut staleness = Staleness {
             reads,
-            stale,
+            stale: lags.len() as u64,
             versions_behind,
-            time_behind,
-            worst,
-            impossible,
-            k,
-            delta,
+            time_behind: None,
+            worst: find_stalest_read(&lags, operations, has_times),
+            impossible: (accesses.thin_air_reads.len() + registers.future_reads.len()) as u64,
+            k: None,
+            delta: None,
             note,
-        })
+        };
+
+        if has_times {
+            let times_behind = list_sorted_read_lags(&lags, reads, |lag| lag.time);
+            staleness.time_behind = Some(compute_staleness_quantiles(&times_behind));
+        }
+
+        if staleness.impossible == 0 {
+            let missed_max = versions.last().copied().unwrap_or(0);
+            staleness.k = Some(find_staleness_bounds(
+                &registers, &orders, delta, missed_max,
+            ));
+
+            if has_times {
+                staleness.delta = Some(SimDuration::from_ns(delta));
+            }
+        }
+
+        Ok(staleness)
     }
+}
+
+/// `missed_max` is the largest number of versions that one read missed.
+fn find_staleness_bounds(
+    registers: &Timelines,
+    orders: &[Vec<u32>],
+    delta: u64,
+    missed_max: u64,
+) -> StalenessBounds {
+    if delta == 0 {
+        return StalenessBounds { least: 1, most: 1 };
+    }
+
+    let least = (missed_max + 1).max(2);
+    let mut most = least;
+    for (register, order) in registers.each.iter().zip(orders) {
+        most = most.max(find_upper_staleness_bound(register, order, least));
+    }
+
+    StalenessBounds { least, most }
 }
 
 struct ReadLag<'r> {
@@ -242,7 +257,9 @@ fn find_stalest_read(
         .iter()
         .min_by_key(|lag| (Reverse(lag.versions), Reverse(lag.time), lag.read))?;
     let time = has_times.then(|| SimDuration::from_ns(time));
-    let [old, new] = [read, overwritten_by.operation].map(|index| all.describe_operation(index));
+
+    let old = all.describe_operation(read);
+    let new = all.describe_operation(overwritten_by.operation);
     let lag = time.map_or(String::new(), |time| format!(" and {time}"));
     let s = if versions == 1 { "" } else { "s" };
     let event = all
@@ -252,12 +269,11 @@ fn find_stalest_read(
         "{old}, is {versions} version{s}{lag} behind: {new}, had overwritten it by {event}"
     );
 
-    let overwritten_by = overwritten_by.operation as usize;
     Some(StaleRead {
         operation: read as usize,
         versions,
         time,
-        overwritten_by,
+        overwritten_by: overwritten_by.operation as usize,
         story,
     })
 }

@@ -176,11 +176,10 @@ impl RegisterSearchRules {
             .iter()
             .chain(&self.crashed)
             .filter(is_possible);
-        let states = overwritten
-            .is_none()
-            .then_some(0)
-            .into_iter()
-            .chain(writes.map(|entry| entry.leaves));
+
+        // The initial state is possible until a write overwrites it.
+        let initial = overwritten.is_none().then_some(0);
+        let states = initial.into_iter().chain(writes.map(|entry| entry.leaves));
 
         let mut possible: Vec<StateId> = Vec::new();
         for state in states.filter(|&state| state != NONE && state != last.guard) {

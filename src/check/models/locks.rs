@@ -108,7 +108,11 @@ impl Model for FencedLock {
         operation: &HistoryOperation,
     ) -> Option<FencedLockState> {
         if operation.f.name() == "release" {
-            return state.is_held.then_some(FencedLockState {
+            if !state.is_held {
+                return None;
+            }
+
+            return Some(FencedLockState {
                 is_held: false,
                 ..*state
             });
@@ -119,7 +123,11 @@ impl Model for FencedLock {
             Value::Int(token) if operation.outcome == Completion::Ok => token,
             _ => state.token.saturating_add(1),
         };
-        (!state.is_held && token > state.token).then_some(FencedLockState {
+        if state.is_held || token <= state.token {
+            return None;
+        }
+
+        Some(FencedLockState {
             is_held: true,
             token,
         })

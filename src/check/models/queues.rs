@@ -70,12 +70,17 @@ impl<const IS_STACK: bool> Model for QueueOrStack<IS_STACK> {
         if matches!(operation.f.name(), "enqueue" | "push") {
             return Some(state.copy_with_element(operation.input.clone()));
         }
+
         let (removed, rest) = if IS_STACK {
             state.split_last()
         } else {
             state.split_first()
         };
-        (operation.outcome != Completion::Ok || operation.output == removed).then_some(rest)
+        if operation.outcome == Completion::Ok && operation.output != removed {
+            return None;
+        }
+
+        Some(rest)
     }
 }
 

@@ -286,51 +286,52 @@ fn refute_removal(
         let entry = &partition.entries[number as usize];
         let operation = &case.operations[entry.source as usize];
         let is_drain = operation.f == Function::Drain;
-        match (is_call, is_add(operation)) {
-            (true, true) => counts.get_or_insert_with(&operation.input, || NEW).0 += 1,
-            (true, false) => {
-                taken_max += if is_drain { DRAINED_MAX } else { 1 };
-                added_before[number as usize] = added;
-            }
-            (false, true) => added += 1,
-            (false, false) if operation.output.is_nil() && !is_drain => {
-                taken_max -= 1;
-                if added_before[number as usize] > taken_max {
-                    return Some((entry.source, RefutationReason::NotEmpty));
-                }
-            }
-            (false, false) => {
-                let HistoryOperation { output, .. } = operation;
-                let taken = if is_drain {
-                    output.elements_of_list()
-                } else {
-                    std::slice::from_ref(output)
-                };
-                taken_max -= if is_drain {
-                    DRAINED_MAX - taken.len()
-                } else {
-                    0
-                };
 
-                for value in taken {
-                    let (left, taker) = counts.get_or_insert_with(value, || NEW);
-                    match (*left, *taker) {
-                        (0, NONE) => {
-                            return Some((entry.source, RefutationReason::NoSource(value.clone())));
-                        }
-                        (0, by) => {
-                            return Some((
-                                entry.source,
-                                RefutationReason::Taken(value.clone(), by),
-                            ));
-                        }
-                        _ => {
-                            *left -= 1;
-                            *taker = entry.source;
-                        }
-                    }
-                }
+        if is_add(operation) {
+            if is_call {
+                counts.get_or_insert_with(&operation.input, || NEW).0 += 1;
+            } else {
+                added += 1;
             }
+            continue;
+        }
+
+        if is_call {
+            taken_max += if is_drain { DRAINED_MAX } else { 1 };
+            added_before[number as usize] = added;
+            continue;
+        }
+
+        // The removal found the queue empty.
+        if operation.output.is_nil() && !is_drain {
+            taken_max -= 1;
+            if added_before[number as usize] > taken_max {
+                return Some((entry.source, RefutationReason::NotEmpty));
+            }
+            continue;
+        }
+
+        let taken = if is_drain {
+            operation.output.elements_of_list()
+        } else {
+            std::slice::from_ref(&operation.output)
+        };
+        if is_drain {
+            taken_max -= DRAINED_MAX - taken.len();
+        }
+
+        for value in taken {
+            let (left, taker) = counts.get_or_insert_with(value, || NEW);
+            if *left == 0 {
+                let reason = match *taker {
+                    NONE => RefutationReason::NoSource(value.clone()),
+                    by => RefutationReason::Taken(value.clone(), by),
+                };
+                return Some((entry.source, reason));
+            }
+
+            *left -= 1;
+            *taker = entry.source;
         }
     }
 

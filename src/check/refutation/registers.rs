@@ -71,6 +71,16 @@ impl LatestWritesOfValue {
             self.other_return = self.other_return.max(ret);
         }
     }
+
+    /// An operation cannot read its own write, so the write of `entry` does not count.
+    #[inline]
+    fn find_last_return_except(&self, entry: u32) -> u32 {
+        if self.last == entry {
+            self.other_return
+        } else {
+            self.last_return
+        }
+    }
 }
 
 impl RegisterAccesses {
@@ -117,16 +127,18 @@ impl RegisterAccesses {
 
             let (read, written) = match f {
                 Function::Append => (None, Some((Piece, input))),
-                Function::Cas => input
-                    .as_pair()
-                    .map(|(old, new)| (Some(old), Some((Whole, new))))?,
+                Function::Cas => {
+                    let (old, new) = input.as_pair()?;
+                    (Some(old), Some((Whole, new)))
+                }
                 Function::Put | Function::Write => (None, Some((Whole, input))),
                 _ => {
                     let is_unknown = output.is_nil() && kv.nil_reads == NilReads::Unknown;
-                    (
-                        Some(output).filter(|_| *outcome == Completion::Ok && !is_unknown),
-                        None,
-                    )
+                    if *outcome == Completion::Ok && !is_unknown {
+                        (Some(output), None)
+                    } else {
+                        (None, None)
+                    }
                 }
             };
 
@@ -154,8 +166,10 @@ impl RegisterAccesses {
 
         strings.called[initial as usize] = 0;
         let mut is_read = vec![false; strings.all.len()];
-        for a in all.iter().filter(|access| access.reads != NONE) {
-            is_read[a.reads as usize] = true;
+        for access in &all {
+            if access.reads != NONE {
+                is_read[access.reads as usize] = true;
+            }
         }
 
         let starts = (0..=all.len() as u32).collect();
@@ -203,10 +217,8 @@ impl RegisterAccesses {
             let is_completed = *outcome == Completion::Ok;
             let from = accesses.all.len();
 
-            for step in
-                parse_transaction(if is_completed { output } else { input }).unwrap_or_default()
-            {
-                let writes = step.is_write;
+            let transaction = if is_completed { output } else { input };
+            for step in parse_transaction(transaction).unwrap_or_default() {
                 let name = step.register;
                 let value = step.value;
                 let next = accesses.registers as u32;
@@ -215,56 +227,23 @@ impl RegisterAccesses {
                 if register == next {
                     accesses.registers += 1;
                     let initial = model.find_initial_value(name);
-                    numbers.insert(
-                        (register, initial),
-                        accesses.add_register_value(initial, true),
-                    );
+                    let number = accesses.add_register_value(initial, true);
+                    numbers.insert((register, initial), number);
                 }
 
                 let is_known =
                     is_completed && !(value.is_nil() && model.nil_reads == NilReads::Unknown);
-                if !writes && !is_known {
+                if !step.is_write && !is_known {
                     continue;
                 }
 
                 let number = *numbers.get_or_insert_with((register, value), || {
                     accesses.add_register_value(value, false)
                 });
-                match accesses.all[from..]
-                    .iter_mut()
-                    .find(|access| access.register == register)
-                {
-                    Some(access) if writes => access.writes = number,
-                    Some(access) => {
-                        let current = if access.writes == NONE {
-                            access.reads
-                        } else {
-                            access.writes
-                        };
-
-                        if current != number {
-                            // A read that contradicts its transaction counts as a read of an
-                            // unwritten value.
-                            let reads = accesses.add_register_value(value, false);
-                            accesses.all.push(RegisterAccess {
-                                register,
-                                reads,
-                                writes: NONE,
-                            });
-                        }
-                    }
-                    None => {
-                        let (reads, writes) = if writes {
-                            (NONE, number)
-                        } else {
-                            (number, NONE)
-                        };
-                        accesses.all.push(RegisterAccess {
-                            register,
-                            reads,
-                            writes,
-                        });
-                    }
+                if step.is_write {
+                    accesses.add_write_of_txn(from, register, number);
+                } else {
+                    accesses.add_read_of_txn(from, register, number, value);
                 }
             }
 
@@ -272,6 +251,51 @@ impl RegisterAccesses {
         }
 
         accesses
+    }
+
+    /// The accesses of the transaction begin at `all[from]`.
+    #[inline]
+    fn add_write_of_txn(&mut self, from: usize, register: u32, number: u32) {
+        let earlier = self.all[from..]
+            .iter_mut()
+            .find(|access| access.register == register);
+        match earlier {
+            Some(access) => access.writes = number,
+            None => self.all.push(RegisterAccess {
+                register,
+                reads: NONE,
+                writes: number,
+            }),
+        }
+    }
+
+    /// The accesses of the transaction begin at `all[from]`. `number` is the number of `value`.
+    #[inline]
+    fn add_read_of_txn(&mut self, from: usize, register: u32, number: u32, value: &Value) {
+        let earlier = self.all[from..]
+            .iter()
+            .find(|access| access.register == register);
+
+        let mut reads = number;
+        if let Some(access) = earlier {
+            let current = if access.writes == NONE {
+                access.reads
+            } else {
+                access.writes
+            };
+            if current == number {
+                return;
+            }
+
+            // A read that contradicts its transaction counts as a read of an unwritten value.
+            reads = self.add_register_value(value, false);
+        }
+
+        self.all.push(RegisterAccess {
+            register,
+            reads,
+            writes: NONE,
+        });
     }
 
     fn add_register_value(&mut self, value: &Value, is_initial: bool) -> u32 {
@@ -286,12 +310,10 @@ impl RegisterAccesses {
         partition: &HistoryPartition,
     ) -> Option<Refutation> {
         let mut sources = vec![LatestWritesOfValue::default(); self.is_initial.len()];
-        for (sources, _) in sources
-            .iter_mut()
-            .zip(&self.is_initial)
-            .filter(|(_, is_initial)| **is_initial)
-        {
-            sources.record_write(NONE, INITIAL);
+        for (sources, &is_initial) in sources.iter_mut().zip(&self.is_initial) {
+            if is_initial {
+                sources.record_write(NONE, INITIAL);
+            }
         }
 
         // For each value, counts the operations that replaced the value, and stores the last such
@@ -333,13 +355,9 @@ impl RegisterAccesses {
                     let sources = iter::once(&reads)
                         .chain(pieces)
                         .map(|&value| &sources[value as usize]);
-                    let returns = sources.clone().map(|sources| {
-                        if sources.last == number {
-                            sources.other_return
-                        } else {
-                            sources.last_return
-                        }
-                    });
+                    let returns = sources
+                        .clone()
+                        .map(|sources| sources.find_last_return_except(number));
                     let latest = returns.max().unwrap_or(0);
                     let is_whole = self
                         .completion_times

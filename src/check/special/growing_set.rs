@@ -42,11 +42,11 @@ impl<'a> GrowingSetHistory<'a> {
     fn new(case: &CheckInput, partition: &'a HistoryPartition) -> Self {
         let mut numbers = HashTable::new();
         let mut adds = Vec::<OperationEntry>::new();
-        for entry in partition
-            .entries
-            .iter()
-            .filter(|entry| entry.guard == COMPUTED_GUARD)
-        {
+        for entry in &partition.entries {
+            if entry.guard != COMPUTED_GUARD {
+                continue;
+            }
+
             let element = &case.operations[entry.source as usize].input;
             let number = *numbers.get_or_insert_with(element, || adds.len() as u32) as usize;
             match adds.get_mut(number) {
@@ -60,8 +60,10 @@ impl<'a> GrowingSetHistory<'a> {
 
         let elements = |&origin: &u32| {
             // The initial set has the origin `NONE`, and is empty.
-            let output = (origin != NONE).then(|| &case.operations[origin as usize / 2].output);
-            let Some(Value::List(list)) = output else {
+            if origin == NONE {
+                return Vec::new();
+            }
+            let Value::List(list) = &case.operations[origin as usize / 2].output else {
                 return Vec::new();
             };
 

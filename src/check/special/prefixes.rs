@@ -217,11 +217,11 @@ impl QueueOrStackHistory {
         let adds = &self.adds[..self.adds.partition_point(|add| add.call < horizon)];
         let mut removes: Vec<Option<OperationInterval>> = vec![None; adds.len()];
 
-        for &(remove, removed) in self
-            .removes
-            .iter()
-            .take_while(|(remove, _)| remove.call < horizon)
-        {
+        for &(remove, removed) in &self.removes {
+            if remove.call >= horizon {
+                break;
+            }
+
             if remove.ret > horizon {
                 pending_removes.push(remove.call);
                 if let Some(later) = removed.and_then(|number| removes.get_mut(number as usize)) {
@@ -233,21 +233,24 @@ impl QueueOrStackHistory {
                 continue;
             }
 
-            match removed {
-                None => found_empty.push(remove),
-                Some(number)
-                    if self
-                        .adds
-                        .get(number as usize)
-                        .is_some_and(|add| add.call < remove.ret) =>
-                {
-                    let other = removes[number as usize]
-                        .replace(remove)
-                        .filter(|other| other.ret != NEVER);
-                    violation =
-                        other.map_or(violation, |other| violation.min(remove.ret.max(other.ret)));
-                }
-                Some(_) => violation = violation.min(remove.ret),
+            let Some(number) = removed else {
+                found_empty.push(remove);
+                continue;
+            };
+
+            let add = self.adds.get(number as usize);
+            let was_added = add.is_some_and(|add| add.call < remove.ret);
+            if !was_added {
+                violation = violation.min(remove.ret);
+                continue;
+            }
+
+            // The later of two completed removals of one element is impossible.
+            let other = removes[number as usize].replace(remove);
+            if let Some(other) = other
+                && other.ret != NEVER
+            {
+                violation = violation.min(remove.ret.max(other.ret));
             }
         }
 

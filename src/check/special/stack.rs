@@ -164,7 +164,8 @@ impl StackPrefixChecker<'_> {
             ret: NEVER,
         };
 
-        let later = |pop: Option<OperationInterval>| pop.filter(|_| remaining == PoppedLater);
+        let later =
+            |pop: Option<OperationInterval>| if remaining == PoppedLater { pop } else { None };
         let mut pops: Vec<_> = left
             .iter()
             .map(|&(_, pop)| later(pop).unwrap_or(at_the_end))
@@ -173,8 +174,8 @@ impl StackPrefixChecker<'_> {
             .iter()
             .filter_map(|&(_, pop)| Some(later(pop)?.call))
             .collect();
-
         assigned.sort_unstable();
+
         let mut free = pending_removes
             .iter()
             .filter(|&call| assigned.binary_search(call).is_err());

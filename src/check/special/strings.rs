@@ -193,12 +193,12 @@ impl<'a> StringChecker<'a> {
         state: Option<StringPrefix>,
     ) -> Option<(bool, u32)> {
         let is_read = matches!(self.effects[operation as usize], StringOperation::Read(_));
-        (!is_read).then(|| {
-            (
-                self.compute_next_string(operation, state).is_none(),
-                operation,
-            )
-        })
+        if is_read {
+            return None;
+        }
+
+        let next = self.compute_next_string(operation, state);
+        Some((next.is_none(), operation))
     }
 
     fn compute_next_string(

@@ -118,11 +118,10 @@ fn group_operations_by_value(partition: &HistoryPartition) -> Option<(Vec<ValueC
 /// visited.
 fn find_conflicting_value_clusters(clusters: &[ValueCluster], end: u32) -> Vec<u32> {
     let mut visited_at = vec![NONE; end as usize + 1];
-    for (value, cluster) in (0..)
-        .zip(clusters)
-        .filter(|(_, cluster)| cluster.first_return != NEVER)
-    {
-        visited_at[cluster.first_return.min(cluster.last_call) as usize] = value;
+    for (value, cluster) in (0..).zip(clusters) {
+        if cluster.first_return != NEVER {
+            visited_at[cluster.first_return.min(cluster.last_call) as usize] = value;
+        }
     }
 
     let mut crossed = Vec::new();
@@ -190,11 +189,11 @@ impl<'a> CasChains<'a> {
         }
 
         let mut root = vec![NONE; clusters.len()];
-        for &value in order
-            .iter()
-            .rev()
-            .filter(|&&value| clusters[value as usize].written != NONE)
-        {
+        for &value in order.iter().rev() {
+            if clusters[value as usize].written == NONE {
+                continue;
+            }
+
             let parent = clusters[value as usize].replaced;
             root[value as usize] = if parent == NONE {
                 value
@@ -286,8 +285,11 @@ impl<'a> CasChains<'a> {
         };
 
         let added = |entry: &OperationEntry| {
-            let since =
-                Some(self.find_latest_linearization_point(entry)).filter(|&since| since < limit)?;
+            let since = self.find_latest_linearization_point(entry);
+            if since >= limit {
+                return None;
+            }
+
             let chain = &chains[self.find_start_of_cas_chain(entry) as usize];
             may_cross(chain).then_some((since, entry.call + 1, chain.first_return))
         };

@@ -15,7 +15,6 @@
 //! violation.
 
 use std::collections::BTreeSet;
-use std::mem;
 
 use crate::base::HashTable;
 use crate::check::automaton::{Automaton, EffectId, NONE, StateId};
@@ -73,24 +72,19 @@ impl OpsBySession {
                 entries[entry.source as usize] = Some((object, entry));
             }
 
-            let mut known = partition
-                .entries
-                .iter()
-                .map(|entry| &case.operations[entry.source as usize]);
-            let automaton = partition
-                .computes
-                .then(|| Automaton::new(&*case.model, Some(&mut known)));
-            operations.automata.push(automaton);
-            operations.initial_states.push(if partition.computes {
-                0
+            if partition.computes {
+                let mut known = partition
+                    .entries
+                    .iter()
+                    .map(|entry| &case.operations[entry.source as usize]);
+                let automaton = Automaton::new(&*case.model, Some(&mut known));
+                operations.automata.push(Some(automaton));
+                operations.initial_states.push(0);
             } else {
-                operations.states as StateId
-            });
-            operations.states += if partition.computes {
-                0
-            } else {
-                partition.states.len()
-            };
+                operations.automata.push(None);
+                operations.initial_states.push(operations.states as StateId);
+                operations.states += partition.states.len();
+            }
         }
 
         let mut current_sessions = HashTable::new();
@@ -103,6 +97,7 @@ impl OpsBySession {
                 }
                 operations.add_op(case, index, session, object, entry);
             }
+
             if operation.outcome == Completion::Info {
                 current_sessions.remove(&operation.process);
             }
@@ -147,11 +142,10 @@ impl OpsBySession {
             self.completed.push(number);
         }
 
-        let event = operation
-            .returned
-            .filter(|_| is_completed)
-            .unwrap_or(operation.invoked) as u32;
-        let writer = NONE;
+        let event = match operation.returned {
+            Some(returned) if is_completed => returned as u32,
+            _ => operation.invoked as u32,
+        };
         let op = SessionOp {
             index,
             session,
@@ -161,7 +155,7 @@ impl OpsBySession {
             guard,
             leaves,
             is_read_only,
-            writer,
+            writer: NONE,
             event,
         };
 
@@ -170,11 +164,17 @@ impl OpsBySession {
 
     fn find_only_writer_of_each_state(&mut self) {
         let mut writers = vec![MISSING_WRITER; self.states];
-        for object in (0..self.automata.len()).filter(|&object| self.automata[object].is_none()) {
-            writers[self.initial_states[object] as usize] = (self.all.len() + object) as u32;
+        for object in 0..self.automata.len() {
+            if self.is_plain_register(object as u32) {
+                writers[self.initial_states[object] as usize] = (self.all.len() + object) as u32;
+            }
         }
 
-        for (number, op) in (0..).zip(&self.all).filter(|(_, op)| op.leaves != NONE) {
+        for (number, op) in (0..).zip(&self.all) {
+            if op.leaves == NONE {
+                continue;
+            }
+
             let writer = &mut writers[op.leaves as usize];
             *writer = if *writer == MISSING_WRITER {
                 number
@@ -183,8 +183,10 @@ impl OpsBySession {
             };
         }
 
-        for op in self.all.iter_mut().filter(|op| op.guard != NONE) {
-            op.writer = writers[op.guard as usize];
+        for op in &mut self.all {
+            if op.guard != NONE {
+                op.writer = writers[op.guard as usize];
+            }
         }
     }
 
@@ -237,11 +239,10 @@ impl OperationsToOrder {
             selection.exclude_ops_without_effect(operations);
         }
 
-        let without_writer = (0..)
-            .zip(&operations.all)
-            .filter(|(_, op)| op.writer == MISSING_WRITER);
-        let mut required = without_writer.filter(|(_, op)| selection.is_required_operation(op));
-        selection.without_writer = required.next().map(|(number, _)| number);
+        let lacks_writer =
+            |op: &SessionOp| op.writer == MISSING_WRITER && selection.is_required_operation(op);
+        let without_writer = operations.all.iter().position(lacks_writer);
+        selection.without_writer = without_writer.map(|number| number as u32);
 
         selection
     }
@@ -257,9 +258,11 @@ impl OperationsToOrder {
         while let Some(op) = waiting.pop() {
             let SessionOp { session, place, .. } = operations.all[op as usize];
             let required = &mut self.required[session as usize];
-            let before = mem::replace(required, (*required).max(place + 1));
-            for &new in &operations.sessions[session as usize][before as usize..*required as usize]
-            {
+            let before = *required;
+            *required = before.max(place + 1);
+
+            let session_ops = &operations.sessions[session as usize];
+            for &new in &session_ops[before as usize..*required as usize] {
                 let SessionOp {
                     object,
                     guard,
@@ -282,12 +285,16 @@ impl OperationsToOrder {
     /// operation needs.
     fn exclude_ops_without_effect(&mut self, operations: &OpsBySession) {
         let mut demands = vec![0_u32; operations.states];
-        for op in operations.all.iter().filter(|op| op.guard != NONE) {
-            demands[op.guard as usize] += 1;
+        for op in &operations.all {
+            if op.guard != NONE {
+                demands[op.guard as usize] += 1;
+            }
         }
 
         let mut has_changed = true;
-        while mem::take(&mut has_changed) {
+        while has_changed {
+            has_changed = false;
+
             for (session, all) in operations.sessions.iter().enumerate() {
                 let included = &mut self.included[session];
                 while *included > self.required[session] {
@@ -352,19 +359,14 @@ impl PrecedenceConstraints {
         let count = ops.all.len();
         let has_room = budget.reserve_memory(4 * (count * width) as u64);
         let clocks = vec![0; if has_room { count * width } else { 0 }];
-        let writes = vec![Vec::new(); ops.automata.len()];
-        let readers = vec![Vec::new(); count + ops.automata.len()];
-        let changed_operations = BTreeSet::new();
-        let visited = vec![0; width];
-        let edges = None;
         let mut precedence = Self {
             width,
             clocks,
-            writes,
-            readers,
-            changed_operations,
-            visited,
-            edges,
+            writes: vec![Vec::new(); ops.automata.len()],
+            readers: vec![Vec::new(); count + ops.automata.len()],
+            changed_operations: BTreeSet::new(),
+            visited: vec![0; width],
+            edges: None,
         };
 
         let sessions = ops.sessions.iter().zip(&selection.required);
@@ -417,12 +419,16 @@ impl PrecedenceConstraints {
         budget: &mut Budget,
     ) -> Result<bool, Cycle> {
         while let Some(&next) = self.changed_operations.first() {
-            if !(0..=self.width * self.width / PAIRS_PER_STEP).all(|_| budget.consume_step()) {
-                return Ok(false);
+            for _ in 0..=self.width * self.width / PAIRS_PER_STEP {
+                if !budget.consume_step() {
+                    return Ok(false);
+                }
             }
+
             self.changed_operations.remove(&next);
             self.derive_ordering_constraints(ops, next)?;
         }
+
         Ok(true)
     }
 
@@ -464,11 +470,16 @@ impl PrecedenceConstraints {
     /// PrecedenceConstraints is transitive, so the clock of an operation includes the clocks of all
     /// predecessors.
     fn merge_earlier_clocks(&mut self, ops: &OpsBySession, number: u32) -> bool {
-        (0..self.width).fold(false, |has_changed, session| {
-            let last = self.get_vector_clock(number)[session].checked_sub(1);
-            let last = last.map(|last| ops.sessions[session][last as usize]);
-            has_changed | last.is_some_and(|last| self.merge_vector_clock(ops, last, number))
-        })
+        let mut has_changed = false;
+        for session in 0..self.width {
+            let count = self.get_vector_clock(number)[session];
+            if count > 0 {
+                let last = ops.sessions[session][count as usize - 1];
+                has_changed |= self.merge_vector_clock(ops, last, number);
+            }
+        }
+
+        has_changed
     }
 
     /// A read follows the write of its value, and precedes all newer writes. Returns true if a
@@ -499,11 +510,15 @@ impl PrecedenceConstraints {
     /// A write comes after all reads of the value that it overwrites.
     fn add_edges_from_readers(&mut self, ops: &OpsBySession, writer: u32, number: u32) -> bool {
         let reason = "which overwrites the value that it reads";
-        (0..self.readers[writer as usize].len()).fold(false, |has_changed, index| {
+        let mut has_changed = false;
+        for index in 0..self.readers[writer as usize].len() {
             let reader = self.readers[writer as usize][index];
-            has_changed
-                | (reader != number && self.add_precedence_edge(ops, reader, number, reason))
-        })
+            if reader != number {
+                has_changed |= self.add_precedence_edge(ops, reader, number, reason);
+            }
+        }
+
+        has_changed
     }
 
     /// A write that precedes a read also precedes the write of the returned value.
@@ -573,7 +588,11 @@ impl PrecedenceConstraints {
     fn propagate_vector_clock(&mut self, ops: &OpsBySession, mut number: u32) -> Result<(), Cycle> {
         loop {
             let SessionOp { session, place, .. } = ops.all[number as usize];
-            for other in (0..self.width).filter(|&other| other != session as usize) {
+            for other in 0..self.width {
+                if other == session as usize {
+                    continue;
+                }
+
                 let visited = &ops.sessions[other][..self.visited[other] as usize];
                 let first = visited
                     .partition_point(|&o| self.get_vector_clock(o)[session as usize] <= place);

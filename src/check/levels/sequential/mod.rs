@@ -111,22 +111,16 @@ impl<'c> SequentialConsistencyCheck<'c> {
     pub fn new(case: &'c CheckInput) -> Self {
         let operations = OpsBySession::new(case);
         let locating_steps = 2 * operations.all.len() as u64 + (1 << 16);
-        let attempt = None;
-        let impossible = None;
-        let possible = 0;
-        let longest_order = 0;
-        let guess = 0;
-        let stride = 1;
 
         Self {
             case,
             operations,
-            attempt,
-            possible,
-            impossible,
-            longest_order,
-            guess,
-            stride,
+            attempt: None,
+            possible: 0,
+            impossible: None,
+            longest_order: 0,
+            guess: 0,
+            stride: 1,
             locating_steps,
         }
     }
@@ -206,9 +200,15 @@ impl<'c> SequentialConsistencyCheck<'c> {
         let Some((impossible, _)) = self.impossible else {
             return (self.possible < all).then_some(all);
         };
+
         let unknown = self.possible + 1..impossible;
-        let guess = Some(self.guess).filter(|guess| unknown.contains(guess));
-        (!unknown.is_empty()).then(|| guess.unwrap_or(self.possible.midpoint(impossible)))
+        if unknown.is_empty() {
+            None
+        } else if unknown.contains(&self.guess) {
+            Some(self.guess)
+        } else {
+            Some(self.possible.midpoint(impossible))
+        }
     }
 
     /// Returns new values for `guess` and `stride`. A `guess` with a known verdict starts a
@@ -389,10 +389,8 @@ impl<'c> SequentialConsistencyCheck<'c> {
         } = &self.case.operations[self.find_operation_index(op)];
         let mut text = format!("`{}", shorten_text(f));
 
-        for value in key
-            .iter()
-            .chain(Some(input).filter(|input| !input.is_nil()))
-        {
+        let argument = Some(input).filter(|input| !input.is_nil());
+        for value in key.iter().chain(argument) {
             text += &format!(" {}", value.to_short_text());
         }
 

@@ -161,8 +161,11 @@ impl SearchState {
     fn next_op(&self, input: &SearchInput<'_>, session: usize) -> Option<SessionOp> {
         let place = self.done[session];
         let OpsBySession { all, sessions, .. } = &*input.operations;
-        (place < input.selection.included[session])
-            .then(|| all[sessions[session][place as usize] as usize])
+        if place >= input.selection.included[session] {
+            return None;
+        }
+
+        Some(all[sessions[session][place as usize] as usize])
     }
 
     /// Returns `None` if the next operation is illegal, or if pruning rule 2 or 3 excludes the
@@ -182,15 +185,21 @@ impl SearchState {
         }
 
         let state = self.states[op.object as usize];
-        let after =
-            Some(input.operations.state_after_op(&op, state)).filter(|&after| after != NONE)?;
+        let after = input.operations.state_after_op(&op, state);
+        if after == NONE {
+            return None;
+        }
+
         let own = u32::from(op.guard == state && is_required);
         let loses_required_state = after != state
             && input.operations.is_plain_register(op.object)
             && self.required_demands[state as usize] > own
             && self.writes[state as usize] == 0;
+        if loses_required_state {
+            return None;
+        }
 
-        (!loses_required_state).then_some((op, after))
+        Some((op, after))
     }
 
     fn waits_for_predecessor(&mut self, input: &SearchInput<'_>, op: &SessionOp) -> bool {
@@ -231,10 +240,12 @@ impl SearchState {
             let done = self.done[*session as usize];
             let next =
                 writes.partition_point(|&write| input.operations.all[write as usize].place < done);
-            let next = writes.get(next).filter(|_| *session != op.session);
-            next.is_none_or(|&next| {
-                input.precedence.get_vector_clock(next)[op.session as usize] > op.place
-            })
+            let Some(&next) = writes.get(next) else {
+                return true;
+            };
+
+            *session == op.session
+                || input.precedence.get_vector_clock(next)[op.session as usize] > op.place
         };
 
         !input.precedence.clocks.is_empty()
