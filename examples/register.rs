@@ -74,13 +74,14 @@ impl Process for Node {
     }
 }
 
-pub(crate) const REGISTER: Protocol =
-    Protocol::new("register", "A register on a primary and its backups.", run).with_bugs(&[
-        BugSwitch {
-            name: "register/responds-early",
-            doc: "Backups respond to clients before the primary has the write.",
-        },
-    ]);
+const DOC: &str = "A register on a primary and its backups.";
+
+const BUGS: &[BugSwitch] = &[BugSwitch {
+    name: "register/responds-early",
+    doc: "Backups respond to clients before the primary has the write.",
+}];
+
+pub(crate) const REGISTER: Protocol = Protocol::new("register", DOC, run).with_bugs(BUGS);
 
 fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
     let clients = ServiceClient::all(DirectService, &scenario.clients, scenario.nodes);

@@ -54,7 +54,7 @@ impl Process for Node {
         match operation {
             _ if ctx.id() != PRIMARY => ctx.reply(client, id, Reply::Elsewhere(Some(PRIMARY))),
             Operation::Read { .. } => {
-                ctx.reply(client, id, Reply::Done(self.registers.execute(request)))
+                ctx.reply(client, id, Reply::Done(self.registers.execute(request)));
             }
             _ => ctx.send(self.next, request),
         }
@@ -76,15 +76,14 @@ impl Process for Node {
     }
 }
 
-const PROTOCOL: Protocol = Protocol::new(
-    "my-protocol",
-    "A register on a primary and its backups.",
-    run,
-)
-.with_bugs(&[BugSwitch {
+const DOC: &str = "A register on a primary and its backups.";
+
+const BUGS: &[BugSwitch] = &[BugSwitch {
     name: "my-protocol/responds-early",
     doc: "Backups respond to clients before the primary has the write.",
-}]);
+}];
+
+const PROTOCOL: Protocol = Protocol::new("my-protocol", DOC, run).with_bugs(BUGS);
 
 fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
     let clients = ServiceClient::all(DirectService, &scenario.clients, scenario.nodes);
