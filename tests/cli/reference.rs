@@ -358,7 +358,10 @@ fn new_protocol_is_the_package_in_examples() {
 fn library_of_new_protocol_is_a_folder_or_git_address() {
     let folder = Folder::new("library");
     run_ok(&folder, "new --protocol mine");
-    let default = format!("atropos = {{ path = {:?} }}\n", env!("CARGO_MANIFEST_DIR"));
+    let default = format!(
+        "atropos = {{ path = {:?}, default-features = false }}\n",
+        env!("CARGO_MANIFEST_DIR")
+    );
     assert!(
         folder.read("mine/Cargo.toml").contains(&default),
         "{default}"
@@ -373,7 +376,9 @@ fn library_of_new_protocol_is_a_folder_or_git_address() {
         run_ok(&folder, &format!("new --protocol mine --library {library}"));
         let manifest = folder.read("mine/Cargo.toml");
         assert!(
-            manifest.contains(&format!("atropos = {{ git = \"{address}\" }}\n")),
+            manifest.contains(&format!(
+                "atropos = {{ git = \"{address}\", default-features = false }}\n"
+            )),
             "{manifest}"
         );
         fs::remove_dir_all(folder.0.join("mine")).unwrap();
