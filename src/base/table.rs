@@ -91,11 +91,13 @@ impl<K: Hash + Eq, V> HashTable<K, V> {
     }
 
     /// Returns the value of `key`. If the key has none, first inserts the result of `make`.
+    #[inline]
     pub fn get_or_insert_with(&mut self, key: K, make: impl FnOnce() -> V) -> &mut V {
         self.0.entry(key).or_insert_with(make)
     }
 
     /// Sets the value of `key`, and returns the previous value.
+    #[inline]
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         self.0.insert(key, value)
     }

@@ -117,7 +117,7 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     let explanation = timeline.explain_failure(&run);
     write_timeline(&timeline, &run, &shrunk, &mut batch)?;
 
-    let report = create_report(&scenario, &seed, &shrunk, &run, json!(explanation));
+    let report = create_report(&scenario, &seed, &shrunk, &run, &json!(explanation));
     batch.write(REPORT, |file| writeln!(file, "{report:#}"))?;
     batch.save_files()?;
 
@@ -166,7 +166,7 @@ fn create_report(
     seed: &ForkedSeed,
     shrunk: &ShrunkScenario,
     run: &Outcome,
-    explanation: Value,
+    explanation: &Value,
 ) -> Value {
     json!({
         "scenario": scenario.name,

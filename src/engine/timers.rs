@@ -100,6 +100,7 @@ impl<T: Copy + Eq + Hash> Timers<T> {
             .map(|(index, slot)| (index, slot.deadline))
     }
 
+    #[inline]
     pub(super) fn cancel_timer(&mut self, timer: T) {
         if let Some(index) = self.find_timer_slot(timer) {
             self.slots[index as usize].state = TimerState::Idle;

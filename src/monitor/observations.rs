@@ -5,7 +5,6 @@
 
 use std::cell::Cell;
 use std::fmt;
-use std::hash::{BuildHasher, BuildHasherDefault};
 
 use super::Role;
 use crate::base::{Digest, NodeId};
@@ -140,7 +139,7 @@ impl ObservationSummary {
             std::any::type_name::<O>(),
             std::mem::discriminant(observation),
         );
-        let kind = BuildHasherDefault::<Digest>::default().hash_one(variant);
+        let kind = Digest::of(variant);
 
         ObservationSummary {
             kind,

@@ -243,6 +243,7 @@ impl Shape {
         })
     }
 
+    #[inline]
     pub(crate) fn blocks_link(&self, link: LinkId) -> bool {
         let LinkId { from, to } = link;
         let is_between_nodes = from.as_node().is_some() && to.as_node().is_some();

@@ -33,7 +33,7 @@ impl AbstractState {
     /// a lease.
     pub fn new(role: impl Hash) -> Self {
         AbstractState {
-            role: hash_value(role),
+            role: Digest::of(role),
             ..AbstractState::default()
         }
     }
@@ -42,7 +42,7 @@ impl AbstractState {
     #[must_use]
     pub fn with_flags(self, flags: impl Hash) -> Self {
         AbstractState {
-            flags: hash_value(flags),
+            flags: Digest::of(flags),
             ..self
         }
     }
@@ -86,7 +86,7 @@ impl AbstractState {
             .zip(&other.positions)
             .map(|(own, position)| own.cmp(position));
 
-        let common = hash_value((self.role, other.role, self.terms[0].cmp(&other.terms[0])));
+        let common = Digest::of((self.role, other.role, self.terms[0].cmp(&other.terms[0])));
         let details = [
             (0, terms.fold(0, append)),
             (self.flags, 0),
@@ -94,14 +94,8 @@ impl AbstractState {
             (0, 0),
         ];
 
-        details.map(|details| hash_value((common, details)))
+        details.map(|details| Digest::of((common, details)))
     }
-}
-
-fn hash_value(value: impl Hash) -> u64 {
-    let mut digest = Digest::new();
-    value.hash(&mut digest);
-    digest.value()
 }
 
 fn pad_with_zeros<const N: usize>(numbers: [u64; N]) -> [u64; 3] {

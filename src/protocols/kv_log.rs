@@ -1,6 +1,6 @@
 //! The commands and reads of a replicated log.
 
-use std::hash::{BuildHasher, BuildHasherDefault, Hash};
+use std::hash::Hash;
 
 use crate::base::{ClientId, Digest};
 use crate::process::{Context, Payload, Process, RequestId};
@@ -21,7 +21,7 @@ pub enum Command<Members, C = KvCommand> {
 
 impl<Members: Hash, C: Payload> Command<Members, C> {
     pub fn digest(&self) -> u64 {
-        hash_value(self)
+        Digest::of(self)
     }
 
     pub const fn configured_members(&self) -> Option<&Members> {
@@ -68,11 +68,7 @@ pub(super) fn count_extra_bytes(command: &impl Payload) -> u32 {
 }
 
 pub(super) fn state_digest(machine: &impl StateMachine, members: &impl Hash) -> u64 {
-    machine.digest() ^ hash_value(members)
-}
-
-pub(super) fn hash_value(value: &impl Hash) -> u64 {
-    BuildHasherDefault::<Digest>::default().hash_one(value)
+    machine.digest() ^ Digest::of(members)
 }
 
 pub(super) type RequestOrigin = (ClientId, RequestId);

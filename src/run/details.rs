@@ -2,7 +2,6 @@
 //! for a sync.
 
 use std::fmt;
-use std::hash::{BuildHasher, BuildHasherDefault};
 
 use super::trace::{TraceLine, describe_message_loss, format_event};
 use crate::base::{Address, Digest, LinkId, NodeId, SimDuration, SimTime};
@@ -221,9 +220,8 @@ pub(super) fn describe_message<P: Process>(
     report: &mut dyn FnMut(MessageDetail<'_>),
 ) {
     fn inspect(payload: &impl Payload) -> (&'static str, u64, u64, &dyn fmt::Debug) {
-        let hasher = BuildHasherDefault::<Digest>::default();
-        let variant = hasher.hash_one((payload.kind(), std::mem::discriminant(payload)));
-        (payload.kind(), variant, hasher.hash_one(payload), payload)
+        let variant = Digest::of((payload.kind(), std::mem::discriminant(payload)));
+        (payload.kind(), variant, Digest::of(payload), payload)
     }
 
     let (link, node, request, (kind, variant, payload_hash, payload)) = match *happening {

@@ -12,7 +12,7 @@ mod unordered_queue;
 
 use std::any::Any;
 use std::fmt;
-use std::hash::{BuildHasher, BuildHasherDefault, Hash};
+use std::hash::Hash;
 use std::sync::Arc;
 
 pub use kv::{Kv, KvState};
@@ -25,7 +25,6 @@ pub use unordered_queue::{UnorderedQueue, UnorderedQueueState};
 
 use super::erased::ErasedModel;
 use super::{CheckInput, Online};
-use crate::base::Digest;
 use crate::base::keys::choices;
 use crate::history::{
     Completion, History, HistoryError, HistoryOperation, Value, shorten_text, suggest_valid_names,
@@ -478,10 +477,6 @@ fn estimate_value_bytes(value: &Value) -> usize {
     };
     // 128 bytes are enough for two copies of the `Value` and for the header of the allocation.
     128 + content
-}
-
-fn hash_value(value: &Value) -> u64 {
-    BuildHasherDefault::<Digest>::default().hash_one(value)
 }
 
 const NIL_ENQUEUED: &str = "nil cannot be enqueued, because it stands for an empty queue";

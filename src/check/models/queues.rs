@@ -4,7 +4,8 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use std::{fmt, iter, ptr};
 
-use super::{DataType, Effect, Model, ModelName, NIL_ENQUEUED, hash_value, parse_element_list};
+use super::{DataType, Effect, Model, ModelName, NIL_ENQUEUED, parse_element_list};
+use crate::base::Digest;
 use crate::history::{Completion, HistoryOperation, Value};
 
 /// `dequeue` returns the oldest element, or nil if the queue is empty (Herlihy & Wing 1990, §1).
@@ -126,7 +127,7 @@ impl ElementList {
         let power = B.wrapping_pow(self.length as u32);
         let hash = self
             .hash
-            .wrapping_add(hash_value(&value).wrapping_mul(power));
+            .wrapping_add(Digest::of(&value).wrapping_mul(power));
         let last = Some(Arc::new(ListNode {
             value,
             previous: self.last.clone(),
@@ -150,7 +151,7 @@ impl ElementList {
         let power = B.wrapping_pow(length as u32);
         let hash = self
             .hash
-            .wrapping_sub(hash_value(&node.value).wrapping_mul(power));
+            .wrapping_sub(Digest::of(&node.value).wrapping_mul(power));
         let rest = ElementList {
             last: node.previous.clone(),
             length,
@@ -169,7 +170,7 @@ impl ElementList {
 
         let hash = self
             .hash
-            .wrapping_sub(hash_value(&node.value))
+            .wrapping_sub(Digest::of(&node.value))
             .wrapping_mul(B_INVERSE);
         let last = self.last.clone();
         let length = self.length - 1;

@@ -13,7 +13,8 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-use super::{Effect, Model, ModelName, NIL_ENQUEUED, hash_value, parse_element_list};
+use super::{Effect, Model, ModelName, NIL_ENQUEUED, parse_element_list};
+use crate::base::Digest;
 use crate::history::{Completion, Function, HistoryOperation, Value};
 
 /// A queue whose `dequeue` may return any element, and whose `drain` returns all elements.
@@ -244,7 +245,7 @@ impl Multiset {
     }
 
     fn copy_with_element(&self, value: &Value) -> Multiset {
-        let priority = hash_value(value);
+        let priority = Digest::of(value);
         let tree = Some(insert(&self.tree, value, priority));
         Multiset {
             tree,
@@ -258,7 +259,7 @@ impl Multiset {
         Some(Multiset {
             tree,
             len: self.len - 1,
-            hash: self.hash.wrapping_sub(hash_value(value)),
+            hash: self.hash.wrapping_sub(Digest::of(value)),
         })
     }
 

@@ -34,6 +34,7 @@ impl ReplacedDisks {
             .map_or(0, |(_, disk)| *disk)
     }
 
+    #[inline]
     pub fn record_new_disk(&mut self, node: NodeId, disk: u32) -> bool {
         let is_new = disk > self.disk_generation(node);
         if is_new {

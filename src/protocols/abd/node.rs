@@ -798,6 +798,7 @@ impl Abd {
         disks.disk_generation(from) == self.disks.disk_generation(from)
     }
 
+    #[inline]
     fn handle_disk_replacement(&mut self, node: NodeId, disk: u32) {
         if self.disks.record_new_disk(node, disk) {
             for operation in self.operations.values_mut() {

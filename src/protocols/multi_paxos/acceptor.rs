@@ -253,8 +253,10 @@ impl<C: Clone> SlotLog<C> {
         let Some(index) = slot.position_after(self.base) else {
             return;
         };
-        if index >= self.slots.len() {
-            self.slots.resize(index + 1, None);
+
+        // The log usually grows by one slot, for which `resize` is several times slower.
+        while index >= self.slots.len() {
+            self.slots.push_back(None);
         }
         self.slots[index] = Some((ballot, command));
     }

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use super::{Bug, DiskRecord, Epoch, RecordOf, Replica, Role};
-use crate::base::JournalId;
+use crate::base::{Digest, JournalId};
 use crate::monitor::{LogEvent, PrimarySecondaryEvent};
 use crate::process::{Boot, Context, OnCorruption, Payload};
-use crate::protocols::kv_log::{count_extra_bytes, hash_value};
+use crate::protocols::kv_log::count_extra_bytes;
 use crate::protocols::moments;
 use crate::protocols::surviving_state::ReplicatedLog;
 use crate::replication::{self, CommandBatch, KvCommand, KvMachine, LogResponse, StateMachine};
@@ -284,7 +284,7 @@ impl<M: StateMachine> Replica<M> {
                 let index = self.commit;
                 let term = entry.epoch.0;
                 let state = self.machine.digest();
-                let digest = hash_value(&entry.command);
+                let digest = Digest::of(&entry.command);
                 ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Applied {
                     index,
                     term,
@@ -314,7 +314,7 @@ impl<M: StateMachine> Replica<M> {
 
         for (index, entry) in (first..).zip(self.log.entries_from_index(first, usize::MAX)) {
             let term = entry.epoch.0;
-            let digest = hash_value(&entry.command);
+            let digest = Digest::of(&entry.command);
             ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Appended {
                 index,
                 term,

@@ -8,9 +8,9 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use super::{Bug, Bugs, Config, GroupId, KeyRange, Layout};
+use crate::base::Digest;
 use crate::base::debug_as_number;
 use crate::placement::{Placement, Server};
-use crate::protocols::kv_log::hash_value;
 use crate::replication::{LogResponse, StateMachine, payload_sizes};
 
 /// A later move has a higher id. The first id is 1.
@@ -472,7 +472,7 @@ impl StateMachine for ShardMap {
 
         self.start_planned_moves();
         self.current.version += 1;
-        self.digest = hash_value(&(self.current.version, &self.current.shards, &self.members));
+        self.digest = Digest::of((self.current.version, &self.current.shards, &self.members));
 
         // The controller watches the map, and needs no response.
         None

@@ -18,8 +18,8 @@ use std::sync::Arc;
 
 use super::shard_map::MoveId;
 use super::{Bug, Bugs, KeyRange};
+use crate::base::Digest;
 use crate::process::Lineage;
-use crate::protocols::kv_log::hash_value;
 use crate::replication::{LogResponse, StateMachine, payload_sizes};
 use crate::workload::{Answer, Operation};
 
@@ -413,13 +413,13 @@ impl ShardStore {
 
         for start in starts {
             if let Some(old) = self.ranges.remove_entry(&start) {
-                self.range_digest = self.range_digest.wrapping_sub(hash_value(&old));
+                self.range_digest = self.range_digest.wrapping_sub(Digest::of(old));
             }
         }
 
         // The second entry keeps the state of the keys after the range.
         for (start, entry) in [(range.start, (stamp, state)), (range.end, after)] {
-            self.range_digest = self.range_digest.wrapping_add(hash_value(&(start, entry)));
+            self.range_digest = self.range_digest.wrapping_add(Digest::of((start, entry)));
             self.ranges.insert(start, entry);
         }
     }
@@ -519,7 +519,7 @@ impl StateMachine for ShardStore {
         let first = (0, (Stamp::default(), RangeState::Absent));
         ShardStore {
             ranges: [first].into(),
-            range_digest: hash_value(&first),
+            range_digest: Digest::of(first),
             ..ShardStore::default()
         }
     }
@@ -555,7 +555,7 @@ impl StateMachine for ShardStore {
     }
 
     fn digest(&self) -> u64 {
-        hash_value(&(self.position, [self.range_digest, self.row_digest]))
+        Digest::of((self.position, [self.range_digest, self.row_digest]))
     }
 
     fn size(&self) -> u64 {
@@ -606,11 +606,11 @@ impl Row {
 
     /// `found` is the result of a binary search for the session in `sessions`.
     fn store_session(&mut self, found: Result<usize, usize>, entry: (u32, u32, Answer)) {
-        self.session_digest = self.session_digest.wrapping_add(hash_value(&entry));
+        self.session_digest = self.session_digest.wrapping_add(Digest::of(entry));
 
         match found {
             Ok(at) => {
-                let replaced = hash_value(&self.sessions[at]);
+                let replaced = Digest::of(self.sessions[at]);
                 self.session_digest = self.session_digest.wrapping_sub(replaced);
                 self.sessions[at] = entry;
             }
@@ -623,7 +623,7 @@ impl Row {
         if self.revision == 0 {
             0
         } else {
-            hash_value(&(key, self.value, self.revision, self.session_digest))
+            Digest::of((key, self.value, self.revision, self.session_digest))
         }
     }
 
