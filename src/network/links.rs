@@ -10,8 +10,9 @@
 use super::link_faults::{LinkFaults, is_link_selected};
 use super::link_state::{LinkMap, LinkTransmitter, LossBurstState};
 use super::partitions::Partitions;
+use super::topology::Topology;
 use super::{LinkConfig, LinkOverride, NetworkConfig};
-use crate::base::{Draw, LinkId, SimTime, SkipAhead};
+use crate::base::{Draw, LinkId, SimDuration, SimTime, SkipAhead};
 
 /// Indices into the list of random numbers that a message uses. Each network setting has its own
 /// indices.
@@ -197,9 +198,10 @@ impl Network {
         } else {
             Some(self.find_link_config(link))
         };
-        let has_own_latency = self
-            .find_link_overrides(link)
-            .any(|matching| matching.latency.is_some());
+        let has_own_latency = own_config.is_some()
+            && self
+                .find_link_overrides(link)
+                .any(|matching| matching.latency.is_some());
         let topology = if has_own_latency {
             None
         } else {
@@ -237,26 +239,24 @@ impl Network {
                 && draws.skip_draws(draws::BURST).chance(config.bursts.loss);
         }
 
-        let losses = [
-            (is_lost, Loss::Chance),
-            (is_lost_in_burst, Loss::Burst),
-            (overflows, Loss::Overflow),
-        ];
-
-        if let Some((_, cause)) = losses.into_iter().find(|(happens, _)| *happens) {
+        if is_lost || is_lost_in_burst || overflows {
+            let cause = if is_lost {
+                Loss::Chance
+            } else if is_lost_in_burst {
+                Loss::Burst
+            } else {
+                Loss::Overflow
+            };
             return Delivery {
                 loss: Some(cause),
                 ..Delivery::default()
             };
         }
 
-        let latency = |own: &mut D| {
-            let by_place = topology.and_then(|topology| topology.sample_latency(link, own));
-            by_place.unwrap_or_else(|| config.latency.sample(own))
-        };
+        let latency = |own: &mut D| sample_latency(topology, config, link, own);
         let mut delivery = Delivery {
             first: Arrival {
-                at: sent_at + latency(&mut own),
+                at: sent_at + sample_latency(topology, config, link, &mut own),
                 corrupted: None,
             },
             second: is_duplicated.then(|| Arrival {
@@ -349,6 +349,23 @@ impl Network {
         }
         config
     }
+}
+
+/// The topology decides the latency if both ends of `link` have a place.
+#[inline(always)]
+fn sample_latency(
+    topology: Option<&Topology>,
+    config: &LinkConfig,
+    link: LinkId,
+    draws: &mut impl Draw,
+) -> SimDuration {
+    if let Some(topology) = topology
+        && let Some(latency) = topology.sample_latency(link, draws)
+    {
+        return latency;
+    }
+
+    config.latency.sample(draws)
 }
 
 #[cfg(test)]

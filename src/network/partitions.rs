@@ -243,7 +243,6 @@ impl Shape {
         })
     }
 
-    #[inline]
     pub(crate) fn blocks_link(&self, link: LinkId) -> bool {
         let LinkId { from, to } = link;
         let is_between_nodes = from.as_node().is_some() && to.as_node().is_some();

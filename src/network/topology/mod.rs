@@ -204,7 +204,7 @@ impl Topology {
     }
 
     /// Returns `None` if the sender or the receiver has no place.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn sample_latency(
         &self,
         link: LinkId,
@@ -240,13 +240,12 @@ pub struct Place(String);
 
 /// Distinguishes regions, zones and racks. A region contains zones, and a zone contains racks.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[expect(
-    missing_docs,
-    reason = "the description of `PlaceLevel` covers all variants"
-)]
 pub enum PlaceLevel {
+    /// A geographic area, such as `eu-west-1`.
     Region,
+    /// A data centre of a region.
     Zone,
+    /// The servers of a zone that share power and a switch.
     Rack,
 }
 
@@ -329,6 +328,7 @@ pub enum Jitter {
 }
 
 impl Jitter {
+    #[inline(always)]
     fn add_jitter_to_latency(&self, base: SimDuration, draws: &mut impl Draw) -> SimDuration {
         match self {
             Jitter::None => base,
