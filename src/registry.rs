@@ -89,11 +89,6 @@ impl Registry {
             .collect()
     }
 
-    /// Returns true if `name` is a built-in protocol that this registry does not contain.
-    pub(crate) fn lacks_builtin(&self, name: &str) -> bool {
-        FEATURES.contains(&name) && self.protocols.iter().all(|own| own.spec.name != name)
-    }
-
     /// Runs `scenario` with `seed`. With swarm testing, the seed also determines the faults and
     /// settings. A check that the protocol declares and no monitor reports is `unknown`.
     ///
@@ -109,6 +104,19 @@ impl Registry {
             (protocol.run)(&unfold(scenario, seed), seed, watcher)
         })
     }
+}
+
+/// Returns the remedy if `name` is a built-in protocol that is not among `protocols`.
+pub(crate) fn explain_missing_protocol(protocols: &[ProtocolSpec], name: &str) -> Option<String> {
+    if !FEATURES.contains(&name) || protocols.iter().any(|protocol| protocol.name == name) {
+        return None;
+    }
+
+    Some(format!(
+        "this program does not contain the built-in protocol `{name}`: add \
+         `features = [\"{name}\"]` to `atropos` in Cargo.toml, and start from \
+         `Registry::builtin()`"
+    ))
 }
 
 #[track_caller]

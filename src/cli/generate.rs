@@ -9,6 +9,7 @@ use super::exit_code::format_name_suggestion;
 use super::{CommandContext, CommandError, EXIT_CODES, Result, list, scenario_file};
 use crate::check::ModelName;
 use crate::reference::{Reference, align_columns};
+use crate::registry::explain_missing_protocol;
 
 /// Explain a name from a scenario file or a result
 #[derive(Debug, Args)]
@@ -46,6 +47,10 @@ pub(super) fn explain_name(args: &ExplainArguments, session: &mut CommandContext
                 "{name}: a scenario\n\n{doc}\n  use  atropos {command} {name}"
             )?;
             return Ok(());
+        }
+
+        if let Some(remedy) = explain_missing_protocol(session.protocols, name) {
+            return Err(remedy.into());
         }
 
         let guess = format_name_suggestion(reference.find_similar_name(name));

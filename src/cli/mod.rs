@@ -1,8 +1,12 @@
-//! Each subcommand has a module. Several subcommands share these modules:
+//! The command line of atropos, for your own program too.
 //!
-//! * `scenario_file` and `history_file` read the input.
-//! * `execution` runs a scenario, and `output` prints the verdict.
-//! * `results_folder` and `regressions` save the results.
+//! [`run()`] gives the protocols of a [`Registry`] all commands, and [`ExitCode`] is their result.
+
+// Each subcommand has a module. Several subcommands share these modules:
+//
+// * `scenario_file` and `history_file` read the input.
+// * `execution` runs a scenario, and `output` prints the verdict.
+// * `results_folder` and `regressions` save the results.
 
 mod check;
 mod compare;
@@ -140,29 +144,13 @@ pub fn run(registry: &Registry) -> ExitCode {
         execute_command(&args.command, &mut session).and_then(|()| Ok(session.out.flush()?));
     let code = match result {
         Ok(()) => session.exit_code,
-        Err(failure) => explain_missing_protocol(failure, registry)
-            .write_error_message(session.err, session.exit_code),
+        Err(failure) => failure.write_error_message(session.err, session.exit_code),
     };
 
     let interrupt = session.interrupt;
     drop(out);
     interrupt.end_process_by_signal();
     code
-}
-
-/// A built-in protocol is unknown to a program that was built without its feature.
-fn explain_missing_protocol(failure: CommandError, registry: &Registry) -> CommandError {
-    let CommandError::Scenario(mut diagnostics) = failure else {
-        return failure;
-    };
-
-    diagnostics.replace_help(&|name| {
-        if !registry.lacks_builtin(name) { return None; }
-
-        Some(format!("this program does not contain the built-in protocol `{name}`: add `features = [\"{name}\"]` to \
-            `atropos` in Cargo.toml, and start from `Registry::builtin()`"))
-    });
-    CommandError::Scenario(diagnostics)
 }
 
 struct CommandContext<'a> {

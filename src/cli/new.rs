@@ -10,7 +10,7 @@ use super::output::{find_program_name, quote_file_name};
 use super::{CommandContext, CommandError, Result, scenario_file};
 use crate::base::keys::{BugSwitch, quote_input};
 use crate::reference::Reference;
-use crate::registry::Protocol;
+use crate::registry::{Protocol, explain_missing_protocol};
 use crate::report::palette::escape_for_terminal;
 use crate::scenario::{ProtocolSpec, sections};
 
@@ -104,6 +104,10 @@ fn format_scenario(
     full: bool,
     program: &str,
 ) -> Result<String> {
+    if let Some(remedy) = explain_missing_protocol(protocols, name) {
+        return Err(remedy.into());
+    }
+
     let reference = Reference::new(protocols.to_vec());
     let text = match reference.protocol(name) {
         Some(protocol) if full => reference.format_scenario_with_all_keys(protocol),

@@ -150,7 +150,8 @@ mod tests {
     #[test]
     fn shards_partition_the_seeds_evenly() {
         fn property(count: u16, of: u8) -> bool {
-            let (count, of) = (u64::from(count), u64::from(of).max(1));
+            let count = u64::from(count);
+            let of = u64::from(of).max(1);
             let all = SeedRange { first: 5, count };
             let shards = (0..of).map(|index| all.select_seeds_of_shard(Shard { index, of }, false));
             let sizes = shards.clone().map(|seeds| seeds.count);

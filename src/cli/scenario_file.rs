@@ -9,6 +9,7 @@ use std::sync::{LazyLock, Mutex, PoisonError};
 
 use super::exit_code::format_name_suggestion;
 use super::{CommandError, EscapingWriter, Result};
+use crate::registry::explain_missing_protocol;
 use crate::report::palette::{WARNING, style_text};
 use crate::scenario::{
     Contestant, ContestantSelection, Diagnostics, LocatedError, Opened, ProtocolSpec, Reader,
@@ -59,11 +60,13 @@ fn read_scenario_and_files(
     let reader = Reader::new(protocols).set(set).opener(&open);
 
     let scenario = match split_contestant_name(argument) {
-        None => read_scenario(argument, |source| reader.read(source))?,
+        None => read_scenario(protocols, argument, |source| reader.read(source))?,
         Some((file, name)) => {
             let read =
                 |source: Source<'_>| reader.read_all(source, ContestantSelection::Named(name));
-            read_scenario(file, read)?.swap_remove(0).scenario
+            read_scenario(protocols, file, read)?
+                .swap_remove(0)
+                .scenario
         }
     };
 
@@ -102,7 +105,7 @@ fn read_selected_contestants(
     let reader = Reader::new(protocols)
         .set(set)
         .opener(&open_referenced_file);
-    read_scenario(file, |source| reader.read_all(source, chosen))
+    read_scenario(protocols, file, |source| reader.read_all(source, chosen))
 }
 
 /// Returns each scenario with its command-line argument, such as `file.toml#raft`.
@@ -168,6 +171,7 @@ pub(super) fn format_warning(
 }
 
 fn read_scenario<T>(
+    protocols: &[ProtocolSpec],
     argument: &str,
     reader: impl FnOnce(Source<'_>) -> Result<T, Diagnostics>,
 ) -> Result<T> {
@@ -178,12 +182,15 @@ fn read_scenario<T>(
     let shown = path.to_string_lossy();
     let name = derive_scenario_name(&path)?;
 
-    reader(Source {
+    let source = Source {
         path: &shown,
         name,
         text: &text,
+    };
+    reader(source).map_err(|mut diagnostics| {
+        diagnostics.replace_help(&|text| explain_missing_protocol(protocols, text));
+        CommandError::Scenario(diagnostics)
     })
-    .map_err(CommandError::Scenario)
 }
 
 /// Returns the text of the scenario file, with file paths that are valid in the folder `dir`.
@@ -205,7 +212,7 @@ pub(super) fn rewrite_relative_paths(
         Ok(opened)
     };
 
-    let text = read_scenario(named, |source| {
+    let text = read_scenario(protocols, named, |source| {
         let text = String::from_utf8_lossy(source.text).into_owned();
         Reader::new(protocols)
             .opener(&open)

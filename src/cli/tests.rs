@@ -352,3 +352,26 @@ fn sweep_continues_after_a_panic() {
         "{text}"
     );
 }
+
+#[test]
+fn missing_builtin_protocol_names_its_feature() {
+    let read = |protocol: &str| {
+        let set = [format!("protocol=\"{protocol}\"")];
+        match scenario_file::load_scenario(&[], "abd/steady", &set) {
+            Err(CommandError::Scenario(diagnostics)) => diagnostics.render(false),
+            _ => panic!("a program without protocols rejects every scenario"),
+        }
+    };
+
+    assert!(read("multi-paxos").contains(r#"`features = ["multi-paxos"]`"#));
+    assert!(!read("gossip").contains(r#"["gossip"]"#));
+}
+
+#[test]
+fn shipped_scenarios_of_missing_protocols_are_not_listed() {
+    let describe =
+        |registry: Registry| list::find_scenario_description(&registry.specs(), "abd/steady");
+
+    assert_eq!(describe(Registry::empty()), None);
+    assert!(describe(Registry::builtin()).is_some());
+}
