@@ -6,18 +6,37 @@ use crate::base::{ClientId, NodeId, SimTime};
 use crate::history::{Function, Kind, Value};
 use crate::process::{Lineage, Payload, Process, RequestId};
 
-/// An operation on one key. `Cas` replaces the value `old` with `new`. `Propose` is for protocols
-/// such as single-decree Paxos, which decide one value for each key.
-#[expect(
-    missing_docs,
-    reason = "the names of the variants and fields say enough"
-)]
+/// An operation on one key.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Operation {
-    Read { key: u32 },
-    Write { key: u32, value: i64 },
-    Cas { key: u32, old: i64, new: i64 },
-    Propose { key: u32, value: i64 },
+    /// Returns the value of the key.
+    Read {
+        /// The register, from 0 to below `clients.keys`.
+        key: u32,
+    },
+    /// Replaces the value of the key.
+    Write {
+        /// The register.
+        key: u32,
+        /// The new value.
+        value: i64,
+    },
+    /// Compare-and-set: replaces the value of the key only if it equals `old`.
+    Cas {
+        /// The register.
+        key: u32,
+        /// The expected value.
+        old: i64,
+        /// The value after a successful comparison.
+        new: i64,
+    },
+    /// For protocols such as single-decree Paxos, which decide one value for each key.
+    Propose {
+        /// The instance of the protocol.
+        key: u32,
+        /// The proposed value. The decided value may be that of another client.
+        value: i64,
+    },
 }
 
 /// The result of a completed operation.

@@ -41,7 +41,10 @@ fn report(end: &str) -> Report {
         event(&format!("{process} info {change}"));
     }
 
-    end.split(';').for_each(event);
+    for line in end.split(';') {
+        event(line);
+    }
+
     let history = read_jsonl(text.as_bytes()).expect("the history is valid JSON Lines");
     let specification = Specification::new(ModelName::CasRegister, Value::Nil);
     let operations = history.operations().expect("each answer has an invocation");

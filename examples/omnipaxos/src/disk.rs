@@ -104,7 +104,7 @@ impl<const SNAPSHOTS: bool> SharedDisk<SNAPSHOTS> {
     pub fn recover(records: impl IntoIterator<Item = Record<SNAPSHOTS>>) -> Self {
         let mut image = Image::default();
         for record in records {
-            for operation in &record.0 {
+            for operation in record.0.iter() {
                 image.apply(operation);
             }
         }

@@ -84,7 +84,8 @@ fn messages_take_the_shortest_path() {
         } in &routes
         {
             let index = |place: &Place| place.region()[1..].parse::<usize>().unwrap();
-            let (one, other) = (index(one), index(other));
+            let one = index(one);
+            let other = index(other);
             let shorter =
                 |known: Option<u64>, ns: u64| Some(known.map_or(ns, |known| known.min(ns)));
             direct[one][other] = shorter(direct[one][other], there.as_ns());

@@ -109,7 +109,9 @@ fn apply_operation_to_log_and_model(
 fn compacted_log_matches_uncompacted_log() {
     #[expect(clippy::needless_pass_by_value, reason = "quickcheck passes values")]
     fn property(steps: Vec<LogOperation>) -> TestResult {
-        let (mut log, mut full, mut term) = (Log::default(), UncompactedLog::default(), 1);
+        let mut log = Log::default();
+        let mut full = UncompactedLog::default();
+        let mut term = 1;
         for step in &steps {
             apply_operation_to_log_and_model(step, &mut log, &mut full, &mut term);
             if !full.matches_log(&log) {
