@@ -58,7 +58,7 @@ impl Connection {
 
         let has_lost_message = self.contains(header) && header.number > self.received + 1;
         if has_lost_message {
-            self.own_id = self.own_id + 1;
+            self.own_id += 1;
             self.sent = 0;
             self.received = 0;
         }
