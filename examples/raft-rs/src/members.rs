@@ -5,8 +5,7 @@
 //!
 //! 1. Each new node becomes a learner, and catches up (dissertation of Ongaro, §4.2.1).
 //! 2. If the change removes the leader from the voters, the leader hands leadership and the change
-//!    to another
-//! voter.
+//!    to another voter.
 //! 3. The leader changes the voters: one at a time, or through a joint configuration.
 
 use std::collections::BTreeSet;
