@@ -144,3 +144,20 @@ fn summarize_scenario_errors(failure: CommandError) -> String {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::registry;
+
+    #[test]
+    fn only_shipped_scenarios_of_missing_protocols_are_omitted() {
+        let name = || "abd/steady".to_owned();
+        assert!(describe_scenario(&registry::specs(), name(), None).is_some());
+        assert_eq!(describe_scenario(&[], name(), None), None);
+
+        let own = PathBuf::from("scenarios/abd/steady.toml");
+        let (json, _) = describe_scenario(&[], name(), Some(own)).unwrap();
+        assert_eq!(json["valid"], false);
+    }
+}

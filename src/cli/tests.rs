@@ -366,12 +366,3 @@ fn missing_builtin_protocol_names_its_feature() {
     assert!(read("multi-paxos").contains(r#"`features = ["multi-paxos"]`"#));
     assert!(!read("gossip").contains(r#"["gossip"]"#));
 }
-
-#[test]
-fn shipped_scenarios_of_missing_protocols_are_not_listed() {
-    let describe =
-        |registry: Registry| list::find_scenario_description(&registry.specs(), "abd/steady");
-
-    assert_eq!(describe(Registry::empty()), None);
-    assert!(describe(Registry::builtin()).is_some());
-}
