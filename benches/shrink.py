@@ -4,13 +4,12 @@
     cargo build --release --bins --examples
     benches/shrink.py target/release > results/reference/shrink.csv
 
-Each shrunk file runs ten times in an empty folder, and must fail for the reason of the original run.
+Each shrunk file runs ten times in an empty folder, and must fail with the kind of failure of the original run.
 """
 
 import csv
 import json
 import pathlib
-import re
 import resource
 import shutil
 import statistics
@@ -44,11 +43,10 @@ def call(command, folder, code):
     return json.loads(ended.stdout.splitlines()[-1])
 
 
-def find_reason(run):
-    """Returns the failed check, and the start of its message without times and other numbers."""
-    check = next(check for check in run["checks"] if check["verdict"] == "invalid")
-    message = re.sub(r"^at [^:]*: ", "", check["detail"]).split("; ")[0]
-    return check["name"], re.sub(r"[0-9][0-9.]*", "N", message)[:60]
+def find_failure_kind(folder):
+    """Returns the kind of the failure that the sweep in the folder found, such as `election-safety/two-leaders`."""
+    [sweep] = folder.rglob("sweep.json")
+    return json.loads(sweep.read_text())["kinds"][0]["failure_kind"]
 
 
 def count_cpu_seconds():
@@ -68,9 +66,10 @@ def measure(bug, programs, folder):
         scenario = [f"{protocol}.toml", "--set", 'preset="hell"']
     scenario += ["--set", f'bugs=["{bug}"]']
     failure = call([program, "sweep", *scenario, "--seeds", SEEDS, "--max-failures", 1], folder, 1)
+    kind = find_failure_kind(folder)
     before = count_cpu_seconds()
     report = call([program, "shrink", *scenario, "--seed", failure["seed"], "--threads", 2], folder, 0)
-    row = {"bug": bug, "seed": failure["seed"], "check": find_reason(failure)[0]}
+    row = {"bug": bug, "seed": failure["seed"], "check": kind.split("/")[0]}
     row |= {f"{run}_{size}": report[run][size] for run in ["original", "shrunk"] for size in SIZES}
     row |= {"explicit_faults": str(report["explicit_faults"]).lower(), "runs": report["runs"]}
     row |= {"wall_seconds": round(report["wall_seconds"], 1), "cpu_seconds": round(count_cpu_seconds() - before, 1)}
@@ -78,7 +77,7 @@ def measure(bug, programs, folder):
     empty.mkdir()
     shutil.copy(folder / report["file"], empty)
     runs = [call([program, "run", "scenario.toml"], empty, 0) for _ in range(10)]
-    reproduced = sum((find_reason(run), run["digest"]) == (find_reason(failure), report["digest"]) for run in runs)
+    reproduced = sum((report["kind"], run["verdict"], run["digest"]) == (kind, "invalid", report["digest"]) for run in runs)
     return row | {"reproduced_of_10": reproduced, "failing_of_100_other_seeds": report["ablation"]["failing_seeds"]}
 
 
