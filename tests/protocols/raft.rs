@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use atropos::base::{Draw, RandomStream, RandomStreamId, Seed};
 use atropos::check::Verdict;
 use atropos::registry;
-use atropos::run::Outcome;
+use atropos::run::{CheckResult, Outcome};
 use atropos::scenario::{Scenario, Source, read};
 
 fn scenario(text: &str) -> Scenario {
@@ -133,18 +133,60 @@ fn random_schedule(seed: u64) -> String {
     text
 }
 
+/// With `max_in_flight = 1`, a leader commits one entry for each round trip. The retries of several
+/// clients can then keep the log so far ahead of the commit index that operations time out even
+/// after the last fault. Only these schedules may violate `liveness`.
+fn assert_no_violation(checks: &[CheckResult], text: &str, seed: u64) {
+    let can_be_overloaded = text.lines().any(|line| line == "max_in_flight = 1");
+
+    for check in checks {
+        if check.name == "liveness" && can_be_overloaded {
+            continue;
+        }
+
+        assert_ne!(
+            check.verdict,
+            Verdict::Invalid,
+            "seed {seed}: {check:?}\n{text}"
+        );
+    }
+}
+
+/// Both schedules stall only because the window is too small for their clients.
+#[test]
+fn overloaded_log_recovers_with_a_larger_window_or_one_client() {
+    let schedules = [
+        (1_078, random_schedule(1_078)),
+        (
+            1_090,
+            with_node_and_disk_faults(&random_schedule(1_090), 1_090),
+        ),
+    ];
+
+    for (seed, text) in schedules {
+        let judge_liveness = |text: &str| {
+            let outcome = registry::run(&scenario(text), Seed(seed), &mut ());
+            let liveness = outcome.checks.iter().find(|check| check.name == "liveness");
+            liveness.map(|check| check.verdict)
+        };
+        let larger_window = text.replace("max_in_flight = 1\n", "max_in_flight = 8\n");
+        let one_client = text.replace("count = 9\n", "count = 1\n");
+
+        assert_ne!(judge_liveness(&text), Some(Verdict::Valid));
+        assert_eq!(judge_liveness(&larger_window), Some(Verdict::Valid));
+        assert_eq!(judge_liveness(&one_client), Some(Verdict::Valid));
+    }
+}
+
 fn assert_valid(seeds: std::ops::Range<u64>) {
     let mut progress = 0;
     let mut total = 0;
     for seed in seeds {
         let text = random_schedule(seed);
         let Outcome {
-            verdict,
-            checks,
-            operations,
-            ..
+            checks, operations, ..
         } = registry::run(&scenario(&text), Seed(seed), &mut ());
-        assert_ne!(verdict, Verdict::Invalid, "seed {seed}: {checks:?}\n{text}");
+        assert_no_violation(&checks, &text, seed);
         progress += u64::from(operations.ok > 20);
         total += 1;
     }
@@ -238,12 +280,9 @@ fn assert_valid_with_node_and_disk_faults(seeds: std::ops::Range<u64>) {
     for seed in seeds {
         let text = with_node_and_disk_faults(&random_schedule(seed), seed);
         let Outcome {
-            verdict,
-            checks,
-            counters,
-            ..
+            checks, counters, ..
         } = registry::run(&scenario(&text), Seed(seed), &mut ());
-        assert_ne!(verdict, Verdict::Invalid, "seed {seed}: {checks:?}\n{text}");
+        assert_no_violation(&checks, &text, seed);
 
         let disk_errors = counters.syncs_failed + counters.writes_refused + counters.records_rotted;
         hits += u64::from(disk_errors + counters.disks_lost > 0);
