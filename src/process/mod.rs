@@ -11,6 +11,7 @@
 
 mod abstract_state;
 mod client;
+mod connection;
 mod context;
 mod decisions;
 mod lineage;
@@ -28,6 +29,7 @@ use std::hash::{Hash, Hasher};
 
 pub use abstract_state::AbstractState;
 pub use client::{Client, ClientContext, ClientHost, ClientTimer, NoClient, RequestId};
+pub use connection::{Broken, Connection, Segment};
 pub use context::{Context, ProcessHost, Random, SendTiming};
 pub use decisions::RandomDrawId;
 pub(crate) use decisions::RandomDraws;

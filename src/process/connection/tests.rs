@@ -1,0 +1,181 @@
+use super::*;
+use crate::base::{Draw, RandomSource};
+
+/// A message names the sender's count of breaks and restarts, and its place since the last one.
+type Numbered = (u32, u32);
+
+/// Two ends, and a network that delivers any segment at any time.
+struct Pair {
+    ends: [Connection<Numbered>; 2],
+    /// The segments on their way to each end.
+    in_flight: [Vec<Segment<Numbered>>; 2],
+    incarnations: [u64; 2],
+    next_to_send: [Numbered; 2],
+    /// What each end has received, with its own count of breaks at that time.
+    received: [Vec<(u32, Numbered)>; 2],
+}
+
+impl Pair {
+    fn new(max_resends: u32) -> Self {
+        Pair {
+            ends: [(); 2].map(|()| Connection::new(0).with_max_resends(max_resends)),
+            in_flight: Default::default(),
+            incarnations: [0; 2],
+            next_to_send: [(0, 0); 2],
+            received: Default::default(),
+        }
+    }
+
+    fn send(&mut self, end: usize) {
+        let message = self.next_to_send[end];
+        self.next_to_send[end].1 += 1;
+        self.ends[end].send(message, |segment| self.in_flight[1 - end].push(segment));
+    }
+
+    fn deliver(&mut self, end: usize, segment: Segment<Numbered>) {
+        let emit = |segment| self.in_flight[1 - end].push(segment);
+        if self.ends[end].receive(segment, emit).is_err() {
+            self.count_break(end);
+        }
+
+        while let Some(message) = self.ends[end].next_message() {
+            self.received[end].push((self.next_to_send[end].0, message));
+        }
+    }
+
+    fn tick(&mut self, end: usize) {
+        let emit = |segment| self.in_flight[1 - end].push(segment);
+        if self.ends[end].tick(emit).is_err() {
+            self.count_break(end);
+        }
+    }
+
+    fn count_break(&mut self, end: usize) {
+        self.next_to_send[end] = (self.next_to_send[end].0 + 1, 0);
+    }
+
+    fn deliver_all(&mut self) {
+        while let Some(end) = (0..2).find(|end| !self.in_flight[*end].is_empty()) {
+            let segment = self.in_flight[end].remove(0);
+            self.deliver(end, segment);
+        }
+    }
+
+    /// Loses a quarter of the segments, duplicates a quarter, and reorders all.
+    fn take_random_step(&mut self, may_break: bool, draws: &mut impl Draw) {
+        let end = draws.below(2) as usize;
+        match draws.below(40) {
+            0 if may_break => {
+                self.ends[end].close(|segment| self.in_flight[1 - end].push(segment));
+                self.count_break(end);
+            }
+            1 if may_break => {
+                self.incarnations[end] += 1;
+                self.ends[end] = Connection::new(self.incarnations[end]);
+                self.count_break(end);
+            }
+            0..6 => self.send(end),
+            6..12 => self.tick(end),
+            _ if self.in_flight[end].is_empty() => {}
+            _ => {
+                let place = draws.below(self.in_flight[end].len() as u64) as usize;
+                let segment = self.in_flight[end][place].clone();
+                let fate = draws.below(4);
+                if fate != 0 {
+                    self.in_flight[end].remove(place);
+                }
+                if fate != 1 {
+                    self.deliver(end, segment);
+                }
+            }
+        }
+    }
+}
+
+fn run_random_steps(seed: u64, may_break: bool) -> Pair {
+    let mut state = seed;
+    let mut draws = RandomSource(|| {
+        state += 1 << 32;
+        crate::base::Digest::of(&state)
+    });
+
+    let mut pair = Pair::new(DEFAULT_MAX_RESENDS);
+    for _ in 0..400 {
+        pair.take_random_step(may_break, &mut draws);
+    }
+    pair
+}
+
+#[test]
+fn every_message_arrives_once_and_in_order() {
+    for seed in 0..200 {
+        let mut pair = run_random_steps(seed, false);
+        for _ in 0..300 {
+            pair.tick(0);
+            pair.tick(1);
+            pair.deliver_all();
+        }
+
+        for end in 0..2 {
+            let sent = (0..pair.next_to_send[1 - end].1).map(|place| (0, (0, place)));
+            assert_eq!(pair.received[end], sent.collect::<Vec<_>>(), "seed {seed}");
+        }
+    }
+}
+
+#[test]
+fn broken_connection_has_delivered_a_prefix() {
+    let mut connections = 0;
+    for seed in 0..500 {
+        for received in run_random_steps(seed, true).received {
+            let mut previous: Option<(u32, Numbered)> = None;
+            for (own_breaks, (breaks, place)) in received {
+                match previous {
+                    Some((own, (earlier, last))) if own == own_breaks => {
+                        assert_eq!((breaks, place), (earlier, last + 1), "seed {seed}");
+                    }
+                    _ => {
+                        let is_later = previous.is_none_or(|(_, (earlier, _))| earlier < breaks);
+                        assert!(is_later && place == 0, "seed {seed}");
+                        connections += 1;
+                    }
+                }
+                previous = Some((own_breaks, (breaks, place)));
+            }
+        }
+    }
+    assert!(connections > 1_000, "{connections}");
+}
+
+#[test]
+fn third_segment_after_a_gap_requests_the_lost_one() {
+    let mut pair = Pair::new(DEFAULT_MAX_RESENDS);
+    pair.send(0);
+    pair.deliver_all();
+    pair.send(0);
+    pair.in_flight[1].clear();
+
+    let mut counts = Vec::new();
+    for _ in 0..3 {
+        pair.send(0);
+        pair.deliver_all();
+        counts.push(pair.received[1].len());
+    }
+    assert_eq!(counts, [1, 1, 5]);
+}
+
+#[test]
+fn silent_peer_breaks_the_connection_after_the_resends() {
+    let mut pair = Pair::new(2);
+    pair.send(0);
+
+    let mut ticks_with_output = Vec::new();
+    for tick in 1..100 {
+        pair.in_flight[1].clear();
+        pair.tick(0);
+        if !pair.in_flight[1].is_empty() {
+            ticks_with_output.push((tick, pair.next_to_send[0].0));
+        }
+    }
+    assert_eq!(ticks_with_output, [(3, 0), (8, 0), (17, 1)]);
+}
