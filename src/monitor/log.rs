@@ -128,6 +128,18 @@ impl LogMonitors {
     /// [`Protocol::with_checks`](crate::run::Protocol::with_checks).
     pub const CHECKS: &'static [CheckSpec] = Invariants::CHECKS;
 
+    /// The checks that need only the roles and the logs of the nodes.
+    pub(crate) const CHECKS_OF_LOGS: &'static [CheckSpec] = &[
+        ElectionSafety::CHECK,
+        LogMatching::CHECK,
+        LeaderCompleteness::CHECK,
+        LeaderAppendOnly::CHECK,
+    ];
+
+    /// The checks that need only the applied entries and the restored states.
+    pub(crate) const CHECKS_OF_STATES: &'static [CheckSpec] =
+        &[StateMachineSafety::CHECK, ReplicaEquality::CHECK];
+
     /// Creates the monitor for the nodes `0..nodes`, whose logs are empty.
     pub fn new(nodes: u32) -> Self {
         let logs = vec![NodeLog::default(); nodes as usize];
@@ -145,6 +157,16 @@ impl LogMonitors {
             election,
             earlier: Observations::default(),
             unreported: Vec::new(),
+        }
+    }
+
+    /// Creates a monitor with only `checks`, for a protocol whose snapshots can contain entries that
+    /// are never committed.
+    pub(crate) fn with_tentative_snapshots(nodes: u32, checks: &[CheckSpec]) -> Self {
+        LogMonitors {
+            violations: Violations::only(checks),
+            may_lose_commits: true,
+            ..LogMonitors::new(nodes)
         }
     }
 

@@ -38,6 +38,8 @@ pub mod sharded;
 mod surviving_state;
 #[cfg(feature = "two-phase-commit")]
 pub mod two_phase_commit;
+#[cfg(feature = "zookeeper")]
+pub mod zookeeper;
 
 use crate::base::keys::VariedValue;
 use crate::concat_slices;
@@ -72,6 +74,8 @@ pub const PROTOCOLS: &[Protocol] = &[
     arangodb::define_protocol::<raft::Raft<arangodb::AgencyStore>>(),
     #[cfg(feature = "aerospike")]
     aerospike::PROTOCOL,
+    #[cfg(feature = "zookeeper")]
+    zookeeper::PROTOCOL,
 ];
 
 /// The names of all built-in protocols, enabled or not. Each is also the name of a Cargo feature.
@@ -85,6 +89,7 @@ pub(crate) const FEATURES: &[&str] = &[
     "two-phase-commit",
     "arangodb",
     "aerospike",
+    "zookeeper",
 ];
 
 /// Returns a duration of `count` milliseconds, which swarm testing can select for a scenario key.

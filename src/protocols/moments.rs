@@ -60,6 +60,16 @@ moments! {
     /// A primary delays new writes until a secondary has caught up. The target `peer` is the
     /// secondary.
     HARD_STOP = "hard-stop";
+    /// A server that has won an election proposed a new epoch, which may not be durable yet.
+    EPOCH_PROPOSED = "epoch-proposed";
+    /// A server accepted a proposed epoch, which may not be durable yet. The target `peer` is the
+    /// server that proposed it.
+    EPOCH_ACCEPTED = "epoch-accepted";
+    /// A server received DIFF, TRUNC or SNAP, and waits for the rest of the synchronisation. The
+    /// target `peer` is the leader.
+    SYNCHRONISING = "synchronising";
+    /// A leader proposed the end of a session that has timed out.
+    SESSION_EXPIRING = "session-expiring";
 }
 
 // For each protocol, swarm testing prefers the moments at the start of the list.
@@ -125,4 +135,21 @@ pub(super) const PRIMARY_SECONDARY: &[Moment] = concat_slices![
         CAMPAIGNING,
         COMMITTED
     ],
+];
+
+pub(super) const ZOOKEEPER: &[Moment] = &[
+    EPOCH_ENTERED,
+    SYNCHRONISING,
+    ELECTED,
+    EPOCH_PROPOSED,
+    EPOCH_ACCEPTED,
+    FIRST_COMMIT,
+    TRUNCATED,
+    SNAPSHOT_INSTALLED,
+    COMPACTED,
+    SESSION_EXPIRING,
+    CAMPAIGNING,
+    DEPOSED,
+    STORED,
+    COMMITTED,
 ];

@@ -1,0 +1,269 @@
+//! The scenario keys of ZooKeeper, and their validation.
+
+use super::{Bug, Bugs, SessionConfig};
+use crate::base::keys::VariedValue::{self, Count, With, Word};
+use crate::base::keys::{
+    Key, KeyKind, KeyProblem, Section, Settings, Variation, choices, format_exact_duration,
+    settings,
+};
+use crate::base::{NodeId, SimDuration};
+use crate::concat_slices;
+use crate::faults::ToleratedFaults;
+use crate::protocols::{moments, ms};
+use crate::replication::NodeSet;
+
+pub(super) const SECTION: Section = Section {
+    name: "zookeeper",
+    doc: "Settings of ZooKeeper. The timers have the defaults of its sample configuration.",
+    keys: concat_slices![&[VOTERS], Config::KEYS, &[Key::moments(moments::ZOOKEEPER)]],
+};
+
+const VOTERS: Key = Key::new(
+    "voters",
+    KeyKind::NodesOfRole,
+    "Number of servers that vote, which are the first nodes of the cluster. By default, all nodes \
+     without another role are voters.",
+);
+
+const TIMER: KeyKind = KeyKind::Duration {
+    min: SimDuration::from_ms(1),
+    max: SimDuration::from_secs(3_600),
+};
+const TICKS: KeyKind = KeyKind::count(1..=10_000, "ticks");
+
+/// A server limits the timeout of a session to this range of ticks.
+const SESSION_TICKS: std::ops::RangeInclusive<u64> = 2..=20;
+
+settings! {
+    /// The settings of an ensemble and of its clients.
+    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    #[non_exhaustive]
+    pub struct Config {
+        /// Number of observers, which follow the voters in the cluster. An observer serves clients
+        /// and receives committed transactions, but counts in no quorum.
+        pub observers: u32 = 0, KeyKind::NodesOfOptionalRole;
+        /// Number of voters.
+        pub voters: u32 => nodes.saturating_sub(observers);
+        /// The unit of most timeouts (`tickTime`). A leader pings twice in each tick, and checks its
+        /// quorum and the sessions once.
+        pub tick_time: SimDuration = "2s", TIMER;
+        /// Time for each step from an election to the end of the synchronisation (`initLimit`).
+        pub init_limit: u64 = 10, TICKS;
+        /// Time of silence after which a follower leaves its leader, and a leader drops a follower
+        /// (`syncLimit`).
+        pub sync_limit: u64 = 5, TICKS;
+        /// Timeout of each session, from 2 to 20 ticks. A client leaves a server that is silent for
+        /// two thirds of it. The default is 5 ticks.
+        pub session_timeout: SimDuration = tick_time * 5, KeyKind::TIMEOUT;
+        /// Time without a better vote after which a server ends the election (`finalizeWait`). A
+        /// server also repeats its vote after this time, and then doubles the interval.
+        pub finalize_wait: SimDuration = "200ms", TIMER;
+        /// Longest interval at which a server repeats its vote (`maxNotificationInterval`).
+        pub max_notification_interval: SimDuration = "60s", TIMER;
+        /// Longest random pause of a client before it connects to the next server. After a round
+        /// over all servers, the client waits this time in addition.
+        pub reconnect_pause: SimDuration = "1s", TIMER;
+        /// Shortest time after which a connection repeats an unacknowledged message. The default is
+        /// the minimum of TCP on Linux.
+        pub resend_timeout: SimDuration = "200ms", TIMER;
+        /// What a key-value client does before a read. With `local`, it does nothing, and reads are
+        /// sequentially consistent. With `sync`, it calls `sync`, which makes stale reads rare. With
+        /// `write`, it writes an empty transaction, which makes reads linearizable.
+        pub reads: ReadMode = "local";
+        /// A server begins a snapshot after a random number of transactions between half of this
+        /// number and all of it (`snapCount`).
+        pub snap_count: u64 = 100000, KeyKind::count(2..=1_000_000_000, "transactions");
+        /// Time in which a snapshot copies one znode. The server applies transactions meanwhile, so
+        /// the snapshot is fuzzy.
+        pub snapshot_time_per_znode: SimDuration = "2us", KeyKind::TIMEOUT;
+        /// Number of recent transactions from which a leader builds a DIFF (`commitLogCount`).
+        pub commit_log_count: usize = 500, KeyKind::count(1..=1_000_000, "transactions");
+        /// Width of the counter in a zxid. A leader that has used up the counter forces an election.
+        /// Lower it to see this within a run.
+        pub counter_bits: u32 = 32, KeyKind::count(3..=32, "bits");
+        /// The enabled planted bugs.
+        pub bugs: Bugs => Bugs::from_names(bugs);
+    }
+
+    /// Reads the section `[zookeeper]` of a scenario with `nodes` nodes, with defaults for missing
+    /// keys. `bugs` names the planted bugs to enable. [`Self::problems`] validates the result.
+    pub fn from_settings(settings: &Settings, nodes: u32, bugs: &[String]) -> Self;
+}
+
+choices! {
+    /// What a key-value client does before a read.
+    pub enum ReadMode {
+        /// Nothing: the server answers from its own tree.
+        Local = "local",
+        /// The client calls `sync`.
+        Sync = "sync",
+        /// The client writes a transaction without changes.
+        Write = "write",
+    }
+}
+
+/// A voter that has lost its disk votes with an empty history, which can lose committed writes.
+pub(super) const TOLERATED_FAULTS: &[&str] = ToleratedFaults::tolerated_by_default()
+    .without_fault("replace")
+    .names();
+
+impl Config {
+    /// The largest number of voters and observers.
+    pub const MAX_SERVERS: u32 = NodeSet::CAPACITY - 1;
+
+    /// Returns the default settings for an ensemble of `nodes` voters.
+    pub fn with_node_count(nodes: u32) -> Self {
+        Config::from_settings(&Settings::default(), nodes, &[])
+    }
+
+    /// Number of voters and observers.
+    pub fn servers(&self) -> u32 {
+        self.voters + self.observers
+    }
+
+    /// Returns the settings of a client's session.
+    pub fn session(&self) -> SessionConfig {
+        SessionConfig {
+            servers: self.servers(),
+            timeout: self.session_timeout,
+            reconnect_pause: self.reconnect_pause,
+            connection_tick: self.connection_tick(),
+        }
+    }
+
+    /// Lists the settings that contradict each other or the size of the cluster.
+    pub fn problems(&self) -> Vec<KeyProblem> {
+        let mut problems = Vec::new();
+
+        if self.servers() > Self::MAX_SERVERS {
+            let (servers, max) = (self.servers(), Self::MAX_SERVERS);
+            let message = format!("{servers} servers are too many: the maximum is {max}");
+            problems.push(KeyProblem::new("nodes", message));
+        }
+
+        let negotiated = self.limit_session_timeout(self.session_timeout);
+        if negotiated != self.session_timeout {
+            let message = format!(
+                "a session lasts 2 to 20 times `tick_time` ({}): a server would change {} to {}",
+                format_exact_duration(self.tick_time),
+                format_exact_duration(self.session_timeout),
+                format_exact_duration(negotiated),
+            );
+            problems
+                .push(KeyProblem::new("session_timeout", message).conflicting_with("tick_time"));
+        }
+
+        problems.extend(KeyProblem::check_min_duration(
+            ("max_notification_interval", self.max_notification_interval),
+            ("finalize_wait", self.finalize_wait),
+        ));
+        problems
+    }
+
+    /// The time in which clients usually get responses again after the last fault: a server gives
+    /// up a leader that is gone, the next election ends, and the client finds a server.
+    pub fn usual_recovery_time(&self) -> SimDuration {
+        let peers = self.init_timeout().max(self.sync_timeout());
+        let election = self.finalize_wait + self.max_notification_interval;
+        let client = self.session_timeout + self.reconnect_pause * u64::from(self.servers() + 1);
+        peers + election + client
+    }
+
+    /// The longest time until clients get responses again. A server can wait in vain in several
+    /// phases, one after another. `round_trip` includes the syncs of a disk.
+    pub fn max_recovery_time(&self, round_trip: SimDuration) -> SimDuration {
+        self.usual_recovery_time() * 2 + self.sync_timeout() + round_trip * 30
+    }
+
+    pub(super) fn has_bug(&self, bug: Bug) -> bool {
+        self.bugs.has_bug(bug)
+    }
+
+    pub(super) fn is_voter(&self, node: NodeId) -> bool {
+        node.0 < self.voters
+    }
+
+    pub(super) fn voter_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
+        (0..self.voters).map(NodeId)
+    }
+
+    pub(super) fn is_quorum(&self, voters: usize) -> bool {
+        voters > self.voters as usize / 2
+    }
+
+    pub(super) fn init_timeout(&self) -> SimDuration {
+        self.tick_time * self.init_limit
+    }
+
+    pub(super) fn sync_timeout(&self) -> SimDuration {
+        self.tick_time * self.sync_limit
+    }
+
+    pub(super) fn half_tick(&self) -> SimDuration {
+        SimDuration::from_ns(self.tick_time.as_ns() / 2)
+    }
+
+    pub(super) fn connection_tick(&self) -> SimDuration {
+        SimDuration::from_ns(self.resend_timeout.as_ns() / 2)
+    }
+
+    pub(super) fn limit_session_timeout(&self, timeout: SimDuration) -> SimDuration {
+        let (min, max) = SESSION_TICKS.into_inner();
+        timeout.clamp(self.tick_time * min, self.tick_time * max)
+    }
+}
+
+pub(super) const VARIATIONS: &[Variation] = &[
+    // With the default timers, a run often ends before the ensemble has noticed a fault.
+    Variation {
+        requiring_faults: TOLERATED_FAULTS,
+        ..Variation::new("tick_time", TIMERS)
+    },
+    Variation::new("reads", &[Word("sync"), Word("write")]),
+    Variation::new("snap_count", SNAPSHOTS),
+    Variation::new("commit_log_count", &[Count(1), Count(5), Count(30)]),
+    Variation::new("counter_bits", &[Count(6), Count(8)]),
+];
+
+const TIMERS: &[VariedValue] = &[
+    With(
+        &ms(50),
+        &[
+            ("session_timeout", ms(600)),
+            ("finalize_wait", ms(20)),
+            ("max_notification_interval", ms(160)),
+            ("reconnect_pause", ms(30)),
+            ("resend_timeout", ms(40)),
+        ],
+    ),
+    With(
+        &ms(100),
+        &[
+            ("init_limit", Count(5)),
+            ("sync_limit", Count(2)),
+            ("session_timeout", ms(400)),
+            ("finalize_wait", ms(10)),
+            ("max_notification_interval", ms(80)),
+            ("reconnect_pause", ms(10)),
+            ("resend_timeout", ms(40)),
+        ],
+    ),
+    With(
+        &ms(100),
+        &[
+            ("init_limit", Count(6)),
+            ("sync_limit", Count(4)),
+            ("session_timeout", ms(900)),
+            ("finalize_wait", ms(50)),
+            ("max_notification_interval", ms(200)),
+            ("reconnect_pause", ms(50)),
+            ("resend_timeout", ms(100)),
+        ],
+    ),
+];
+
+const SNAPSHOTS: &[VariedValue] = &[
+    With(&Count(10), &[("snapshot_time_per_znode", ms(2))]),
+    With(&Count(30), &[("snapshot_time_per_znode", ms(10))]),
+    Count(100),
+];

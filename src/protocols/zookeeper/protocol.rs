@@ -1,0 +1,114 @@
+//! Connects ZooKeeper to scenarios and the simulator.
+
+use super::{
+    BUGS, Bug, Config, KeyValueClient, Message, ReadMode, ZooKeeper, ZooKeeperMonitor, config,
+};
+use crate::base::Seed;
+use crate::base::keys::{KeyProblem, Settings};
+use crate::check::{ConsistencyPromise, Level};
+use crate::concat_slices;
+use crate::process::Payload;
+use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
+use crate::scenario::{Effects, LINEARIZABLE, Scenario, ValidationContext};
+
+pub(in crate::protocols) const PROTOCOL: Protocol =
+    Protocol::new("zookeeper", DESCRIPTION, run_cluster)
+        .with_section(config::SECTION)
+        .with_variations(config::VARIATIONS)
+        .with_bugs(BUGS)
+        .with_tolerated_faults(config::TOLERATED_FAULTS)
+        .with_validation(validate)
+        .with_consistency(list_consistency_levels)
+        .with_checks(concat_slices![ZooKeeperMonitor::CHECKS, run::CHECKS])
+        .with_message_kinds(Message::KINDS, DELAYED_MESSAGE_KINDS);
+
+const DESCRIPTION: &str = "ZooKeeper: a tree of znodes with sessions and watches, replicated by \
+    ZAB. Any server answers reads, which can be stale.";
+
+/// A delayed packet holds up its connection, so it stretches a phase of the synchronisation.
+const DELAYED_MESSAGE_KINDS: &[&str] = &[
+    "NewLeader",
+    "AckNewLeader",
+    "UpToDate",
+    "FollowerInfo",
+    "AckEpoch",
+    "Ack",
+    "Forward",
+];
+
+fn list_consistency_levels(settings: &Settings) -> &'static [ConsistencyPromise] {
+    match Config::from_settings(settings, 1, &[]).reads {
+        ReadMode::Write => LINEARIZABLE,
+        ReadMode::Local | ReadMode::Sync => &[
+            ConsistencyPromise::Level(Level::Sequential),
+            ConsistencyPromise::LinearizableWrites,
+        ],
+    }
+}
+
+fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
+    let config = Config::from_settings(settings, around.nodes.unwrap_or(3), &[]);
+    let mut problems = config.problems();
+
+    if around.loses_all_messages() && config.voters > 1 {
+        let message = "no leader can be elected: every message between nodes is lost";
+        problems.push(KeyProblem::new("loss", message));
+    }
+
+    problems.extend(around.check_recovery_time(config.usual_recovery_time()));
+    problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
+    problems
+}
+
+fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
+    let has_session = "a client stays with the server of its session";
+    effects.require_choice_of_node(true, has_session);
+    effects.require(false, has_session, ["clients.balance", "clients.retry"]);
+    effects.require_reads(["reads"]);
+    effects.apply_to_cluster(["reads", "session_timeout", "reconnect_pause"]);
+    effects.require(
+        config.servers() > 1,
+        "a single server has no peers",
+        [
+            "sync_limit",
+            "commit_log_count",
+            "max_notification_interval",
+        ],
+    );
+
+    effects.require(
+        config.observers > 0,
+        "there are no `observers`",
+        [Bug::CountsObservers],
+    );
+    effects.require_reads([Bug::ReadsWithoutZxid]);
+    effects.require_fault(&["bit_rot"], [Bug::ReplaysWithoutSnapshot]);
+    effects.require_crash([
+        Bug::SkipsSnapshotSync,
+        Bug::KeepsPartialSnap,
+        Bug::StoresEpochFirst,
+        Bug::AcknowledgesBeforeSync,
+    ]);
+    effects.require_spare_disk(config.voters > 2);
+}
+
+fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
+    let read_config =
+        |settings: &Settings| Config::from_settings(settings, scenario.nodes, &scenario.bugs);
+    let config = read_config(&scenario.protocol_settings);
+    assert_eq!(config.problems(), [], "a validated scenario");
+
+    let round_trip = scenario.estimate_slow_round_trip();
+    let recovery =
+        scenario.find_longest_time(|settings| read_config(settings).max_recovery_time(round_trip));
+
+    Simulation::<ZooKeeper, _, _>::new(config)
+        .with_node_settings(scenario, read_config)
+        .with_clients(KeyValueClient::all(&config, &scenario.clients))
+        .with_monitor(ZooKeeperMonitor::new(&config))
+        .with_quorum(config.voters as usize / 2 + 1)
+        .with_max_damaged_disks((config.voters - 1) / 2)
+        .with_surviving_writes(ZooKeeper::list_surviving_writes)
+        .with_recovery_time(recovery)
+        .run(scenario, seed, watcher)
+}
