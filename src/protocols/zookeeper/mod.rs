@@ -33,6 +33,7 @@ mod node;
 mod path;
 mod preparation;
 mod protocol;
+mod recipes;
 mod replica;
 mod server;
 mod session;
@@ -56,6 +57,7 @@ pub use monitor::ZooKeeperMonitor;
 pub use node::ZooKeeper;
 pub use path::Path;
 pub(super) use protocol::PROTOCOL;
+pub use recipes::{Contender, ContenderEvent};
 pub use session::{Session, SessionConfig, SessionEvent, SessionHost};
 pub use transaction::{Body, Change, Position, Transaction};
 #[doc(hidden)]

@@ -1,0 +1,5 @@
+//! Client programs that coordinate through the ensemble.
+
+mod contender;
+
+pub use contender::{Contender, ContenderEvent};
