@@ -64,7 +64,8 @@ settings! {
         /// over all servers, the client waits this time in addition.
         pub reconnect_pause: SimDuration = "1s", TIMER;
         /// Shortest time after which a connection repeats an unacknowledged message. The default is
-        /// the minimum of TCP on Linux.
+        /// the minimum of TCP on Linux. As TCP does, a connection waits longer in a slow network: at
+        /// least three times the 99.9th percentile of the latency.
         pub resend_timeout: SimDuration = "200ms", TIMER;
         /// What a key-value client does before a read. With `local`, it does nothing, and reads are
         /// sequentially consistent. With `sync`, it calls `sync`, which makes stale reads rare. With
@@ -114,6 +115,14 @@ impl Config {
     /// Returns the default settings for an ensemble of `nodes` voters.
     pub fn with_node_count(nodes: u32) -> Self {
         Config::from_settings(&Settings::default(), nodes, &[])
+    }
+
+    /// Keeps connections from repeating messages that are only slow. `latency` is the time in which
+    /// nearly all messages arrive.
+    #[must_use]
+    pub fn adapt_to_latency(mut self, latency: SimDuration) -> Self {
+        self.resend_timeout = self.resend_timeout.max(latency * 3);
+        self
     }
 
     /// Number of voters and observers.

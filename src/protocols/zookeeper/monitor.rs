@@ -314,7 +314,12 @@ impl Monitor<Event> for ZooKeeperMonitor {
         ]
     }
 
+    /// Votes cannot split, because each server changes its vote for a better one.
     fn election(&self) -> Option<Election> {
-        self.logs.election()
+        let election = self.logs.election()?;
+        Some(Election {
+            split: None,
+            ..election
+        })
     }
 }

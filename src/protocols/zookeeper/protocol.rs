@@ -93,8 +93,10 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
 }
 
 fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
-    let read_config =
-        |settings: &Settings| Config::from_settings(settings, scenario.nodes, &scenario.bugs);
+    let read_config = |settings: &Settings| {
+        Config::from_settings(settings, scenario.nodes, &scenario.bugs)
+            .adapt_to_latency(scenario.network.tail_latency())
+    };
     let config = read_config(&scenario.protocol_settings);
     assert_eq!(config.problems(), [], "a validated scenario");
 

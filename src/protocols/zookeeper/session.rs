@@ -70,6 +70,9 @@ pub struct Session<T> {
     last_heard: SimTime,
     last_sent: SimTime,
     next_tick: SimTime,
+    /// Until this time, a client that has never been connected stays with a server that refuses it.
+    /// Real clients start after their ensemble, so the first election must not scatter them.
+    keeps_first_server_until: Option<SimTime>,
     /// Servers that have failed since the last connection, or since the last long pause.
     failed_servers: u32,
     /// The calls without a response. They have been sent if and only if the session is connected.
@@ -119,6 +122,7 @@ impl<T> Session<T> {
             last_heard: SimTime::ZERO,
             last_sent: SimTime::ZERO,
             next_tick: SimTime::ZERO,
+            keeps_first_server_until: None,
             failed_servers: 0,
             pending: VecDeque::new(),
             watches: BTreeSet::new(),
@@ -129,7 +133,10 @@ impl<T> Session<T> {
     /// Opens a new session, unless one is open.
     pub fn open(&mut self, host: &mut dyn SessionHost) {
         if self.state == State::Closed {
-            self.next_tick = host.now() + self.config.connection_tick;
+            let now = host.now();
+            self.next_tick = now + self.config.connection_tick;
+            self.keeps_first_server_until
+                .get_or_insert(now + self.config.read_timeout());
             self.connect(host);
             self.set_timer(host);
         }
@@ -179,7 +186,12 @@ impl<T> Session<T> {
         }
 
         if result == Err(Broken) {
-            self.leave_server(host);
+            if self.keeps_first_server_until > Some(host.now()) {
+                let until = host.now() + self.config.connection_tick;
+                self.state = State::Pausing { until };
+            } else {
+                self.leave_server(host);
+            }
             return self.set_timer(host);
         }
 
@@ -280,6 +292,7 @@ impl<T> Session<T> {
 
         self.id = Some(session);
         self.state = State::Connected;
+        self.keeps_first_server_until = Some(SimTime::ZERO);
         self.failed_servers = 0;
         self.events.push_back(SessionEvent::Connected);
 
