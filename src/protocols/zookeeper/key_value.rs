@@ -4,7 +4,7 @@
 //! |---|---|
 //! | read | `getData`, after `sync` or an empty write if `reads` asks for it |
 //! | write | `setData`, or `create` if the znode is missing |
-//! | compare-and-set | `getData`, and then `setData` with the version that was read |
+//! | compare-and-set | `getData`, and then `setData` with the version that was read. If the value differs, `check` confirms that this version is current |
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -57,6 +57,8 @@ enum Step {
     CatchUp,
     Read,
     Write,
+    /// The `check` of a compare-and-set that has read another value, perhaps a stale one.
+    Confirm,
 }
 
 /// The workload numbers its timers from 0.
@@ -243,10 +245,18 @@ impl Driver {
             (Step::Read, Cas { old, new, .. }, Ok(Outcome::Znode(znode))) if znode.data == old => {
                 (Step::Write, set_data(path, new, Some(znode.version)))
             }
-            // Written values are unique, so another version has another value.
-            (_, Cas { .. }, Ok(_) | Err(Error::NoNode | Error::BadVersion)) => {
-                return done(Answer::CasFailed);
+            (Step::Read, Cas { .. }, Ok(Outcome::Znode(znode))) => {
+                let version = Some(znode.version);
+                (Step::Confirm, Update::Check { path, version }.into())
             }
+            (Step::Read, Cas { .. }, Err(Error::NoNode)) => {
+                // No znode reaches this version, so the check fails in either case.
+                let version = Some(u32::MAX);
+                (Step::Confirm, Update::Check { path, version }.into())
+            }
+            // Written values are unique, so another version has another value.
+            (Step::Write, Cas { .. }, Err(Error::BadVersion))
+            | (Step::Confirm, _, Ok(_) | Err(Error::NoNode)) => return done(Answer::CasFailed),
             // The operation has had no effect so far.
             _ => {
                 self.begin(id, ctx);
