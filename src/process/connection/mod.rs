@@ -6,8 +6,8 @@
 use std::collections::VecDeque;
 use std::fmt;
 
-use super::Payload;
 use super::messages::JoinedKinds;
+use super::{DEFAULT_PAYLOAD_SIZE, Payload};
 
 /// One end of a connection with one peer. It sends messages of the type `Out`, and receives
 /// messages of the type `In`.
@@ -16,6 +16,9 @@ use super::messages::JoinedKinds;
 ///   network loses, duplicates or reorders [`Segment`]s.
 /// - **A connection breaks** if one end closes it, restarts, or gives up. The peer has then received
 ///   a prefix of the messages, and receives no others. The next message opens a new connection.
+/// - **An end does not always get [`Broken`].** If the connection breaks during the handshake, the
+///   peer may never learn of it. To repeat lost messages in all cases, act whenever `receive` makes
+///   [`is_established`](Self::is_established) true.
 /// - A crashed or partitioned peer is silent. Detect that with a timeout of your protocol.
 ///
 /// Each method passes the segments that it creates to `emit`, which must send them to the peer.
@@ -71,6 +74,14 @@ pub struct Connection<Out, In = Out> {
 /// The connection has ended. Its unacknowledged messages may or may not have arrived.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Broken;
+
+impl fmt::Display for Broken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the connection has broken")
+    }
+}
+
+impl std::error::Error for Broken {}
 
 /// What the two ends of a [`Connection`] send to each other. A segment with a message has the
 /// [kind](Payload::kind) of the message, and all others have the kind `Tcp`.
@@ -133,6 +144,16 @@ impl<Out: Clone, In> Connection<Out, In> {
     pub fn with_max_resends(mut self, max_resends: u32) -> Self {
         self.max_resends = max_resends;
         self
+    }
+
+    /// Returns the number of ticks without an acknowledgement after which this end gives up. If a
+    /// round trip takes longer, no handshake succeeds.
+    pub fn timeout_ticks(&self) -> u64 {
+        let growing = self.max_resends.min(MAX_DOUBLINGS);
+        let growing_ticks: u32 = (0..=growing).map(count_ticks_until_resend).sum();
+        let longest = u64::from(count_ticks_until_resend(MAX_DOUBLINGS));
+
+        u64::from(growing_ticks) + u64::from(self.max_resends - growing) * longest
     }
 
     /// Returns true from the end of the handshake until the connection breaks.
@@ -205,7 +226,7 @@ impl<Out: Clone, In> Connection<Out, In> {
         }
 
         self.waited_ticks += 1;
-        if self.waited_ticks <= 2 << self.resends.min(MAX_DOUBLINGS) {
+        if self.waited_ticks < count_ticks_until_resend(self.resends) {
             return Ok(());
         }
 
@@ -224,7 +245,8 @@ impl<Out: Clone, In> Connection<Out, In> {
         Ok(())
     }
 
-    /// Ends the connection at once. Messages that have not arrived yet may be lost.
+    /// Ends the connection at once. Messages that have not arrived yet may be lost, and
+    /// [`next_message`](Self::next_message) returns no further message of this connection.
     pub fn close(&mut self, mut emit: impl FnMut(Segment<Out>)) {
         if self.is_established || !self.unacknowledged.is_empty() {
             self.forget_connection();
@@ -295,6 +317,13 @@ impl<Out: Clone, In> Connection<Out, In> {
                 self.received += 1;
                 self.inbox.push_back(message);
             }
+
+            // Each round trip repairs one gap (RFC 6582). With one gap for each tick, a busy
+            // connection would fall behind forever.
+            let has_closed_gap = self.received > number;
+            if has_closed_gap && self.early.len() >= FAST_RESEND_THRESHOLD {
+                self.request_missing_messages(emit);
+            }
         } else if number > self.received
             && let Err(place) = self.early.binary_search_by_key(&number, |(own, _)| *own)
         {
@@ -346,6 +375,11 @@ impl<Out: Clone, In> Connection<Out, In> {
     }
 }
 
+/// The first tick can follow the message at once, so it does not count towards the wait.
+fn count_ticks_until_resend(resends: u32) -> u32 {
+    1 + (2 << resends.min(MAX_DOUBLINGS))
+}
+
 /// The headers of IPv4 and TCP.
 const HEADER_BYTES: u32 = 40;
 
@@ -357,9 +391,17 @@ impl<M: Payload> Payload for Segment<M> {
 
     #[inline]
     fn size(&self) -> u32 {
+        // The default size means "unknown": the engine then measures the message for
+        // `limits.message_bytes`, and reports no bytes. A header must not hide that.
+        let is_declared = !M::KINDS.is_empty();
+
         match &self.content {
-            Content::Data(_, message) => message.size().saturating_add(HEADER_BYTES),
-            _ => HEADER_BYTES,
+            Content::Data(_, message) => match message.size() {
+                DEFAULT_PAYLOAD_SIZE if !is_declared => DEFAULT_PAYLOAD_SIZE,
+                size => size.saturating_add(HEADER_BYTES),
+            },
+            _ if is_declared => HEADER_BYTES,
+            _ => DEFAULT_PAYLOAD_SIZE,
         }
     }
 

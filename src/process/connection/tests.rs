@@ -179,3 +179,118 @@ fn silent_peer_breaks_the_connection_after_the_resends() {
     }
     assert_eq!(ticks_with_output, [(3, 0), (8, 0), (17, 1)]);
 }
+
+#[test]
+fn each_connection_gives_up_after_its_timeout() {
+    for max_resends in [0, 2, DEFAULT_MAX_RESENDS] {
+        let mut end = Connection::<u64>::new(0).with_max_resends(max_resends);
+        let timeout = end.timeout_ticks();
+
+        for _ in 0..2 {
+            end.send(7, drop);
+            let broken_at = (1..=timeout).find(|_| end.tick(drop).is_err());
+            assert_eq!(broken_at, Some(timeout), "{max_resends} resends");
+        }
+    }
+}
+
+#[test]
+fn repair_of_a_gap_requests_the_next_gap_without_a_tick() {
+    let mut pair = Pair::new(DEFAULT_MAX_RESENDS);
+    pair.send(0);
+    pair.deliver_all();
+
+    for place in 1..100 {
+        pair.send(0);
+        if place % 10 == 1 {
+            pair.in_flight[1].pop();
+        }
+    }
+    pair.deliver_all();
+
+    assert_eq!(pair.received[1].len(), 100);
+}
+
+#[test]
+fn tick_requests_a_lost_message_before_its_timeout() {
+    let mut pair = Pair::new(DEFAULT_MAX_RESENDS);
+    pair.send(0);
+    pair.deliver_all();
+    pair.send(0);
+    pair.in_flight[1].clear();
+    pair.send(0);
+    pair.deliver_all();
+
+    pair.tick(1);
+    pair.deliver_all();
+
+    assert_eq!(pair.received[1].len(), 3);
+}
+
+#[test]
+fn delayed_acknowledgements_keep_the_connection_open() {
+    let mut pair = Pair::new(0);
+    for _ in 0..10 {
+        pair.send(0);
+        pair.tick(0);
+        pair.tick(1);
+        pair.deliver_all();
+    }
+
+    assert_eq!(pair.received[1].last(), Some(&(0, (0, 9))));
+}
+
+#[test]
+fn peer_learns_of_a_close_and_of_a_restart() {
+    for restarts in [false, true] {
+        let mut pair = Pair::new(DEFAULT_MAX_RESENDS);
+        pair.send(0);
+        pair.deliver_all();
+
+        if restarts {
+            pair.ends[1] = Connection::new(1);
+            pair.send(0);
+        } else {
+            pair.ends[1].close(|segment| pair.in_flight[0].push(segment));
+        }
+        pair.deliver_all();
+
+        assert_eq!(pair.next_to_send[0], (1, 0), "restarts: {restarts}");
+        assert!(!pair.ends[0].is_established());
+    }
+}
+
+#[test]
+fn only_messages_before_the_handshake_can_be_discarded() {
+    let mut pair = Pair::new(DEFAULT_MAX_RESENDS);
+    pair.send(0);
+    for _ in 0..2 {
+        pair.in_flight[1].clear();
+        pair.ends[0].discard_unsent();
+        pair.send(0);
+        pair.deliver_all();
+    }
+
+    assert_eq!(pair.received[1], [(0, (0, 1)), (0, (0, 2))]);
+}
+
+#[test]
+fn segments_add_headers_only_to_declared_sizes() {
+    #[derive(Clone, Hash, Debug)]
+    struct Undeclared;
+    impl Payload for Undeclared {}
+
+    #[derive(Clone, Hash, Debug)]
+    struct Declared;
+    impl Payload for Declared {
+        const KINDS: &'static [&'static str] = &["Declared"];
+    }
+
+    fn measure<M: Payload>(message: M) -> [u32; 2] {
+        let mut end = Connection::<M>::new(0);
+        [Content::Open, Content::Data(1, message)].map(|content| end.create_segment(content).size())
+    }
+
+    assert_eq!(measure(Declared), [40, 104]);
+    assert_eq!(measure(Undeclared), [DEFAULT_PAYLOAD_SIZE; 2]);
+}
