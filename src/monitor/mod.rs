@@ -159,6 +159,12 @@ pub trait Monitor<O> {
         Vec::new()
     }
 
+    /// If nodes run a workload of their own, names its successes and counts them, as in
+    /// `("acquisitions of the lock", 12)`. A run without client operations can then be `valid`.
+    fn own_workload(&self) -> Option<(&'static str, u64)> {
+        None
+    }
+
     /// Returns the measured election of the run, or `None` if the monitor measures none.
     fn election(&self) -> Option<Election> {
         None

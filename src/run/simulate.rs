@@ -454,6 +454,8 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             add_missing_leader_figures(&leaders, &mut outcome);
         }
 
+        let own_workload = monitor.own_workload();
+
         // The extra time changes the world and the monitor, so `outcome` must have all figures by
         // now.
         if allows_extra_time && reached_duration && recovery.needs_extra_time {
@@ -465,7 +467,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             sort_check_of_extra_time(scenario, &mut outcome.checks, invariant_count);
         }
 
-        decide_verdict(&mut outcome);
+        decide_verdict(&mut outcome, own_workload);
         explain_exceeded_max_down(&mut outcome);
         outcome
     }
@@ -689,7 +691,8 @@ fn explain_exceeded_max_down(outcome: &mut Outcome) {
     }
 }
 
-fn decide_verdict(outcome: &mut Outcome) {
+/// `own_workload` is that of [`Monitor::own_workload`].
+fn decide_verdict(outcome: &mut Outcome, own_workload: Option<(&str, u64)>) {
     let occurs = |verdict: &Verdict| outcome.checks.iter().any(|check| check.verdict == *verdict);
     outcome.verdict = [Verdict::Invalid, Verdict::Unknown]
         .into_iter()
@@ -697,9 +700,11 @@ fn decide_verdict(outcome: &mut Outcome) {
         .unwrap_or(Verdict::Valid);
 
     if outcome.verdict == Verdict::Valid && outcome.operations.ok == 0 {
-        let detail = match outcome.operations.total() {
-            0 => "clients started no operation".to_owned(),
-            total => format!("0 of {total} operations succeeded"),
+        let detail = match (outcome.operations.total(), own_workload) {
+            (0, Some((_, 1..))) => return,
+            (0, Some((name, _))) => format!("there were no client operations, and no {name}"),
+            (0, None) => "clients started no operation".to_owned(),
+            (total, _) => format!("0 of {total} operations succeeded"),
         };
         outcome.verdict = Verdict::Unknown;
         outcome.checks.push(CheckResult {

@@ -61,5 +61,28 @@ planted_bugs! {
         /// The leader sends proposals only to followers that have acknowledged NEWLEADER, as the
         /// paper can be read. A joining follower misses some.
         ProposesToSyncedOnly = "zookeeper/proposes-to-synced-only",
+        /// A server sends the events of a transaction after the replies that show it.
+        NotifiesAfterReply = "zookeeper/notifies-after-reply",
+        /// A server ignores the watches that a client brings from its earlier connection.
+        DropsRestoredWatches = "zookeeper/drops-restored-watches",
+        /// A server fires a restored watch also for the last change that the client has seen.
+        FiresRestoredWatches = "zookeeper/fires-restored-watches",
+        /// After a lost connection, a worker creates its znode again without a search for its
+        /// prefix. It then waits behind its own orphan.
+        CreatesAgain = "zookeeper/creates-again",
+        /// After a lost connection, a worker searches for its prefix at once, although its create
+        /// may not be committed yet.
+        SearchesTooEarly = "zookeeper/searches-too-early",
+        /// A worker takes the lock when its predecessor disappears, which may have been only a
+        /// waiter.
+        SkipsSecondListing = "zookeeper/skips-second-listing",
+        /// A worker orders the queue by whole names, in which the prefix precedes the suffix.
+        ComparesNames = "zookeeper/compares-names",
+        /// The holder of the lock goes on without a connection, until it learns that its session
+        /// has expired.
+        IgnoresDisconnection = "zookeeper/ignores-disconnection",
+        /// The resource keeps the greatest token only in memory. After a restart, it accepts an
+        /// earlier holder.
+        ForgetsFence = "zookeeper/forgets-fence",
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::watches::Watches;
 use super::{
     Body, Bug, Call, Caller, Config, Ctx, Error, Message, Origin, Outcome, Packet, Path, Query,
-    Request, Response, SessionId, Transaction, Tree, WatchKind, Write, Zxid,
+    Request, Response, SessionId, Transaction, Tree, WatchEvent, WatchKind, Write, Zxid,
 };
 use crate::base::NodeId;
 use crate::process::{Broken, Connection, RequestId, Segment};
@@ -114,10 +114,9 @@ impl ClientPort {
         tree: &Tree,
         ctx: &mut Ctx,
     ) {
-        for (caller, event) in self.watches.trigger(transaction) {
-            if let Some(link) = self.links.get_mut(&caller) {
-                link.send(caller, Response::WatchFired(event), ctx);
-            }
+        let mut events = self.watches.trigger(transaction);
+        if !self.config.has_bug(Bug::NotifiesAfterReply) {
+            self.notify(std::mem::take(&mut events), ctx);
         }
 
         let Transaction { zxid, session, .. } = **transaction;
@@ -130,6 +129,7 @@ impl ClientPort {
             };
             self.respond(origin, response, tree, ctx);
         }
+        self.notify(events, ctx);
 
         // A client that has asked for the end closes its connection itself, after the response.
         if let Body::CloseSession(_) = transaction.body {
@@ -181,6 +181,15 @@ impl ClientPort {
         }
     }
 
+    #[inline]
+    fn notify(&mut self, events: Vec<(Caller, WatchEvent)>, ctx: &mut Ctx) {
+        for (caller, event) in events {
+            if let Some(link) = self.links.get_mut(&caller) {
+                link.send(caller, Response::WatchFired(event), ctx);
+            }
+        }
+    }
+
     /// Does nothing if the connection of the request has ended.
     fn respond(&mut self, origin: Origin, response: Response, tree: &Tree, ctx: &mut Ctx) {
         let Origin { caller, number, .. } = origin;
@@ -222,10 +231,15 @@ impl Link {
                     };
                     self.send(caller, Response::Reply { zxid, result }, ctx);
                 }
+                Request::SetWatches { .. } if config.has_bug(Bug::DropsRestoredWatches) => {}
                 Request::SetWatches {
-                    since,
+                    mut since,
                     watches: all,
                 } => {
+                    if config.has_bug(Bug::FiresRestoredWatches) {
+                        since = Zxid(since.0.saturating_sub(1));
+                    }
+
                     for watch in all.iter().cloned() {
                         if let Some(event) = watches.restore(watch, caller, since, tree) {
                             self.send(caller, Response::WatchFired(event), ctx);

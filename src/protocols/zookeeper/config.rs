@@ -42,8 +42,11 @@ settings! {
         /// Number of observers, which follow the voters in the cluster. An observer serves clients
         /// and receives committed transactions, but counts in no quorum.
         pub observers: u32 = 0, KeyKind::NodesOfOptionalRole;
+        /// Number of workers, which are the last nodes of the cluster. A worker is a client that runs
+        /// `recipe`, and that the faults of nodes can hit.
+        pub workers: u32 = 0, KeyKind::NodesOfOptionalRole;
         /// Number of voters.
-        pub voters: u32 => nodes.saturating_sub(observers);
+        pub voters: u32 => nodes.saturating_sub(observers + workers);
         /// The unit of most timeouts (`tickTime`). A leader pings twice in each tick, and checks its
         /// quorum and the sessions once.
         pub tick_time: SimDuration = "2s", TIMER;
@@ -82,6 +85,18 @@ settings! {
         /// Width of the counter in a zxid. A leader that has used up the counter forces an election.
         /// Lower it to see this within a run.
         pub counter_bits: u32 = 32, KeyKind::count(3..=32, "bits");
+        /// The program of the workers. With `lock`, they take turns to use a resource. With
+        /// `election`, the leader uses it, and all workers watch which of them leads. With `watches`,
+        /// they make random calls of all kinds on a small tree.
+        pub recipe: Recipe = "lock";
+        /// Mean time between two steps of a worker. In a step, the holder of the lock uses the
+        /// resource once, and `watches` makes up to three calls.
+        pub step_time: SimDuration = "20ms", TIMER;
+        /// Time after which a worker releases the lock, or resigns as the leader.
+        pub hold_time: SimDuration = "100ms", TIMER;
+        /// If true, the resource refuses a token that is lower than one that it has seen. Otherwise
+        /// a pause of the holder or a delayed message can violate `exclusive-access`.
+        pub fencing: bool = true;
         /// The enabled planted bugs.
         pub bugs: Bugs => Bugs::from_names(bugs);
     }
@@ -100,6 +115,18 @@ choices! {
         Sync = "sync",
         /// The client writes a transaction without changes.
         Write = "write",
+    }
+}
+
+choices! {
+    /// The program of the workers.
+    pub enum Recipe {
+        /// The workers take turns with a lock.
+        Lock = "lock",
+        /// The workers elect a leader, and watch which of them leads.
+        Election = "election",
+        /// The workers make random calls, and set watches.
+        Watches = "watches",
     }
 }
 
@@ -188,6 +215,16 @@ impl Config {
         self.bugs.has_bug(bug)
     }
 
+    /// True if workers queue for a lock, which an election is too.
+    pub(super) fn has_lock(&self) -> bool {
+        self.workers > 0 && self.recipe != Recipe::Watches
+    }
+
+    /// The node of the last worker also runs the resource that the lock protects.
+    pub(super) fn resource_node(&self) -> NodeId {
+        NodeId(self.servers() + self.workers - 1)
+    }
+
     pub(super) fn is_voter(&self, node: NodeId) -> bool {
         node.0 < self.voters
     }
@@ -232,6 +269,7 @@ pub(super) const VARIATIONS: &[Variation] = &[
     Variation::new("snap_count", SNAPSHOTS),
     Variation::new("commit_log_count", &[Count(1), Count(5), Count(30)]),
     Variation::new("counter_bits", &[Count(6), Count(8)]),
+    Variation::new("recipe", &[Word("election"), Word("watches")]),
 ];
 
 const TIMERS: &[VariedValue] = &[

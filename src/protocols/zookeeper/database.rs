@@ -70,6 +70,7 @@ impl Database {
             match record {
                 Ok(Record::Snapshot(snapshot)) => database.snapshot = snapshot,
                 Ok(Record::Transaction(transaction)) => database.log.push(transaction),
+                Ok(Record::Fence(_)) => unreachable!("only workers write fences"),
                 Ok(Record::Epochs { accepted, current }) => {
                     database.accepted_epoch = accepted;
                     database.current_epoch = current;

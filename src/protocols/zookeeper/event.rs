@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Path, Position, SessionId, Transaction};
+use super::{Path, Position, SessionId, Transaction, WorkerEvent};
 use crate::base::NodeId;
 use crate::monitor::LogEvent;
 
@@ -36,6 +36,8 @@ pub enum Event {
     Synchronised(SyncMode),
     /// A server has received a packet that its state rules out, such as a commit out of order.
     UnexpectedPacket,
+    /// An observation of a node with the role `workers`.
+    Worker(WorkerEvent),
 }
 
 /// How a learner takes over the history of its leader.

@@ -51,6 +51,11 @@ impl CommittedHistory {
         }
     }
 
+    /// Lists the committed transactions in their order, with `None` for one without a report.
+    pub(super) fn transactions(&self) -> &[Option<Arc<Transaction>>] {
+        &self.committed
+    }
+
     pub(super) fn find_session_end(&self, session: SessionId) -> Option<Position> {
         self.session_ends.get(&session).copied()
     }

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use super::api::count_update_bytes;
-use super::{Origin, Request, Response, SessionId, Transaction, Tree, Update, Zxid};
+use super::{Access, Origin, Request, Response, SessionId, Transaction, Tree, Update, Zxid};
 use crate::base::{NodeId, SimDuration};
 use crate::process::{Payload, Segment};
 use crate::replication::payload_sizes;
 
-/// A segment of one of the three ports of a server.
+/// A segment of one of the three ports of a server, or an access to the resource of the workers.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub enum Message {
     Election(Segment<Notification>),
@@ -16,6 +16,7 @@ pub enum Message {
     /// A program on a node sends a request to its server.
     Request(Segment<Request>),
     Response(Segment<Response>),
+    Access(Access),
 }
 
 /// Announces the vote of a server, and whether its election has ended.
@@ -114,7 +115,12 @@ pub enum Write {
 pub enum Record {
     Snapshot(Arc<Tree>),
     Transaction(Arc<Transaction>),
-    Epochs { accepted: u32, current: u32 },
+    Epochs {
+        accepted: u32,
+        current: u32,
+    },
+    /// The only record of the workers' resource: the greatest token that it has seen.
+    Fence(Zxid),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -132,6 +138,10 @@ pub enum Timer {
     /// A leader wakes twice in each tick.
     HalfTick,
     SnapshotStep,
+    /// The timer of a worker's session.
+    Session,
+    /// A worker takes the next step of its program.
+    Step,
 }
 
 impl Payload for Notification {
@@ -176,7 +186,7 @@ payload_sizes! { Packet:
 payload_sizes! { Record:
     Snapshot(tree) => tree.bytes(),
     Transaction(transaction) => transaction.bytes(),
-    Epochs => 8,
+    Epochs | Fence => 8,
 }
 
 impl Payload for Message {
@@ -185,6 +195,7 @@ impl Payload for Message {
         Packet::KINDS,
         Request::KINDS,
         <Segment<Response>>::KINDS,
+        Access::KINDS,
     ];
 
     #[inline]
@@ -194,6 +205,7 @@ impl Payload for Message {
             Message::Quorum(segment) => segment.size(),
             Message::Request(segment) => segment.size(),
             Message::Response(segment) => segment.size(),
+            Message::Access(access) => access.size(),
         }
     }
 
@@ -203,6 +215,7 @@ impl Payload for Message {
             Message::Quorum(segment) => segment.kind(),
             Message::Request(segment) => segment.kind(),
             Message::Response(segment) => segment.kind(),
+            Message::Access(access) => access.kind(),
         }
     }
 }
@@ -215,6 +228,7 @@ impl std::fmt::Debug for Message {
             Message::Quorum(segment) => segment.fmt(f),
             Message::Request(segment) => segment.fmt(f),
             Message::Response(segment) => segment.fmt(f),
+            Message::Access(access) => access.fmt(f),
         }
     }
 }

@@ -9,7 +9,7 @@
 //! | ZAB | `election`, `leader`, `learner`, and `server` with `replica`, which connect them |
 //! | state | `tree`, `transaction`, `database`, `snapshot` |
 //! | service | `preparation` on the leader, `client_port` and `watches` on each server |
-//! | clients | `api`, `session`, `key_value` |
+//! | clients | `api`, `session`, `key_value`, and `recipes` with their own checks |
 //! | checks | `event`, `monitor`, `history` |
 //!
 //! A [`Session`] is the client library. It runs on a client or on a node of your own.
@@ -47,7 +47,7 @@ pub use api::{
     WatchKind, Znode,
 };
 pub use bugs::{BUGS, Bug, Bugs};
-pub use config::{Config, ReadMode};
+pub use config::{Config, ReadMode, Recipe};
 pub use event::{Event, SyncMode};
 pub use ids::{SessionId, Zxid};
 pub use key_value::KeyValueClient;
@@ -57,7 +57,7 @@ pub use monitor::ZooKeeperMonitor;
 pub use node::ZooKeeper;
 pub use path::Path;
 pub(super) use protocol::PROTOCOL;
-pub use recipes::{Contender, ContenderEvent};
+pub use recipes::{Access, Contender, ContenderEvent, WorkerEvent};
 pub use session::{Session, SessionConfig, SessionEvent, SessionHost};
 pub use transaction::{Body, Change, Position, Transaction};
 #[doc(hidden)]

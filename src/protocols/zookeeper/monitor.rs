@@ -10,6 +10,7 @@
 //! | ShouldNotBeTriggered | `expected-packets` |
 
 use super::history::CommittedHistory;
+use super::recipes::WorkerMonitor;
 use super::{Config, Event, Path, Position, SessionId, SyncMode, Transaction, Zxid};
 use crate::base::keys::CheckSpec;
 use crate::base::{NodeId, SimTime};
@@ -52,6 +53,7 @@ pub struct ZooKeeperMonitor {
     states: LogMonitors,
     history: CommittedHistory,
     servers: Vec<ServerView>,
+    workers: Option<Box<WorkerMonitor>>,
     /// Counts the synchronisations of each [`SyncMode`].
     synchronisations: [u64; 3],
     earlier: Observations<Event>,
@@ -65,8 +67,11 @@ struct ServerView {
 }
 
 impl ZooKeeperMonitor {
-    /// The checks of this monitor.
-    pub const CHECKS: &'static [CheckSpec] = concat_slices![
+    /// The checks of this monitor. Those of the workers apply only if their recipe runs.
+    pub const CHECKS: &'static [CheckSpec] =
+        concat_slices![ZooKeeperMonitor::CHECKS_OF_SERVERS, WorkerMonitor::CHECKS];
+
+    const CHECKS_OF_SERVERS: &'static [CheckSpec] = concat_slices![
         LogMonitors::CHECKS_OF_LOGS,
         LogMonitors::CHECKS_OF_STATES,
         &[PRIMARY_ORDER, EPOCH_QUORUM, EPHEMERALS, EXPECTED_PACKETS],
@@ -75,15 +80,18 @@ impl ZooKeeperMonitor {
     /// Creates the monitor for a cluster with the settings `config`.
     pub fn new(config: &Config) -> Self {
         let servers = config.servers();
+        let checks = [Self::CHECKS_OF_SERVERS, WorkerMonitor::list_checks(config)].concat();
+
         ZooKeeperMonitor {
             config: *config,
             logs: LogMonitors::with_tentative_snapshots(servers, LogMonitors::CHECKS_OF_LOGS),
             states: LogMonitors::with_tentative_snapshots(servers, LogMonitors::CHECKS_OF_STATES),
             history: CommittedHistory::default(),
             servers: vec![ServerView::default(); servers as usize],
+            workers: (config.workers > 0).then(|| Box::new(WorkerMonitor::new(config))),
             synchronisations: [0; 3],
             earlier: Observations::default(),
-            violations: Violations::new(Self::CHECKS),
+            violations: Violations::only(&checks),
         }
     }
 
@@ -257,6 +265,14 @@ impl Monitor<Event> for ZooKeeperMonitor {
             Event::UnexpectedPacket => {
                 checked = Some((EXPECTED_PACKETS, Self::report_unexpected_packet(node)));
             }
+            Event::Worker(_) => {}
+        }
+
+        if let Some(workers) = &mut self.workers
+            && let Err((check, evidence)) =
+                workers.observe(node, event, &self.history, &self.earlier)
+        {
+            self.violations.record(at, check, Err(evidence));
         }
 
         for shared in [&self.logs, &self.states] {
@@ -272,6 +288,8 @@ impl Monitor<Event> for ZooKeeperMonitor {
     fn on_crash(&mut self, at: SimTime, node: NodeId) {
         if node.0 < self.config.servers() {
             self.logs.on_crash(at, node);
+        } else if let Some(workers) = &mut self.workers {
+            workers.on_crash(node);
         }
     }
 
@@ -286,6 +304,7 @@ impl Monitor<Event> for ZooKeeperMonitor {
                 ObservationSummary::new(own).with_role(*role, format_args!("epoch {term}"))
             }
             Event::Log(own) => ObservationSummary::new(own),
+            Event::Worker(own) => ObservationSummary::new(own),
             Event::Applied { .. } => summary.with_applied_command(),
             _ => summary,
         }
@@ -306,12 +325,19 @@ impl Monitor<Event> for ZooKeeperMonitor {
 
     fn protocol_counters(&self) -> Vec<(&'static str, u64)> {
         let count = |mode| self.synchronisations[mode as usize];
-        vec![
+        let mut counters = vec![
             ("syncs_by_diff", count(SyncMode::Diff)),
             ("syncs_by_trunc", count(SyncMode::Trunc)),
             ("syncs_by_snap", count(SyncMode::Snap)),
             ("sessions_expired", self.history.expired_sessions),
-        ]
+        ];
+
+        counters.extend(self.workers.iter().flat_map(|all| all.list_counters()));
+        counters
+    }
+
+    fn own_workload(&self) -> Option<(&'static str, u64)> {
+        self.workers.as_ref().map(|all| all.count_successes())
     }
 
     /// Votes cannot split, because each server changes its vote for a better one.

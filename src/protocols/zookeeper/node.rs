@@ -2,6 +2,7 @@
 
 use std::convert::Infallible;
 
+use super::recipes::Worker;
 use super::server::Server;
 use super::{Caller, Config, Ctx, Event, Message, Path, Record, Request, Response, Timer};
 use crate::base::{ClientId, DiskError, NodeId, SimTime, Ticket};
@@ -23,6 +24,7 @@ enum Program {
     Server(Box<Server>),
     /// A server with a corrupt record refuses to start.
     Unreadable,
+    Worker(Box<Worker>),
 }
 
 impl ZooKeeper {
@@ -41,7 +43,7 @@ impl ZooKeeper {
     fn server(&self) -> Option<&Server> {
         match &self.program {
             Program::Server(server) => Some(server),
-            Program::Unreadable => None,
+            Program::Unreadable | Program::Worker(_) => None,
         }
     }
 
@@ -64,13 +66,14 @@ impl Process for ZooKeeper {
     type Timer = Timer;
 
     fn start(config: &Config, boot: Boot<Record>, ctx: &mut Ctx) -> Self {
-        let program = match Server::start(config, boot, ctx) {
-            Some(server) => Program::Server(Box::new(server)),
-            None => {
-                let (role, term) = (Role::Stopped, 0);
-                ctx.observe(Event::Log(LogEvent::Role { role, term }));
-                Program::Unreadable
-            }
+        let program = if ctx.id().0 >= config.servers() {
+            Program::Worker(Box::new(Worker::start(config, boot, ctx)))
+        } else if let Some(server) = Server::start(config, boot, ctx) {
+            Program::Server(Box::new(server))
+        } else {
+            let (role, term) = (Role::Stopped, 0);
+            ctx.observe(Event::Log(LogEvent::Role { role, term }));
+            Program::Unreadable
         };
 
         ZooKeeper {
@@ -80,6 +83,10 @@ impl Process for ZooKeeper {
     }
 
     fn on_message(&mut self, from: NodeId, message: Message, ctx: &mut Ctx) {
+        if let Program::Worker(worker) = &mut self.program {
+            return worker.on_message(from, message, ctx);
+        }
+
         let Some(server) = self.running_server() else {
             return;
         };
@@ -88,11 +95,15 @@ impl Process for ZooKeeper {
             Message::Election(segment) => server.on_election_segment(from, segment, ctx),
             Message::Quorum(segment) => server.on_quorum_segment(from, segment, ctx),
             Message::Request(segment) => server.on_client_segment(Caller::Node(from), segment, ctx),
-            Message::Response(_) => unreachable!("servers send responses only to their callers"),
+            Message::Response(_) | Message::Access(_) => unreachable!("only workers receive it"),
         }
     }
 
     fn on_timer(&mut self, timer: Timer, ctx: &mut Ctx) {
+        if let Program::Worker(worker) = &mut self.program {
+            return worker.on_timer(timer, ctx);
+        }
+
         if let Some(server) = self.running_server() {
             server.on_timer(timer, ctx);
         }
@@ -112,6 +123,10 @@ impl Process for ZooKeeper {
 
     /// After a failed write, the content of the disk is unknown until a restart.
     fn on_durable(&mut self, write: Ticket, result: Result<(), DiskError>, ctx: &mut Ctx) {
+        if let Program::Worker(worker) = &mut self.program {
+            return worker.on_durable(write, result, ctx);
+        }
+
         match (self.running_server(), result) {
             (Some(server), Ok(())) => server.on_durable(write, ctx),
             (Some(server), Err(_)) => server.exit(ctx),
@@ -124,7 +139,11 @@ impl Process for ZooKeeper {
     }
 
     fn takes_part(&self) -> bool {
-        self.server().is_some_and(|server| !server.has_exited())
+        match &self.program {
+            Program::Server(server) => !server.has_exited(),
+            Program::Unreadable => false,
+            Program::Worker(_) => true,
+        }
     }
 
     fn electorates(&self) -> Vec<Vec<NodeId>> {
@@ -161,6 +180,7 @@ impl Process for ZooKeeper {
         match &self.program {
             Program::Server(server) => server.describe_wait(),
             Program::Unreadable => Some("refuses to start, because its disk is corrupt".to_owned()),
+            Program::Worker(_) => None,
         }
     }
 }

@@ -81,7 +81,9 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         "there are no `observers`",
         [Bug::CountsObservers],
     );
-    effects.require_reads([Bug::ReadsWithoutZxid]);
+    if config.workers == 0 {
+        effects.require_reads([Bug::ReadsWithoutZxid]);
+    }
     effects.require_fault(&["bit_rot"], [Bug::ReplaysWithoutSnapshot]);
     effects.require_crash([
         Bug::SkipsSnapshotSync,
@@ -90,6 +92,48 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         Bug::AcknowledgesBeforeSync,
     ]);
     effects.require_spare_disk(config.voters > 2);
+
+    declare_effects_of_workers(config, effects);
+}
+
+fn declare_effects_of_workers(config: &Config, effects: &mut Effects<'_>) {
+    const BUGS_OF_WORKERS: [Bug; 6] = [
+        Bug::CreatesAfterClose,
+        Bug::SnapshotSplitsMulti,
+        Bug::ClosesWithoutPaths,
+        Bug::NotifiesAfterReply,
+        Bug::DropsRestoredWatches,
+        Bug::FiresRestoredWatches,
+    ];
+    const BUGS_OF_LOCK: [Bug; 6] = [
+        Bug::CreatesAgain,
+        Bug::SearchesTooEarly,
+        Bug::SkipsSecondListing,
+        Bug::ComparesNames,
+        Bug::IgnoresDisconnection,
+        Bug::ForgetsFence,
+    ];
+
+    let has_workers = config.workers > 0;
+    let no_workers = "there are no `workers`";
+    effects.require(has_workers, no_workers, ["recipe", "step_time"]);
+    effects.require(has_workers, no_workers, BUGS_OF_WORKERS);
+
+    let no_lock = if has_workers {
+        "the `recipe` \"watches\" takes no lock"
+    } else {
+        no_workers
+    };
+    effects.require(config.has_lock(), no_lock, ["hold_time", "fencing"]);
+    effects.require(config.has_lock(), no_lock, BUGS_OF_LOCK);
+    if config.has_lock() {
+        effects.require(config.fencing, "`fencing` is false", [Bug::ForgetsFence]);
+        effects.require_crash_after_omitted_write([Bug::ForgetsFence]);
+    }
+
+    let workers = config.servers()..config.servers() + config.workers;
+    effects.apply_to_role("workers", workers, ["step_time", "hold_time"]);
+    effects.apply_to_cluster(["recipe", "fencing"]);
 }
 
 fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {

@@ -34,6 +34,10 @@ pub trait SessionHost {
 
     /// Returns the next random number.
     fn draw_random_number(&mut self) -> u64;
+
+    /// Shows each response to the checks. A reply answers `oldest_call`.
+    #[doc(hidden)]
+    fn observe_response(&mut self, _response: &Response, _oldest_call: Option<&Call>) {}
 }
 
 /// What a session reports to its program, in the order in which it has happened.
@@ -269,6 +273,7 @@ impl<T> Session<T> {
 
     fn on_response(&mut self, response: Response, host: &mut dyn SessionHost) {
         self.last_heard = host.now();
+        host.observe_response(&response, self.pending.front().map(|(_, call)| call));
 
         match response {
             Response::Connected { session, zxid } => self.on_connected(session, zxid, host),

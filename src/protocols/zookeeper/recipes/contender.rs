@@ -10,7 +10,8 @@
 use std::sync::Arc;
 
 use crate::protocols::zookeeper::{
-    Call, CreateMode, Error, Outcome, Path, Query, Session, SessionEvent, SessionHost, Update, Zxid,
+    Bug, Bugs, Call, CreateMode, Error, Outcome, Path, Query, Session, SessionEvent, SessionHost,
+    Update, Zxid,
 };
 
 /// Queues for a lock with an ephemeral sequential znode. The lowest suffix holds the lock.
@@ -29,7 +30,10 @@ pub struct Contender<T> {
     parent: Path,
     data: i64,
     tag: T,
+    bugs: Bugs,
     wants_lock: bool,
+    /// True from a release until the znode of that time is gone.
+    is_leaving: bool,
     step: Step,
     /// True while the call of `step` has no result. The contender makes one call at a time.
     is_calling: bool,
@@ -83,7 +87,9 @@ impl<T: Clone + PartialEq> Contender<T> {
             parent,
             data,
             tag,
+            bugs: Bugs::default(),
             wants_lock: false,
+            is_leaving: false,
             step: Step::Idle,
             is_calling: false,
             attempt: 0,
@@ -91,10 +97,14 @@ impl<T: Clone + PartialEq> Contender<T> {
         }
     }
 
+    pub(super) fn with_bugs(self, bugs: Bugs) -> Self {
+        Contender { bugs, ..self }
+    }
+
     /// Returns the token while the contender holds the lock and is not suspended.
     pub fn token(&self) -> Option<Zxid> {
         let (_, token) = self.own.as_ref()?;
-        (self.step == Step::Holding).then_some(*token)
+        (self.step == Step::Holding && !self.is_leaving).then_some(*token)
     }
 
     /// Returns the znode with which the contender waits for the lock or holds it.
@@ -108,10 +118,11 @@ impl<T: Clone + PartialEq> Contender<T> {
         self.call(session, host);
     }
 
-    /// Gives up the lock or the place in the queue at once. If the contender may have a znode,
+    /// Gives up the lock or the place in the queue at once. Unless the contender was idle,
     /// [`ContenderEvent::Released`] follows.
     pub fn release(&mut self, session: &mut Session<T>, host: &mut dyn SessionHost) {
         self.wants_lock = false;
+        self.is_leaving = self.step != Step::Idle;
         self.call(session, host);
     }
 
@@ -134,6 +145,9 @@ impl<T: Clone + PartialEq> Contender<T> {
             {
                 // The predecessor may have been only a waiter.
                 self.step = Step::List;
+                if self.bugs.has_bug(Bug::SkipsSecondListing) {
+                    change = self.hold();
+                }
             }
             (SessionEvent::Disconnected, Step::Holding) => {
                 self.step = Step::Confirm;
@@ -141,6 +155,12 @@ impl<T: Clone + PartialEq> Contender<T> {
             }
             (SessionEvent::Expired, _) => change = self.forget_znode(),
             _ => {}
+        }
+
+        // No create is under way, and none has succeeded.
+        let has_no_znode = matches!(self.step, Step::Create | Step::CreateAncestor(_));
+        if self.is_leaving && has_no_znode && !self.is_calling {
+            change = self.forget_znode();
         }
 
         self.call(session, host);
@@ -153,11 +173,10 @@ impl<T: Clone + PartialEq> Contender<T> {
             return;
         }
 
-        match (&self.step, self.wants_lock) {
-            (Step::Idle, true) => self.step = Step::Create,
-            (Step::Create | Step::CreateAncestor(_), false) => self.step = Step::Idle,
-            (_, false) if self.own.is_some() => self.step = Step::Delete,
-            _ => {}
+        if self.is_leaving && self.own.is_some() {
+            self.step = Step::Delete;
+        } else if self.wants_lock && self.step == Step::Idle {
+            self.step = Step::Create;
         }
 
         if !session.is_connected() {
@@ -203,6 +222,12 @@ impl<T: Clone + PartialEq> Contender<T> {
                 self.own = path.map(|path| (path, transaction.zxid));
                 Step::List
             }
+            (Step::Create, Err(ConnectionLoss)) if self.bugs.has_bug(Bug::CreatesAgain) => {
+                Step::Create
+            }
+            (Step::Create, Err(ConnectionLoss)) if self.bugs.has_bug(Bug::SearchesTooEarly) => {
+                Step::Search
+            }
             (Step::Create, Err(ConnectionLoss)) => Step::CatchUp,
             (Step::Create, Err(NoNode)) => Step::CreateAncestor(self.parent.clone()),
             (Step::CreateAncestor(path), Err(NoNode)) => Step::CreateAncestor(path.parent()?),
@@ -228,7 +253,7 @@ impl<T: Clone + PartialEq> Contender<T> {
             (Step::Watch(_), Err(NoNode)) => Step::List,
             (Step::Confirm, Ok(_)) => {
                 self.step = Step::Holding;
-                return self.wants_lock.then_some(ContenderEvent::Resumed);
+                return (!self.is_leaving).then_some(ContenderEvent::Resumed);
             }
 
             (Step::Delete, Ok(_)) | (_, Err(NoNode)) => return self.forget_znode(),
@@ -245,9 +270,9 @@ impl<T: Clone + PartialEq> Contender<T> {
             return self.forget_znode();
         }
 
-        let place = |child: &Path| child.sequence_number();
-        let queue = children.iter().filter(|child| place(child).is_some());
-        let earlier = queue.filter(|child| place(child) < place(own));
+        let place = |child: &Path| find_place(child, self.bugs);
+        let own_place = place(own);
+        let earlier = children.iter().filter(|child| place(child) < own_place);
 
         if let Some(predecessor) = earlier.max_by_key(|child| place(child)) {
             self.step = Step::Watch(predecessor.clone());
@@ -259,23 +284,17 @@ impl<T: Clone + PartialEq> Contender<T> {
 
     fn hold(&mut self) -> Option<ContenderEvent> {
         self.step = Step::Holding;
-
-        let token = self.token().filter(|_| self.wants_lock);
-        token.map(ContenderEvent::Acquired)
+        self.token().map(ContenderEvent::Acquired)
     }
 
     fn forget_znode(&mut self) -> Option<ContenderEvent> {
         self.own = None;
+        let step = std::mem::replace(&mut self.step, Step::Idle);
 
-        match (
-            std::mem::replace(&mut self.step, Step::Idle),
-            self.wants_lock,
-        ) {
-            (Step::Idle, _) => None,
-            (Step::Delete, _) | (_, false) => Some(ContenderEvent::Released),
-            (Step::Holding | Step::Confirm, true) => Some(ContenderEvent::Lost),
-            (_, true) => None,
+        if std::mem::take(&mut self.is_leaving) {
+            return Some(ContenderEvent::Released);
         }
+        matches!(step, Step::Holding | Step::Confirm).then_some(ContenderEvent::Lost)
     }
 
     fn find_prefix(&self, session: &Session<T>) -> Path {
@@ -288,7 +307,14 @@ impl<T: Clone + PartialEq> Contender<T> {
     }
 }
 
-pub(super) fn create(path: Path, data: i64, mode: CreateMode) -> Call {
+/// Orders the children of a lock. A child without a suffix comes last, so no contender waits for it.
+pub(super) fn find_place(child: &Path, bugs: Bugs) -> (u32, Path) {
+    let suffix = child.sequence_number().unwrap_or(u32::MAX);
+    let is_ignored = bugs.has_bug(Bug::ComparesNames);
+    (if is_ignored { 0 } else { suffix }, child.clone())
+}
+
+fn create(path: Path, data: i64, mode: CreateMode) -> Call {
     Call::from(Update::Create { path, data, mode })
 }
 
