@@ -328,9 +328,15 @@ impl<T> Session<T> {
         }
 
         let has_closed = call == Call::Close && result.is_ok();
+        let has_moved = result == Err(Error::SessionMoved);
         self.events.push_back(SessionEvent::Done(tag, result));
+
         if has_closed {
             self.expire(host);
+        } else if has_moved {
+            // The leader refuses all writes of this connection, until the client connects again.
+            self.leave_server(host);
+            self.set_timer(host);
         }
     }
 
