@@ -15,7 +15,7 @@ use super::liveness::{LivenessChecker, has_scheduled_faults};
 use super::mistakes::check_admin_parser;
 use super::node_roles::NamedRole;
 use super::observer::RunObserver;
-use super::outcome::{CheckResult, EVIDENCE, LIMITS, LIVENESS, Measures, Outcome};
+use super::outcome::{CheckResult, EVIDENCE, LIMITS, LIVENESS, Measures, NOT_JUDGED, Outcome};
 use super::panics::catch_panic_in_sweep;
 use super::recovery::{Cluster, RecoveryResults};
 use super::trace::Watcher;
@@ -416,6 +416,13 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         let (isolation_checks, anomalies) = check_isolation(scenario, &history, &mut causes);
         history_checks.splice(..0, isolation_checks);
 
+        let own_workload = monitor.own_workload();
+        let mut not_judged = recovery.not_judged;
+        if own_workload.is_some() && scenario.clients.clients == 0 {
+            let open = history_checks.extract_if(.., |check| check.verdict == Verdict::Unknown);
+            not_judged.splice(..0, open.map(mark_as_without_clients));
+        }
+
         let measures = if is_complete {
             Measures::with_losses(scenario, &history, &case, &model, losses)
         } else {
@@ -432,7 +439,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
 
         let mut outcome = Outcome {
             checks,
-            not_judged: recovery.not_judged,
+            not_judged,
             causes,
             ended,
             strikes: faults.recorded,
@@ -453,8 +460,6 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         if let Some(leaders) = leaders {
             add_missing_leader_figures(&leaders, &mut outcome);
         }
-
-        let own_workload = monitor.own_workload();
 
         // The extra time changes the world and the monitor, so `outcome` must have all figures by
         // now.
@@ -578,6 +583,15 @@ fn check_final_state(
     let excuse = liveness.explain_incomplete_convergence(ended);
     let convergence = Convergence::check(world, scenario.clients.keys, quorum, excuse);
     (convergence, recovery)
+}
+
+/// If only nodes run a workload, the checks of the history do not decide the verdict.
+fn mark_as_without_clients(check: CheckResult) -> CheckResult {
+    CheckResult {
+        verdict: Verdict::Valid,
+        detail: Some(format!("{NOT_JUDGED}there are no clients")),
+        ..check
+    }
 }
 
 /// `limit` describes the limit that ended the run. Without a limit, a violation ended it.
