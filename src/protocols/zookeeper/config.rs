@@ -92,7 +92,8 @@ settings! {
         /// Mean time between two steps of a worker. In a step, the holder of the lock uses the
         /// resource once, and `watches` makes up to three calls.
         pub step_time: SimDuration = "20ms", TIMER;
-        /// Time after which a worker releases the lock, or resigns as the leader.
+        /// Mean time that a worker works before it releases the lock, or resigns as the leader. The
+        /// time in which it is paused or disconnected does not count.
         pub hold_time: SimDuration = "100ms", TIMER;
         /// If true, the resource refuses a token that is lower than one that it has seen. Otherwise
         /// a pause of the holder or a delayed message can violate `exclusive-access`.
@@ -213,6 +214,17 @@ impl Config {
 
     pub(super) fn has_bug(&self, bug: Bug) -> bool {
         self.bugs.has_bug(bug)
+    }
+
+    /// Replaces the settings that must be the same for all workers with those of `cluster`.
+    pub(super) fn with_workload_of(self, cluster: &Config) -> Self {
+        Config {
+            recipe: cluster.recipe,
+            fencing: cluster.fencing,
+            session_timeout: cluster.session_timeout,
+            reconnect_pause: cluster.reconnect_pause,
+            ..self
+        }
     }
 
     /// True if workers queue for a lock, which an election is too.

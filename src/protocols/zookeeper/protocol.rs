@@ -149,7 +149,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         scenario.find_longest_time(|settings| read_config(settings).max_recovery_time(round_trip));
 
     Simulation::<ZooKeeper, _, _>::new(config)
-        .with_node_settings(scenario, read_config)
+        .with_node_settings(scenario, |own| read_config(own).with_workload_of(&config))
         .with_clients(KeyValueClient::all(&config, &scenario.clients))
         .with_monitor(ZooKeeperMonitor::new(&config))
         .with_quorum(config.voters as usize / 2 + 1)

@@ -2,7 +2,7 @@
 
 use super::worker::{Host, Tag, report};
 use super::{Access, Contender, ContenderEvent, LOCK, WorkerEvent};
-use crate::base::{Draw, NodeId, SimTime};
+use crate::base::{Draw, NodeId};
 use crate::protocols::zookeeper::{
     Bug, Call, Config, Ctx, Message, Path, Recipe, Session, SessionEvent,
 };
@@ -18,7 +18,8 @@ pub(super) struct Holder {
 #[derive(Clone, Debug)]
 struct Tenure {
     access: Access,
-    until: SimTime,
+    /// The work that is left. A pause of the node does not shorten it.
+    accesses_left: u64,
     is_suspended: bool,
 }
 
@@ -38,13 +39,14 @@ impl Holder {
     pub(super) fn take_step(&mut self, session: &mut Session<Tag>, ctx: &mut Ctx) {
         let is_lock = self.config.recipe == Recipe::Lock;
 
-        match &self.tenure {
+        match &mut self.tenure {
             None if is_lock && ctx.random().below(STEPS_TO_GIVE_UP) == 0 => {
                 self.contender.release(session, &mut Host(ctx));
             }
             None => self.contender.acquire(session, &mut Host(ctx)),
             Some(tenure) if tenure.is_suspended => {}
-            Some(tenure) if ctx.now() < tenure.until => {
+            Some(tenure) if tenure.accesses_left > 0 => {
+                tenure.accesses_left -= 1;
                 let access = Message::Access(tenure.access.clone());
                 ctx.send(self.config.resource_node(), access);
             }
@@ -60,6 +62,7 @@ impl Holder {
     ) {
         match self.contender.on_event(event, session, &mut Host(ctx)) {
             Some(ContenderEvent::Acquired(token)) => {
+                let (hold_time, step_time) = (self.config.hold_time, self.config.step_time);
                 let znode = self.contender.znode().expect("a holder has a znode");
                 self.tenure = Some(Tenure {
                     access: Access {
@@ -67,7 +70,7 @@ impl Holder {
                         znode: znode.clone(),
                         token,
                     },
-                    until: ctx.now() + self.config.hold_time,
+                    accesses_left: hold_time.as_ns().div_ceil(step_time.as_ns()),
                     is_suspended: true,
                 });
                 self.resume(ctx);

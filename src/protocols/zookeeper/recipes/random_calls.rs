@@ -80,8 +80,9 @@ impl RandomCalls {
         match outcome {
             Outcome::Children(_, children) => {
                 let is_sequential = |child: &&Path| child.sequence_number().is_some();
-                if children.iter().any(|child| is_sequential(&child)) {
-                    self.sequential = children.iter().filter(is_sequential).cloned().collect();
+                let listed: Vec<Path> = children.iter().filter(is_sequential).cloned().collect();
+                if !listed.is_empty() {
+                    self.sequential = listed;
                 }
             }
             Outcome::Written(transaction) => {
