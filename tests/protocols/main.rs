@@ -27,5 +27,6 @@ mod supervision;
 mod transcript;
 mod two_phase_commit;
 mod wide_area;
+mod zookeeper_recipes;
 
 use support::{folder, golden, shipped, wan};
