@@ -9,6 +9,8 @@
 #[path = "checker/histories.rs"]
 mod histories;
 mod workloads;
+#[path = "instructions/zookeeper.rs"]
+mod zookeeper;
 
 use std::env::args;
 
@@ -36,6 +38,14 @@ fn operations(nodes: u32, length: u64) -> u64 {
 fn operations_of_paxos(nodes: u32, length: u64) -> u64 {
     let mut world = multi_paxos::world(nodes);
     let mut historian = multi_paxos::Historian::default();
+    let end = world.now() + SimDuration::from_ms(length);
+    world.run_until(end, u64::MAX, &mut historian);
+    historian.recorder.counts().ok
+}
+
+fn operations_of_zookeeper(nodes: u32, length: u64) -> u64 {
+    let mut world = zookeeper::world(nodes);
+    let mut historian = zookeeper::Historian::default();
     let end = world.now() + SimDuration::from_ms(length);
     world.run_until(end, u64::MAX, &mut historian);
     historian.recorder.counts().ok
@@ -91,6 +101,7 @@ fn main() {
         "w3" => events(heartbeats::world(), length),
         "w4" => operations(nodes, length),
         "w4-paxos" => operations_of_paxos(nodes, length),
+        "w4-zookeeper" => operations_of_zookeeper(nodes, length),
         "w5" => (0..length)
             .filter(|seed| seeds::run(&seeds::scenario(), *seed) > 0)
             .count() as u64,

@@ -37,6 +37,8 @@ w4 3 300 1300
 w4 5 300 1300
 w4-paxos 3 300 1300
 w4-paxos 5 300 1300
+w4-zookeeper 3 300 1300
+w4-zookeeper 5 300 1300
 w5 5 2 12
 w5-flaky 5 2 22
 w5-idle 5 2 12

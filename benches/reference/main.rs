@@ -14,12 +14,12 @@ mod tables;
 use std::process::ExitCode;
 
 use support::golden::Mode;
-use tables::{aerospike, arangodb, faults, hunts, losses, papers};
+use tables::{aerospike, arangodb, faults, hunts, losses, papers, zookeeper};
 
 /// Measures a table, and then compares or writes its files.
 type Update = fn(Mode) -> Result<(), String>;
 
-const TABLES: [(&str, Update); 17] = [
+const TABLES: &[(&str, Update)] = &[
     ("faults", faults::update),
     ("papers", papers::update),
     ("losses", losses::update),
@@ -41,6 +41,7 @@ const TABLES: [(&str, Update); 17] = [
     ("arangodb-faults", arangodb::update_faults),
     ("arangodb-figures", arangodb::update_figures),
     ("arangodb-outages", arangodb::update_outages),
+    ("zookeeper-faults", zookeeper::update_faults),
 ];
 
 fn main() -> ExitCode {
@@ -80,6 +81,7 @@ fn main() -> ExitCode {
 fn reject(problem: &str) -> ExitCode {
     eprintln!("error: {problem}");
     eprintln!("usage: cargo bench --bench reference -- TABLE... [--check]");
-    eprintln!("tables: {}", TABLES.map(|(name, _)| name).join(", "));
+    let names: Vec<&str> = TABLES.iter().map(|(name, _)| *name).collect();
+    eprintln!("tables: {}", names.join(", "));
     ExitCode::from(2)
 }

@@ -27,6 +27,7 @@ mod supervision;
 mod transcript;
 mod two_phase_commit;
 mod wide_area;
+mod zookeeper;
 mod zookeeper_recipes;
 
 use support::{folder, golden, shipped, wan};

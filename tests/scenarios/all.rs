@@ -17,8 +17,8 @@ const DIGESTS: &str = "tests/golden/digests.tsv";
 
 /// Folders of scenarios that must fail.
 const CANARIES: [&str; 2] = ["canary/", "bugs/"];
-/// Folders in which some scenarios or contestants lose writes.
-const LOSSY: [&str; 2] = ["losses/", "arangodb/"];
+/// Folders in which some scenarios or contestants lose writes or return stale data.
+const LOSSY: [&str; 3] = ["losses/", "arangodb/", "zookeeper/"];
 /// Other tests check the verdicts of these scenarios: `raft_fault_tolerance.rs`, `papers.rs`, and
 /// `sharded.rs` and `arangodb.rs` in `tests/protocols/`.
 const CHECKED_ELSEWHERE: [&str; 4] = [

@@ -11,7 +11,7 @@ use atropos::registry;
 use atropos::run::Outcome;
 use atropos::scenario::Scenario;
 
-use super::estimate_median_seeds;
+use super::{estimate_median_seeds, format_counts, summarise};
 use crate::support::golden::Mode;
 use crate::support::{parallel, shipped};
 
@@ -312,27 +312,8 @@ pub(crate) fn read_counter(outcome: &Outcome, name: &str) -> u64 {
         .1
 }
 
-/// Returns the minimum, the median and the maximum.
-fn summarise(outcomes: &[Outcome], measure: impl Fn(&Outcome) -> Option<u64>) -> Option<[u64; 3]> {
-    let mut values: Vec<u64> = outcomes.iter().map(measure).collect::<Option<_>>()?;
-    values.sort_unstable();
-    Some([
-        values[0],
-        values[values.len() / 2],
-        values[values.len() - 1],
-    ])
-}
-
 pub(crate) fn summarise_counter(outcomes: &[Outcome], name: &str) -> [u64; 3] {
     summarise(outcomes, |run| Some(read_counter(run, name))).unwrap()
-}
-
-fn format_counts(counts: [u64; 3]) -> String {
-    if counts[0] == counts[2] {
-        counts[0].to_string()
-    } else {
-        counts.map(|one| one.to_string()).join(" / ")
-    }
 }
 
 /// Ignores the operations that are pending at the end.

@@ -38,6 +38,8 @@ mod replica;
 mod server;
 mod session;
 mod snapshot;
+#[cfg(test)]
+mod tests;
 mod transaction;
 mod tree;
 mod watches;

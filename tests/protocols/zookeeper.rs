@@ -1,0 +1,92 @@
+//! ZooKeeper ensembles under faults, compared with what its documentation and its timers promise.
+
+use atropos::base::Seed;
+use atropos::check::Verdict;
+use atropos::registry;
+use atropos::run::Outcome;
+
+use crate::shipped;
+use crate::tables::zookeeper::{check_faults, count_expired_sessions};
+
+fn run(text: &str, seed: u64) -> Outcome {
+    let text = format!("protocol = 'zookeeper'\n{text}");
+    let scenario = shipped::read_as("test", &text, &[]).swap_remove(0).scenario;
+    let outcome = registry::run(&scenario, Seed(seed), &mut ());
+    assert_eq!(outcome.verdict, Verdict::Valid, "{:?}", outcome.checks);
+    outcome
+}
+
+#[test]
+fn each_fault_has_its_expected_effect() {
+    check_faults(1);
+}
+
+#[test]
+fn only_a_write_makes_the_next_read_fresh() {
+    let verdicts = shipped::contestants("zookeeper/stale-read", &[])
+        .into_iter()
+        .map(|contestant| {
+            let outcome = registry::run(&contestant.scenario, Seed(0), &mut ());
+            let failed = outcome.checks.iter();
+            let failed = failed.filter(|check| check.verdict != Verdict::Valid);
+            failed.map(|check| check.name).collect::<Vec<_>>()
+        });
+
+    let stale = &["linearizability"][..];
+    assert_eq!(verdicts.collect::<Vec<_>>(), [stale, stale, &[]]);
+}
+
+#[test]
+fn jump_of_the_leaders_clock_expires_live_sessions() {
+    // The leader has last heard of its followers' clients at the ping after 2.2 s.
+    let text = "nodes = 3\nduration = '6s'\nclients.count = 2\n\
+         faults = [{ kind = 'step_clock', target = 'leader', ahead = '15s', at = '3.7s' }]";
+    assert_eq!(count_expired_sessions(&run(text, 0)), Some(2));
+}
+
+#[test]
+fn used_up_counter_forces_an_election() {
+    let text = "nodes = 3\nduration = '4s'\nzookeeper.reconnect_pause = '10ms'";
+    assert_eq!(run(text, 0).leader_terms, 1);
+
+    let narrow = run(&format!("{text}\nzookeeper.counter_bits = 7"), 0);
+    assert!(narrow.leader_terms > 3, "{}", narrow.leader_terms);
+}
+
+#[test]
+fn observers_count_in_no_quorum() {
+    let count_writes_after_crash = |targets: &str| {
+        let text = format!(
+            "nodes = 5\nduration = '3s'\nzookeeper.observers = 2\nclients.reads = 0\n\
+             faults = [{{ kind = 'crash', target = {targets}, at = '1s' }}]"
+        );
+        let history = run(&text, 0).history;
+        let completed = history.events.iter().filter(|event| {
+            event.kind == atropos::history::Kind::Ok
+                && event.time.is_some_and(|time| time.as_secs_f64() > 1.1)
+        });
+        completed.count()
+    };
+
+    assert!(count_writes_after_crash("[0, 3, 4]") > 50);
+    assert_eq!(count_writes_after_crash("[0, 1]"), 0);
+}
+
+#[test]
+fn lost_messages_delay_but_break_no_connection() {
+    let outcome = run("nodes = 3\nduration = '5s'\nnetwork.loss = 0.05", 0);
+
+    assert!(outcome.counters.messages_lost > 50);
+    assert_eq!(outcome.protocol_events.elections, 3);
+    assert_eq!(count_expired_sessions(&outcome), Some(0));
+}
+
+#[test]
+fn single_server_keeps_its_writes_across_restarts() {
+    let text = "nodes = 1\nduration = '6s'\nzookeeper.snap_count = 20\n\
+         zookeeper.reconnect_pause = '10ms'\n\
+         faults = [{ kind = 'crash', target = 0, every = '700ms', for = '10ms' }]";
+    let outcome = run(text, 0);
+
+    assert!(outcome.leader_terms > 5 && outcome.operations.ok > 500);
+}
