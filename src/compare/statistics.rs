@@ -445,6 +445,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "takes some seconds"]
     fn confidence_intervals_contain_true_difference_in_95_percent() {
         for shape in [Distribution::Normal, Distribution::Lognormal] {
             for pairing in [Pairing::Paired, Pairing::Unpaired] {

@@ -84,6 +84,7 @@ fn explicit_faults_repeat_the_random_run() {
 
 /// A fault that moves by a nanosecond can change later latencies, so the test uses fixed ones.
 #[test]
+#[ignore = "takes some seconds"]
 fn explicit_faults_repeat_most_runs_of_swarms() {
     const SEEDS: u64 = 20;
     let keys = "preset = 'hunt'
@@ -203,6 +204,7 @@ fn interrupt_keeps_the_smallest_scenario_so_far() {
 
 /// Without a planted bug, no control run shows whether a changed setting caused the failure.
 #[test]
+#[ignore = "takes some seconds"]
 fn settings_that_change_the_run_stay_without_a_control() {
     let text = "protocol = 'primary-secondary'\n\
          duration = '3s'\n\
@@ -257,6 +259,7 @@ fn timeout_also_ends_the_measurements() {
 }
 
 #[test]
+#[ignore = "takes some seconds"]
 fn degraded_link_does_not_become_a_long_list_of_drops() {
     let text = "protocol = 'raft'\nduration = '3s'\nnodes = 3\nbugs = ['raft/repeats-commands']\n\
         network.latency = '1ms'\nclients.think = '50ms'\n\

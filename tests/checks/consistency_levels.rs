@@ -237,10 +237,20 @@ fn stale_reads_are_checked_for_linearizable_writes() {
     }
 }
 
-/// Stale reads satisfy `linearizable-writes` in every seed. Each of the other levels is violated in
-/// some seed.
 #[test]
 fn stale_reads_violate_all_levels_but_linearizable_writes() {
+    check_levels_of_stale_reads(&["raft"], 8);
+}
+
+#[test]
+#[ignore = "takes some seconds"]
+fn stale_reads_violate_all_levels_but_linearizable_writes_in_many_seeds() {
+    check_levels_of_stale_reads(&["raft", "multi-paxos"], 50);
+}
+
+/// Stale reads satisfy `linearizable-writes` in every seed. Each of the other levels is violated in
+/// some seed.
+fn check_levels_of_stale_reads(protocols: &[&str], seeds: u64) {
     let violated = [
         "linearizable",
         "read-your-writes",
@@ -255,10 +265,10 @@ fn stale_reads_violate_all_levels_but_linearizable_writes() {
     );
 
     let objects = Specification::new(ModelName::CasRegister, Value::Nil);
-    for protocol in ["raft", "multi-paxos"] {
+    for protocol in protocols {
         let scenario = stale(protocol, &more);
         let mut invalid = [0; 6];
-        for seed in (0..50).map(Seed) {
+        for seed in (0..seeds).map(Seed) {
             let outcome = registry::run(&scenario, seed, &mut ());
             let verdict = |level: &str| {
                 check(

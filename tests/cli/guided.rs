@@ -53,13 +53,22 @@ impl Watcher for Digests {
 
 #[test]
 fn forked_run_repeats_its_parent_up_to_the_rare_state() {
-    for name in [
-        "hunt/raft",
+    compare_forked_runs_with_parents(&["hunt/raft"]);
+}
+
+#[test]
+#[ignore = "takes some seconds"]
+fn forked_runs_of_other_protocols_repeat_their_parents() {
+    compare_forked_runs_with_parents(&[
         "hunt/multi-paxos",
         "hunt/primary-secondary",
         "hunt/paxos",
         "hunt/abd",
-    ] {
+    ]);
+}
+
+fn compare_forked_runs_with_parents(scenarios: &[&str]) {
+    for name in scenarios {
         let (scenario, outcomes) = run_guided(name, 2 * Guide::LAG + 20);
         let list_digests = |seed: &ForkedSeed| {
             let mut digests = Digests::default();
@@ -102,6 +111,7 @@ fn forked_run_repeats_its_parent_up_to_the_rare_state() {
 }
 
 #[test]
+#[ignore = "takes some seconds"]
 fn exported_forked_run_has_the_same_digest() {
     for name in [
         "hunt/raft",
@@ -247,6 +257,7 @@ fn failure_with_forks_is_saved_and_replayed() {
 }
 
 #[test]
+#[ignore = "takes some seconds"]
 fn guided_shards_give_the_table_of_one_sweep() {
     let folder = Folder::new("guided-shards");
     folder.write(

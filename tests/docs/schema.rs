@@ -535,9 +535,19 @@ fn value(stream: &mut RandomStream, kind: KeyKind, words: &[String]) -> String {
     }
 }
 
-/// The reader is the oracle: the schema must accept every scenario that the reader accepts.
 #[test]
 fn schema_accepts_all_scenarios_that_reader_accepts() {
+    compare_schema_with_reader(20);
+}
+
+#[test]
+#[ignore = "takes some seconds"]
+fn schema_accepts_all_of_many_scenarios_that_reader_accepts() {
+    compare_schema_with_reader(150);
+}
+
+/// The reader is the oracle: the schema must accept every scenario that the reader accepts.
+fn compare_schema_with_reader(values_per_key: u32) {
     let validator = Validator::new();
     let reference = Reference::new(registry::specs());
     let words: Vec<String> = reference
@@ -568,7 +578,7 @@ fn schema_accepts_all_scenarios_that_reader_accepts() {
             + written.len();
         let end = start + example[start..].find('\n').unwrap_or(example.len() - start);
 
-        for _ in 0..150 {
+        for _ in 0..values_per_key {
             let value = value(&mut stream, key.kind, &words);
             let text = format!("{}{value}{}", &example[..start], &example[end..]);
             let error = convert_toml_to_json(&text).and_then(|_| validator.error(&text));

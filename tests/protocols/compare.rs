@@ -260,6 +260,7 @@ impl Watcher for NodeLoad {
 
 /// A saturated leader serves 1 / (service time × events per operation).
 #[test]
+#[ignore = "takes some seconds"]
 fn leader_load_limits_the_throughput() {
     let saturated = [
         "clients.rate=50000",

@@ -128,11 +128,10 @@ fn mistakes_in_brute_force_checker_are_detected() {
             .map(|_| generator.generate_history(&mut g))
             .collect();
 
-        let found = |mistake| {
+        let is_found = |mistake| {
             smalls
                 .iter()
-                .filter(|small| !verdict_agrees_with_brute_force(small, mistake))
-                .count()
+                .any(|small| !verdict_agrees_with_brute_force(small, mistake))
         };
 
         if let Some(small) = smalls
@@ -163,7 +162,7 @@ fn mistakes_in_brute_force_checker_are_detected() {
             };
 
             assert!(
-                !applies || found(mistake) > 0,
+                !applies || is_found(mistake),
                 "{model}: {mistake:?} was not found"
             );
         }

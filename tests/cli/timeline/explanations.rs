@@ -1,6 +1,6 @@
 //! Explanations of the planted bugs, and linearization points.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
@@ -29,13 +29,32 @@ fn assert_contains_in_order(text: &str, parts: &[&str]) {
 }
 
 #[test]
+fn first_bug_of_each_protocol_has_an_exact_explanation() {
+    let count = check_explanations("first-planted", 1);
+    assert!(count > 6, "{count}");
+}
+
+#[test]
+#[ignore = "takes some seconds"]
 fn each_planted_bug_has_an_exact_explanation() {
-    let folder = Folder::new("planted");
+    let count = check_explanations("planted", usize::MAX);
+    assert!(count > 60, "{count}");
+}
+
+/// Checks the first bugs of each protocol in the order of their names. Returns their number.
+fn check_explanations(folder: &str, bugs_per_protocol: usize) -> usize {
+    let folder = Folder::new(folder);
     let mut count = 0;
     let protocols =
         fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/bugs")).unwrap();
-    for file in protocols.flat_map(|protocol| fs::read_dir(protocol.unwrap().path()).unwrap()) {
-        let path = file.unwrap().path().with_extension("");
+    let first_files = protocols.flat_map(|protocol| {
+        let files = fs::read_dir(protocol.unwrap().path()).unwrap();
+        let sorted: BTreeSet<_> = files.map(|file| file.unwrap().path()).collect();
+        sorted.into_iter().take(bugs_per_protocol)
+    });
+
+    for file in first_files {
+        let path = file.with_extension("");
         let [bug, protocol] =
             [&path, path.parent().unwrap()].map(|path| path.file_name().unwrap().display());
         let text = explain(&folder, &format!("bugs/{protocol}/{bug}"));
@@ -75,7 +94,7 @@ fn each_planted_bug_has_an_exact_explanation() {
         count += 1;
     }
 
-    assert!(count > 60, "{count}");
+    count
 }
 
 #[test]
