@@ -96,7 +96,7 @@ fn run_random_steps(seed: u64, may_break: bool) -> Pair {
     let mut state = seed;
     let mut draws = RandomSource(|| {
         state += 1 << 32;
-        crate::base::Digest::of(&state)
+        crate::base::Digest::of(state)
     });
 
     let mut pair = Pair::new(DEFAULT_MAX_RESENDS);
