@@ -2,15 +2,20 @@
 
 use atropos::base::keys::{KeyProblem, Settings, Variation, VariedValue};
 use atropos::prelude::*;
+use atropos::process::Connection;
 use atropos::scenario::ValidationContext;
 
 /// The library measures time in ticks.
 pub const TICK: SimDuration = SimDuration::from_ms(10);
 
+/// With this interval, connections retransmit as on Linux.
+pub const CONNECTION_TICK: SimDuration = SimDuration::from_ms(100);
+
 #[derive(Clone, Copy, Debug)]
 pub struct Config {
     pub nodes: u32,
     pub has_connections: bool,
+    pub max_resends: u32,
     pub election_ticks: u64,
     pub resend_ticks: u64,
     pub batch_size: usize,
@@ -29,11 +34,17 @@ pub const KEYS: &[Key] = &[
     Key::new(
         "connections",
         KeyKind::Bool,
-        "If true, nodes use connections as with TCP, and need `network.fifo`: a lost or late \
-         message breaks a connection. If false, the library receives all messages, even late \
-         ones.",
+        "If true, nodes use connections as with TCP, which deliver messages in order until they \
+         break. If false, the library receives all messages, even late ones.",
     )
     .with_default("true"),
+    Key::new(
+        "max_resends",
+        KeyKind::count(0..=15, "retransmissions"),
+        "Number of unanswered retransmissions after which a connection breaks. With 0, it breaks \
+         after at most 300 ms without an acknowledgement, and with 2 after at most 1.7 s.",
+    )
+    .with_default("2"),
     Key::new(
         "election_timeout",
         TIMEOUT,
@@ -97,6 +108,10 @@ pub const VARIATIONS: &[Variation] = &[
         &[VariedValue::Count(2), VariedValue::Count(10)],
     ),
     Variation::new("forward", &[VariedValue::Flag(true)]),
+    Variation::new(
+        "max_resends",
+        &[VariedValue::Count(0), VariedValue::Count(1)],
+    ),
 ];
 
 impl Config {
@@ -110,6 +125,7 @@ impl Config {
         Config {
             nodes,
             has_connections: settings.bool("connections").expect("the key has a default"),
+            max_resends: count("max_resends") as u32,
             election_ticks: ticks("election_timeout"),
             resend_ticks: ticks("resend_timeout"),
             batch_size: count("batch_size"),
@@ -122,10 +138,15 @@ impl Config {
 
 pub fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
     const HEARTBEAT_BYTES: u64 = 64;
+    const HANDSHAKE_BYTES: u64 = 40;
+
     let timeout = settings
         .duration("election_timeout")
         .expect("the key has a default");
-    let mut problems = Vec::new();
+    let has_connections = settings.bool("connections") == Some(true);
+    let mut problems = around.declare_effects(|effects| {
+        effects.require(has_connections, "`connections` is false", ["max_resends"]);
+    });
 
     if around.nodes == Some(1) {
         problems.push(KeyProblem::new(
@@ -141,6 +162,21 @@ pub fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyP
         let message = "no leader can be elected: heartbeats take longer than `election_timeout`";
         let culprit = trip.find_key_with_longest_delay();
         problems.push(KeyProblem::new("election_timeout", message).conflicting_with(culprit));
+    }
+
+    let max_resends = settings
+        .count("max_resends")
+        .expect("the key has a default");
+    let connection = Connection::<()>::new(0).with_max_resends(max_resends as u32);
+    let handshake_timeout_ns = connection.timeout_ticks() * CONNECTION_TICK.as_ns();
+
+    if let Some(trip) = around
+        .min_round_trip(HANDSHAKE_BYTES)
+        .filter(|trip| has_connections && trip.total().as_ns() >= handshake_timeout_ns)
+    {
+        let message = "each connection breaks before its handshake ends: increase `max_resends`";
+        let culprit = trip.find_key_with_longest_delay();
+        problems.push(KeyProblem::new("max_resends", message).conflicting_with(culprit));
     }
 
     problems

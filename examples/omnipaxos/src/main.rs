@@ -1,7 +1,6 @@
 //! Runs the consensus library `omnipaxos` in atropos.
 
 mod config;
-mod connection;
 mod disk;
 mod entry;
 mod message;
@@ -16,7 +15,7 @@ use atropos::protocols::kv_service::KvService;
 use atropos::{concat_slices, run};
 
 use config::Config;
-use message::Message;
+use message::Packet;
 use node::Node;
 
 const OMNIPAXOS: Protocol = {
@@ -30,7 +29,7 @@ const OMNIPAXOS: Protocol = {
     .with_validation(config::validate)
     .with_tolerated_faults(TOLERATED_FAULTS)
     .with_checks(concat_slices![LogMonitors::CHECKS, run::CHECKS]);
-    protocol.spec.message_kinds = concat_slices![Message::<true>::KINDS, KvService::MESSAGE_KINDS];
+    protocol.spec.message_kinds = concat_slices![Packet::<true>::KINDS, KvService::MESSAGE_KINDS];
     protocol.spec.stragglers = &[
         "Prepare",
         "Promise",
@@ -77,4 +76,24 @@ fn simulate<const SNAPSHOTS: bool>(
 
 fn main() -> ExitCode {
     atropos::cli::run(&Registry::builtin().with(OMNIPAXOS)).into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each scenario with a failure expects it in `[expect]`.
+    #[test]
+    fn scenarios_have_their_expected_verdicts() {
+        let registry = Registry::builtin().with(OMNIPAXOS);
+        for name in [
+            "broken-connections",
+            "snapshots",
+            "late-accept-sync",
+            "late-prepare-request",
+        ] {
+            let path = format!("scenarios/{name}.toml");
+            registry.test(&path).seeds(1..2).check();
+        }
+    }
 }

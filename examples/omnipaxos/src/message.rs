@@ -1,43 +1,59 @@
 //! The messages of the library, as payloads of the simulator.
 
+use std::fmt;
 use std::hash::{Hash, Hasher};
 
 use atropos::prelude::Payload;
+use atropos::process::Segment;
 use omnipaxos::messages::Message as LibraryMessage;
 use omnipaxos::messages::ballot_leader_election::HeartbeatMsg;
 use omnipaxos::messages::sequence_paxos::PaxosMsg;
 use omnipaxos::storage::SnapshotType;
 use omnipaxos::util::LogSync;
 
-use crate::connection::Header;
 use crate::entry::Entry;
 
-#[derive(Clone, Debug)]
-pub struct Message<const SNAPSHOTS: bool> {
-    pub inner: LibraryMessage<Entry<SNAPSHOTS>>,
-    pub header: Header,
+/// What the nodes send to each other.
+#[derive(Clone, Hash)]
+pub enum Packet<const SNAPSHOTS: bool> {
+    Segment(Segment<Message<SNAPSHOTS>>),
+    /// A message of a scenario with `connections = false`.
+    Datagram(Message<SNAPSHOTS>),
 }
 
-impl<const SNAPSHOTS: bool> Message<SNAPSHOTS> {
-    pub const KINDS: &'static [&'static str] = &[
-        "PrepareReq",
-        "Prepare",
-        "Promise",
-        "AcceptSync",
-        "AcceptDecide",
-        "Accepted",
-        "NotAccepted",
-        "Decide",
-        "ProposalForward",
-        "Compaction",
-        "AcceptStopSign",
-        "ForwardStopSign",
-        "HeartbeatRequest",
-        "HeartbeatReply",
-    ];
+impl<const SNAPSHOTS: bool> Payload for Packet<SNAPSHOTS> {
+    const KINDS: &'static [&'static str] = Segment::<Message<SNAPSHOTS>>::KINDS;
 
+    fn size(&self) -> u32 {
+        match self {
+            Packet::Segment(segment) => segment.size(),
+            Packet::Datagram(message) => message.size(),
+        }
+    }
+
+    fn kind(&self) -> &'static str {
+        match self {
+            Packet::Segment(segment) => segment.kind(),
+            Packet::Datagram(message) => message.kind(),
+        }
+    }
+}
+
+impl<const SNAPSHOTS: bool> fmt::Debug for Packet<SNAPSHOTS> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Packet::Segment(segment) => segment.fmt(f),
+            Packet::Datagram(message) => message.fmt(f),
+        }
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct Message<const SNAPSHOTS: bool>(pub LibraryMessage<Entry<SNAPSHOTS>>);
+
+impl<const SNAPSHOTS: bool> Message<SNAPSHOTS> {
     fn count_entries(&self) -> usize {
-        let LibraryMessage::SequencePaxos(message) = &self.inner else {
+        let LibraryMessage::SequencePaxos(message) = &self.0 else {
             return 0;
         };
 
@@ -64,12 +80,28 @@ fn count_synced_entries<const SNAPSHOTS: bool>(sync: &LogSync<Entry<SNAPSHOTS>>)
 impl<const SNAPSHOTS: bool> Hash for Message<SNAPSHOTS> {
     /// The types of the library do not implement `Hash`.
     fn hash<H: Hasher>(&self, state: &mut H) {
-        format!("{:?}", self.inner).hash(state);
-        self.header.hash(state);
+        format!("{:?}", self.0).hash(state);
     }
 }
 
 impl<const SNAPSHOTS: bool> Payload for Message<SNAPSHOTS> {
+    const KINDS: &'static [&'static str] = &[
+        "PrepareReq",
+        "Prepare",
+        "Promise",
+        "AcceptSync",
+        "AcceptDecide",
+        "Accepted",
+        "NotAccepted",
+        "Decide",
+        "ProposalForward",
+        "Compaction",
+        "AcceptStopSign",
+        "ForwardStopSign",
+        "HeartbeatRequest",
+        "HeartbeatReply",
+    ];
+
     fn size(&self) -> u32 {
         const HEADER: usize = 64;
         const ENTRY: usize = 45;
@@ -77,7 +109,7 @@ impl<const SNAPSHOTS: bool> Payload for Message<SNAPSHOTS> {
     }
 
     fn kind(&self) -> &'static str {
-        match &self.inner {
+        match &self.0 {
             LibraryMessage::SequencePaxos(message) => match &message.msg {
                 PaxosMsg::PrepareReq(_) => "PrepareReq",
                 PaxosMsg::Prepare(_) => "Prepare",

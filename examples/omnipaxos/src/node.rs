@@ -9,7 +9,7 @@ use atropos::base::Damaged;
 use atropos::history::Value;
 use atropos::monitor::{LogEvent, Role};
 use atropos::prelude::*;
-use atropos::process::BootKind;
+use atropos::process::{Connection, Segment};
 use atropos::replication::{KvMachine, KvRequest, KvResponse};
 use omnipaxos::ballot_leader_election::Ballot;
 use omnipaxos::messages::Message as LibraryMessage;
@@ -17,11 +17,10 @@ use omnipaxos::messages::sequence_paxos::PaxosMsg;
 use omnipaxos::util::LogEntry;
 use omnipaxos::{ClusterConfig, OmniPaxos, OmniPaxosConfig, ServerConfig};
 
-use crate::config::{Config, TICK};
-use crate::connection::Connection;
+use crate::config::{CONNECTION_TICK, Config, TICK};
 use crate::disk::{Record, SharedDisk};
 use crate::entry::{Command, Entry};
-use crate::message::Message;
+use crate::message::{Message, Packet};
 
 type Library<const SNAPSHOTS: bool> = OmniPaxos<Entry<SNAPSHOTS>, SharedDisk<SNAPSHOTS>>;
 
@@ -32,7 +31,7 @@ pub struct Node<const SNAPSHOTS: bool> {
     library: Option<Library<SNAPSHOTS>>,
     disk: SharedDisk<SNAPSHOTS>,
     /// The connection with each node.
-    connections: Vec<Connection>,
+    connections: Vec<Connection<Message<SNAPSHOTS>>>,
     machine: KvMachine,
     /// Number of applied entries.
     applied: usize,
@@ -40,6 +39,12 @@ pub struct Node<const SNAPSHOTS: bool> {
     requests: BTreeMap<u64, (ClientId, RequestId)>,
     numbers: ProposalNumbers,
     reported: Reported,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum Timer {
+    Library,
+    Connections,
 }
 
 /// Unique numbers for proposals.
@@ -73,13 +78,13 @@ struct Reported {
 
 impl<const SNAPSHOTS: bool> Process for Node<SNAPSHOTS> {
     type Config = Config;
-    type Message = Message<SNAPSHOTS>;
+    type Message = Packet<SNAPSHOTS>;
     type Record = Record<SNAPSHOTS>;
     type Request = KvRequest;
     type Response = KvResponse;
     type Admin = std::convert::Infallible;
     type Observation = LogEvent;
-    type Timer = ();
+    type Timer = Timer;
 
     fn start(config: &Config, mut boot: Boot<Self::Record>, ctx: &mut Context<Self>) -> Self {
         let records = boot.take(JournalId::default());
@@ -94,12 +99,13 @@ impl<const SNAPSHOTS: bool> Process for Node<SNAPSHOTS> {
         let ballot = library
             .as_ref()
             .map_or(Ballot::default(), OmniPaxos::get_promise);
+        let connection = Connection::new(boot.incarnation).with_max_resends(config.max_resends);
         let mut node = Node {
             config: *config,
             id: ctx.id(),
             library,
             disk,
-            connections: vec![Connection::new(boot.incarnation); config.nodes as usize],
+            connections: vec![connection; config.nodes as usize],
             machine: KvMachine::new(config.max_sessions, ctx.has_monitors()),
             applied: 0,
             requests: BTreeMap::new(),
@@ -124,45 +130,45 @@ impl<const SNAPSHOTS: bool> Process for Node<SNAPSHOTS> {
 
         // The nodes do not tick at the same time.
         let first_tick = ctx.random().between(1, TICK.as_ns());
-        ctx.set_timer((), SimDuration::from_ns(first_tick));
+        ctx.set_timer(Timer::Library, SimDuration::from_ns(first_tick));
+        if config.has_connections {
+            let first_tick = ctx.random().between(1, CONNECTION_TICK.as_ns());
+            ctx.set_timer(Timer::Connections, SimDuration::from_ns(first_tick));
+        }
+
         node
     }
 
-    fn on_message(&mut self, from: NodeId, message: Self::Message, ctx: &mut Context<Self>) {
-        let Some(library) = &mut self.library else {
+    fn on_message(&mut self, from: NodeId, packet: Self::Message, ctx: &mut Context<Self>) {
+        if self.library.is_none() {
             return;
-        };
-
-        let Message { mut inner, header } = message;
-        let connection = &mut self.connections[from.0 as usize];
-        if self.config.has_connections {
-            if connection.reconnect_if_broken(header) {
-                library.reconnected(library_id(from));
-            }
-            if !connection.accept(header) {
-                return self.handle_effects(ctx);
-            }
         }
 
-        if let LibraryMessage::SequencePaxos(message) = &mut inner
-            && let PaxosMsg::ProposalForward(entries) = &mut message.msg
-        {
-            for entry in entries.iter_mut() {
-                entry.copy = self.numbers.draw();
-            }
+        match packet {
+            Packet::Segment(segment) => self.on_segment(from, segment, ctx),
+            Packet::Datagram(message) => self.deliver(message, ctx),
         }
-
-        library.handle_incoming(inner);
-        self.handle_effects(ctx);
     }
 
-    fn on_timer(&mut self, (): (), ctx: &mut Context<Self>) {
+    fn on_timer(&mut self, timer: Timer, ctx: &mut Context<Self>) {
         let Some(library) = &mut self.library else {
             return;
         };
-        library.tick();
-        self.handle_effects(ctx);
-        ctx.set_timer((), TICK);
+
+        match timer {
+            Timer::Library => {
+                library.tick();
+                self.handle_effects(ctx);
+                ctx.set_timer(timer, TICK);
+            }
+            Timer::Connections => {
+                for (peer, connection) in (0..).map(NodeId).zip(&mut self.connections) {
+                    // After a break, the next heartbeat opens a new connection.
+                    let _ = connection.tick(|segment| ctx.send(peer, Packet::Segment(segment)));
+                }
+                ctx.set_timer(timer, CONNECTION_TICK);
+            }
+        }
     }
 
     fn on_request(
@@ -247,6 +253,48 @@ impl<const SNAPSHOTS: bool> Process for Node<SNAPSHOTS> {
 }
 
 impl<const SNAPSHOTS: bool> Node<SNAPSHOTS> {
+    fn on_segment(
+        &mut self,
+        from: NodeId,
+        segment: Segment<Message<SNAPSHOTS>>,
+        ctx: &mut Context<Self>,
+    ) {
+        let connection = &mut self.connections[from.index()];
+        let was_established = connection.is_established();
+        let _ = connection.receive(segment, |reply| ctx.send(from, Packet::Segment(reply)));
+
+        // Both nodes must call `reconnected` after a break. A node can miss the break, but not the
+        // start of the next connection. Even its first connection can follow a failed attempt.
+        if !was_established
+            && connection.is_established()
+            && let Some(library) = &mut self.library
+        {
+            library.reconnected(library_id(from));
+            self.handle_effects(ctx);
+        }
+
+        while let Some(message) = self.connections[from.index()].next_message() {
+            self.deliver(message, ctx);
+        }
+    }
+
+    fn deliver(&mut self, Message(mut message): Message<SNAPSHOTS>, ctx: &mut Context<Self>) {
+        let Some(library) = &mut self.library else {
+            return;
+        };
+
+        if let LibraryMessage::SequencePaxos(message) = &mut message
+            && let PaxosMsg::ProposalForward(entries) = &mut message.msg
+        {
+            for entry in entries.iter_mut() {
+                entry.copy = self.numbers.draw();
+            }
+        }
+
+        library.handle_incoming(message);
+        self.handle_effects(ctx);
+    }
+
     /// Messages, responses and observations wait until all earlier writes are durable.
     fn handle_effects(&mut self, ctx: &mut Context<Self>) {
         self.persist_writes(ctx);
@@ -260,10 +308,24 @@ impl<const SNAPSHOTS: bool> Node<SNAPSHOTS> {
             library.take_outgoing_messages(&mut messages);
         }
 
-        for inner in messages {
-            let to = node_id(inner.get_receiver());
-            let header = self.connections[to.0 as usize].create_header();
-            ctx.send(to, Message { inner, header });
+        for message in messages {
+            self.send(message, ctx);
+        }
+    }
+
+    fn send(&mut self, message: LibraryMessage<Entry<SNAPSHOTS>>, ctx: &mut Context<Self>) {
+        let to = node_id(message.get_receiver());
+        if !self.config.has_connections {
+            return ctx.send(to, Packet::Datagram(Message(message)));
+        }
+
+        // Only heartbeats wait for a connection. A `Promise` from before `reconnected` would be a
+        // late message, which the leader answers with an outdated `AcceptSync`.
+        let connection = &mut self.connections[to.index()];
+        if connection.is_established() || matches!(message, LibraryMessage::BLE(_)) {
+            connection.send(Message(message), |segment| {
+                ctx.send(to, Packet::Segment(segment));
+            });
         }
     }
 
@@ -406,7 +468,8 @@ impl<const SNAPSHOTS: bool> Node<SNAPSHOTS> {
     }
 
     fn stop(&self, ctx: &mut Context<Self>) {
-        ctx.cancel_timer(());
+        ctx.cancel_timer(Timer::Library);
+        ctx.cancel_timer(Timer::Connections);
         ctx.observe(LogEvent::Role {
             role: Role::Stopped,
             term: term(self.reported.ballot),
