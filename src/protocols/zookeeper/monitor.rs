@@ -16,8 +16,8 @@ use crate::base::keys::CheckSpec;
 use crate::base::{NodeId, SimTime};
 use crate::concat_slices;
 use crate::monitor::{
-    Election, Evidence, LogEvent, LogMonitors, Monitor, ObservationSummary, Observations,
-    ProtocolEvents, Role, Violations,
+    Election, Evidence, LogEvent, LogMonitors, Monitor, ObservationId, ObservationSummary,
+    Observations, ProtocolEvents, Role, Violations,
 };
 
 const PRIMARY_ORDER: CheckSpec = CheckSpec {
@@ -124,12 +124,9 @@ impl ZooKeeperMonitor {
         match self.servers[node.index()].led_epoch {
             Some(epoch) if epoch != term => {
                 let message = format!("{node} leads epoch {epoch}, but proposes the zxid {zxid}");
-                let election = self.earlier.find_last(|other, event| {
-                    other == node && matches!(event, Event::Log(LogEvent::Role { .. }))
-                });
                 Err(Evidence::new("foreign-epoch", message)
                     .with_nodes([node])
-                    .with_clash(election))
+                    .with_clash(self.find_last_role(node)))
             }
             _ => Ok(()),
         }
@@ -214,7 +211,12 @@ impl ZooKeeperMonitor {
     ) -> Result<(), Evidence> {
         if let Some(&(server, own)) = accepted.iter().find(|(_, own)| *own >= epoch) {
             let message = format!("{node} proposes epoch {epoch}, but {server} has accepted {own}");
-            return Err(Evidence::new("epoch-not-new", message).with_nodes([node, server]));
+            let first_proposal = self.earlier.find_first(
+                |_, event| matches!(event, Event::ProposedEpoch { epoch, .. } if *epoch == own),
+            );
+            return Err(Evidence::new("epoch-not-new", message)
+                .with_nodes([node, server])
+                .with_clash(first_proposal));
         }
 
         let has_answered = |voter: &NodeId| accepted.iter().any(|(server, _)| server == voter);
@@ -225,12 +227,22 @@ impl ZooKeeperMonitor {
 
         let all = self.config.voters;
         let message = format!("{node} proposes epoch {epoch} with only {voters} of {all} voters");
-        Err(Evidence::new("no-majority", message).with_nodes([node]))
+        Err(Evidence::new("no-majority", message)
+            .with_nodes([node])
+            .with_clash(self.find_last_role(node)))
     }
 
-    fn report_unexpected_packet(node: NodeId) -> Result<(), Evidence> {
+    fn report_unexpected_packet(&self, node: NodeId) -> Result<(), Evidence> {
         let message = format!("{node} exits, because its state rules out the packet it received");
-        Err(Evidence::new("unexpected-packet", message).with_nodes([node]))
+        Err(Evidence::new("unexpected-packet", message)
+            .with_nodes([node])
+            .with_clash(self.find_last_role(node)))
+    }
+
+    fn find_last_role(&self, node: NodeId) -> Option<ObservationId> {
+        self.earlier.find_last(|other, event| {
+            other == node && matches!(event, Event::Log(LogEvent::Role { .. }))
+        })
     }
 }
 
@@ -263,7 +275,7 @@ impl Monitor<Event> for ZooKeeperMonitor {
             }
             Event::Synchronised(mode) => self.synchronisations[*mode as usize] += 1,
             Event::UnexpectedPacket => {
-                checked = Some((EXPECTED_PACKETS, Self::report_unexpected_packet(node)));
+                checked = Some((EXPECTED_PACKETS, self.report_unexpected_packet(node)));
             }
             Event::Worker(_) => {}
         }
