@@ -20,9 +20,9 @@ planted_bugs! {
         /// ZOOKEEPER-2355: a learner takes the zxid of a DIFF before it has the transactions. If
         /// the connection breaks, it never gets them.
         TakesZxidEarly = "zookeeper/takes-zxid-early",
-        /// ZOOKEEPER-2845: a server applies the uncommitted end of its log, but leaves it out of
-        /// the recent transactions from which it builds a DIFF.
-        OmitsTailFromDiff = "zookeeper/omits-tail-from-diff",
+        /// ZOOKEEPER-2845: a server keeps its tree for the next election, but does not apply the
+        /// end of its log to it. The next leader can lack committed writes.
+        IgnoresLogTail = "zookeeper/ignores-log-tail",
         /// ZOOKEEPER-2872: a learner does not sync the snapshot of a SNAP. A crash leaves the old
         /// snapshot and a log with a gap.
         SkipsSnapshotSync = "zookeeper/skips-snapshot-sync",
@@ -52,8 +52,8 @@ planted_bugs! {
         /// ZOOKEEPER-4925: a learner leaves the transactions of a DIFF out of its own recent
         /// transactions. As a leader, it passes the gap on.
         PropagatesGap = "zookeeper/propagates-gap",
-        /// ZOOKEEPER-1549: a leader sends TRUNC to a learner whose snapshot contains the
-        /// transactions to remove. They stay in its tree.
+        /// ZOOKEEPER-1549: the winner of an election writes uncommitted transactions into a
+        /// snapshot, where a later TRUNC cannot remove them. They stay in its tree.
         TruncatesSnapshot = "zookeeper/truncates-snapshot",
         /// The leader still counts the acknowledgements of a follower that has reconnected, although
         /// TRUNC removes these proposals from its log.

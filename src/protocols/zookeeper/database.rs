@@ -176,7 +176,17 @@ impl Database {
         self.fuzzy_snapshot = None;
 
         while self.applied < self.log.len() {
-            self.apply_next(!self.config.has_bug(Bug::OmitsTailFromDiff));
+            self.apply_next(true);
+        }
+    }
+
+    /// With a planted bug, the unapplied transactions stay only on disk, where a restart finds them.
+    pub(super) fn forget_unapplied(&mut self, ctx: &mut Ctx) {
+        if self.applied < self.log.len() {
+            self.log.truncate(self.applied);
+
+            let last_index = self.tree.last.index;
+            ctx.observe(Event::Log(LogEvent::Truncated { last_index }));
         }
     }
 

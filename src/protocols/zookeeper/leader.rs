@@ -70,6 +70,11 @@ enum Stage {
 
 impl Leader {
     pub(super) fn begin(replica: &mut Replica, ctx: &mut Ctx) -> Self {
+        // `ZooKeeperServer.loadData` takes this snapshot before any quorum has the history.
+        if replica.config.has_bug(Bug::TruncatesSnapshot) {
+            replica.database.store_snapshot(ctx);
+        }
+
         let Replica {
             config, database, ..
         } = &*replica;

@@ -9,7 +9,9 @@ use super::election::Election;
 use super::leader::Leader;
 use super::learner::Learner;
 use super::replica::{Replica, RoleEnd, emit_to};
-use super::{Caller, Config, Ctx, Event, Notification, Packet, Record, Request, Timer, Tree, Vote};
+use super::{
+    Bug, Caller, Config, Ctx, Event, Notification, Packet, Record, Request, Timer, Tree, Vote,
+};
 use crate::base::{NodeId, Ticket};
 use crate::monitor::{LogEvent, Role as ReportedRole};
 use crate::process::{AbstractState, Boot, Broken, Connection, Segment};
@@ -284,6 +286,10 @@ impl Server {
             self.replica.close(peer, ctx);
         }
         self.replica.clients.close_all(ctx);
+
+        if self.replica.config.has_bug(Bug::IgnoresLogTail) {
+            self.replica.database.forget_unapplied(ctx);
+        }
         self.replica.database.fast_forward();
     }
 
