@@ -11,7 +11,7 @@ use crate::scenario::sections::{CONTESTANT, EXPECT};
 use crate::scenario::{ProtocolSpec, ScenarioSection, SectionRepetition, list_protocol_checks};
 
 /// Planted bugs that a sweep of a new scenario file finds within a few seeds.
-const EASY_BUGS: [&str; 9] = [
+const EASY_BUGS: [&str; 10] = [
     "raft/truncates-always",
     "paxos/promise-not-persisted",
     "multi-paxos/accepts-below-promise",
@@ -21,6 +21,7 @@ const EASY_BUGS: [&str; 9] = [
     "two-phase-commit/unlocks-at-vote",
     "arangodb/keeps-old-following-term",
     "aerospike/ignores-roster",
+    "zookeeper/proposes-to-synced-only",
 ];
 
 impl Reference {

@@ -5,7 +5,9 @@ use std::ops::Range;
 use atropos::base::Seed;
 use atropos::base::keys::BugSwitch;
 use atropos::check::Verdict;
-use atropos::protocols::{abd, arangodb, multi_paxos, paxos, raft, sharded, two_phase_commit};
+use atropos::protocols::{
+    abd, arangodb, multi_paxos, paxos, raft, sharded, two_phase_commit, zookeeper,
+};
 use atropos::registry;
 use atropos::scenario::Scenario;
 
@@ -251,6 +253,19 @@ fn each_two_phase_commit_bug_is_detected_by_its_scenario() {
 #[ignore = "takes half a minute"]
 fn each_commit_bug_is_detected_by_10_percent_of_seeds() {
     for (bug, caught) in count_detections("two-phase-commit", two_phase_commit::BUGS, 100, 0..100) {
+        assert!(caught >= 10, "{bug}: caught by {caught} of 100 seeds");
+    }
+}
+
+#[test]
+fn each_zookeeper_bug_is_detected_by_its_scenario() {
+    count_detections("zookeeper", zookeeper::BUGS, 2, 0..0);
+}
+
+#[test]
+#[ignore = "takes half a minute"]
+fn each_zookeeper_bug_is_detected_by_10_percent_of_seeds() {
+    for (bug, caught) in count_detections("zookeeper", zookeeper::BUGS, 100, 0..100) {
         assert!(caught >= 10, "{bug}: caught by {caught} of 100 seeds");
     }
 }

@@ -27,6 +27,7 @@ const DESCRIPTION: &str = "ZooKeeper: a tree of znodes with sessions and watches
 
 /// A delayed packet holds up its connection, so it stretches a phase of the synchronisation.
 const DELAYED_MESSAGE_KINDS: &[&str] = &[
+    "History",
     "NewLeader",
     "AckNewLeader",
     "UpToDate",
@@ -76,24 +77,55 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         ],
     );
 
-    effects.require(
-        config.observers > 0,
-        "there are no `observers`",
-        [Bug::CountsObservers],
-    );
+    effects.require_spare_disk(config.voters > 2);
+
+    declare_effects_of_server_bugs(config, effects);
+    declare_effects_of_workers(config, effects);
+}
+
+fn declare_effects_of_server_bugs(config: &Config, effects: &mut Effects<'_>) {
+    const BUGS_OF_LEARNERS: [Bug; 6] = [
+        Bug::RepeatsEpoch,
+        Bug::TakesZxidEarly,
+        Bug::SkipsSnapshotSync,
+        Bug::KeepsPartialSnap,
+        Bug::LogsDiffLate,
+        Bug::AcknowledgesBeforeSync,
+    ];
+    const BUGS_OF_FOLLOWERS: [Bug; 6] = [
+        Bug::CountsObservers,
+        Bug::StoresEpochFirst,
+        Bug::PropagatesGap,
+        Bug::TruncatesSnapshot,
+        Bug::CountsTruncatedAcks,
+        Bug::ProposesToSyncedOnly,
+    ];
+
+    let no_peers = "a single server has no peers";
+    effects.require(config.servers() > 1, no_peers, BUGS_OF_LEARNERS);
+    let no_followers = "a single voter has no followers";
+    effects.require(config.voters > 1, no_followers, BUGS_OF_FOLLOWERS);
+
+    let no_observers = "there are no `observers`";
+    effects.require(config.observers > 0, no_observers, [Bug::CountsObservers]);
+    let wide_counter = "no run uses up a counter of 32 bits: lower `counter_bits`";
+    effects.require(config.counter_bits < 32, wide_counter, [Bug::OverflowsZxid]);
+
     if config.workers == 0 {
         effects.require_reads([Bug::ReadsWithoutZxid]);
+    } else {
+        let no_multi = "only the `recipe` \"watches\" calls `multi`";
+        effects.require(!config.has_lock(), no_multi, [Bug::SnapshotSplitsMulti]);
     }
+
     effects.require_fault(&["bit_rot"], [Bug::ReplaysWithoutSnapshot]);
     effects.require_crash([
+        Bug::ReplaysWithoutSnapshot,
         Bug::SkipsSnapshotSync,
         Bug::KeepsPartialSnap,
         Bug::StoresEpochFirst,
         Bug::AcknowledgesBeforeSync,
     ]);
-    effects.require_spare_disk(config.voters > 2);
-
-    declare_effects_of_workers(config, effects);
 }
 
 fn declare_effects_of_workers(config: &Config, effects: &mut Effects<'_>) {

@@ -71,6 +71,7 @@ fn check_explanations(folder: &str, bugs_per_protocol: usize) -> usize {
                 " 2. ",
                 "is impossible.",
             ],
+            "sequential" => &[" 1. ", "is impossible.", " answered "],
             "strict-serializable" | "snapshot-isolation" => {
                 &["by the anomaly `", " 1. T", " 2. T", " answered "]
             }
