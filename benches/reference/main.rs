@@ -34,6 +34,7 @@ const TABLES: &[(&str, Update)] = &[
     ("two-phase-commit-bugs", |mode| {
         hunts::TWO_PHASE_COMMIT.update(mode)
     }),
+    ("zookeeper-bugs", |mode| hunts::ZOOKEEPER.update(mode)),
     ("aerospike-bugs", aerospike::update_bugs),
     ("aerospike-faults", aerospike::update_faults),
     ("aerospike-figures", aerospike::update_figures),

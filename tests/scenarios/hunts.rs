@@ -6,7 +6,9 @@
 
 use atropos::base::Seed;
 use atropos::base::keys::BugSwitch;
-use atropos::protocols::{aerospike, arangodb, primary_secondary, raft, sharded, two_phase_commit};
+use atropos::protocols::{
+    aerospike, arangodb, primary_secondary, raft, sharded, two_phase_commit, zookeeper,
+};
 use atropos::scenario::Scenario;
 
 use crate::shipped;
@@ -14,8 +16,8 @@ use crate::support::{parallel, read_file};
 use crate::tables;
 use crate::tables::hunts::{
     ABD, BugHunt, FIRST_SEED, MAX_SEEDS, MULTI_PAXOS, PAXOS, PRIMARY_SECONDARY, RAFT, SHARDED,
-    SPECIAL_SCENARIOS, TWO_PHASE_COMMIT, find_false_alarms, hunt, run, scenario_with_bug,
-    with_times_of,
+    SPECIAL_SCENARIOS, TWO_PHASE_COMMIT, ZOOKEEPER, find_false_alarms, hunt, run,
+    scenario_with_bug, with_times_of,
 };
 
 /// The bugs that no hunt of the committed tables found, each with the scenario that finds it.
@@ -136,6 +138,12 @@ fn hunt_every_bug_of_two_phase_commit() {
 }
 
 #[test]
+#[ignore = "takes a minute"]
+fn hunt_every_bug_of_zookeeper() {
+    hunt_every_bug(&ZOOKEEPER);
+}
+
+#[test]
 #[ignore = "takes some seconds"]
 fn hunt_every_bug_of_aerospike() {
     hunt_every_bug_of_model(aerospike::BUGS, tables::aerospike::read_hunt);
@@ -175,6 +183,7 @@ fn bugs_that_no_hunt_found_are_listed() {
         ABD,
         SHARDED,
         TWO_PHASE_COMMIT,
+        ZOOKEEPER,
     ] {
         all.push((protocol.table_path(), protocol.bugs, "found"));
     }
@@ -229,7 +238,8 @@ fn special_scenarios_belong_to_known_bugs() {
                 raft::BUGS,
                 primary_secondary::BUGS,
                 sharded::BUGS,
-                two_phase_commit::BUGS
+                two_phase_commit::BUGS,
+                zookeeper::BUGS
             ]
             .concat()
             .iter()

@@ -16,7 +16,7 @@ use std::time::Instant;
 use atropos::base::Seed;
 use atropos::base::keys::BugSwitch;
 use atropos::protocols::{
-    abd, multi_paxos, paxos, primary_secondary, raft, sharded, two_phase_commit,
+    abd, multi_paxos, paxos, primary_secondary, raft, sharded, two_phase_commit, zookeeper,
 };
 use atropos::registry;
 use atropos::run::Outcome;
@@ -72,9 +72,13 @@ pub(crate) const TWO_PHASE_COMMIT: BugHunt = BugHunt {
     protocol: "two-phase-commit",
     bugs: two_phase_commit::BUGS,
 };
+pub(crate) const ZOOKEEPER: BugHunt = BugHunt {
+    protocol: "zookeeper",
+    bugs: zookeeper::BUGS,
+};
 
 /// These bugs need settings that the scenario of their protocol rarely has.
-pub(crate) const SPECIAL_SCENARIOS: [(&str, &str); 12] = [
+pub(crate) const SPECIAL_SCENARIOS: [(&str, &str); 20] = [
     (
         "primary-secondary/counts-old-acknowledgements",
         "primary-secondary-failovers",
@@ -99,6 +103,14 @@ pub(crate) const SPECIAL_SCENARIOS: [(&str, &str); 12] = [
         "two-phase-commit/reads-past-locks",
         "two-phase-commit-snapshots",
     ),
+    ("zookeeper/acknowledges-before-sync", "zookeeper-syncs"),
+    ("zookeeper/counts-truncated-acks", "zookeeper-stalls"),
+    ("zookeeper/forgets-fence", "zookeeper-locks"),
+    ("zookeeper/ignores-disconnection", "zookeeper-unfenced"),
+    ("zookeeper/keeps-partial-snap", "zookeeper-syncs"),
+    ("zookeeper/searches-too-early", "zookeeper-locks"),
+    ("zookeeper/stores-epoch-first", "zookeeper-syncs"),
+    ("zookeeper/truncates-snapshot", "zookeeper-syncs"),
 ];
 
 const HEADER: &str = "bug,hunts,found,median_seeds,most_seeds,median_wall_seconds,caught_by,\

@@ -1,7 +1,7 @@
 //! The scenario keys of ZooKeeper, and their validation.
 
 use super::{Bug, Bugs, SessionConfig};
-use crate::base::keys::VariedValue::{self, Count, With, Word};
+use crate::base::keys::VariedValue::{self, Count, With, WithFaults, Word};
 use crate::base::keys::{
     Key, KeyKind, KeyProblem, Section, Settings, Variation, choices, format_exact_duration,
     settings,
@@ -322,6 +322,8 @@ const TIMERS: &[VariedValue] = &[
 ];
 
 const SNAPSHOTS: &[VariedValue] = &[
+    // With a short log, a corrupt record is often the snapshot.
+    WithFaults(&Count(4), &["bit_rot", "crash"]),
     With(&Count(10), &[("snapshot_time_per_znode", ms(2))]),
     With(&Count(30), &[("snapshot_time_per_znode", ms(10))]),
     Count(100),
