@@ -154,9 +154,17 @@ impl LockChecks {
     }
 }
 
+/// No server reports a transaction as applied if the start of an epoch has committed it.
 fn find_creation(znode: &Path, observed: Observed<'_>) -> Option<ObservationId> {
-    observed.earlier.find_first(|_, event| match event {
+    let applied = observed.earlier.find_first(|_, event| match event {
         Event::Applied { transaction, .. } => transaction.created_path() == Some(znode),
         _ => false,
+    });
+
+    applied.or_else(|| {
+        observed.earlier.find_first(|_, event| match event {
+            Event::Appended(transaction) => transaction.created_path() == Some(znode),
+            _ => false,
+        })
     })
 }
