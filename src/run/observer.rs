@@ -39,7 +39,8 @@ pub(super) struct RunObserver<'w, M> {
     pub(super) inspects_world: bool,
     /// True if the watcher needs observations or their trace lines.
     forwards_observations: bool,
-    role_starts: &'w [NodeId],
+    /// The first node of each role that numbers its nodes from 0.
+    pub(super) role_starts: &'w [NodeId],
     pub(super) event: u64,
     pub(super) liveness: LivenessChecker,
     /// The backlog is the time that a node needs to serve all waiting requests.

@@ -67,6 +67,8 @@ struct ClusterSetup<P: Process> {
     /// The time that a client without retries may need to find a node that answers.
     search_time: SimDuration,
     roles: Vec<NamedRole>,
+    /// False if each role numbers its nodes from 0.
+    has_cluster_ids: bool,
 }
 
 impl<P: Process> fmt::Debug for ClusterSetup<P> {
@@ -89,6 +91,7 @@ impl<P: Process> Simulation<P, NoClient, ()> {
                 allows_extra_time: true,
                 search_time: SimDuration::ZERO,
                 roles: Vec::new(),
+                has_cluster_ids: false,
             },
             clients: Vec::new(),
             monitor: (),
@@ -300,6 +303,15 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         self
     }
 
+    /// Declares that the messages and observations of all roles contain the node ids of the cluster.
+    /// By default, traces assume that each role numbers its nodes from 0, as with
+    /// [`TwoRoles`](crate::process::TwoRoles).
+    #[must_use]
+    pub fn with_cluster_ids(mut self) -> Self {
+        self.cluster.has_cluster_ids = true;
+        self
+    }
+
     pub(crate) fn without_extra_time(mut self) -> Self {
         self.cluster.allows_extra_time = false;
         self
@@ -329,6 +341,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         let roles = std::mem::take(&mut cluster.roles);
         let quorum = quorum.unwrap_or(scenario.nodes as usize / 2 + 1);
         let allows_extra_time = cluster.allows_extra_time;
+        let has_cluster_ids = cluster.has_cluster_ids;
         let recovery_time = recovery_time + cluster.search_time;
         let for_estimates = cluster.assume_longest_service_time(scenario);
         let mut world = cluster.create_world(scenario, seed, clients);
@@ -337,6 +350,9 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         let liveness = LivenessChecker::new(scenario, recovery_time);
         let mut observer =
             RunObserver::new(scenario, seed, monitor, liveness, &model, &roles, watcher);
+        if has_cluster_ids {
+            observer.role_starts = &[];
+        }
 
         let executed =
             catch_panic_in_sweep(|| execute_run(scenario, seed, quorum, &mut world, &mut observer));
@@ -586,12 +602,10 @@ fn check_final_state(
 }
 
 /// If only nodes run a workload, the checks of the history do not decide the verdict.
-fn mark_as_without_clients(check: CheckResult) -> CheckResult {
-    CheckResult {
-        verdict: Verdict::Valid,
-        detail: Some(format!("{NOT_JUDGED}there are no clients")),
-        ..check
-    }
+fn mark_as_without_clients(mut check: CheckResult) -> CheckResult {
+    check.verdict = Verdict::Valid;
+    check.detail = Some(format!("{NOT_JUDGED}there are no clients"));
+    check
 }
 
 /// `limit` describes the limit that ended the run. Without a limit, a violation ended it.

@@ -177,6 +177,17 @@ fn keys_of_absent_workers_cause_a_warning() {
 }
 
 #[test]
+fn trace_names_workers_by_their_ids_in_the_cluster() {
+    let folder = Folder::new("zookeeper-worker-ids");
+    let text = "protocol = \"zookeeper\"\nduration = \"1s\"\nclients.count = 0\n\
+        zookeeper = { voters = 3, workers = 1 }";
+    folder.write("a.toml", text);
+    let trace = folder.atropos("replay a.toml --from 0s").with(0).out;
+
+    assert!(trace.contains("Access { worker: n3,"), "{trace}");
+}
+
+#[test]
 #[ignore = "slow: 6,000 runs"]
 fn hunts_with_workers_raise_no_false_alarm() {
     for recipe in RECIPES {

@@ -188,5 +188,6 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .with_max_damaged_disks((config.voters - 1) / 2)
         .with_surviving_writes(ZooKeeper::list_surviving_writes)
         .with_recovery_time(recovery)
+        .with_cluster_ids()
         .run(scenario, seed, watcher)
 }
