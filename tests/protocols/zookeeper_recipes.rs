@@ -2,6 +2,7 @@
 
 use atropos::base::Seed;
 use atropos::check::Verdict;
+use atropos::monitor::Cause;
 use atropos::registry;
 use atropos::run::Outcome;
 use atropos::scenario::Scenario;
@@ -143,7 +144,7 @@ fn each_bug_fails_in_its_own_way() {
         let kinds: Vec<String> = outcome
             .causes
             .iter()
-            .map(|own| own.name_failure_kind())
+            .map(Cause::name_failure_kind)
             .collect();
         assert_eq!(kinds, [failure], "{bug}");
     }
