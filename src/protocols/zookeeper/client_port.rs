@@ -115,7 +115,7 @@ impl ClientPort {
         ctx: &mut Ctx,
     ) {
         let mut events = self.watches.trigger(transaction);
-        if !self.config.has_bug(Bug::NotifiesAfterReply) {
+        if !events.is_empty() && !self.config.has_bug(Bug::NotifiesAfterReply) {
             self.notify(std::mem::take(&mut events), ctx);
         }
 
@@ -129,7 +129,9 @@ impl ClientPort {
             };
             self.respond(origin, response, tree, ctx);
         }
-        self.notify(events, ctx);
+        if !events.is_empty() {
+            self.notify(events, ctx);
+        }
 
         // A client that has asked for the end closes its connection itself, after the response.
         if let Body::CloseSession(_) = transaction.body {
@@ -181,7 +183,6 @@ impl ClientPort {
         }
     }
 
-    #[inline]
     fn notify(&mut self, events: Vec<(Caller, WatchEvent)>, ctx: &mut Ctx) {
         for (caller, event) in events {
             if let Some(link) = self.links.get_mut(&caller) {

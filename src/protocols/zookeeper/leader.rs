@@ -146,7 +146,7 @@ impl Leader {
                 write,
             } => return self.propose((session, Some(origin)), &write, replica, ctx),
             Packet::Revalidate { origin, session } => {
-                self.revalidate(origin, session, replica, ctx)
+                self.revalidate(origin, session, replica, ctx);
             }
             Packet::Sync(origin) => {
                 let last = replica.database.last_logged().zxid;

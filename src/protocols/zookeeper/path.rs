@@ -1,11 +1,24 @@
 //! The names of znodes.
 
+use std::cmp::Ordering;
 use std::fmt;
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
+use crate::base::Digest;
+
 /// The absolute name of a znode, such as `/locks/a`. A clone takes constant time.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Path(Arc<str>);
+#[derive(Clone, PartialEq, Eq)]
+pub struct Path(Arc<Parts>);
+
+/// Every server needs the hash and the key for every write, so they are computed once.
+#[derive(PartialEq, Eq)]
+struct Parts {
+    digest: u64,
+    /// The key, if the znode belongs to the key-value clients.
+    key: Option<u32>,
+    text: Box<str>,
+}
 
 /// The znodes of the key-value clients are `/key-0`, `/key-1`, …
 const KEY_PREFIX: &str = "/key-";
@@ -23,7 +36,14 @@ impl Path {
             text.starts_with('/') && !has_empty_name,
             "`{text}` is no path: write it as in `/locks/a`"
         );
-        Path(text.into())
+
+        Path(Arc::new(Parts {
+            digest: Digest::of(text),
+            key: text
+                .strip_prefix(KEY_PREFIX)
+                .and_then(|key| key.parse().ok()),
+            text: text.into(),
+        }))
     }
 
     /// Returns the path `/`.
@@ -33,13 +53,13 @@ impl Path {
 
     /// Returns the path as text.
     pub fn as_str(&self) -> &str {
-        &self.0
+        &self.0.text
     }
 
     /// Returns the path of the child with the name `name`.
     #[must_use]
     pub fn child(&self, name: &str) -> Self {
-        Path::new(&format!("{}/{name}", self.0.trim_end_matches('/')))
+        Path::new(&format!("{}/{name}", self.as_str().trim_end_matches('/')))
     }
 
     /// Returns `None` for the root.
@@ -49,21 +69,21 @@ impl Path {
 
     /// Returns the text after the last slash.
     pub fn name(&self) -> &str {
-        self.0.rsplit('/').next().unwrap_or_default()
+        self.as_str().rsplit('/').next().unwrap_or_default()
     }
 
     /// Returns the suffix of a sequential znode.
     pub fn sequence_number(&self) -> Option<u32> {
-        let start = self.0.len().checked_sub(SEQUENCE_DIGITS)?;
-        self.0.get(start..)?.parse().ok()
+        let start = self.as_str().len().checked_sub(SEQUENCE_DIGITS)?;
+        self.as_str().get(start..)?.parse().ok()
     }
 
     pub(super) fn with_sequence_number(&self, number: u32) -> Self {
-        Path::new(&format!("{}{number:0SEQUENCE_DIGITS$}", self.0))
+        Path::new(&format!("{}{number:0SEQUENCE_DIGITS$}", self.as_str()))
     }
 
     pub(super) fn parent_text(&self) -> Option<&str> {
-        match self.0.rsplit_once('/')? {
+        match self.as_str().rsplit_once('/')? {
             (_, "") => None,
             ("", _) => Some("/"),
             (parent, _) => Some(parent),
@@ -75,23 +95,42 @@ impl Path {
     }
 
     pub(super) fn key(&self) -> Option<u32> {
-        self.0.strip_prefix(KEY_PREFIX)?.parse().ok()
+        self.0.key
     }
 
     /// The length on the wire.
     pub(super) fn bytes(&self) -> u32 {
-        4 + self.0.len() as u32
+        4 + self.as_str().len() as u32
+    }
+}
+
+impl Ord for Path {
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.as_str().cmp(other.as_str())
+    }
+}
+
+impl PartialOrd for Path {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Hash for Path {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        state.write_u64(self.0.digest);
     }
 }
 
 impl fmt::Display for Path {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
+        f.write_str(self.as_str())
     }
 }
 
 impl fmt::Debug for Path {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
+        f.write_str(self.as_str())
     }
 }

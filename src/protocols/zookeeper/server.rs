@@ -191,7 +191,7 @@ impl Server {
             (Timer::GiveUp, _) => result = Err(RoleEnd::Election),
             (Timer::HalfTick, Role::Leader(leader)) => result = leader.on_half_tick(replica, ctx),
             (Timer::PeerTimeout, Role::Learner(learner)) => {
-                result = learner.on_timeout(replica, ctx)
+                result = learner.on_timeout(replica, ctx);
             }
             (Timer::Reconnect, Role::Learner(learner)) => learner.send_follower_info(replica, ctx),
             _ => unreachable!("the end of a role cancels its timers"),
@@ -254,9 +254,15 @@ impl Server {
 
     #[inline]
     fn end_role_on_error(&mut self, result: Result<(), RoleEnd>, ctx: &mut Ctx) {
-        match result {
-            Ok(()) => {}
-            Err(RoleEnd::Election) => {
+        if let Err(end) = result {
+            self.end_role(end, ctx);
+        }
+    }
+
+    #[cold]
+    fn end_role(&mut self, end: RoleEnd, ctx: &mut Ctx) {
+        match end {
+            RoleEnd::Election => {
                 let previous = match &self.role {
                     Role::Learner(learner) => Some(learner.leader),
                     _ => None,
@@ -264,7 +270,7 @@ impl Server {
                 self.leave_role(ctx);
                 self.begin_election(previous, ctx);
             }
-            Err(RoleEnd::Exit) => {
+            RoleEnd::Exit => {
                 ctx.observe(Event::UnexpectedPacket);
                 self.exit(ctx);
             }

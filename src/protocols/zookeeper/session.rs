@@ -352,7 +352,7 @@ impl<T> Session<T> {
         self.failed_servers += 1;
         if self.failed_servers == self.config.servers {
             self.failed_servers = 0;
-            until = until + longest;
+            until += longest;
         }
         self.state = State::Pausing { until };
     }

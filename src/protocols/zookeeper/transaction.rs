@@ -87,7 +87,7 @@ impl Transaction {
         Transaction {
             zxid,
             session,
-            digest: Digest::of(&(zxid, session, &body)),
+            digest: Digest::of((zxid, session, &body)),
             body,
             origin,
             previous,

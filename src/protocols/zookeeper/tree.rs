@@ -180,7 +180,7 @@ impl Tree {
         }
 
         if let Some(znode) = znode {
-            let hash = Digest::of(&(path, znode));
+            let hash = Digest::of((path, znode));
             self.digest = self.digest.wrapping_add(hash);
             self.znodes.insert(path.clone(), (znode, hash));
             if let Some(owner) = znode.owner {
@@ -191,19 +191,19 @@ impl Tree {
 
     pub(super) fn put_session(&mut self, session: SessionId, timeout: Option<SimDuration>) {
         if self.sessions.remove(&session).is_some() {
-            self.digest = self.digest.wrapping_sub(Digest::of(&session));
+            self.digest = self.digest.wrapping_sub(Digest::of(session));
         }
 
         if let Some(timeout) = timeout {
             self.sessions.insert(session, timeout);
-            self.digest = self.digest.wrapping_add(Digest::of(&session));
+            self.digest = self.digest.wrapping_add(Digest::of(session));
         }
     }
 
     fn modify(&mut self, path: &Path, change: impl FnOnce(&mut Znode)) {
         if let Some((znode, hash)) = self.znodes.get_mut(path) {
             change(znode);
-            let old = std::mem::replace(hash, Digest::of(&(path, *znode)));
+            let old = std::mem::replace(hash, Digest::of((path, *znode)));
             self.digest = self.digest.wrapping_sub(old).wrapping_add(*hash);
         }
     }
