@@ -429,11 +429,15 @@ impl ServiceProgress {
                 .any(|event| liveness.is_read(event) == is_read)
         };
 
+        // Clients do not repeat their final reads in the extra time.
+        let clients = &scenario.clients;
+        let only_reads_back = clients.reads_back && clients.mix.reads == 0 && clients.readers == 0;
+
         ServiceProgress {
             from,
             is_served: vec![false; scenario.clients.clients as usize],
             unserved_clients: scenario.clients.clients as usize,
-            reads: Demand::new(has_kind(true)),
+            reads: Demand::new(has_kind(true) && !only_reads_back),
             writes: Demand::new(has_kind(false)),
             operations: outcome.operations.total(),
             last_event: from,
