@@ -27,6 +27,7 @@ mod registers;
 mod roles;
 mod slots;
 mod state_machines;
+mod writers;
 
 pub(crate) use cause::CaughtPanic;
 pub use cause::{Cause, Evidence};
@@ -42,6 +43,7 @@ pub use registers::{Incarnation, RegisterEvent, RegisterMonitors, Tag};
 pub use roles::RoleMonitors;
 pub use slots::{SlotEvent, SlotMonitors};
 pub use state_machines::CONVERGENCE;
+pub(crate) use writers::TWO_WRITERS;
 
 use crate::base::keys::CheckSpec;
 use crate::base::{NodeId, SimTime};

@@ -5,6 +5,7 @@ use super::log::{
     NodeLog,
 };
 use super::state_machines::{ReplicaConvergence, ReplicaEquality, StateMachineSafety};
+use super::writers::ConcurrentWriters;
 use super::{
     Election, Evidence, LogEvent, LogMonitors, Monitor, ObservationId, ObservationSummary,
     Observations, ProtocolEvents, Violations, ensure,
@@ -84,6 +85,8 @@ pub struct PrimarySecondaryMonitors {
     in_sync: Option<InSyncReplicaCompleteness>,
     failover: FailoverGracePeriod,
     convergence: ReplicaConvergence,
+    /// `None` in a cluster with supervisors or operators.
+    writers: Option<ConcurrentWriters>,
     earlier: EarlierEvents,
 }
 
@@ -114,6 +117,18 @@ impl PrimarySecondaryMonitors {
     pub const CHECKS: &'static [CheckSpec] =
         concat_slices![Self::DURABLE_CHECKS, &[InSyncReplicaCompleteness::CHECK]];
 
+    /// The checks that remain after [`Self::without_supervisors`].
+    pub const CHECKS_WITHOUT_SUPERVISORS: &'static [CheckSpec] = &[
+        ElectionSafety::CHECK,
+        LogMatching::CHECK,
+        LeaderCompleteness::CHECK,
+        StateMachineSafety::CHECK,
+        LeaderAppendOnly::CHECK,
+        CommitDurability::CHECK,
+        ReplicaEquality::CHECK,
+        InSyncReplicaCompleteness::CHECK,
+    ];
+
     /// Creates the monitor for `nodes` nodes. The first `replicas` of them are the replicas.
     pub fn new(nodes: u32, replicas: u32, acknowledgement: AcknowledgementMode) -> Self {
         let (checks, in_sync) = match acknowledgement {
@@ -137,8 +152,23 @@ impl PrimarySecondaryMonitors {
             in_sync,
             failover,
             convergence,
+            writers: None,
             earlier: Observations::default(),
         }
+    }
+
+    /// Adapts the monitor to replicas that take over with a lock, and have no supervisors. It omits
+    /// the check `patient-failover`, and reports these counters:
+    ///
+    /// - `stale_commits`: the entries that a primary appended after a primary of a later epoch had
+    ///   committed, and that it committed nevertheless.
+    /// - `two_writers`: 1 if there is such an entry, and else 0.
+    #[must_use]
+    pub fn without_supervisors(mut self) -> Self {
+        let names = &mut self.log.violations.names;
+        names.retain(|name| *name != FailoverGracePeriod::CHECK.name);
+        self.writers = Some(ConcurrentWriters::new(self.replicas));
+        self
     }
 }
 
@@ -151,6 +181,10 @@ impl Monitor<PrimarySecondaryEvent> for PrimarySecondaryMonitors {
         {
             self.log.observe(at, node, event);
             self.convergence.on_log_event(at, node, event);
+
+            if let Some(writers) = &mut self.writers {
+                writers.on_log_event(node, event);
+            }
         }
 
         let failover = self.failover.check(node, event, &self.earlier);
@@ -194,6 +228,11 @@ impl Monitor<PrimarySecondaryEvent> for PrimarySecondaryMonitors {
 
     fn protocol_events(&self) -> ProtocolEvents {
         self.log.protocol_events()
+    }
+
+    fn protocol_counters(&self) -> Vec<(&'static str, u64)> {
+        let writers = self.writers.as_ref();
+        writers.map_or(Vec::new(), ConcurrentWriters::list_counters)
     }
 
     fn election(&self) -> Option<Election> {

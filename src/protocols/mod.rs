@@ -40,6 +40,8 @@ mod surviving_state;
 pub mod two_phase_commit;
 #[cfg(feature = "zookeeper")]
 pub mod zookeeper;
+#[cfg(feature = "zookeeper-failover")]
+mod zookeeper_coordinator;
 
 use crate::base::keys::VariedValue;
 use crate::concat_slices;
@@ -76,6 +78,13 @@ pub const PROTOCOLS: &[Protocol] = &[
     aerospike::PROTOCOL,
     #[cfg(feature = "zookeeper")]
     zookeeper::PROTOCOL,
+    #[cfg(feature = "zookeeper-failover")]
+    primary_secondary::coordinated::define_protocol::<zookeeper::ZooKeeper>(concat_slices![
+        crate::monitor::PrimarySecondaryMonitors::CHECKS_WITHOUT_SUPERVISORS,
+        zookeeper::ZooKeeperMonitor::OWN_CHECKS,
+        &[CONVERGENCE],
+        run::CHECKS
+    ]),
 ];
 
 /// The names of all built-in protocols, enabled or not. Each is also the name of a Cargo feature.
@@ -90,6 +99,7 @@ pub(crate) const FEATURES: &[&str] = &[
     "arangodb",
     "aerospike",
     "zookeeper",
+    "zookeeper-failover",
 ];
 
 /// Returns a duration of `count` milliseconds, which swarm testing can select for a scenario key.

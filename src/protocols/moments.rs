@@ -50,7 +50,8 @@ moments! {
     /// A leader answered a read during its lease, without messages to other nodes.
     LEASE_READ = "lease-read";
     /// The supervisors start to replace the primary. The target `peer` is the new primary if the
-    /// supervisors have already selected one, and the old primary otherwise.
+    /// supervisors have already selected one, and the old primary otherwise. With a coordination
+    /// service, a replica starts to replace the primary, and `peer` is the old primary.
     FAILING_OVER = "failing-over";
     /// A replica learned of a new epoch. The target `peer` is the primary of the new epoch.
     EPOCH_ENTERED = "epoch-entered";
@@ -150,6 +151,28 @@ pub(super) const ZOOKEEPER: &[Moment] = &[
     SESSION_EXPIRING,
     CAMPAIGNING,
     DEPOSED,
+    STORED,
+    COMMITTED,
+];
+
+/// Both replicas and ZooKeeper servers report moments such as [`ELECTED`].
+pub(super) const ZOOKEEPER_FAILOVER: &[Moment] = &[
+    FAILING_OVER,
+    EPOCH_ENTERED,
+    ELECTED,
+    FIRST_COMMIT,
+    RESYNCING,
+    SESSION_EXPIRING,
+    DEPOSED,
+    HARD_STOP,
+    TRUNCATED,
+    SYNCHRONISING,
+    EPOCH_PROPOSED,
+    EPOCH_ACCEPTED,
+    SNAPSHOT_PART,
+    SNAPSHOT_INSTALLED,
+    COMPACTED,
+    CAMPAIGNING,
     STORED,
     COMMITTED,
 ];

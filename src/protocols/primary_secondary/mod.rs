@@ -11,10 +11,12 @@
 //!
 //! *Supervisors* store no client data, but agree on the primary of each epoch and replace a failed
 //! primary. Replicas reject messages from earlier epochs. Without supervisors, operators appoint
-//! the primary.
+//! the primary. In the module `coordinated`, a coordination service replaces the supervisors.
 
 pub mod admin;
 pub mod config;
+#[cfg(feature = "zookeeper-failover")]
+pub mod coordinated;
 #[doc(hidden)]
 pub mod log;
 #[doc(hidden)]

@@ -336,20 +336,14 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
         let has_data = |node: &NodeId| with_data.iter().all(|quorum| quorum.members.contains(node));
         quorums.extend(with_data.iter().cloned());
 
-        let assignments = available.iter().filter_map(|(_, node)| {
-            let NodeRole::Supervisor {
-                supervisor, group, ..
-            } = &node.role
-            else {
-                return None;
-            };
-            Some((read_stored_assignment(group)?, supervisor))
+        let assignments = available.iter().filter_map(|(_, node)| match &node.role {
+            NodeRole::Supervisor { group, .. } => read_stored_assignment(group),
+            NodeRole::Replica(_) => None,
         });
-        let latest =
-            assignments.max_by_key(|(assignment, _)| assignment.map(|known| known.revision));
+        let latest = assignments.max_by_key(|assignment| assignment.map(|known| known.revision));
 
-        if let Some((assignment, supervisor)) = latest {
-            quorums.extend(supervisor.failover_quorums(assignment, has_data));
+        if let Some(assignment) = latest {
+            quorums.extend(config.failover_quorums(assignment, has_data));
         }
         Some(quorums)
     }

@@ -452,6 +452,11 @@ impl<M: StateMachine> Replica<M> {
         progress.has_all_data |= has_all_data;
         progress.round = progress.round.max(round);
 
+        // Without fencing, another primary can replace entries that the secondary has acknowledged.
+        if !self.appointment.is_fenced && matches!(result, AppendResult::Conflict { .. }) {
+            progress.matched = 0;
+        }
+
         match result {
             AppendResult::Matched(index) => {
                 progress.advance_matched_index(index.min(last), &self.config);
@@ -828,7 +833,7 @@ pub(super) struct SecondaryProgress<M> {
     /// such a secondary can rejoin the in-sync set or receive a handover.
     pub(super) has_all_data: bool,
     /// The highest index up to which the secondary has acknowledged the primary's log. It never
-    /// decreases during an incarnation, and never exceeds the primary's last index.
+    /// exceeds the primary's last index. With fencing, it never decreases during an incarnation.
     pub(super) matched: u64,
     /// The index of the next entry to send. In `Stream` mode, it advances with each message, and
     /// `matched < next`. In `Probe` mode, it is a guess that a response confirms or corrects.

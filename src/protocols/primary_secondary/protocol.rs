@@ -39,7 +39,7 @@ const DESCRIPTION: &str = "Primary/secondary replication: asynchronous, semi-syn
 const DELAYED_MESSAGE_KINDS: &[&str] =
     &["Appended", "Ask", "Append", "Heartbeat", "Told", "Assigned"];
 
-fn list_consistency_levels(settings: &Settings) -> &'static [ConsistencyPromise] {
+pub(super) fn list_consistency_levels(settings: &Settings) -> &'static [ConsistencyPromise] {
     let config = Config::from_settings(settings, 0, &[]);
 
     // If writes can be lost, the checker also checks reads, because only reads reveal lost writes.
@@ -221,15 +221,7 @@ fn run_cluster<G: SupervisorProtocol + 'static>(
     let service = KvService {
         any_node_reads: matches!(config.reads, ReadMode::InSync | ReadMode::Any),
     };
-    let acknowledgement = match config.form {
-        _ if config.can_lose_writes() => AcknowledgementMode::Lossy,
-        ReplicationMode::InSync => AcknowledgementMode::InSync {
-            min_in_sync: config.min_in_sync,
-        },
-        ReplicationMode::SemiSynchronous | ReplicationMode::Asynchronous => {
-            AcknowledgementMode::Durable
-        }
-    };
+    let acknowledgement = find_acknowledgement_mode(&config);
 
     let recovery = scenario.find_longest_time(|settings| {
         let config = read_config(settings).replicas;
@@ -261,4 +253,16 @@ fn run_cluster<G: SupervisorProtocol + 'static>(
         .with_surviving_writes(list_surviving_writes)
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher)
+}
+
+pub(super) fn find_acknowledgement_mode(config: &Config) -> AcknowledgementMode {
+    match config.form {
+        _ if config.can_lose_writes() => AcknowledgementMode::Lossy,
+        ReplicationMode::InSync => AcknowledgementMode::InSync {
+            min_in_sync: config.min_in_sync,
+        },
+        ReplicationMode::SemiSynchronous | ReplicationMode::Asynchronous => {
+            AcknowledgementMode::Durable
+        }
+    }
 }

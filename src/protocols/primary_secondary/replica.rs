@@ -29,6 +29,8 @@ pub struct Replica<M: StateMachine = KvMachine> {
     pub(super) config: Config,
     /// The ID of this node. Invariant: `id < config.replicas`.
     pub(super) id: NodeId,
+    /// Says how the replica becomes the primary, and whether it compares epochs.
+    pub(super) appointment: Appointment,
 
     // Persistent state. Other nodes learn of a change only after the change is durable.
     /// The latest epoch that the replica knows. The replica rejects entries from primaries of
@@ -99,6 +101,25 @@ pub struct Replica<M: StateMachine = KvMachine> {
     /// The number of the latest heartbeat or `HowFar` request. The upper 32 bits are the
     /// incarnation, so message numbers never repeat.
     last_number: u64,
+}
+
+/// Supervisors appoint a primary, or an agent on the replica's node takes a lock for it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Appointment {
+    /// If true, the replica sends nothing to supervisors: its agent reads and writes the assignment.
+    pub(super) has_agent: bool,
+    /// The only epoch in which the agent lets the replica be the primary.
+    pub(super) granted_epoch: Option<Epoch>,
+    /// If false, a secondary also accepts the entries of a primary of an earlier epoch.
+    pub(super) is_fenced: bool,
+}
+
+impl Appointment {
+    const BY_SUPERVISORS: Self = Appointment {
+        has_agent: false,
+        granted_epoch: None,
+        is_fenced: true,
+    };
 }
 
 #[derive(Clone, Debug)]
@@ -438,10 +459,20 @@ impl<M: StateMachine> Replica<M> {
     pub fn start_with_machine(
         config: &Config,
         machine: M,
+        boot: Boot<RecordOf<M>>,
+        ctx: &mut Context<Self>,
+    ) -> Self {
+        Replica::start_with_appointment(config, Appointment::BY_SUPERVISORS, machine, boot, ctx)
+    }
+
+    pub(super) fn start_with_appointment(
+        config: &Config,
+        appointment: Appointment,
+        machine: M,
         mut boot: Boot<RecordOf<M>>,
         ctx: &mut Context<Self>,
     ) -> Self {
-        let mut node = Replica::new(config, machine, boot.incarnation, ctx);
+        let mut node = Replica::new(config, appointment, machine, boot.incarnation, ctx);
         ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Recovered));
 
         let is_first = boot.kind == BootKind::First;
@@ -480,7 +511,9 @@ impl<M: StateMachine> Replica<M> {
             node.register_client.request_assignment(ctx);
         }
 
-        node.send_heartbeats(ctx);
+        if !appointment.has_agent {
+            node.send_heartbeats(ctx);
+        }
         node.schedule_primary_poll(ctx);
 
         if !is_first {
@@ -500,12 +533,23 @@ impl<M: StateMachine> Replica<M> {
         &mut self.machine
     }
 
-    fn new(config: &Config, machine: M, restarts: u64, ctx: &Context<Self>) -> Self {
-        let supervisors = config.supervisor_ids().collect();
+    fn new(
+        config: &Config,
+        appointment: Appointment,
+        machine: M,
+        restarts: u64,
+        ctx: &Context<Self>,
+    ) -> Self {
+        let supervisors = if appointment.has_agent {
+            Vec::new()
+        } else {
+            config.supervisor_ids().collect()
+        };
         let request_timeout = config.heartbeat_interval.min(SimDuration::from_ms(500));
         Replica {
             config: *config,
             id: ctx.id(),
+            appointment,
             epoch: Epoch(0),
             primary: None,
             has_all_data: true,
@@ -567,6 +611,11 @@ impl<M: StateMachine> Replica<M> {
     fn waits_for_handover(&self) -> bool {
         let hands_over = matches!(&self.role, Role::Primary(primary) if primary.handover.is_some());
         hands_over && self.register_client.change.is_some()
+    }
+
+    /// Without fencing, a replaced primary can overwrite the committed entries of a secondary.
+    pub(super) fn can_lose_writes(&self) -> bool {
+        self.config.can_lose_writes() || !self.appointment.is_fenced
     }
 
     pub(super) fn create_status_report(&self) -> ReplicaStatus {
@@ -732,8 +781,10 @@ impl<M: StateMachine> Replica<M> {
             self.assignment.epoch == self.epoch && self.assignment.primary == Some(self.id);
         let has_new_revision = self.assignment.revision > self.assignment_at_start.revision;
         let is_confirmed = self.config.supervisors == 0 || (is_assigned && has_new_revision);
+        let is_granted =
+            !self.appointment.has_agent || self.appointment.granted_epoch == Some(self.epoch);
 
-        if is_secondary && is_appointed && is_confirmed {
+        if is_secondary && is_appointed && is_confirmed && is_granted {
             self.become_primary(ctx);
         }
     }

@@ -27,8 +27,9 @@ impl<M: StateMachine> Replica<M> {
             "an epoch has at most one primary"
         );
 
-        let is_unfenced =
-            self.config.bugs.has_bug(Bug::NoFencing) && matches!(self.role, Role::Secondary);
+        let ignores_epochs =
+            !self.appointment.is_fenced || self.config.bugs.has_bug(Bug::NoFencing);
+        let is_unfenced = ignores_epochs && matches!(self.role, Role::Secondary);
         if epoch < self.epoch && !is_unfenced {
             let deposed = Message::Deposed {
                 epoch: self.epoch,
@@ -122,7 +123,7 @@ impl<M: StateMachine> Replica<M> {
             "a secondary acknowledges only entries of its log"
         );
 
-        if index >= covered || !self.config.can_lose_writes() {
+        if index >= covered || !self.can_lose_writes() {
             self.verified_epoch = Some(self.epoch);
         }
 
@@ -136,7 +137,9 @@ impl<M: StateMachine> Replica<M> {
     /// A new primary can lack committed entries only if the configuration allows the loss of
     /// acknowledged writes.
     fn primary_has_all_committed_entries(&self) -> bool {
-        self.verified_epoch == Some(self.epoch) || !self.config.can_lose_writes()
+        // Without fencing, the log may have matched that of another primary.
+        let has_matched = self.verified_epoch == Some(self.epoch) && self.appointment.is_fenced;
+        has_matched || !self.can_lose_writes()
     }
 
     fn discard_conflicting_data(

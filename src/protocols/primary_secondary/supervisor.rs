@@ -450,21 +450,23 @@ impl Supervisor {
 
         selected.map(|(node, _)| *node)
     }
+}
 
+impl Config {
     /// `assignment` is `None` if the supervisors still use the initial assignment.
     pub(super) fn failover_quorums(
         &self,
         assignment: Option<Assignment>,
         has_data: impl Fn(&NodeId) -> bool,
     ) -> Vec<Quorum> {
-        let replicas = self.config.replicas;
+        let replicas = self.replicas;
         let all = Quorum {
             role: "replicas",
-            members: self.config.replica_ids().collect(),
+            members: self.replica_ids().collect(),
             needed: 1,
         };
 
-        match self.config.form {
+        match self.form {
             ReplicationMode::InSync => {
                 // The new primary can drop all other replicas from the in-sync set.
                 let in_sync = assignment
@@ -478,17 +480,14 @@ impl Supervisor {
                 };
 
                 let writers = Quorum {
-                    needed: self.config.min_in_sync as usize,
+                    needed: self.min_in_sync as usize,
                     ..all
                 };
 
                 vec![successor, writers]
             }
             ReplicationMode::SemiSynchronous => {
-                let needed = self
-                    .config
-                    .min_replicas_for_failover()
-                    .max(self.config.acks + 1) as usize;
+                let needed = self.min_replicas_for_failover().max(self.acks + 1) as usize;
                 vec![Quorum { needed, ..all }]
             }
             ReplicationMode::Asynchronous => vec![all],
@@ -620,7 +619,7 @@ impl SupervisorClient {
     }
 
     /// A change that the client has already sent may still take effect.
-    fn cancel_requests(&mut self, ctx: &mut Context<impl DataNode>) {
+    pub(super) fn cancel_requests(&mut self, ctx: &mut Context<impl DataNode>) {
         self.pending = None;
         self.local_request = None;
         self.wants_read = false;

@@ -74,8 +74,12 @@ impl ZooKeeperMonitor {
     const CHECKS_OF_SERVERS: &'static [CheckSpec] = concat_slices![
         LogMonitors::CHECKS_OF_LOGS,
         LogMonitors::CHECKS_OF_STATES,
-        &[PRIMARY_ORDER, EPOCH_QUORUM, EPHEMERALS, EXPECTED_PACKETS],
+        Self::OWN_CHECKS,
     ];
+
+    /// The checks that the monitors of other logs do not have.
+    pub(crate) const OWN_CHECKS: &'static [CheckSpec] =
+        &[PRIMARY_ORDER, EPOCH_QUORUM, EPHEMERALS, EXPECTED_PACKETS];
 
     /// Creates the monitor for a cluster with the settings `config`.
     pub fn new(config: &Config) -> Self {

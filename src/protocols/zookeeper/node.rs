@@ -40,6 +40,11 @@ impl ZooKeeper {
             .collect()
     }
 
+    /// Returns the znode that this server shows to its clients, if it serves clients and has one.
+    pub fn find_znode(&self, path: &Path) -> Option<super::Znode> {
+        self.server()?.served_tree()?.get(path)
+    }
+
     fn server(&self) -> Option<&Server> {
         match &self.program {
             Program::Server(server) => Some(server),

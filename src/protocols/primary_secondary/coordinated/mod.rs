@@ -1,0 +1,31 @@
+//! Failover by coordination: a service such as ZooKeeper replaces the supervisors.
+//!
+//! The service stores two things, and knows nothing of their meaning:
+//!
+//! - The *lock* belongs to the session of the primary, and disappears when this session expires.
+//! - The *assignment* names the epoch, the primary and the in-sync set. Each write names the
+//!   revision that it replaces, and fails if another write came first.
+//!
+//! An *agent* beside each [`Replica`](super::Replica) watches both. It takes the lock and writes
+//! the assignment in one atomic step, as Kafka's controller does. The epoch of the assignment is the
+//! *fencing token*: with the key `fencing`, replicas reject the primaries of earlier epochs.
+//!
+//! | file | content |
+//! |---|---|
+//! | `agent` | when a replica takes over, and when it steps down |
+//! | `service` | what the agent and the cluster need from the coordination service |
+//! | `node` | a node is a replica with its agent, or a server of the service |
+
+mod agent;
+mod config;
+mod node;
+mod protocol;
+mod service;
+
+pub use config::{BUGS, Bug, Bugs};
+pub(in crate::protocols) use config::{KEYS, REPLICA_VARIATIONS, select_keys};
+pub(in crate::protocols) use node::{ClientHost, MESSAGE_KINDS};
+pub(in crate::protocols) use protocol::define_protocol;
+pub(in crate::protocols) use service::{
+    Coordinator, CoordinatorClient, Lock, LockChange, SessionState, View, Write,
+};
