@@ -12,7 +12,7 @@ use super::statistics::BetterDirection::{self, Less, More};
 use crate::base::{ClientId, Seed, SimDuration, SimTime, find_quantile};
 use crate::check::Verdict;
 use crate::history::{Completion, History, HistoryOperation};
-use crate::monitor::ProtocolEvents;
+use crate::monitor::{ProtocolEvents, TWO_WRITERS};
 use crate::report::figures::{Figure, FigureField, FigureGroup, OptionalFigure, RunFigures};
 use crate::run::{FaultOccurrence, Outcome};
 use crate::scenario::Scenario;
@@ -78,6 +78,8 @@ measures! {
     LeaderTerms = "leader_terms", "leader terms", "", Less;
     /// The share of the transactions that the protocol aborted.
     Aborted = "aborted_share", "aborted", "%", Less;
+    /// 100 in a run with two writers, and else 0. So the mean is the share of such runs.
+    TwoWriters = "two_writers_share", "two writers", "%", Less;
 }
 
 /// These measures are figures that all commands report.
@@ -340,6 +342,10 @@ impl Observation {
         let mean = (!recoveries.is_empty()).then(|| total / recoveries.len() as f64);
         self.store_value(MeasureId::Recovery, mean);
 
+        let two_writers = self.figures.find_protocol_counter(TWO_WRITERS);
+        let share = two_writers.and_then(|runs| calculate_percentage(runs, 1));
+        self.store_value(MeasureId::TwoWriters, share);
+
         let counters = &outcome.counters;
         let per_operation =
             |count: u64| (!ends.is_empty()).then(|| count as f64 / ends.len() as f64);
@@ -456,7 +462,7 @@ mod tests {
             assert_eq!(MEASURES[id as usize].name, name);
         }
 
-        assert_eq!(MEASURES.len(), MeasureId::Aborted as usize + 1);
+        assert_eq!(MEASURES.len(), MeasureId::TwoWriters as usize + 1);
     }
 
     /// `lost_writes` keeps the name that it had in earlier releases.

@@ -40,6 +40,9 @@ pub fn format_comparison_tables(comparison: &Comparison) -> String {
     );
 
     let mut losses = vec![LostWrites, DirtyReads];
+    if list_available_measures(comparison).any(|(index, _)| index == TwoWriters as usize) {
+        losses.insert(0, TwoWriters);
+    }
     if list_available_measures(comparison).any(|(index, _)| index == StaleReads as usize) {
         losses.extend([StaleReads, Staleness]);
     }
@@ -196,23 +199,29 @@ fn format_protocol_counters(comparison: &Comparison) -> String {
         return String::new();
     }
 
-    let mut table = Table::default();
-    table.add_heading(
-        "protocol counters",
-        contestants
-            .iter()
-            .map(|contestant| contestant.name.as_str()),
-    );
+    let mut text = String::new();
+    for first in (0..contestants.len()).step_by(MAX_CONTESTANT_COLUMNS) {
+        let columns = first..contestants.len().min(first + MAX_CONTESTANT_COLUMNS);
+        let names = contestants[columns.clone()].iter();
 
-    for (name, means) in rows {
-        let cells = means
-            .iter()
-            .map(|mean| mean.map_or_else(|| "-".to_owned(), |mean| format!("{mean:.2}")));
-        table.add_row(&format!("  {}", format_counter_name(name)), cells);
+        let mut table = Table::default();
+        table.add_heading("protocol counters", names.map(|one| one.name.as_str()));
+
+        for (name, means) in &rows {
+            let cells = means[columns.clone()]
+                .iter()
+                .map(|mean| mean.map_or_else(|| "-".to_owned(), |mean| format!("{mean:.2}")));
+            table.add_row(&format!("  {}", format_counter_name(name)), cells);
+        }
+
+        text += &format!("\n{table}");
     }
 
-    format!("\n{table}")
+    text
 }
+
+/// With more contestants, the table of counters continues below.
+const MAX_CONTESTANT_COLUMNS: usize = 8;
 
 /// Returns the lines that come before the ranking: lost writes, unanswered operations and outages.
 pub(crate) fn describe_losses_and_outages(comparison: &Comparison) -> Vec<String> {

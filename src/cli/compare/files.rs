@@ -181,14 +181,12 @@ fn write_table_of_runs(comparison: &Comparison, out: &mut impl Write) -> io::Res
         |index: &usize| !figures.iter().any(|figure| figure == MEASURES[*index].name);
     let mut measures: Vec<usize> = (0..MEASURES.len()).filter(is_own_column).collect();
 
-    // Only comparisons of transactions have the column of aborts.
-    let aborts = MeasureId::Aborted as usize;
-    if comparison
-        .contestants
-        .iter()
-        .all(|one| one.mean(aborts).is_none())
-    {
-        measures.retain(|index| *index != aborts);
+    // Only comparisons of some protocols have these columns.
+    for optional in [MeasureId::Aborted as usize, MeasureId::TwoWriters as usize] {
+        let mut contestants = comparison.contestants.iter();
+        if contestants.all(|one| one.mean(optional).is_none()) {
+            measures.retain(|index| *index != optional);
+        }
     }
 
     let counters = comparison.list_protocol_counters();
