@@ -14,7 +14,7 @@ mod tables;
 use std::process::ExitCode;
 
 use support::golden::Mode;
-use tables::{aerospike, arangodb, faults, hunts, losses, papers, zookeeper};
+use tables::{aerospike, arangodb, faults, fencing, hunts, losses, papers, zookeeper};
 
 /// Measures a table, and then compares or writes its files.
 type Update = fn(Mode) -> Result<(), String>;
@@ -35,6 +35,10 @@ const TABLES: &[(&str, Update)] = &[
         hunts::TWO_PHASE_COMMIT.update(mode)
     }),
     ("zookeeper-bugs", |mode| hunts::ZOOKEEPER.update(mode)),
+    ("zookeeper-failover-bugs", |mode| {
+        hunts::ZOOKEEPER_FAILOVER.update(mode)
+    }),
+    ("fencing", fencing::update),
     ("aerospike-bugs", aerospike::update_bugs),
     ("aerospike-faults", aerospike::update_faults),
     ("aerospike-figures", aerospike::update_figures),

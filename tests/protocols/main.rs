@@ -28,6 +28,7 @@ mod transcript;
 mod two_phase_commit;
 mod wide_area;
 mod zookeeper;
+mod zookeeper_failover;
 mod zookeeper_recipes;
 
 use support::{folder, golden, shipped, wan};

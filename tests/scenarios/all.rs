@@ -18,7 +18,13 @@ const DIGESTS: &str = "tests/golden/digests.tsv";
 /// Folders of scenarios that must fail.
 const CANARIES: [&str; 2] = ["canary/", "bugs/"];
 /// Folders in which some scenarios or contestants lose writes or return stale data.
-const LOSSY: [&str; 3] = ["losses/", "arangodb/", "zookeeper/"];
+const LOSSY: [&str; 5] = [
+    "losses/",
+    "arangodb/",
+    "zookeeper/",
+    "zookeeper-failover/unfenced-",
+    "compare/fencing",
+];
 /// Other tests check the verdicts of these scenarios: `raft_fault_tolerance.rs`, `papers.rs`, and
 /// `sharded.rs` and `arangodb.rs` in `tests/protocols/`.
 const CHECKED_ELSEWHERE: [&str; 4] = [

@@ -227,6 +227,12 @@ fn rare_primary_secondary_bugs_are_detected() {
 }
 
 #[test]
+fn each_zookeeper_failover_bug_is_detected() {
+    let bugs = atropos::protocols::primary_secondary::coordinated::BUGS;
+    count_detections("zookeeper-failover", bugs, 2, 0..0);
+}
+
+#[test]
 fn each_abd_bug_is_detected_by_its_scenario() {
     count_detections("abd", abd::BUGS, 4, 0..0);
 }

@@ -16,8 +16,8 @@ use crate::support::{parallel, read_file};
 use crate::tables;
 use crate::tables::hunts::{
     ABD, BugHunt, FIRST_SEED, MAX_SEEDS, MULTI_PAXOS, PAXOS, PRIMARY_SECONDARY, RAFT, SHARDED,
-    SPECIAL_SCENARIOS, TWO_PHASE_COMMIT, ZOOKEEPER, find_false_alarms, hunt, run,
-    scenario_with_bug, with_times_of,
+    SPECIAL_SCENARIOS, TWO_PHASE_COMMIT, ZOOKEEPER, ZOOKEEPER_FAILOVER, find_false_alarms, hunt,
+    run, scenario_with_bug, with_times_of,
 };
 
 /// The bugs that no hunt of the committed tables found, each with the scenario that finds it.
@@ -121,6 +121,12 @@ fn hunt_every_bug_of_primary_secondary() {
 
 #[test]
 #[ignore = "takes some seconds"]
+fn hunt_every_bug_of_zookeeper_failover() {
+    hunt_every_bug(&ZOOKEEPER_FAILOVER);
+}
+
+#[test]
+#[ignore = "takes some seconds"]
 fn hunt_every_bug_of_abd() {
     hunt_every_bug(&ABD);
 }
@@ -180,6 +186,7 @@ fn bugs_that_no_hunt_found_are_listed() {
         PAXOS,
         MULTI_PAXOS,
         PRIMARY_SECONDARY,
+        ZOOKEEPER_FAILOVER,
         ABD,
         SHARDED,
         TWO_PHASE_COMMIT,

@@ -60,6 +60,10 @@ pub(crate) const PRIMARY_SECONDARY: BugHunt = BugHunt {
     protocol: "primary-secondary",
     bugs: primary_secondary::BUGS,
 };
+pub(crate) const ZOOKEEPER_FAILOVER: BugHunt = BugHunt {
+    protocol: "zookeeper-failover",
+    bugs: primary_secondary::coordinated::BUGS,
+};
 pub(crate) const ABD: BugHunt = BugHunt {
     protocol: "abd",
     bugs: abd::BUGS,

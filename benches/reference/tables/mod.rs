@@ -7,6 +7,7 @@
 pub(crate) mod aerospike;
 pub(crate) mod arangodb;
 pub(crate) mod faults;
+pub(crate) mod fencing;
 pub(crate) mod hunts;
 pub(crate) mod losses;
 pub(crate) mod papers;
