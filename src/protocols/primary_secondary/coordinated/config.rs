@@ -81,7 +81,7 @@ pub(in crate::protocols) const fn select_keys<const N: usize>(
     let mut place = 0;
     while place < N {
         let mut index = 0;
-        while !keys[index].name.eq_ignore_ascii_case(names[place]) {
+        while !is_same_name(keys[index].name.as_bytes(), names[place].as_bytes()) {
             index += 1;
         }
 
@@ -90,6 +90,16 @@ pub(in crate::protocols) const fn select_keys<const N: usize>(
     }
 
     selected
+}
+
+/// The operator `==` is not available in constants.
+const fn is_same_name(one: &[u8], other: &[u8]) -> bool {
+    match (one, other) {
+        ([first, rest @ ..], [other_first, other_rest @ ..]) => {
+            *first == *other_first && is_same_name(rest, other_rest)
+        }
+        _ => one.is_empty() && other.is_empty(),
+    }
 }
 
 /// The settings of a node of any role.
