@@ -100,7 +100,7 @@ const fn strip_quotes(literal: &str) -> Option<&str> {
 }
 
 /// The operator `==` cannot compare texts at compile time.
-const fn are_equal(first: &str, second: &str) -> bool {
+pub(crate) const fn are_equal(first: &str, second: &str) -> bool {
     if first.len() != second.len() {
         return false;
     }

@@ -33,6 +33,7 @@ pub use declare::{HasDefaultRange, SettingType};
 #[doc(hidden)]
 pub use declare::{concatenate_slices, concatenate_with_filler, strip_leading_space};
 pub use kind::{KeyKind, ScenarioItem};
+pub(crate) use literals::are_equal;
 #[doc(hidden)]
 pub use literals::{find_key_kind, parse_varied_value};
 pub use moment::{Moment, MomentCondition};

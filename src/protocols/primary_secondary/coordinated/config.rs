@@ -3,7 +3,9 @@
 use super::Coordinator;
 use crate::base::SimDuration;
 use crate::base::keys::VariedValue::{Count, With, Word};
-use crate::base::keys::{Key, KeyKind, KeyProblem, Settings, Variation, choices, settings};
+use crate::base::keys::{
+    Key, KeyKind, KeyProblem, Settings, Variation, are_equal, choices, settings,
+};
 use crate::concat_slices;
 use crate::protocols::ms;
 use crate::protocols::planted_bugs::planted_bugs;
@@ -81,7 +83,7 @@ pub(in crate::protocols) const fn select_keys<const N: usize>(
     let mut place = 0;
     while place < N {
         let mut index = 0;
-        while !is_same_name(keys[index].name.as_bytes(), names[place].as_bytes()) {
+        while !are_equal(keys[index].name, names[place]) {
             index += 1;
         }
 
@@ -90,16 +92,6 @@ pub(in crate::protocols) const fn select_keys<const N: usize>(
     }
 
     selected
-}
-
-/// The operator `==` is not available in constants.
-const fn is_same_name(one: &[u8], other: &[u8]) -> bool {
-    match (one, other) {
-        ([first, rest @ ..], [other_first, other_rest @ ..]) => {
-            *first == *other_first && is_same_name(rest, other_rest)
-        }
-        _ => one.is_empty() && other.is_empty(),
-    }
 }
 
 /// The settings of a node of any role.
