@@ -11,7 +11,7 @@ use crate::scenario::sections::{CONTESTANT, EXPECT};
 use crate::scenario::{ProtocolSpec, ScenarioSection, SectionRepetition, list_protocol_checks};
 
 /// Planted bugs that a sweep of a new scenario file finds within a few seeds.
-const EASY_BUGS: [&str; 10] = [
+const EASY_BUGS: [&str; 11] = [
     "raft/truncates-always",
     "paxos/promise-not-persisted",
     "multi-paxos/accepts-below-promise",
@@ -22,6 +22,7 @@ const EASY_BUGS: [&str; 10] = [
     "arangodb/keeps-old-following-term",
     "aerospike/ignores-roster",
     "zookeeper/proposes-to-synced-only",
+    "zookeeper-failover/takes-over-behind",
 ];
 
 impl Reference {
@@ -86,8 +87,15 @@ impl Reference {
             _ => ("0".to_owned(), "1".to_owned()),
         };
 
-        let crash = format!("target = {crashed}\nat = \"5s\"\nfor = \"3s\"\n");
-        let partition = format!("isolate = {isolated}\nat = \"12s\"\nfor = \"3s\"\n");
+        let mut crash = format!("target = {crashed}\nat = \"5s\"\nfor = \"3s\"\n");
+        let mut partition = format!("isolate = {isolated}\nat = \"12s\"\nfor = \"3s\"\n");
+
+        // The last role only stores the lock. The primary crashes while a secondary is behind.
+        if *name == "zookeeper-failover" {
+            crash = "target = \"leader\"\nat = \"10s\"\nfor = \"3s\"\n".to_owned();
+            partition = format!("isolate = {isolated}\nat = \"5s\"\nfor = \"6s\"\n");
+        }
+
         for (fault, lines) in [("crash", crash), ("partition", partition)] {
             if protocol.survives.contains(&fault) {
                 text += &format!("\n[[faults]]\nkind = \"{fault}\"\n{lines}");

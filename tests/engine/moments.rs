@@ -230,7 +230,7 @@ fn protocols_reach_all_their_moments() {
         let mut reached = BTreeSet::new();
         for seed in 0..400 {
             let nodes = match name {
-                "primary-secondary" => 6,
+                "primary-secondary" | "zookeeper-failover" => 6,
                 "arangodb" => 8,
                 "two-phase-commit" => 9,
                 _ => 5,

@@ -51,7 +51,7 @@ choices! {
     }
 }
 
-pub(super) const REPLICATION_KEYS: [&str; 14] = [
+pub(super) const REPLICATION_KEYS: [&str; 15] = [
     "form",
     "reads",
     "push_interval",
@@ -66,6 +66,7 @@ pub(super) const REPLICATION_KEYS: [&str; 14] = [
     "hard_stop",
     "snapshot_after",
     "log_keep",
+    "snapshot_chunk",
 ];
 
 /// The keys of the agents and of the replicas.
@@ -181,6 +182,7 @@ pub(in crate::protocols) const REPLICA_VARIATIONS: &[Variation] = &[
     Variation::new("demotion_delay", &[ms(0), ms(100)]),
     Variation::new("snapshot_after", &[Count(20), Count(100)]),
     Variation::new("log_keep", &[Count(0), Count(10)]),
+    Variation::new("snapshot_chunk", &[Count(100), Count(2_000)]),
 ];
 
 planted_bugs! {

@@ -88,6 +88,7 @@ fn declare_effects<C: Coordinator>(config: &ClusterConfig<C>, effects: &mut Effe
         "there are no secondaries",
         [
             "fencing",
+            "snapshot_chunk",
             "follower_timeout",
             "soft_lag",
             "hard_lag",
