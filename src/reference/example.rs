@@ -41,7 +41,8 @@ fn find_example_value(key: &str) -> Option<&'static str> {
         // A read quorum must overlap every write quorum.
         "abd.read_quorum" | "abd.write_quorum" => "3",
         "aerospike.random_commands" => "[\"recluster\"]",
-        "sharded.server" => "5",
+        "zookeeper.session_timeout" | "zookeeper-failover.session_timeout" => "\"10s\"",
+        "sharded.server" | "zookeeper.voters" => "5",
         "two-phase-commit.participant" => "4",
         "sharded.groups" | "sharded.replicas" | "sharded.shards" => "3",
         "arangodb.coordinator_service_time" | "arangodb.dbserver_service_time" => "\"1ms\"",
