@@ -139,7 +139,7 @@
 //! | feature | enables |
 //! | --- | --- |
 //! | `protocols` | `raft`, `paxos`, `multi-paxos`, `primary-secondary`, `abd`, `sharded` and `two-phase-commit` |
-//! | `databases` | the models `arangodb`, `aerospike` and `zookeeper` |
+//! | `databases` | the models `arangodb`, `aerospike`, `zookeeper` and `zookeeper-failover` |
 //!
 //! [`Registry::builtin`](registry::Registry::builtin) contains the enabled protocols, and
 //! [`Registry::empty`](registry::Registry::empty) contains none.

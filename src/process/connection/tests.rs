@@ -1,3 +1,5 @@
+//! Runs two ends of a connection over a network that the test controls.
+
 use super::*;
 use crate::base::{Draw, RandomSource};
 
