@@ -93,14 +93,7 @@ impl Coordinator for ZooKeeper {
 
     /// The key `reads` belongs to the replicas, so the ensemble must not see it.
     fn read_config(settings: &Settings, servers: u32) -> Config {
-        let mut timers = Settings::default();
-        for (key, value) in settings.iter() {
-            if TIMER_KEYS.contains(&key) {
-                timers.insert_setting(key, value.clone());
-            }
-        }
-
-        Config::from_settings(&timers, servers, &[])
+        Config::from_settings(&settings.select_values(&TIMER_KEYS), servers, &[])
     }
 
     fn list_problems(config: &Config) -> Vec<KeyProblem> {

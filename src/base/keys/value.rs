@@ -210,6 +210,18 @@ impl Settings {
         self
     }
 
+    /// Returns only the values of `keys`, for a part of a protocol that has more keys elsewhere.
+    /// Its other keys have their defaults, and reading them is no mistake.
+    pub(crate) fn select_values(&self, keys: &[&str]) -> Self {
+        let mut values = self.values.clone();
+        values.retain(|key, _| keys.contains(key));
+
+        Settings {
+            values,
+            belongs_to_protocol: false,
+        }
+    }
+
     fn find_value(&self, key: &str) -> Option<&SettingValue> {
         let found = self.values.get(key);
         if found.is_none() && self.belongs_to_protocol {

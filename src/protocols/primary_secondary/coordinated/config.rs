@@ -107,7 +107,7 @@ pub(in crate::protocols) struct ClusterConfig<C: Coordinator> {
 impl<C: Coordinator> ClusterConfig<C> {
     pub(super) fn from_settings(settings: &Settings, bugs: &[String]) -> Self {
         let failover = FailoverConfig::from_settings(settings, bugs);
-        let defaults = Config::from_settings(settings, 0, &[]);
+        let defaults = Config::from_settings(&settings.select_values(&REPLICATION_KEYS), 0, &[]);
         let replication = Config {
             replicas: failover.replicas,
             supervisors: failover.servers,
