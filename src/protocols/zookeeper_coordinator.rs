@@ -25,6 +25,7 @@ use crate::base::keys::{Key, KeyProblem, Section, Settings, Variation};
 use crate::base::{NodeId, SimDuration, SimTime};
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
+use crate::network::NetworkConfig;
 use crate::process::{Payload, Segment};
 
 const LOCK: &str = "/primary";
@@ -36,7 +37,7 @@ const FIRST_STORED_REVISION: u64 = 2;
 const TIMER_KEYS: [&str; 8] = [
     "session_timeout",
     "reconnect_pause",
-    "resend_timeout",
+    "resend_after",
     "tick_time",
     "init_limit",
     "sync_limit",
@@ -67,6 +68,8 @@ impl Coordinator for ZooKeeper {
         "finalize_wait",
         "max_notification_interval",
     ];
+
+    const CLIENT_KEYS: &'static [&'static str] = &["session_timeout", "reconnect_pause"];
 
     const VARIATIONS: &'static [Variation] = concat_slices![
         coordinated::REPLICA_VARIATIONS,
@@ -106,6 +109,10 @@ impl Coordinator for ZooKeeper {
         problems
     }
 
+    fn check_network(config: &Config, network: Option<&NetworkConfig>) -> Option<KeyProblem> {
+        config.check_connect_timeout(network)
+    }
+
     fn usual_recovery_time(config: &Config) -> SimDuration {
         config.usual_recovery_time() + config.tick_time
     }
@@ -133,7 +140,7 @@ const SHORT_TIMERS: &[VariedValue] = &[
             ("finalize_wait", ms(20)),
             ("max_notification_interval", ms(160)),
             ("reconnect_pause", ms(30)),
-            ("resend_timeout", ms(40)),
+            ("resend_after", ms(40)),
         ],
     ),
     With(
@@ -145,7 +152,7 @@ const SHORT_TIMERS: &[VariedValue] = &[
             ("finalize_wait", ms(10)),
             ("max_notification_interval", ms(80)),
             ("reconnect_pause", ms(100)),
-            ("resend_timeout", ms(40)),
+            ("resend_after", ms(40)),
         ],
     ),
 ];

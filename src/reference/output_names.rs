@@ -1,14 +1,19 @@
 //! Explains names in the output, such as counters and JSON fields, with the tables in `docs/`.
 
-const PAGES: [&str; 4] = [
+const PAGES: [&str; 8] = [
     include_str!("../../docs/results.md"),
     include_str!("../../docs/sweeps.md"),
     include_str!("../../docs/histories.md"),
     include_str!("../../docs/compare.md"),
+    include_str!("../../docs/systems/two-phase-commit.md"),
+    include_str!("../../docs/systems/zookeeper.md"),
+    include_str!("../../docs/systems/zookeeper-recipes.md"),
+    include_str!("../../docs/systems/zookeeper-failover.md"),
 ];
 
 /// The beginnings of the tables in `docs/` that describe names in the output.
-const HEADINGS: [&str; 6] = [
+const HEADINGS: [&str; 7] = [
+    "| counter |",
     "| file |",
     "| field",
     "| column",

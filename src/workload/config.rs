@@ -66,7 +66,8 @@ settings! {
         /// default, clients continue until the end of the run.
         pub until: Option<SimDuration> = None, INSTANT;
         /// If true, clients read every key once after `until`, because a lost write could otherwise
-        /// remain undetected.
+        /// remain undetected. The pause `think` also separates these reads, so the run must leave
+        /// time for them.
         pub reads_back as read_back: bool = false;
         /// Pause between the end of the workload (`until`) and the final reads (`read_back`). If
         /// the final reads start too early, a stale read from a lagging follower can look like a

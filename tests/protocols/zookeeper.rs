@@ -4,6 +4,7 @@ use atropos::base::Seed;
 use atropos::check::Verdict;
 use atropos::registry;
 use atropos::run::Outcome;
+use atropos::scenario::{self, Source};
 
 use crate::shipped;
 use crate::tables::zookeeper::{check_faults, count_expired_sessions};
@@ -89,4 +90,35 @@ fn single_server_keeps_its_writes_across_restarts() {
     let outcome = run(text, 0);
 
     assert!(outcome.leader_terms > 5 && outcome.operations.ok > 500);
+}
+
+#[test]
+fn settings_without_sessions_or_a_quorum_are_rejected() {
+    let find_error = |text: &str| {
+        let source = Source {
+            path: "test.toml",
+            name: "test".to_owned(),
+            text: text.as_bytes(),
+        };
+        let errors = scenario::read(source, &registry::specs()).err();
+        errors.map_or(String::new(), |found| found.render(false))
+    };
+
+    for protocol in ["zookeeper", "zookeeper-failover"] {
+        let text = |tick| {
+            format!("protocol = '{protocol}'\npreset = 'wan'\n{protocol}.tick_time = {tick}")
+        };
+        assert!(find_error(&text("'100ms'")).contains("clients get no session"));
+        assert_eq!(find_error(&text("'1s'")), "");
+    }
+
+    let workers = "protocol = 'zookeeper'\nzookeeper.workers = 3\n";
+    assert!(find_error(workers).contains("too few voters"));
+    assert_eq!(find_error(&format!("{workers}zookeeper.voters = 1")), "");
+}
+
+#[test]
+fn first_connection_does_not_wait_for_a_retransmission() {
+    let outcome = run("duration = '2s'\nzookeeper.resend_after = '1h'", 0);
+    assert!(outcome.operations.ok > 100);
 }

@@ -9,6 +9,7 @@ use crate::base::keys::{
 use crate::base::{NodeId, SimDuration};
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
+use crate::network::NetworkConfig;
 use crate::protocols::{moments, ms};
 use crate::replication::NodeSet;
 
@@ -56,7 +57,8 @@ settings! {
         /// (`syncLimit`).
         pub sync_limit: u64 = 5, TICKS;
         /// Timeout of each session, from 2 to 20 ticks. A client leaves a server that is silent for
-        /// two thirds of it. The default is 5 ticks.
+        /// two thirds of it. It gives each server only an equal share of it to accept a connection.
+        /// The default is 5 ticks.
         pub session_timeout: SimDuration = tick_time * 5, KeyKind::TIMEOUT;
         /// Time without a better vote after which a server ends the election (`finalizeWait`). A
         /// server also repeats its vote after this time, and then doubles the interval.
@@ -69,7 +71,7 @@ settings! {
         /// Shortest time after which a connection repeats an unacknowledged message. The default is
         /// the minimum of TCP on Linux. As TCP does, a connection waits longer in a slow network: at
         /// least three times the 99.9th percentile of the latency.
-        pub resend_timeout: SimDuration = "200ms", TIMER;
+        pub resend_after: SimDuration = "200ms", TIMER;
         /// What a key-value client does before a read. With `local`, it does nothing, and reads are
         /// sequentially consistent. With `sync`, it calls `sync`, which makes stale reads rare. With
         /// `write`, it writes an empty transaction, which makes reads linearizable.
@@ -149,7 +151,7 @@ impl Config {
     /// nearly all messages arrive.
     #[must_use]
     pub fn adapt_to_latency(mut self, latency: SimDuration) -> Self {
-        self.resend_timeout = self.resend_timeout.max(latency * 3);
+        self.resend_after = self.resend_after.max(latency * 3);
         self
     }
 
@@ -197,6 +199,28 @@ impl Config {
         problems
     }
 
+    /// Returns a problem if a client usually gives up a server before its session is open. That
+    /// takes three round trips at the leader: the handshake, the request and the commit.
+    pub(in crate::protocols) fn check_connect_timeout(
+        &self,
+        network: Option<&NetworkConfig>,
+    ) -> Option<KeyProblem> {
+        // With places or special links, the latencies of a client are not known here.
+        let network = network.filter(|own| own.topology.is_none() && own.overrides.is_empty())?;
+        let round_trips = if self.voters > 1 { 3 } else { 2 };
+        let needed = network.links.latency.median() * 2 * round_trips;
+        let limit = self.session().connect_timeout();
+
+        (limit <= needed).then(|| {
+            let message = format!(
+                "clients get no session: it takes about {needed} to open one, but a client gives \
+                 each of the {} servers only {limit}, its share of `session_timeout`",
+                self.servers()
+            );
+            KeyProblem::new("session_timeout", message).conflicting_with("latency")
+        })
+    }
+
     /// The time in which clients usually get responses again after the last fault: a server gives
     /// up a leader that is gone, the next election ends, and the client finds a server.
     pub fn usual_recovery_time(&self) -> SimDuration {
@@ -209,7 +233,8 @@ impl Config {
     /// The longest time until clients get responses again. A server can wait in vain in several
     /// phases, one after another. `round_trip` includes the syncs of a disk.
     pub fn max_recovery_time(&self, round_trip: SimDuration) -> SimDuration {
-        self.usual_recovery_time() * 2 + self.sync_timeout() + round_trip * 30
+        let messages = round_trip * 30 + self.resend_after * 4;
+        self.usual_recovery_time() * 2 + self.sync_timeout() + messages
     }
 
     pub(super) fn has_bug(&self, bug: Bug) -> bool {
@@ -262,7 +287,7 @@ impl Config {
     }
 
     pub(super) fn connection_tick(&self) -> SimDuration {
-        SimDuration::from_ns(self.resend_timeout.as_ns() / 2)
+        SimDuration::from_ns(self.resend_after.as_ns() / 2)
     }
 
     pub(super) fn limit_session_timeout(&self, timeout: SimDuration) -> SimDuration {
@@ -292,7 +317,7 @@ const TIMERS: &[VariedValue] = &[
             ("finalize_wait", ms(20)),
             ("max_notification_interval", ms(160)),
             ("reconnect_pause", ms(30)),
-            ("resend_timeout", ms(40)),
+            ("resend_after", ms(40)),
         ],
     ),
     With(
@@ -304,7 +329,7 @@ const TIMERS: &[VariedValue] = &[
             ("finalize_wait", ms(10)),
             ("max_notification_interval", ms(80)),
             ("reconnect_pause", ms(10)),
-            ("resend_timeout", ms(40)),
+            ("resend_after", ms(40)),
         ],
     ),
     With(
@@ -316,7 +341,7 @@ const TIMERS: &[VariedValue] = &[
             ("finalize_wait", ms(50)),
             ("max_notification_interval", ms(200)),
             ("reconnect_pause", ms(50)),
-            ("resend_timeout", ms(100)),
+            ("resend_after", ms(100)),
         ],
     ),
 ];

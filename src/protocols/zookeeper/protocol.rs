@@ -50,6 +50,23 @@ fn list_consistency_levels(settings: &Settings) -> &'static [ConsistencyPromise]
 fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
     let config = Config::from_settings(settings, around.nodes.unwrap_or(3), &[]);
     let mut problems = config.problems();
+    if problems.is_empty() {
+        problems.extend(config.check_connect_timeout(around.network));
+    }
+
+    let others = config.observers + config.workers;
+    if others > 0 && config.voters < 3 && !settings.is_set_by_scenario("voters") {
+        let role = if config.workers > 0 {
+            "workers"
+        } else {
+            "observers"
+        };
+        let message = format!(
+            "the other roles leave too few voters to survive a crash ({}): set `voters`, or add nodes",
+            config.voters
+        );
+        problems.push(KeyProblem::new(role, message));
+    }
 
     if around.loses_all_messages() && config.voters > 1 {
         let message = "no leader can be elected: every message between nodes is lost";

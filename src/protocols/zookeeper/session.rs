@@ -96,6 +96,9 @@ enum State {
 /// An idle client sends a keep-alive at least this often.
 const MAX_IDLE_TIME: SimDuration = SimDuration::from_secs(10);
 
+/// The longest pause of a client that waits for its first server.
+const MAX_FIRST_SERVER_PAUSE: SimDuration = SimDuration::from_ms(100);
+
 impl SessionConfig {
     /// A client leaves a server that has been silent for this time.
     pub fn read_timeout(&self) -> SimDuration {
@@ -191,7 +194,7 @@ impl<T> Session<T> {
 
         if result == Err(Broken) {
             if self.keeps_first_server_until > Some(host.now()) {
-                let until = host.now() + self.config.connection_tick;
+                let until = host.now() + self.config.connection_tick.min(MAX_FIRST_SERVER_PAUSE);
                 self.state = State::Pausing { until };
             } else {
                 self.leave_server(host);

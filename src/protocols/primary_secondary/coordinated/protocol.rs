@@ -52,6 +52,7 @@ fn validate<C: Coordinator>(
     let mut problems = config.problems();
     if problems.is_empty() {
         problems = config.replication.find_keys_without_effect(settings);
+        problems.extend(C::check_network(&config.service, around.network));
     }
 
     if around.loses_all_messages() {
@@ -106,6 +107,7 @@ fn declare_effects<C: Coordinator>(config: &ClusterConfig<C>, effects: &mut Effe
     effects.apply_to_cluster(["fencing"]);
     effects.apply_to_role("servers", servers, C::SERVER_KEYS.iter().copied());
     effects.apply_to_role("replicas", replicas.clone(), REPLICATION_KEYS);
+    effects.apply_to_role("replicas", replicas.clone(), C::CLIENT_KEYS.iter().copied());
     effects.apply_to_role("replicas", replicas, ["demote_at", "demotion_delay"]);
 }
 

@@ -6,6 +6,7 @@ use super::ClientHost;
 use crate::base::keys::{KeyProblem, Section, Settings, Variation};
 use crate::base::{NodeId, SimDuration};
 use crate::monitor::Monitor;
+use crate::network::NetworkConfig;
 use crate::process::Process;
 use crate::protocols::primary_secondary::{Assignment, Epoch};
 
@@ -22,6 +23,8 @@ pub(in crate::protocols) trait Coordinator:
     const DESCRIPTION: &'static str;
     /// The keys that only servers read.
     const SERVER_KEYS: &'static [&'static str];
+    /// The keys that only the clients of the agents read.
+    const CLIENT_KEYS: &'static [&'static str];
 
     // These lists describe the whole cluster, with its replicas.
     const VARIATIONS: &'static [Variation];
@@ -32,6 +35,9 @@ pub(in crate::protocols) trait Coordinator:
     fn read_config(settings: &Settings, servers: u32) -> Self::Config;
 
     fn list_problems(config: &Self::Config) -> Vec<KeyProblem>;
+
+    /// Returns a problem if agents cannot open a session over `network`.
+    fn check_network(config: &Self::Config, network: Option<&NetworkConfig>) -> Option<KeyProblem>;
 
     /// The usual time from the last fault until the lock of a failed primary is free.
     fn usual_recovery_time(config: &Self::Config) -> SimDuration;
