@@ -59,6 +59,11 @@ else
             was = before[$1 "," $2]
             printf "%-13s %6d nodes  %8d instructions, recorded %8d  %+.1f %%\n", $1, $2, $3, was, 100 * ($3 / was - 1)
             if ($3 > 1.03 * was) worse = 1
+            now[$1 "," $2] = $3
         }
-        END { exit worse }'
+        END {
+            ratio = now["w4-zookeeper,5"] / now["w4,5"]
+            printf "a write of ZooKeeper costs %.2f times that of Raft, and may cost twice as much\n", ratio
+            exit worse || ratio > 2
+        }'
 fi
