@@ -194,11 +194,11 @@ fn fuzzy_snapshot_and_log_give_the_exact_tree() {
 
         let start = ensemble.log.len();
         let mut snapshot = FuzzySnapshot::begin(&ensemble.tree, TIMEOUT);
-        for words in during.chunks(10) {
-            for word in words {
-                act(&mut ensemble, *word);
+        for (place, word) in during.into_iter().enumerate() {
+            act(&mut ensemble, word);
+            if place % 10 == 9 {
+                snapshot.take_step(&ensemble.tree);
             }
-            snapshot.take_step(&ensemble.tree);
         }
         snapshot.copy_znodes(&ensemble.tree, usize::MAX);
 
