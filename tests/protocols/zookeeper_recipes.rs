@@ -31,7 +31,8 @@ fn run(scenario: &Scenario) -> Outcome {
 #[track_caller]
 fn run_valid(scenario: &Scenario) -> Outcome {
     let outcome = run(scenario);
-    let (name, checks) = (&scenario.name, &outcome.checks);
+    let name = &scenario.name;
+    let checks = &outcome.checks;
     assert_eq!(outcome.verdict, Verdict::Valid, "{name}: {checks:?}");
     outcome
 }
@@ -100,7 +101,8 @@ fn cluster_without_workers_lists_none_of_their_checks() {
 #[test]
 fn only_fencing_stops_a_paused_holder() {
     let scenarios = read_scenarios("zookeeper/lock-paused", &[]);
-    let (unfenced, fenced) = (run(&scenarios[0]), run_valid(&scenarios[1]));
+    let unfenced = run(&scenarios[0]);
+    let fenced = run_valid(&scenarios[1]);
 
     assert_eq!(unfenced.violation().unwrap().name, "exclusive-access");
     assert!(count(&fenced, "accesses_fenced") > 0);

@@ -141,7 +141,8 @@ fn check_fault(expected: &Expectation, seeds: u64) -> String {
         Some(reads.time_behind.map_or(0, to_ms))
     });
     let expired = summarise(&runs, count_expired_sessions).unwrap();
-    let (outage, staleness) = (outage.unwrap(), staleness.unwrap());
+    let outage = outage.unwrap();
+    let staleness = staleness.unwrap();
 
     // A read is only stale if another client has written, so few runs may miss the lower end.
     let is_stale_enough = seeds < 20 || staleness[2] >= *expected.staleness.start();

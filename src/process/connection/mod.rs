@@ -28,8 +28,10 @@ use super::{DEFAULT_PAYLOAD_SIZE, Payload};
 /// ```
 /// use atropos::process::Connection;
 ///
-/// let (mut a, mut b) = (Connection::<u64>::new(0), Connection::<u64>::new(0));
-/// let (mut to_a, mut to_b) = (Vec::new(), Vec::new());
+/// let mut a = Connection::<u64>::new(0);
+/// let mut b = Connection::<u64>::new(0);
+/// let mut to_a = Vec::new();
+/// let mut to_b = Vec::new();
 ///
 /// // The first message waits for the handshake.
 /// a.send(7, |segment| to_b.push(segment));

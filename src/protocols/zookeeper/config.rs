@@ -175,7 +175,8 @@ impl Config {
         let mut problems = Vec::new();
 
         if self.servers() > Self::MAX_SERVERS {
-            let (servers, max) = (self.servers(), Self::MAX_SERVERS);
+            let servers = self.servers();
+            let max = Self::MAX_SERVERS;
             let message = format!("{servers} servers are too many: the maximum is {max}");
             problems.push(KeyProblem::new("nodes", message));
         }

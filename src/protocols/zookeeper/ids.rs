@@ -52,7 +52,8 @@ impl SessionId {
 /// Formats the id as `server.incarnation.counter`.
 impl fmt::Display for SessionId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (server, incarnation) = (self.0 >> 56, self.0 << 8 >> 40);
+        let server = self.0 >> 56;
+        let incarnation = (self.0 >> 32) & 0xff_ffff;
         write!(f, "{server}.{incarnation}.{}", self.0 as u32)
     }
 }

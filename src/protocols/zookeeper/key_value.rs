@@ -234,7 +234,8 @@ impl Driver {
             (Step::Write, _, Ok(_)) => return done(Answer::Written),
             (Step::Write, _, Err(Error::ConnectionLoss)) => return Some(Reply::Lost),
             (Step::Write, Write { value, .. }, Err(Error::NoNode)) => {
-                let (data, mode) = (value, CreateMode::Persistent);
+                let data = value;
+                let mode = CreateMode::Persistent;
                 (Step::Write, Update::Create { path, data, mode }.into())
             }
             (Step::CatchUp, _, Ok(_)) => (Step::Read, get_data(path)),

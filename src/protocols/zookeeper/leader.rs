@@ -420,7 +420,9 @@ impl Leader {
         ctx.cancel_timer(Timer::GiveUp);
         ctx.set_timer(Timer::HalfTick, replica.config.half_tick());
 
-        let (role, term, index) = (Role::Leader, self.epoch.into(), tree.last.index);
+        let role = Role::Leader;
+        let term = self.epoch.into();
+        let index = tree.last.index;
         ctx.observe(Event::Log(LogEvent::Role { role, term }));
         if index > 0 {
             ctx.observe(Event::Log(LogEvent::Committed { index, term }));
@@ -482,7 +484,8 @@ impl Leader {
         let transaction = replica.database.unapplied()[0].clone();
         let zxid = transaction.zxid;
 
-        let (index, term) = (transaction.position().index, self.epoch.into());
+        let index = transaction.position().index;
+        let term = self.epoch.into();
         ctx.observe(Event::Log(LogEvent::Committed { index, term }));
         let moment = match zxid.counter() {
             1 => &moments::FIRST_COMMIT,

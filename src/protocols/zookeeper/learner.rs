@@ -241,7 +241,9 @@ impl Learner {
         replica.send(self.leader, Packet::AckNewLeader, ctx);
         ctx.set_timer(Timer::PeerTimeout, self.timeout(replica));
 
-        let (leader, term, role) = (self.leader, epoch.into(), Role::Follower);
+        let leader = self.leader;
+        let term = epoch.into();
+        let role = Role::Follower;
         ctx.observe(Event::Synchronised(mode));
         ctx.observe(Event::Log(LogEvent::Role { role, term }));
         ctx.observe(Event::Log(LogEvent::Follows { leader, term }));

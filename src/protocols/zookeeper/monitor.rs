@@ -117,7 +117,8 @@ impl ZooKeeperMonitor {
         transaction: &Transaction,
     ) -> Result<(), Evidence> {
         let Position { zxid, index } = transaction.position();
-        let (term, digest) = (zxid.epoch().into(), transaction.digest);
+        let term = zxid.epoch().into();
+        let digest = transaction.digest;
         let appended = LogEvent::Appended {
             index,
             term,

@@ -76,7 +76,8 @@ impl Process for ZooKeeper {
         } else if let Some(server) = Server::start(config, boot, ctx) {
             Program::Server(Box::new(server))
         } else {
-            let (role, term) = (Role::Stopped, 0);
+            let role = Role::Stopped;
+            let term = 0;
             ctx.observe(Event::Log(LogEvent::Role { role, term }));
             Program::Unreadable
         };

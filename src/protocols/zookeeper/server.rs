@@ -37,7 +37,8 @@ enum Role {
 impl Server {
     /// Returns `None` if the disk is corrupt.
     pub(super) fn start(config: &Config, mut boot: Boot<Record>, ctx: &mut Ctx) -> Option<Self> {
-        let (id, incarnation) = (ctx.id(), boot.incarnation);
+        let id = ctx.id();
+        let incarnation = boot.incarnation;
         let replica = Replica {
             config: *config,
             id,

@@ -72,7 +72,8 @@ fn session_id(number: u64) -> SessionId {
 }
 
 fn create(path: &str, mode: CreateMode) -> Update {
-    let (path, data) = (Path::new(path), 0);
+    let path = Path::new(path);
+    let data = 0;
     Update::Create { path, data, mode }
 }
 
@@ -81,12 +82,14 @@ fn persistent(path: &str) -> Update {
 }
 
 fn delete(path: &str) -> Update {
-    let (path, version) = (Path::new(path), None);
+    let path = Path::new(path);
+    let version = None;
     Update::Delete { path, version }
 }
 
 fn set_data(path: &str, version: Option<u32>) -> Update {
-    let (path, data) = (Path::new(path), 7);
+    let path = Path::new(path);
+    let data = 7;
     Update::SetData {
         path,
         data,

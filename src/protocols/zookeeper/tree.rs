@@ -231,7 +231,8 @@ impl Hash for Tree {
 
 impl fmt::Debug for Tree {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (znodes, sessions) = (self.znodes.len(), self.sessions.len());
+        let znodes = self.znodes.len();
+        let sessions = self.sessions.len();
         let last = self.last.zxid;
         write!(f, "{znodes} znodes and {sessions} sessions at {last}")
     }

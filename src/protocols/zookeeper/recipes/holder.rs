@@ -62,7 +62,8 @@ impl Holder {
     ) {
         match self.contender.on_event(event, session, &mut Host(ctx)) {
             Some(ContenderEvent::Acquired(token)) => {
-                let (hold_time, step_time) = (self.config.hold_time, self.config.step_time);
+                let hold_time = self.config.hold_time;
+                let step_time = self.config.step_time;
                 let znode = self.contender.znode().expect("a holder has a znode");
                 self.tenure = Some(Tenure {
                     access: Access {

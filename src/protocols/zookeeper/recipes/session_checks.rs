@@ -77,7 +77,8 @@ impl SessionChecks {
     }
 
     fn check_order(&self, zxid: Zxid, observed: Observed<'_>) -> Checked {
-        let (node, last) = (observed.node, self.last_zxid);
+        let node = observed.node;
+        let last = self.last_zxid;
         if zxid >= last {
             return Ok(());
         }
@@ -124,7 +125,8 @@ impl SessionChecks {
         versions: &Versions,
         observed: Observed<'_>,
     ) -> Checked {
-        let (node, zxid) = (observed.node, self.last_zxid);
+        let node = observed.node;
+        let zxid = self.last_zxid;
         if zxid > versions.last() {
             let message = format!("{node} gets a reply with the uncommitted zxid {zxid}");
             return observed.fail(SESSION_READS, "uncommitted", message, None);
@@ -155,7 +157,8 @@ impl SessionChecks {
         versions: &Versions,
         observed: Observed<'_>,
     ) -> Checked {
-        let (node, WatchEvent { path, kind }) = (observed.node, event);
+        let node = observed.node;
+        let WatchEvent { path, kind } = event;
         let mut is_watched = false;
         let mut has_changed = false;
 
