@@ -32,6 +32,7 @@ mod special;
 #[cfg(test)]
 mod tests;
 pub mod transactions;
+pub mod workloads;
 mod witness;
 
 pub use budget::Budget;

@@ -1,0 +1,142 @@
+//! The lock-step protocol between the simulator and a program. `docs/lock-step.md` defines it.
+//!
+//! In a turn, the simulator writes one event, and the program answers with lines until it is idle.
+//! Only one program runs at a time, and no simulated time passes during a turn.
+
+use std::fmt::Write as _;
+
+/// A turn with more lines is a flood.
+pub(crate) const MAX_LINES_PER_TURN: usize = 200_000;
+/// A turn with more output is a flood.
+pub(crate) const MAX_BYTES_PER_TURN: usize = 64 << 20;
+
+/// A running program. Dropping it ends the program at once, as a crash does.
+pub(crate) trait Guest {
+    /// Runs the program until it is idle, and appends its output to `output`, also if it fails.
+    /// Returns the monotonic time at which the program wants its next turn.
+    fn take_turn(
+        &mut self,
+        turn: &Turn<'_>,
+        output: &mut Vec<Output>,
+    ) -> Result<Option<u64>, GuestFailure>;
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Turn<'a> {
+    /// Nanoseconds on a clock that never goes back.
+    pub(crate) monotonic_ns: u64,
+    /// Nanoseconds since 1970 on the clock of the node, which faults can set back.
+    pub(crate) wall_ns: u64,
+    pub(crate) input: Input<'a>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Input<'a> {
+    /// The first turn.
+    Start {
+        /// Determines all random numbers of the program.
+        seed: u64,
+        /// The records that survived on the disk. A damaged record is `None`.
+        records: &'a [Option<String>],
+    },
+    /// A message in JSON, without a line break.
+    Message(&'a str),
+    /// The deadline of the last turn has come.
+    Timer,
+    /// The oldest write without a result is durable.
+    Durable,
+    /// The oldest write without a result has failed.
+    WriteFailed,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum Output {
+    /// A line that the program has printed to stdout. It should be a message.
+    Send(String),
+    /// A line that the program has printed to stderr.
+    Log(String),
+    /// A record for the disk.
+    Write(String),
+    /// The term in which the node leads, or `None` if it has stopped leading.
+    Leads(Option<u64>),
+    Observe(String),
+    Moment { name: String, peer: Option<String> },
+}
+
+/// The reason why a program cannot continue.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum GuestFailure {
+    /// The text is the reason of the operating system or of the WebAssembly engine.
+    CannotStart(String),
+    /// The text follows the name of the node, as in `exited with the code 1`.
+    Ended(String),
+    /// The text names the exceeded limit, as in `10s of real time`.
+    NeverIdle(String),
+    /// A turn exceeded [`MAX_LINES_PER_TURN`] or [`MAX_BYTES_PER_TURN`].
+    Flood,
+    /// A line that the lock-step protocol does not have.
+    UnknownLine(String),
+}
+
+impl Turn<'_> {
+    /// Appends the lines of the turn to `text`.
+    pub(super) fn encode(&self, text: &mut String) {
+        let (word, argument) = match self.input {
+            Input::Start { seed, records } => {
+                for record in records {
+                    match record {
+                        Some(record) => *text += &format!("record {record}\n"),
+                        None => *text += "damaged\n",
+                    }
+                }
+                ("start", &*seed.to_string())
+            }
+            Input::Message(message) => ("message", message),
+            Input::Timer => ("timer", ""),
+            Input::Durable => ("durable", ""),
+            Input::WriteFailed => ("failed", ""),
+        };
+
+        let _ = write!(text, "{word} {} {}", self.monotonic_ns, self.wall_ns);
+        if !argument.is_empty() {
+            text.push(' ');
+            text.push_str(argument);
+        }
+        text.push('\n');
+    }
+}
+
+/// A line of a program.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) enum Line {
+    Output(Output),
+    /// Ends the turn, with the deadline of the next one.
+    Idle(Option<u64>),
+}
+
+impl Line {
+    pub(super) fn parse(line: &str) -> Option<Line> {
+        let (word, rest) = line.split_once(' ').unwrap_or((line, ""));
+        let output = match (word, rest) {
+            ("idle", "") => return Some(Line::Idle(None)),
+            ("idle", deadline) => return Some(Line::Idle(Some(deadline.parse().ok()?))),
+            ("send", message) => Output::Send(message.to_owned()),
+            ("log", text) => Output::Log(text.to_owned()),
+            ("write", record) => Output::Write(record.to_owned()),
+            ("leader", term) => Output::Leads(Some(term.parse().ok()?)),
+            ("follower", "") => Output::Leads(None),
+            ("observe", text) => Output::Observe(text.to_owned()),
+            ("moment", "") => return None,
+            ("moment", words) => {
+                let mut words = words.splitn(2, ' ').map(str::to_owned);
+                Output::Moment {
+                    name: words.next()?,
+                    peer: words.next(),
+                }
+            }
+            _ => return None,
+        };
+
+        Some(Line::Output(output))
+    }
+}
