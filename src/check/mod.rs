@@ -32,8 +32,8 @@ mod special;
 #[cfg(test)]
 mod tests;
 pub mod transactions;
-pub mod workloads;
 mod witness;
+pub mod workloads;
 
 pub use budget::Budget;
 pub use levels::{

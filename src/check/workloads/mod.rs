@@ -1,12 +1,37 @@
 //! Checks the histories of Maelstrom's workloads that are neither registers nor transactions.
+//!
+//! [`check_workload`] checks a history for a [`WorkloadModel`]. Its [`WorkloadReport`] has one
+//! example of each [`WorkloadAnomaly`] in the history. Sets and counters need only be eventually
+//! consistent, so stale reads are legal. `docs/programs/workloads.md` lists the differences from
+//! Maelstrom's checkers.
+
+mod anomaly;
+mod counter;
+mod echo;
+mod findings;
+mod kafka;
+mod set;
+mod subset_sums;
+mod unique_ids;
+
+pub use anomaly::WorkloadAnomaly;
 
 use super::Verdict;
 use crate::base::SimDuration;
 use crate::base::keys::choices;
-use crate::history::{History, HistoryError, Value};
+use crate::history::{
+    Completion, History, HistoryError, HistoryOperation, OutcomeCounts, Value, shorten_text,
+    suggest_valid_names,
+};
 
 /// The operation with which a client reads a counter after the cluster has recovered.
 pub const FINAL_READ: &str = "final-read";
+
+/// The quantiles of the stable latencies that Maelstrom reports.
+pub const STABLE_LATENCY_QUANTILES: [f64; 5] = [0.0, 0.5, 0.95, 0.99, 1.0];
+
+const ACKNOWLEDGED: &str = "acknowledged";
+const LOST_ACKNOWLEDGED: &str = "lost_acknowledged";
 
 choices! {
     /// The workloads, by their names in Maelstrom and in `atropos check --model`.
@@ -28,6 +53,19 @@ choices! {
     }
 }
 
+impl WorkloadModel {
+    /// Returns the functions (`f`) that a history of this workload can have.
+    pub const fn list_operation_names(self) -> &'static [&'static str] {
+        match self {
+            Self::Echo => &["echo"],
+            Self::UniqueIds => &["generate"],
+            Self::Broadcast => &["broadcast", "read", FINAL_READ],
+            Self::GSet | Self::GCounter | Self::PnCounter => &["add", "read", FINAL_READ],
+            Self::Kafka => &["send", "poll", "assign", "crash"],
+        }
+    }
+}
+
 /// The result of [`check_workload`].
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
@@ -41,14 +79,45 @@ pub struct WorkloadReport {
     /// Figures of the workload, such as `("lost", 3)`.
     pub counts: Vec<(&'static str, u64)>,
     /// The times that elements of a set took to become visible to all reads, in ascending order.
+    /// They are rounded down to whole milliseconds, as in Maelstrom.
     pub stable_latencies: Vec<SimDuration>,
+    /// The number of operations in the history, by outcome.
+    pub operations: OutcomeCounts,
+}
+
+impl WorkloadReport {
+    /// Returns the figure with this name, if the workload has it.
+    pub fn count(&self, name: &str) -> Option<u64> {
+        let found = self.counts.iter().find(|(own, _)| *own == name);
+        found.map(|(_, count)| *count)
+    }
+
+    /// Returns the number of acknowledged elements, deltas, messages or ids. `echo` has none.
+    pub fn acknowledged(&self) -> Option<u64> {
+        self.count(ACKNOWLEDGED)
+    }
+
+    /// Returns the number of acknowledged elements that a set lost, or of acknowledged messages
+    /// that no poll returned. Other workloads cannot identify lost writes.
+    pub fn lost_acknowledged(&self) -> Option<u64> {
+        self.count(LOST_ACKNOWLEDGED)
+    }
+
+    /// Returns the stable latency at the index floor(count × `quantile`), as Maelstrom does. The
+    /// quantile 1 is the maximum. Returns `None` if there are no latencies.
+    pub fn stable_latency(&self, quantile: f64) -> Option<SimDuration> {
+        let count = self.stable_latencies.len();
+        let last = count.checked_sub(1)?;
+        let index = (count as f64 * quantile) as usize;
+        Some(self.stable_latencies[index.min(last)])
+    }
 }
 
 /// A kind of violation, with its first example.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct WorkloadViolation {
-    /// The name of the kind, such as `lost`.
+    /// The name of a [`WorkloadAnomaly`], such as `lost`.
     pub kind: &'static str,
     /// The number of violations of this kind.
     pub count: u64,
@@ -70,7 +139,61 @@ pub fn check_workload(
     history: &History,
     model: WorkloadModel,
 ) -> Result<WorkloadReport, HistoryError> {
-    history.operations()?;
-    let _ = model;
-    Ok(WorkloadReport::default())
+    let operations = history.operations()?;
+    for operation in &operations {
+        validate_operation(operation, model)
+            .map_err(|why| history.create_error_at(operation.invoked, why))?;
+    }
+
+    let mut report = match model {
+        WorkloadModel::Echo => echo::check(&operations),
+        WorkloadModel::UniqueIds => unique_ids::check(&operations),
+        WorkloadModel::Broadcast | WorkloadModel::GSet => set::check(history, &operations)?,
+        WorkloadModel::GCounter | WorkloadModel::PnCounter => {
+            counter::check(history, &operations, model)?
+        }
+        WorkloadModel::Kafka => kafka::check(history, &operations)?,
+    };
+
+    report.operations = Completion::count_by_outcome(&operations);
+    Ok(report)
+}
+
+fn validate_operation(operation: &HistoryOperation, model: WorkloadModel) -> Result<(), String> {
+    let names = model.list_operation_names();
+    if !names.contains(&operation.f.name()) {
+        let found = shorten_text(operation.f.name());
+        let expected = suggest_valid_names(names, &found);
+        return Err(format!("the model `{model}` has no `{found}`: {expected}"));
+    }
+
+    if operation.key.is_some() {
+        return Err(format!(
+            "this event has a `key`, but the model `{model}` has a single object"
+        ));
+    }
+
+    Ok(())
+}
+
+/// Returns the index of the event `ok`, if the operation succeeded.
+fn find_ok_event(operation: &HistoryOperation) -> Option<usize> {
+    operation
+        .returned
+        .filter(|_| operation.outcome == Completion::Ok)
+}
+
+/// Returns the index of the completion, or of the invocation if the history ends first.
+fn find_last_event(operation: &HistoryOperation) -> usize {
+    operation.returned.unwrap_or(operation.invoked)
+}
+
+/// Returns `None` unless `value` is a list. Maelstrom accepts null for an empty list, which is how
+/// Go encodes a nil slice.
+fn parse_list(value: &Value) -> Option<&[Value]> {
+    match value {
+        Value::Nil => Some(&[]),
+        Value::List(list) => Some(list),
+        _ => None,
+    }
 }

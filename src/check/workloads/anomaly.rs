@@ -1,0 +1,52 @@
+//! The kinds of violation in Maelstrom's workloads.
+
+use crate::base::keys::choices;
+
+choices! {
+    /// A kind of violation. A report lists its violations in this order.
+    #[derive(PartialOrd, Ord)]
+    pub enum WorkloadAnomaly {
+        /// A response has another payload than its request.
+        WrongEcho = "wrong-echo",
+        /// An `echo` failed or timed out.
+        MissingEcho = "missing-echo",
+        /// Several responses contain the same id.
+        DuplicateId = "duplicate-id",
+        /// A client received an element or a message that no client had added or sent.
+        Unexpected = "unexpected",
+        /// A client received an element or a message although its write failed.
+        AbortedRead = "aborted-read",
+        /// An element was acknowledged or seen, but the last read lacks it.
+        Lost = "lost",
+        /// A final read is not the sum of all acknowledged deltas and some unknown ones.
+        WrongCount = "wrong-count",
+        /// One offset of a log has several messages.
+        InconsistentOffsets = "inconsistent-offsets",
+        /// One message has several offsets in its log.
+        Duplicate = "duplicate",
+        /// The offsets of a client's sends to one log do not increase.
+        NonmonotonicSend = "nonmonotonic-send",
+        /// The offsets within one poll do not increase.
+        InternalNonmonotonicPoll = "int-nonmonotonic-poll",
+        /// A poll omits a message between two messages that it returns.
+        InternalPollSkip = "int-poll-skip",
+        /// A poll starts at or before the last message of the client's previous poll.
+        NonmonotonicPoll = "nonmonotonic-poll",
+        /// A poll omits a message that follows the client's previous poll.
+        PollSkip = "poll-skip",
+        /// No poll returned an acknowledged message, but a poll returned a later one.
+        LostWrite = "lost-write",
+        /// No poll returned an acknowledged message, nor a later one of its log.
+        Unseen = "unseen",
+    }
+}
+
+impl WorkloadAnomaly {
+    /// Returns true if later reads or polls could have removed the violation.
+    pub const fn is_eventual(self) -> bool {
+        matches!(
+            self,
+            Self::Lost | Self::WrongCount | Self::LostWrite | Self::Unseen
+        )
+    }
+}

@@ -1,0 +1,50 @@
+//! Checks that each `echo` returns its payload. As in Maelstrom, each one must succeed.
+
+use super::findings::Findings;
+use super::{WorkloadAnomaly, WorkloadReport, find_last_event};
+use crate::history::{Completion, HistoryOperation, Value};
+
+pub(super) fn check(operations: &[HistoryOperation]) -> WorkloadReport {
+    let mut findings = Findings::default();
+    let mut echoed = 0;
+
+    for operation in operations {
+        let payload = &operation.input;
+        let events = [operation.invoked, find_last_event(operation)];
+
+        if operation.outcome != Completion::Ok {
+            findings.record(WorkloadAnomaly::MissingEcho, payload, &events, || {
+                format!("the echo of {} got no `echo_ok`", payload.to_short_text())
+            });
+            continue;
+        }
+
+        let returned = find_returned_payload(operation);
+        if returned == payload {
+            echoed += 1;
+        } else {
+            findings.record(WorkloadAnomaly::WrongEcho, payload, &events, || {
+                let expected = payload.to_short_text();
+                let found = returned.to_short_text();
+                format!("the echo of {expected} returned {found}")
+            });
+        }
+    }
+
+    let missing_evidence = (echoed == 0).then_some("the history has no operations");
+    findings.into_report(vec![("echoed", echoed)], missing_evidence)
+}
+
+/// Maelstrom records the whole body of the response, and atropos only its field `echo`.
+fn find_returned_payload(operation: &HistoryOperation) -> &Value {
+    let output = &operation.output;
+    if let Value::Map(body) = output
+        && *output != operation.input
+        && body.get_by_key(&"type".into()) == Some(&"echo_ok".into())
+        && let Some(payload) = body.get_by_key(&"echo".into())
+    {
+        return payload;
+    }
+
+    output
+}

@@ -1,0 +1,269 @@
+//! Reconstructs the log of each key from all sends and polls, and checks its messages.
+
+use std::collections::BTreeMap;
+use std::ops::Bound::Excluded;
+
+use super::input::{Action, Key, Record};
+use crate::check::workloads::findings::Findings;
+use crate::check::workloads::{WorkloadAnomaly, find_last_event, find_ok_event};
+use crate::history::{Completion, History, HistoryError, HistoryOperation, Value};
+
+#[derive(Default)]
+pub(super) struct Logs<'h> {
+    by_key: BTreeMap<&'h Key, Log<'h>>,
+}
+
+#[derive(Default)]
+struct Log<'h> {
+    slots: BTreeMap<i64, Slot<'h>>,
+    messages: BTreeMap<&'h Value, Message<'h>>,
+}
+
+/// A record, with the event that shows it.
+#[derive(Clone, Copy)]
+pub(super) struct Sighting<'h> {
+    pub(super) record: Record<'h>,
+    pub(super) event: usize,
+}
+
+/// An offset that has a message.
+struct Slot<'h> {
+    first: Sighting<'h>,
+    has_other_message: bool,
+}
+
+#[derive(Default)]
+struct Message<'h> {
+    send: Option<&'h HistoryOperation>,
+    /// The first send or poll that gave the message an offset.
+    first: Option<Sighting<'h>>,
+    has_other_offset: bool,
+    /// The earliest completion of a poll that returned the message.
+    polled: Option<usize>,
+}
+
+impl<'h> Logs<'h> {
+    /// Records conflicts between offsets in `findings`. Fails if a message is sent to a key twice.
+    pub(super) fn reconstruct(
+        history: &History,
+        actions: &'h [(&HistoryOperation, Action<'h>)],
+        findings: &mut Findings,
+    ) -> Result<Self, HistoryError> {
+        let mut logs = Logs::default();
+
+        for (operation, action) in actions {
+            let event = find_last_event(operation);
+            match action {
+                Action::Send {
+                    key,
+                    message,
+                    offset,
+                } => {
+                    let log = logs.by_key.entry(key).or_default();
+                    log.add_send(key, message, operation)
+                        .map_err(|why| history.create_error_at(operation.invoked, why))?;
+
+                    if let Some(offset) = *offset {
+                        let record = Record { offset, message };
+                        log.add_sighting(key, Sighting { record, event }, findings);
+                    }
+                }
+                Action::Poll(batches) => {
+                    for (key, records) in batches {
+                        let log = logs.by_key.entry(key).or_default();
+                        log.add_poll(key, records, event, findings);
+                    }
+                }
+                Action::Assign(_) | Action::Crash => {}
+            }
+        }
+
+        Ok(logs)
+    }
+
+    /// Finds the messages that a poll must not return, and those that some poll must return.
+    pub(super) fn check_messages(&self, findings: &mut Findings) {
+        for (key, log) in &self.by_key {
+            log.find_illegal_messages(key, findings);
+            log.find_missing_messages(key, findings);
+        }
+    }
+
+    /// Returns the first record whose offset is between `after` and `before`.
+    pub(super) fn find_record_between(
+        &self,
+        key: &Key,
+        after: i64,
+        before: i64,
+    ) -> Option<Sighting<'h>> {
+        if before.saturating_sub(after) <= 1 {
+            return None;
+        }
+
+        let slots = &self.by_key.get(key)?.slots;
+        let (_, slot) = slots.range((Excluded(after), Excluded(before))).next()?;
+        Some(slot.first)
+    }
+
+    /// Returns the send or poll that gave `message` its offset.
+    pub(super) fn locate_message(&self, key: &Key, message: &Value) -> Option<Sighting<'h>> {
+        self.by_key.get(key)?.messages.get(message)?.first
+    }
+
+    pub(super) fn count_keys(&self) -> u64 {
+        self.by_key.len() as u64
+    }
+
+    pub(super) fn count_acknowledged_messages(&self) -> u64 {
+        self.count_messages(|message| message.find_acknowledgement().is_some())
+    }
+
+    pub(super) fn count_polled_messages(&self) -> u64 {
+        self.count_messages(|message| message.polled.is_some())
+    }
+
+    fn count_messages(&self, condition: impl Fn(&Message) -> bool) -> u64 {
+        let messages = self.by_key.values().flat_map(|log| log.messages.values());
+        messages.filter(|message| condition(message)).count() as u64
+    }
+}
+
+impl<'h> Log<'h> {
+    fn add_send(
+        &mut self,
+        key: &Key,
+        value: &'h Value,
+        send: &'h HistoryOperation,
+    ) -> Result<(), String> {
+        let message = self.messages.entry(value).or_default();
+        if message.send.is_some() {
+            let value = value.to_short_text();
+            return Err(format!(
+                "the message {value} is sent to {key} twice: the messages of a key must be unique"
+            ));
+        }
+
+        message.send = Some(send);
+        Ok(())
+    }
+
+    fn add_poll(
+        &mut self,
+        key: &Key,
+        records: &[Record<'h>],
+        event: usize,
+        findings: &mut Findings,
+    ) {
+        for &record in records {
+            let message = self.add_sighting(key, Sighting { record, event }, findings);
+            message.polled = Some(message.polled.map_or(event, |other| other.min(event)));
+        }
+    }
+
+    /// Each offset and each message counts as one conflict at most.
+    fn add_sighting(
+        &mut self,
+        key: &Key,
+        sighting: Sighting<'h>,
+        findings: &mut Findings,
+    ) -> &mut Message<'h> {
+        let offset = sighting.record.offset;
+        let value = sighting.record.message;
+
+        let slot = self.slots.entry(offset).or_insert(Slot {
+            first: sighting,
+            has_other_message: false,
+        });
+        if slot.first.record.message != value && !slot.has_other_message {
+            slot.has_other_message = true;
+
+            let events = [slot.first.event, sighting.event];
+            findings.record(WorkloadAnomaly::InconsistentOffsets, value, &events, || {
+                let one = slot.first.record.message.to_short_text();
+                let other = value.to_short_text();
+                format!("offset {offset} of {key} has the messages {one} and {other}")
+            });
+        }
+
+        let message = self.messages.entry(value).or_default();
+        let first = *message.first.get_or_insert(sighting);
+        if first.record.offset != offset && !message.has_other_offset {
+            message.has_other_offset = true;
+
+            let events = [first.event, sighting.event];
+            findings.record(WorkloadAnomaly::Duplicate, value, &events, || {
+                let value = value.to_short_text();
+                let other = first.record.offset;
+                format!("the message {value} of {key} has the offsets {other} and {offset}")
+            });
+        }
+
+        message
+    }
+
+    fn find_illegal_messages(&self, key: &Key, findings: &mut Findings) {
+        for (value, message) in &self.messages {
+            let Some(poll) = message.polled else {
+                continue;
+            };
+            let describe = |problem: &str| {
+                let value = value.to_short_text();
+                format!("a poll of {key} returned the message {value}, {problem}")
+            };
+
+            match message.send.filter(|send| send.invoked < poll) {
+                None => findings.record(WorkloadAnomaly::Unexpected, value, &[poll], || {
+                    describe("which no client had sent")
+                }),
+                Some(send) if send.outcome == Completion::Fail => {
+                    let events = [find_last_event(send), poll];
+                    findings.record(WorkloadAnomaly::AbortedRead, value, &events, || {
+                        describe("although its send failed")
+                    });
+                }
+                Some(_) => {}
+            }
+        }
+    }
+
+    fn find_missing_messages(&self, key: &Key, findings: &mut Findings) {
+        let last_polled = self
+            .messages
+            .values()
+            .filter_map(|message| Some((message.first?.record.offset, message.polled?)))
+            .max();
+
+        for (value, message) in &self.messages {
+            // Without a poll, only the acknowledgement of the send can have shown the message.
+            let Some(send) = message.first.filter(|_| message.polled.is_none()) else {
+                continue;
+            };
+            let offset = send.record.offset;
+            let describe = || {
+                let value = value.to_short_text();
+                format!(
+                    "the message {value} was acknowledged at offset {offset} of {key}, but no \
+                     poll returned it"
+                )
+            };
+
+            match last_polled {
+                Some((last, poll)) if last >= offset => {
+                    findings.record(
+                        WorkloadAnomaly::LostWrite,
+                        value,
+                        &[send.event, poll],
+                        || format!("{}, although a poll returned offset {last}", describe()),
+                    );
+                }
+                _ => findings.record(WorkloadAnomaly::Unseen, value, &[send.event], describe),
+            }
+        }
+    }
+}
+
+impl Message<'_> {
+    fn find_acknowledgement(&self) -> Option<usize> {
+        find_ok_event(self.send?)
+    }
+}
