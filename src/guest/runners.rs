@@ -23,12 +23,56 @@ pub(super) const PYTHON: Runner = Runner {
     files: &[],
 };
 
-// The two constants are far apart, and independent of each other.
-
 pub(super) const NODE: Runner = Runner {
-    flags: &["-e"],
-    boot: "",
+    // The runner lets the real event loop drain before each callback. Node.js then waits for the
+    // background threads of V8, which can deadlock with the garbage collector (nodejs/node#54918).
+    flags: &["--single-threaded", "-e"],
+    boot: include_str!("runners/node/boot.js"),
     separator: &["--"],
-    environment: &[("TZ", "UTC")],
-    files: &[],
+    environment: &[
+        ("TZ", "UTC"),
+        ("LC_ALL", "C"),
+        // With one thread and no io_uring, real file operations finish in the order of their start.
+        ("UV_THREADPOOL_SIZE", "1"),
+        ("UV_USE_IO_URING", "0"),
+        // The program has no network, and parsing certificates can double the start-up time.
+        ("NODE_EXTRA_CA_CERTS", ""),
+    ],
+    files: &[
+        ("builtins.js", include_str!("runners/node/builtins.js")),
+        ("clock.js", include_str!("runners/node/clock.js")),
+        ("crypto.js", include_str!("runners/node/crypto.js")),
+        (
+            "deadline_queue.js",
+            include_str!("runners/node/deadline_queue.js"),
+        ),
+        (
+            "descriptors.js",
+            include_str!("runners/node/descriptors.js"),
+        ),
+        ("event_loop.js", include_str!("runners/node/event_loop.js")),
+        ("exit.js", include_str!("runners/node/exit.js")),
+        ("host.js", include_str!("runners/node/host.js")),
+        ("inbox.js", include_str!("runners/node/inbox.js")),
+        ("lockstep.js", include_str!("runners/node/lockstep.js")),
+        ("main.js", include_str!("runners/node/main.js")),
+        ("patch.js", include_str!("runners/node/patch.js")),
+        ("random.js", include_str!("runners/node/random.js")),
+        (
+            "stack_traces.js",
+            include_str!("runners/node/stack_traces.js"),
+        ),
+        ("stdin.js", include_str!("runners/node/stdin.js")),
+        ("stdout.js", include_str!("runners/node/stdout.js")),
+        ("time.js", include_str!("runners/node/time.js")),
+        (
+            "timer_promises.js",
+            include_str!("runners/node/timer_promises.js"),
+        ),
+        ("timers.js", include_str!("runners/node/timers.js")),
+        (
+            "unsupported.js",
+            include_str!("runners/node/unsupported.js"),
+        ),
+    ],
 };

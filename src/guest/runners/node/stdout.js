@@ -1,0 +1,71 @@
+// The program's stdout and stderr, whose lines become `send` and `log` lines. The console writes
+// to these streams.
+
+"use strict";
+
+const { Writable } = require("node:stream");
+const { StringDecoder } = require("node:string_decoder");
+const lockstep = require("./lockstep.js");
+const { replace } = require("./patch.js");
+
+/** Collects writes into lines. */
+class Output {
+  #word;
+  #decoder = new StringDecoder("utf8");
+  #partialLine = "";
+
+  /** @param {"send" | "log"} word */
+  constructor(word) {
+    this.#word = word;
+  }
+
+  /** @param {string | NodeJS.ArrayBufferView} data A write can end inside a character. */
+  write(data) {
+    const lines = this.#decoder.write(data).split("\n");
+    lines[0] = this.#partialLine + lines[0];
+    this.#partialLine = lines.pop() ?? "";
+
+    for (const line of lines) {
+      lockstep.writeLine(`${this.#word} ${line}`);
+    }
+  }
+
+  finishLine() {
+    if (this.#partialLine !== "") {
+      this.write("\n");
+    }
+  }
+}
+
+const messages = new Output("send");
+const logs = new Output("log");
+
+function install() {
+  replace(process, { stdout: createStream(messages, 1), stderr: createStream(logs, 2) });
+}
+
+/**
+ * @param {Output} output
+ * @param {number} fd
+ */
+function createStream(output, fd) {
+  const stream = new Writable({
+    decodeStrings: false,
+    write(data, encoding, done) {
+      const needsDecoding = typeof data === "string" && encoding !== "utf8";
+      output.write(needsDecoding ? Buffer.from(data, encoding) : data);
+      done();
+    },
+  });
+
+  return Object.assign(stream, { fd });
+}
+
+/** Passes on everything that the program has written, because the process ends. */
+function flush() {
+  messages.finishLine();
+  logs.finishLine();
+  lockstep.flush();
+}
+
+module.exports = { messages, logs, install, flush };

@@ -1,0 +1,90 @@
+// Clear errors for the features that the runner cannot simulate. Without them, a program would
+// hang, or differ between two runs of one seed.
+
+"use strict";
+
+const { replace } = require("./patch.js");
+
+const NETWORK_ADVICE = "nodes communicate through messages on stdin and stdout";
+const THREAD_ADVICE = "it would run in real time; do the work in the main thread";
+
+function install() {
+  const fs = require("node:fs");
+
+  refuse(globalThis, ["fetch", "WebSocket", "EventSource"], "a real network", NETWORK_ADVICE);
+  refuse(globalThis, ["MessageChannel", "BroadcastChannel"], "a message port", THREAD_ADVICE);
+  refuse(Atomics, ["waitAsync"], "`Atomics.waitAsync`", "use `setTimeout` or a promise");
+
+  refuse(fs, ["watch", "watchFile"], "watching files", NETWORK_ADVICE);
+  refuse(fs.promises, ["watch"], "watching files", NETWORK_ADVICE);
+}
+
+/** HTTP and TLS use these sockets too. */
+function patchNetwork() {
+  const dgram = require("node:dgram");
+  const dns = require("node:dns");
+  const net = require("node:net");
+
+  refuse(net.Socket.prototype, ["connect"], "a real socket", NETWORK_ADVICE);
+  refuse(net.Server.prototype, ["listen"], "a real socket", NETWORK_ADVICE);
+  refuse(dgram.Socket.prototype, ["bind", "connect", "send"], "a real socket", NETWORK_ADVICE);
+
+  const resolvers = [dns.Resolver.prototype, dns.promises.Resolver.prototype];
+  for (const target of [dns, dns.promises, ...resolvers]) {
+    const queries = Object.keys(target).filter((name) => /^(lookup|resolve|reverse)/.test(name));
+    refuse(target, queries, "a DNS query", NETWORK_ADVICE);
+  }
+}
+
+function patchChildProcesses() {
+  const childProcess = require("node:child_process");
+  const synchronous = ["spawnSync", "execSync", "execFileSync"];
+
+  // All asynchronous functions call this method.
+  refuse(childProcess.ChildProcess.prototype, ["spawn"], "a child process", THREAD_ADVICE);
+  refuse(childProcess, synchronous, "a child process", THREAD_ADVICE);
+}
+
+function patchWorkers() {
+  const workerThreads = require("node:worker_threads");
+
+  refuse(workerThreads, ["Worker"], "a worker thread", THREAD_ADVICE);
+  refuse(workerThreads, ["MessageChannel", "BroadcastChannel"], "a message port", THREAD_ADVICE);
+}
+
+/**
+ * Makes functions and constructors throw, as far as this version of Node.js has them.
+ * @param {object} target
+ * @param {string[]} names
+ * @param {string} feature
+ * @param {string} advice
+ */
+function refuse(target, names, feature, advice) {
+  function refused() {
+    throw createError(feature, advice);
+  }
+
+  for (const name of names) {
+    if (name in target) {
+      replace(target, { [name]: refused });
+    }
+  }
+}
+
+/**
+ * @param {string} feature
+ * @param {string} advice
+ */
+function createError(feature, advice) {
+  const error = new Error(`atropos cannot simulate ${feature}: ${advice}`);
+  return Object.assign(error, { code: "ERR_ATROPOS_UNSUPPORTED" });
+}
+
+module.exports = {
+  install,
+  patchNetwork,
+  patchChildProcesses,
+  patchWorkers,
+  refuse,
+  createError,
+};
