@@ -15,12 +15,40 @@ pub(super) struct Runner {
     pub(super) files: &'static [(&'static str, &'static str)],
 }
 
+/// The name and the text of a file of the Python runner.
+macro_rules! python_file {
+    ($name:literal) => {
+        ($name, include_str!(concat!("runners/python/", $name)))
+    };
+}
+
 pub(super) const PYTHON: Runner = Runner {
-    flags: &["-c"],
-    boot: "",
+    // `-B` writes no `__pycache__`. `-S` leaves `site` to the runner, which patches first.
+    flags: &["-B", "-S", "-c"],
+    boot: include_str!("runners/python/boot.py"),
     separator: &[],
     environment: &[("PYTHONHASHSEED", "0"), ("TZ", "UTC")],
-    files: &[],
+    files: &[
+        python_file!("atropos.py"),
+        python_file!("atropos_runner/__init__.py"),
+        python_file!("atropos_runner/clocks.py"),
+        python_file!("atropos_runner/entropy.py"),
+        python_file!("atropos_runner/event_loop.py"),
+        python_file!("atropos_runner/files.py"),
+        python_file!("atropos_runner/host.py"),
+        python_file!("atropos_runner/imports.py"),
+        python_file!("atropos_runner/link.py"),
+        python_file!("atropos_runner/pipes.py"),
+        python_file!("atropos_runner/program.py"),
+        python_file!("atropos_runner/queues.py"),
+        python_file!("atropos_runner/readiness.py"),
+        python_file!("atropos_runner/scheduler.py"),
+        python_file!("atropos_runner/selector.py"),
+        python_file!("atropos_runner/semaphores.py"),
+        python_file!("atropos_runner/signals.py"),
+        python_file!("atropos_runner/sockets.py"),
+        python_file!("atropos_runner/threads.py"),
+    ],
 };
 
 pub(super) const NODE: Runner = Runner {

@@ -1,0 +1,11 @@
+"""Runs an unchanged Maelstrom program in lock-step with the simulator.
+
+- `program` installs the other modules, and runs the program as `__main__`.
+- `link` speaks the lock-step protocol. `scheduler` has the time, and runs one thread at a time.
+- `pipes` simulates file descriptors. `files` and `readiness` put file objects and `select` on them.
+- `threads`, `clocks`, `entropy`, `signals` and `host` replace parts of the built-in modules.
+- `imports` patches a standard module when the program imports it. Only then are `queues`,
+  `selector`, `sockets`, `semaphores` and `event_loop` compiled, which keeps the start short.
+
+For the same reason, no module imports `typing` at run time.
+"""

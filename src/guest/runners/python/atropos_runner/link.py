@@ -1,0 +1,77 @@
+"""The pipes to the simulator, and the lines of the lock-step protocol on them."""
+
+from __future__ import annotations
+
+import os
+from os import _exit as real_exit
+from os import write as real_write
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import BinaryIO, NoReturn
+
+# The simulator can stop a flood only if it sees the lines.
+MAX_BUFFERED_BYTES = 64 * 1024
+
+# The records that survived on the disk. A damaged record is None.
+records: list[bytes | None] = []
+
+_events: BinaryIO
+_output_fd = -1
+_output = bytearray()
+
+
+def connect(events: BinaryIO) -> list[bytes]:
+    """Takes over stdout, and reads the records. Returns the words of the `start` event."""
+    global _events, _output_fd
+    _events = events
+    _output_fd = os.dup(1)
+
+    while True:
+        line = _read_line()
+        if line.startswith(b"record "):
+            records.append(line[len(b"record ") : -1])
+        elif line == b"damaged\n":
+            records.append(None)
+        else:
+            return line.split()
+
+
+def emit(lines: bytes) -> None:
+    """Adds complete lines to the answer of this turn."""
+    _output.extend(lines)
+    if len(_output) >= MAX_BUFFERED_BYTES:
+        flush()
+
+
+def end_turn(deadline_ns: int | None) -> list[bytes]:
+    """Returns the next event: its name, MONO, WALL, and its argument if it has one."""
+    _output.extend(b"idle\n" if deadline_ns is None else b"idle %d\n" % deadline_ns)
+    flush()
+
+    return _read_line().split(b" ", 3)
+
+
+def flush() -> None:
+    if not _output.isascii():
+        # The protocol is UTF-8, whatever bytes the program has written.
+        _output[:] = _output.decode(errors="replace").encode()
+
+    try:
+        while _output:
+            del _output[: real_write(_output_fd, _output)]
+    except BrokenPipeError:
+        real_exit(0)
+
+
+def exit_process(code: int) -> NoReturn:
+    flush()
+    real_exit(code)
+
+
+def _read_line() -> bytes:
+    line = _events.readline()
+    if not line:
+        real_exit(0)
+
+    return line

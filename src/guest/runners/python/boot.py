@@ -1,0 +1,51 @@
+"""Loads the runner from the first line of stdin, and starts it. Python gets this text with `-c`."""
+
+import sys
+
+# `-c` puts the working directory on the path, where a file could hide a standard module.
+if sys.path[0] == "":
+    del sys.path[0]
+
+import json
+import os
+from importlib.machinery import ModuleSpec
+from types import ModuleType
+
+
+class Importer:
+    """Imports the files of the runner from memory."""
+
+    def __init__(self, files: "dict[str, str]") -> None:
+        self.files = files
+
+    def find_spec(self, name: str, path: object, target: object = None) -> "ModuleSpec | None":
+        stem = name.replace(".", "/")
+        for file in (f"{stem}.py", f"{stem}/__init__.py"):
+            if file in self.files:
+                is_package = file.endswith("/__init__.py")
+                return ModuleSpec(name, self, origin=file, is_package=is_package)  # type: ignore[arg-type]
+
+        return None
+
+    def create_module(self, spec: ModuleSpec) -> None:
+        return None
+
+    def exec_module(self, module: ModuleType) -> None:
+        assert module.__spec__ and module.__spec__.origin
+        file = module.__spec__.origin
+        exec(compile(self.files[file], f"<{file}>", "exec"), vars(module))  # noqa: S102
+
+
+def boot() -> None:
+    if sys.implementation.name != "cpython" or sys.hexversion < 0x03090000:
+        sys.exit(f"atropos needs CPython 3.9 or later, but this is {sys.version.split()[0]}")
+
+    events = os.fdopen(os.dup(0), "rb")
+    sys.meta_path.insert(0, Importer(json.loads(events.readline())))
+
+    from atropos_runner import program
+
+    program.run(events)
+
+
+boot()
