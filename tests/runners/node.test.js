@@ -112,6 +112,7 @@ test("messages wait while stdin is paused", async () => {
 test("writes become lines in their order", async () => {
   const result = await run(`
     const fs = require("fs");
+    process.stdout._handle.setBlocking(true);
     process.stdout.write("a", () => console.log("d"));
     fs.writeSync(1, "b");
     console.warn("%d%s", 1, "x", { y: [2] });
@@ -493,6 +494,18 @@ test("a program can signal itself", async () => {
   assert.equal(result.status, "SIGKILL");
 });
 
+test("a program that catches all errors ends with the simulator", async () => {
+  const source = `
+    for (;;) {
+      try {
+        require("fs").writeSync(1, "flood\\n");
+      } catch {}
+    }`;
+  const result = await run(source, { closesOutput: true });
+
+  assert.equal(result.status, 1);
+});
+
 test("features that cannot be simulated throw", async () => {
   // Should a guard fail, its call still reaches nothing outside the folder of the test.
   const result = await run(`
@@ -508,6 +521,7 @@ test("features that cannot be simulated throw", async () => {
       () => require("crypto").generateKeyPairSync("ed25519"),
       () => require("fs").readFileSync(0),
       () => require("fs").watch(__dirname),
+      () => require("fs").promises.watch(__dirname),
     ];
     for (const attempt of attempts) {
       try {
@@ -517,7 +531,7 @@ test("features that cannot be simulated throw", async () => {
       }
     }`);
 
-  assertLines(result, Array(10).fill("0 send ERR_ATROPOS_UNSUPPORTED"));
+  assertLines(result, Array(11).fill("0 send ERR_ATROPOS_UNSUPPORTED"));
 });
 
 /**

@@ -24,6 +24,7 @@ const readline = require("node:readline");
  * @property {Event[]} [events] In the order of their times.
  * @property {bigint} [seed]
  * @property {number} [untilMs]
+ * @property {boolean} [closesOutput] Closes the program's stdout, as a killed simulator does.
  *
  * @typedef {object} Result
  * @property {string[]} lines The `send` and `log` lines, each after the time of its turn in ms.
@@ -109,6 +110,12 @@ async function runFile(program, options = {}) {
   const timeline = new Timeline(options);
   child.stdin.write(`${JSON.stringify(runner.files)}\n`);
   child.stdin.write(`record ignored\ndamaged\nstart ${timeline.clocks()} ${options.seed ?? 1n}\n`);
+
+  if (options.closesOutput) {
+    child.stdout.destroy();
+    const [code, signal] = await closed;
+    return { lines: [], turns: 0, hasEnded: true, status: code ?? signal, stderr };
+  }
 
   const lines = [];
   let turns = 0;

@@ -7,17 +7,20 @@
 
 const Module = require("node:module");
 const crypto = require("./crypto.js");
+const descriptors = require("./descriptors.js");
 const host = require("./host.js");
-const { defineLazyGlobal, intercept } = require("./patch.js");
+const { intercept, replaceLazily } = require("./patch.js");
 const time = require("./time.js");
 const unsupported = require("./unsupported.js");
 
 /** The patches that are not applied yet, each with the modules that need it. */
 const pendingPatches = new Map([
   [crypto.patch, ["crypto"]],
+  [descriptors.patchPromises, ["fs/promises"]],
   [host.patchOs, ["os"]],
   [time.patchPerformance, ["perf_hooks"]],
   [unsupported.patchChildProcesses, ["child_process", "cluster"]],
+  [unsupported.patchFilePromises, ["fs/promises"]],
   [unsupported.patchWorkers, ["worker_threads"]],
   [
     unsupported.patchNetwork,
@@ -41,8 +44,9 @@ function install() {
     return proceed();
   });
 
-  defineLazyGlobal("crypto", () => require("node:crypto").webcrypto);
-  defineLazyGlobal("performance", () => require("node:perf_hooks").performance);
+  replaceLazily(globalThis, "crypto", () => require("node:crypto").webcrypto);
+  replaceLazily(globalThis, "performance", () => require("node:perf_hooks").performance);
+  replaceLazily(require("node:fs"), "promises", () => require("node:fs/promises"));
 }
 
 /** @param {string} name */

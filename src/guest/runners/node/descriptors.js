@@ -35,15 +35,15 @@ function install() {
 
   redirect(fs, "readSync", STDIN, (_, buffer, ...range) => stdin.readSync(select(buffer, range)));
   redirect(fs, "read", STDIN, read);
-
-  patchPromises();
 }
 
 function patchPromises() {
-  redirect(fs.promises, "open", ALL, async (fd) => createFileHandle(fd));
-  redirect(fs.promises, "readFile", STDIN, async () => refuseReadingToEnd());
-  redirect(fs.promises, "writeFile", OUTPUTS, promisify(fs.writeFile));
-  redirect(fs.promises, "appendFile", OUTPUTS, promisify(fs.appendFile));
+  const promises = require("node:fs/promises");
+
+  redirect(promises, "open", ALL, async (fd) => createFileHandle(fd));
+  redirect(promises, "readFile", STDIN, async () => refuseReadingToEnd());
+  redirect(promises, "writeFile", OUTPUTS, promisify(fs.writeFile));
+  redirect(promises, "appendFile", OUTPUTS, promisify(fs.appendFile));
 }
 
 /**
@@ -168,4 +168,4 @@ function createFileHandle(fd) {
   };
 }
 
-module.exports = { install };
+module.exports = { install, patchPromises };

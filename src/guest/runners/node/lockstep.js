@@ -63,9 +63,14 @@ function flush() {
   const bytes = Buffer.from(unwritten);
   unwritten = "";
 
-  let offset = 0;
-  while (offset < bytes.length) {
-    offset += writeSync(1, bytes, offset);
+  try {
+    let offset = 0;
+    while (offset < bytes.length) {
+      offset += writeSync(1, bytes, offset);
+    }
+  } catch {
+    // The simulator has ended. A program that caught the error could outlive it.
+    exitAtOnce(1);
   }
 }
 

@@ -36,26 +36,27 @@ function intercept(target, name, handler) {
 }
 
 /**
- * Calls `prepare` before the program first gets the value of a global, if that global exists.
+ * Gives an existing property the value of `prepare()` when the program first reads it.
+ * @param {object} target
  * @param {string} name
- * @param {() => unknown} prepare Returns the value.
+ * @param {() => unknown} prepare
  */
-function defineLazyGlobal(name, prepare) {
-  if (!(name in globalThis)) {
+function replaceLazily(target, name, prepare) {
+  if (!(name in target)) {
     return;
   }
 
-  Object.defineProperty(globalThis, name, {
+  Object.defineProperty(target, name, {
     configurable: true,
     get() {
       const value = prepare();
-      replace(globalThis, { [name]: value });
+      replace(target, { [name]: value });
       return value;
     },
     set(value) {
-      replace(globalThis, { [name]: value });
+      replace(target, { [name]: value });
     },
   });
 }
 
-module.exports = { replace, intercept, defineLazyGlobal };
+module.exports = { replace, intercept, replaceLazily };

@@ -58,7 +58,10 @@ function createStream(output, fd) {
     },
   });
 
-  return Object.assign(stream, { fd });
+  // Programs use this private method of Node.js to make a pipe synchronous, which this stream is.
+  const handle = { setBlocking: () => 0 };
+
+  return Object.assign(stream, { fd, _handle: handle });
 }
 
 /** Passes on everything that the program has written, because the process ends. */

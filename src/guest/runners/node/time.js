@@ -2,6 +2,7 @@
 
 "use strict";
 
+const util = require("node:util");
 const clock = require("./clock.js");
 const { intercept, replace } = require("./patch.js");
 
@@ -20,6 +21,7 @@ function install() {
   replace(process, { hrtime, uptime: () => readUptimeMs() / 1000 });
 
   intercept(Atomics, "wait", waitOnSharedMemory);
+  intercept(util, "log", (_, args) => logWithTime(args));
 }
 
 /** A proxy keeps the prototype, so subclasses, `instanceof` and cloned dates work as usual. */
@@ -102,6 +104,15 @@ function waitOnSharedMemory(proceed, [array, index, value, timeout]) {
   }
 
   return result;
+}
+
+/**
+ * The `util.log` of Node.js 22 and earlier, which prints a prefix such as `1 Jan 00:00:00 - `.
+ * @param {unknown[]} args
+ */
+function logWithTime(args) {
+  const [, day, month, , time] = new Date().toUTCString().split(" ");
+  console.log("%d %s %s - %s", Number(day), month, time, util.format(...args));
 }
 
 function readWallMs() {

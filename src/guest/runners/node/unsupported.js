@@ -9,14 +9,14 @@ const NETWORK_ADVICE = "nodes communicate through messages on stdin and stdout";
 const THREAD_ADVICE = "it would run in real time; do the work in the main thread";
 
 function install() {
-  const fs = require("node:fs");
-
-  refuse(globalThis, ["fetch", "WebSocket", "EventSource"], "a real network", NETWORK_ADVICE);
-  refuse(globalThis, ["MessageChannel", "BroadcastChannel"], "a message port", THREAD_ADVICE);
+  refuseGlobals(["fetch", "WebSocket", "EventSource"], "a real network", NETWORK_ADVICE);
+  refuseGlobals(["MessageChannel", "BroadcastChannel"], "a message port", THREAD_ADVICE);
   refuse(Atomics, ["waitAsync"], "`Atomics.waitAsync`", "use `setTimeout` or a promise");
+  refuse(require("node:fs"), ["watch", "watchFile"], "watching files", NETWORK_ADVICE);
+}
 
-  refuse(fs, ["watch", "watchFile"], "watching files", NETWORK_ADVICE);
-  refuse(fs.promises, ["watch"], "watching files", NETWORK_ADVICE);
+function patchFilePromises() {
+  refuse(require("node:fs/promises"), ["watch"], "watching files", NETWORK_ADVICE);
 }
 
 /** HTTP and TLS use these sockets too. */
@@ -25,7 +25,8 @@ function patchNetwork() {
   const dns = require("node:dns");
   const net = require("node:net");
 
-  refuse(net.Socket.prototype, ["connect"], "a real socket", NETWORK_ADVICE);
+  // A socket on an open descriptor needs no `connect`.
+  refuse(net.Socket.prototype, ["connect", "_read", "_write"], "a real socket", NETWORK_ADVICE);
   refuse(net.Server.prototype, ["listen"], "a real socket", NETWORK_ADVICE);
   refuse(dgram.Socket.prototype, ["bind", "connect", "send"], "a real socket", NETWORK_ADVICE);
 
@@ -50,6 +51,23 @@ function patchWorkers() {
 
   refuse(workerThreads, ["Worker"], "a worker thread", THREAD_ADVICE);
   refuse(workerThreads, ["MessageChannel", "BroadcastChannel"], "a message port", THREAD_ADVICE);
+}
+
+/**
+ * @param {string[]} names
+ * @param {string} feature
+ * @param {string} advice
+ */
+function refuseGlobals(names, feature, advice) {
+  // Redefining a lazy global would load its module first, which takes longer than all of start-up.
+  for (const name of names) {
+    if (name in globalThis) {
+      Reflect.deleteProperty(globalThis, name);
+      replace(globalThis, { [name]: undefined });
+    }
+  }
+
+  refuse(globalThis, names, feature, advice);
 }
 
 /**
@@ -82,6 +100,7 @@ function createError(feature, advice) {
 
 module.exports = {
   install,
+  patchFilePromises,
   patchNetwork,
   patchChildProcesses,
   patchWorkers,
