@@ -4,8 +4,8 @@
 
 use wasmi::{Config, CustomFuelCosts, OperatorCost};
 
-/// The fuel that a Go program uses in about one second of processor time.
-const FUEL_PER_SECOND: u64 = 150_000_000;
+/// The fuel that typical Go code uses in one second. An empty loop uses six times as much.
+const FUEL_PER_SECOND: u64 = 20_000_000;
 
 pub(super) const FUEL_PER_TURN: u64 = 10 * FUEL_PER_SECOND;
 pub(super) const FUEL_PER_MILLISECOND: u64 = FUEL_PER_SECOND / 1_000;

@@ -20,6 +20,8 @@ mod poll;
 mod program;
 mod stdio;
 mod system;
+#[cfg(test)]
+mod tests;
 
 use std::path::Path;
 
@@ -124,7 +126,7 @@ impl WasmGuest {
         match outcome.map_err(|error| describe_trap(&error))? {
             TypedResumableCall::Finished(()) => Err(describe_exit(0)),
             TypedResumableCall::OutOfFuel(_) => Err(GuestFailure::NeverIdle(format!(
-                "{} WebAssembly calls and branches (about 10s of real time)",
+                "{} WebAssembly calls and branches (about 10s of computation)",
                 self.fuel_per_turn
             ))),
             TypedResumableCall::HostTrap(call) => match self.store.data_mut().interrupt.take() {

@@ -1,0 +1,328 @@
+//! Tests the host with small modules. `tests/runners/go.sh` tests it with Go programs.
+
+use super::super::lockstep::{Input, MAX_LINES_PER_TURN};
+use super::binary::{self, CODE_SECTION, Code, IMPORT_SECTION, Section};
+use super::imports::WASI;
+use super::*;
+
+const I32: u8 = 0x7f;
+const I64: u8 = 0x7e;
+const FUEL: u64 = 1_000_000;
+const SECOND: u64 = 1_000_000_000;
+
+/// The imports of each test module: name, parameters and results.
+const CALLS: [(&str, &[u8], &[u8]); 8] = [
+    ("clock_time_get", &[I32, I64, I32], &[I32]),
+    ("fd_fdstat_set_flags", &[I32; 2], &[I32]),
+    ("fd_read", &[I32; 4], &[I32]),
+    ("fd_write", &[I32; 4], &[I32]),
+    ("poll_oneoff", &[I32; 4], &[I32]),
+    ("proc_exit", &[I32], &[]),
+    ("random_get", &[I32; 2], &[I32]),
+    ("sock_accept", &[I32; 3], &[I32]),
+];
+
+// Addresses in the memory of a test module.
+const VECTOR: i32 = 0;
+const VECTOR_SIZE: i32 = 4;
+const RESULT: i32 = 8;
+const BUFFER: i32 = 64;
+const EVENTS: i32 = 256;
+
+impl Code {
+    /// Leaves the error number on the stack.
+    fn wasi(&mut self, name: &str, arguments: &[i32]) -> &mut Self {
+        let index = CALLS.iter().position(|call| call.0 == name).unwrap();
+        for (argument, kind) in arguments.iter().zip(CALLS[index].1) {
+            match *kind {
+                I64 => self.i64_zero(),
+                _ => self.i32_const(*argument),
+            };
+        }
+
+        self.call(index as u32)
+    }
+
+    fn exit_with_top_of_stack(&mut self) {
+        self.wasi("proc_exit", &[]);
+    }
+
+    fn forever(&mut self, body: impl FnOnce(&mut Code)) {
+        const LOOP: [u8; 2] = [0x03, 0x40];
+        const BRANCH_TO_LOOP: [u8; 2] = [0x0c, 0];
+
+        self.0.extend(LOOP);
+        body(self);
+        self.0.extend(BRANCH_TO_LOOP);
+        self.end();
+    }
+}
+
+/// Assembles a module whose imports come from `namespace`.
+fn assemble(namespace: &str, write_code: impl FnOnce(&mut Code)) -> Vec<u8> {
+    const FUNCTION_TYPE: u8 = 0x60;
+    let entry = CALLS.len() as u8;
+
+    let mut types = vec![entry + 1];
+    let mut imports = vec![entry];
+    for (index, (name, parameters, results)) in CALLS.into_iter().enumerate() {
+        types.push(FUNCTION_TYPE);
+        binary::write_sized(&mut types, parameters);
+        binary::write_sized(&mut types, results);
+
+        binary::write_sized(&mut imports, namespace.as_bytes());
+        binary::write_sized(&mut imports, name.as_bytes());
+        imports.extend([0, index as u8]);
+    }
+    types.extend([FUNCTION_TYPE, 0, 0]);
+
+    let no_locals = vec![0];
+    let mut body = Code(no_locals);
+    write_code(&mut body);
+    let mut code = vec![1];
+    binary::write_sized(&mut code, &body.end().0);
+
+    let functions = [1, entry];
+    let one_page = [1, 0, 1];
+    let exports = [b"\x02\x06memory\x02\x00\x06_start\x00", &[entry][..]].concat();
+    let sections: [(u8, &[u8]); 6] = [
+        (1, &types),
+        (IMPORT_SECTION, &imports),
+        (3, &functions),
+        (5, &one_page),
+        (7, &exports),
+        (CODE_SECTION, &code),
+    ];
+
+    binary::write_module(&sections.map(|(id, content)| Section { id, content }))
+}
+
+struct Node {
+    guest: WasmGuest,
+    output: Vec<Output>,
+}
+
+impl Node {
+    /// `buffer` is the content of the memory at [`BUFFER`], to which [`VECTOR`] points.
+    fn new(buffer: &[u8], write_code: impl FnOnce(&mut Code)) -> Node {
+        let program = Program::compile(&assemble(WASI, write_code)).unwrap();
+        Node::of(&program, buffer)
+    }
+
+    fn of(program: &Program, buffer: &[u8]) -> Node {
+        let mut guest = WasmGuest::new(program, &[], FUEL).unwrap();
+
+        let mut memory = memory::Memory::from(guest.memory.data_mut(&mut guest.store));
+        let size = buffer.len() as u32;
+        memory.write_u32(VECTOR as u32, BUFFER as u32).unwrap();
+        memory.write_u32(VECTOR_SIZE as u32, size).unwrap();
+        memory.write(BUFFER as u32, buffer).unwrap();
+
+        Node {
+            guest,
+            output: Vec::new(),
+        }
+    }
+
+    fn start(&mut self, seed: u64) -> Result<Option<u64>, GuestFailure> {
+        self.turn(SECOND, Input::Start { seed, records: &[] })
+    }
+
+    /// The wall clock is 100 seconds ahead of the monotonic clock.
+    fn turn(&mut self, monotonic_ns: u64, input: Input<'_>) -> Result<Option<u64>, GuestFailure> {
+        let turn = Turn {
+            monotonic_ns,
+            wall_ns: monotonic_ns + 100 * SECOND,
+            input,
+        };
+        self.guest.take_turn(&turn, &mut self.output)
+    }
+
+    fn read_u64(&self, address: i32) -> u64 {
+        let bytes = self.guest.memory.data(&self.guest.store);
+        u64::from_le_bytes(memory::field(bytes, address as usize))
+    }
+}
+
+fn exit(code: u32) -> Result<Option<u64>, GuestFailure> {
+    Err(describe_exit(code))
+}
+
+#[test]
+fn blocking_read_waits_for_a_message() {
+    let mut node = Node::new(&[0; 3], |code| {
+        code.forever(|code| {
+            code.wasi("fd_read", &[0, VECTOR, 1, VECTOR_SIZE]).drop();
+            code.wasi("fd_write", &[1, VECTOR, 1, RESULT]).drop();
+        });
+    });
+
+    assert_eq!(node.start(0), Ok(None));
+    assert_eq!(node.turn(2 * SECOND, Input::Timer), Ok(None));
+    assert_eq!(node.output, []);
+
+    // The line is longer than the buffer, and a read splits a character.
+    assert_eq!(node.turn(3 * SECOND, Input::Message("déjà vu")), Ok(None));
+    assert_eq!(node.output, [Output::Send("déjà vu".to_owned())]);
+}
+
+#[test]
+fn non_blocking_read_of_empty_stdin_fails() {
+    let mut node = Node::new(&[0; 3], |code| {
+        code.wasi("fd_fdstat_set_flags", &[0, 4]).drop();
+        code.wasi("fd_read", &[0, VECTOR, 1, RESULT]);
+        code.exit_with_top_of_stack();
+    });
+
+    assert_eq!(node.start(0), exit(system::Errno::Again as u32));
+}
+
+#[test]
+fn sleep_ends_at_its_deadline_and_not_at_a_message() {
+    let mut subscription = [0; 48];
+    subscription[24..32].copy_from_slice(&(5 * SECOND).to_le_bytes());
+    let mut node = Node::new(&subscription, |code| {
+        code.wasi("poll_oneoff", &[BUFFER, EVENTS, 1, RESULT]);
+        code.exit_with_top_of_stack();
+    });
+
+    let deadline = Ok(Some(6 * SECOND));
+    assert_eq!(node.start(0), deadline);
+    assert_eq!(node.turn(2 * SECOND, Input::Message("{}")), deadline);
+    assert_eq!(node.turn(6 * SECOND, Input::Timer), exit(0));
+    assert_eq!(node.read_u64(RESULT), 1);
+}
+
+#[test]
+fn each_reading_advances_both_clocks() {
+    let mut node = Node::new(&[], |code| {
+        code.wasi("clock_time_get", &[1, 0, RESULT]).drop();
+        code.wasi("clock_time_get", &[0, 0, BUFFER]).drop();
+    });
+
+    assert_eq!(node.start(0), exit(0));
+    assert_eq!(node.read_u64(RESULT), SECOND + 1_000);
+    assert_eq!(node.read_u64(BUFFER), 101 * SECOND + 2_000);
+}
+
+#[test]
+fn loop_that_polls_the_clock_waits() {
+    let mut node = Node::new(&[], |code| {
+        code.forever(|code| {
+            code.wasi("clock_time_get", &[1, 0, RESULT]).drop();
+        });
+    });
+
+    // 1,000 readings, and a wait of 1 ms. Later waits come after 16 readings.
+    let deadline = SECOND + 2_000_000;
+    assert_eq!(node.start(0), Ok(Some(deadline)));
+    let next_deadline = deadline + 1_016_000;
+    assert_eq!(node.turn(deadline, Input::Timer), Ok(Some(next_deadline)));
+}
+
+#[test]
+fn seed_determines_random_bytes() {
+    let draw = |seed| {
+        let mut node = Node::new(&[], |code| {
+            code.wasi("random_get", &[BUFFER, 8]).drop();
+        });
+        assert_eq!(node.start(seed), exit(0));
+        node.read_u64(BUFFER)
+    };
+
+    assert_eq!(draw(1), draw(1));
+    assert_ne!(draw(1), draw(2));
+}
+
+#[test]
+fn endless_loop_runs_out_of_fuel() {
+    let mut node = Node::new(&[], |code| code.forever(|_| {}));
+
+    assert!(matches!(node.start(0), Err(GuestFailure::NeverIdle(_))));
+}
+
+#[test]
+fn first_instance_pays_no_fuel_for_translation() {
+    let program = Program::compile(&assemble(WASI, |_| {})).unwrap();
+    let find_fuel_left = || {
+        let mut node = Node::of(&program, &[]);
+        assert_eq!(node.start(0), exit(0));
+        node.guest.store.get_fuel().unwrap()
+    };
+
+    assert_eq!(find_fuel_left(), find_fuel_left());
+}
+
+#[test]
+fn flood_ends_the_turn() {
+    let mut node = Node::new(&[b'\n'; 10_000], |code| {
+        code.forever(|code| {
+            code.wasi("fd_write", &[2, VECTOR, 1, RESULT]).drop();
+        });
+    });
+
+    assert_eq!(node.start(0), Err(GuestFailure::Flood));
+    assert_eq!(node.output.len(), MAX_LINES_PER_TURN);
+}
+
+#[test]
+fn exit_keeps_an_unfinished_line_of_stderr() {
+    let mut node = Node::new(b"one\ntwo", |code| {
+        code.wasi("fd_write", &[2, VECTOR, 1, RESULT]).drop();
+        code.wasi("proc_exit", &[7]);
+    });
+
+    assert_eq!(node.start(0), exit(7));
+    assert_eq!(node.output, ["one", "two"].map(|s| Output::Log(s.into())));
+}
+
+#[test]
+fn memory_beyond_the_limit_ends_the_program() {
+    const MEMORY_GROW: [u8; 2] = [0x40, 0];
+    const PAGES_PER_MIB: i32 = 16;
+    let mut node = Node::new(&[], |code| {
+        code.i32_const(MAX_MEMORY_MIB as i32 * PAGES_PER_MIB);
+        code.0.extend(MEMORY_GROW);
+        code.drop();
+    });
+
+    let reason = "exceeded the memory limit of 512 MiB".to_owned();
+    assert_eq!(node.start(0), Err(GuestFailure::Ended(reason)));
+}
+
+#[test]
+fn bad_calls_return_error_numbers() {
+    use system::Errno::{BadAddress, BadDescriptor, Invalid, NotSupported};
+
+    for (name, arguments, errno) in [
+        ("sock_accept", &[3, 0, RESULT][..], NotSupported),
+        ("fd_write", &[3, VECTOR, 1, RESULT], BadDescriptor),
+        ("fd_write", &[1, -4, 1, RESULT], BadAddress),
+        ("fd_read", &[0, VECTOR, -1, RESULT], Invalid),
+        ("random_get", &[BUFFER, 65_536], BadAddress),
+        ("poll_oneoff", &[BUFFER, EVENTS, 0, RESULT], Invalid),
+        ("clock_time_get", &[9, 0, RESULT], Invalid),
+    ] {
+        let mut node = Node::new(&[], |code| {
+            code.wasi(name, arguments).exit_with_top_of_stack();
+        });
+
+        assert_eq!(node.start(0), exit(errno as u32), "{name}{arguments:?}");
+    }
+}
+
+#[test]
+fn other_kinds_of_files_are_refused_with_a_reason() {
+    let valid = assemble(WASI, |_| {});
+
+    for (bytes, reason) in [
+        (&assemble("env", |_| {})[..], "`clock_time_get` from `env`"),
+        (&assemble("gojs", |_| {}), "GOOS=wasip1"),
+        (&valid[..valid.len() - 1], "invalid or unsupported"),
+        (b"\x7fELF", "not a WebAssembly module"),
+    ] {
+        let error = Program::compile(bytes).err().unwrap();
+
+        assert!(error.contains(reason), "{error}");
+    }
+}
