@@ -34,6 +34,7 @@ pub(super) const PYTHON: Runner = Runner {
         python_file!("atropos_runner/clocks.py"),
         python_file!("atropos_runner/entropy.py"),
         python_file!("atropos_runner/event_loop.py"),
+        python_file!("atropos_runner/executor.py"),
         python_file!("atropos_runner/files.py"),
         python_file!("atropos_runner/host.py"),
         python_file!("atropos_runner/imports.py"),

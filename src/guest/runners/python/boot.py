@@ -22,8 +22,10 @@ class Importer:
         stem = name.replace(".", "/")
         for file in (f"{stem}.py", f"{stem}/__init__.py"):
             if file in self.files:
-                is_package = file.endswith("/__init__.py")
-                return ModuleSpec(name, self, origin=file, is_package=is_package)  # type: ignore[arg-type]
+                spec = ModuleSpec(name, self, origin=file)  # type: ignore[arg-type]
+                if file.endswith("/__init__.py"):
+                    spec.submodule_search_locations = []
+                return spec
 
         return None
 

@@ -5,7 +5,7 @@
 - `pipes` simulates file descriptors. `files` and `readiness` put file objects and `select` on them.
 - `threads`, `clocks`, `entropy`, `signals` and `host` replace parts of the built-in modules.
 - `imports` patches a standard module when the program imports it. Only then are `queues`,
-  `selector`, `sockets`, `semaphores` and `event_loop` compiled, which keeps the start short.
+  `selector`, `sockets`, `semaphores`, `event_loop` and `executor` compiled, for a short start.
 
 For the same reason, no module imports `typing` at run time.
 """

@@ -33,6 +33,8 @@ STANDARD_PATHS = {
 
 # The threads in `select` and its relatives. Each change of a pipe wakes all of them.
 selecting: scheduler.Waiters = []
+# Counts the changes that can make a descriptor ready.
+changes = 0
 
 
 class Pipe:
@@ -44,6 +46,9 @@ class Pipe:
         self.readers: scheduler.Waiters = []
 
     def write(self, data: bytes) -> None:
+        global changes
+        changes += 1
+
         self.data += data
         if self.readers:
             scheduler.wake_all(self.readers)
@@ -58,7 +63,7 @@ class Pipe:
         """Waits for data or for the end. Returns False if `fd` is non-blocking and has neither."""
         while not self.data and not self.is_closed:
             if not os.get_blocking(fd):
-                scheduler.count_poll()
+                scheduler.count_poll(scheduler.EMPTY_READ_POLLS)
                 return bool(self.data)
             scheduler.wait(self.readers, None)
 

@@ -76,6 +76,8 @@ def _install(folder: str) -> None:
     imports.after_import_load("selectors", "selector", "patch_selectors")
     imports.after_import_load("asyncio.futures", "event_loop", "patch_futures")
     imports.after_import_load("asyncio.tasks", "event_loop", "patch_tasks")
+    imports.after_import_load("asyncio.selector_events", "event_loop", "patch_selector_events")
+    imports.after_import_load("asyncio.base_events", "executor", "patch_base_events")
 
 
 def _run_main(path: str) -> int:

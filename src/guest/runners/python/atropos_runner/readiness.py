@@ -28,22 +28,17 @@ def patch_select(module: Any) -> None:
 def wait(interests: dict[int, int], timeout: float | None) -> list[tuple[int, int]]:
     """Returns the ready descriptors with their events, as `poll` does. `timeout` is in seconds."""
     if timeout is not None and timeout <= 0:
-        scheduler.count_poll()
+        scheduler.count_poll(1 if pipes.stdin.data else scheduler.EMPTY_READ_POLLS)
         scheduler.maybe_switch()
-        return _find_ready(interests)
+        return find_ready(interests)
 
-    ready = _find_ready(interests)
-    if ready:
-        # A loop can ask again and again for a descriptor that is always ready, such as stdout.
-        scheduler.count_poll()
-        return _find_ready(interests)
-
+    scheduler.count_poll()
     deadline_ns = scheduler.deadline_after(timeout)
-    while True:
+    is_in_time = True
+    while not (ready := find_ready(interests)) and is_in_time:
         is_in_time = scheduler.wait(pipes.selecting, deadline_ns)
-        ready = _find_ready(interests)
-        if ready or not is_in_time:
-            return ready
+
+    return ready
 
 
 def select_files(
@@ -124,7 +119,7 @@ def _to_fd(file: Any) -> int:
     return file if isinstance(file, int) else int(file.fileno())
 
 
-def _find_ready(interests: dict[int, int]) -> list[tuple[int, int]]:
+def find_ready(interests: dict[int, int]) -> list[tuple[int, int]]:
     ready = []
     for fd, wanted in interests.items():
         events = wanted & POLLOUT if fd in pipes.sinks else 0

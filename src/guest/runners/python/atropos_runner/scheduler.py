@@ -9,6 +9,8 @@ from __future__ import annotations
 
 import _imp
 import gc
+import os
+import sys
 from _heapq import heappop, heappush
 from _random import Random
 from _thread import allocate_lock as allocate_real_lock
@@ -30,6 +32,8 @@ PAUSE_NS = 1_000_000
 # After this many pauses the thread is in a busy loop, and fewer polls save real time.
 PAUSES_OF_BUSY_LOOP = 20
 POLLS_PER_PAUSE_IN_BUSY_LOOP = 20
+# A look at an empty stdin is a stronger sign of a busy loop than a clock reading or a lock.
+EMPTY_READ_POLLS = 5
 
 # Python collects cycles after a number of allocations, which depends on caches and paths.
 # Finalizers can see that, so turns set the pace here.
@@ -75,7 +79,7 @@ runnable: list[Thread] = []
 now_ns = 0
 wall_offset_ns = 0
 
-# The receivers of the events other than `timer`. Each gets the rest of the line, and must not block.
+# The receivers of all events except `timer`. Each gets the rest of the line, and must not block.
 handlers: dict[bytes, Callable[[bytes], None]] = {}
 
 # True while stdout has half a line. A switch would tear it, which real runs hardly ever do.
@@ -103,6 +107,9 @@ def start(monotonic_ns: int, wall_ns: int, seed: int) -> None:
 def spawn(function: Callable[[], object]) -> Thread:
     """Makes a runnable thread for a function that raises no exception."""
     thread = Thread()
+    if thread.ident == main.ident + 1:
+        _avoid_preemption()
+
     start_real_thread(_run_thread, (thread, [function]))
     runnable.append(thread)
 
@@ -157,11 +164,14 @@ def wake(thread: Thread) -> None:
         runnable.append(thread)
 
 
-def wake_one(waiters: Waiters) -> None:
+def wake_one(waiters: Waiters) -> bool:
+    """Returns False if no thread was still blocked."""
     for thread in waiters:
         if thread.is_blocked:
             wake(thread)
-            return
+            return True
+
+    return False
 
 
 def wake_all(waiters: Waiters) -> None:
@@ -187,10 +197,10 @@ def give_way() -> None:
         _switch(current)
 
 
-def count_poll() -> None:
+def count_poll(polls: int = 1) -> None:
     """Counts a step that a busy loop could repeat for ever, and lets time pass in such a loop."""
     thread = current
-    thread.polls_left -= 1
+    thread.polls_left -= polls
     if thread.polls_left > 0 or not _can_switch():
         return
 
@@ -204,6 +214,19 @@ def count_progress() -> None:
     """Notes that the current thread does more than poll."""
     is_busy_loop = current.pauses >= PAUSES_OF_BUSY_LOOP
     current.polls_left = POLLS_PER_PAUSE_IN_BUSY_LOOP if is_busy_loop else POLLS_PER_PAUSE
+
+
+def _avoid_preemption() -> None:
+    """Halves the cost of a switch on Linux. New threads inherit the policy.
+
+    By default, a woken thread preempts its waker, only to find that the waker still has the GIL.
+    """
+    if sys.platform == "linux":
+        try:
+            os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
+        except OSError:
+            # A sandbox can forbid it, which costs only time.
+            return
 
 
 def _can_switch() -> bool:

@@ -37,8 +37,11 @@ class Selector(_BaseSelectorImpl):
         return key
 
     def select(self, timeout: float | None = None) -> list[tuple[SelectorKey, int]]:
+        return self._to_keys(readiness.wait(self._interests, timeout))
+
+    def _to_keys(self, descriptors: list[tuple[int, int]]) -> list[tuple[SelectorKey, int]]:
         ready = []
-        for fd, events in readiness.wait(self._interests, timeout):
+        for fd, events in descriptors:
             key = self._fd_to_key[fd]
             reads = EVENT_READ if events & (POLLIN | POLLHUP) else 0
             writes = EVENT_WRITE if events & POLLOUT else 0

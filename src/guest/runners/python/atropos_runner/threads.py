@@ -20,7 +20,7 @@ _non_daemons: dict[int, ThreadHandle] = {}
 
 
 class Lock:
-    __slots__ = ("__weakref__", "_is_locked", "_waiters")
+    __slots__ = ("__weakref__", "_atropos_hash", "_is_locked", "_waiters")
 
     def __init__(self) -> None:
         self._is_locked = False
@@ -56,6 +56,10 @@ class Lock:
         if runnable:
             maybe_switch()
 
+    def __hash__(self) -> int:
+        # At the end of the program, `threading` joins the threads through a set of locks.
+        return hash_by_first_use(self)
+
     def __repr__(self) -> str:
         return f"<{'locked' if self._is_locked else 'unlocked'} _thread.lock object>"
 
@@ -75,14 +79,21 @@ class Lock:
 
 
 class QuietLock(Lock):
-    """Neither polls nor switches, so that a schedule does not depend on the installed packages."""
+    """A lock of the interpreter. It never switches, and only a failure counts as a poll.
+
+    So a schedule does not depend on the modules that are already loaded.
+    """
 
     def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
         if self._is_locked and not (blocking and self._wait(timeout)):
+            count_poll()
             return False
 
         self._is_locked = True
         return True
+
+    def locked(self) -> bool:
+        return self._is_locked
 
     __enter__ = acquire
 
