@@ -31,6 +31,7 @@ pub(super) const PYTHON: Runner = Runner {
     files: &[
         python_file!("atropos.py"),
         python_file!("atropos_runner/__init__.py"),
+        python_file!("atropos_runner/batons.py"),
         python_file!("atropos_runner/clocks.py"),
         python_file!("atropos_runner/entropy.py"),
         python_file!("atropos_runner/event_loop.py"),
@@ -48,6 +49,7 @@ pub(super) const PYTHON: Runner = Runner {
         python_file!("atropos_runner/semaphores.py"),
         python_file!("atropos_runner/signals.py"),
         python_file!("atropos_runner/sockets.py"),
+        python_file!("atropos_runner/thread_local.py"),
         python_file!("atropos_runner/threads.py"),
     ],
 };

@@ -346,6 +346,42 @@ class Threads(RunnerTest):
         expected += [(4000, 3), (5000, 4), (5000, [16, 9])]
         self.assertEqual(node.run_timers(), sent_at(*expected))
 
+    def test_each_thread_has_its_own_variables(self):
+        node = self.launch("""
+            import contextvars, threading, time
+
+            class Local(threading.local):
+                def __init__(self, value):
+                    self.value = value
+
+            class Value:
+                def __del__(self):
+                    print("freed by", threading.get_ident())
+
+            def work():
+                print(local.value, variable.get())
+                local.value = Value()
+                variable.set("changed")
+
+            local = Local("initial")
+            local.value = "main"
+            variable = contextvars.ContextVar("variable", default="default")
+            for _ in range(2):
+                thread = threading.Thread(target=work)
+                thread.start()
+                while thread.is_alive():
+                    pass
+            print(local.value)
+
+            # More threads than the runner has descriptors for.
+            for _ in range(50):
+                threading.Timer(1, print, ["late"]).start()
+        """)
+        lines = node.start() + [line for _, line in node.run_timers()]
+
+        expected = sent("initial default", "freed by 2", "initial default", "freed by 3", "main")
+        self.assertEqual(lines, expected + sent("late") * 50)
+
     def test_seed_decides_schedule_and_random_numbers(self):
         source = """
             import os, random, secrets, threading, uuid

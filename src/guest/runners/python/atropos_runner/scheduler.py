@@ -1,6 +1,6 @@
 """Simulated time, and the choice of the thread that runs.
 
-The program's threads are real, but they pass a baton: all except `current` wait for a real lock.
+The program's threads are real, but they pass a baton: all except `current` wait for it.
 The last thread that blocks ends the turn and reads the next event, so the scheduler needs no thread
 of its own. A wait can end without a reason; each caller checks its condition again.
 """
@@ -9,19 +9,19 @@ from __future__ import annotations
 
 import _imp
 import gc
-import os
-import sys
+from _contextvars import Context
 from _heapq import heappop, heappush
 from _random import Random
-from _thread import allocate_lock as allocate_real_lock
 from _thread import start_new_thread as start_real_thread
 from itertools import count
 
 from . import link
+from .batons import Baton
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable
+    from typing import NoReturn
 
 # The chance that another runnable thread takes over where `maybe_switch` allows it.
 SWITCH_PROBABILITY = 0.125
@@ -50,10 +50,9 @@ _timer_ids = count(1)
 class Thread:
     """The scheduler's view of a thread."""
 
-    def __init__(self) -> None:
+    def __init__(self, baton: Baton) -> None:
         self.ident = next(_idents)
-        self.baton = allocate_real_lock()
-        self.baton.acquire()
+        self.baton = baton
 
         self.is_blocked = False
         self.has_timed_out = False
@@ -65,13 +64,13 @@ class Thread:
 
         # Signal handlers, which this thread runs when it wakes.
         self.interrupts: list[Callable[[], object]] = []
-        # Run when the thread has ended.
-        self.on_exit: list[Callable[[], object]] = []
+        # A stack: the thread's function, and then what must happen when that has returned.
+        self.tasks: list[Callable[[], object]] = []
 
 
 Waiters = list[Thread]
 
-main = Thread()
+main = Thread(Baton())
 current = main
 runnable: list[Thread] = []
 
@@ -89,6 +88,8 @@ _turn_ns = 0
 _turns = 0
 _timers: list[tuple[int, int, Thread]] = []
 _paused: Waiters = []
+# The batons of the real threads whose program thread has ended.
+_spare_batons: list[Baton] = []
 _choices = Random(0)
 _is_between_threads = False
 _due_generation = 0
@@ -106,11 +107,14 @@ def start(monotonic_ns: int, wall_ns: int, seed: int) -> None:
 
 def spawn(function: Callable[[], object]) -> Thread:
     """Makes a runnable thread for a function that raises no exception."""
-    thread = Thread()
-    if thread.ident == main.ident + 1:
-        _avoid_preemption()
+    if _spare_batons:
+        baton = _spare_batons.pop()
+    else:
+        baton = Baton()
+        start_real_thread(_run_threads, (baton,))
 
-    start_real_thread(_run_thread, (thread, [function]))
+    thread = Thread(baton)
+    thread.tasks.append(function)
     runnable.append(thread)
 
     return thread
@@ -216,40 +220,30 @@ def count_progress() -> None:
     current.polls_left = POLLS_PER_PAUSE_IN_BUSY_LOOP if is_busy_loop else POLLS_PER_PAUSE
 
 
-def _avoid_preemption() -> None:
-    """Halves the cost of a switch on Linux. New threads inherit the policy.
-
-    By default, a woken thread preempts its waker, only to find that the waker still has the GIL.
-    """
-    if sys.platform == "linux":
-        try:
-            os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
-        except OSError:
-            # A sandbox can forbid it, which costs only time.
-            return
-
-
 def _can_switch() -> bool:
     # The global import lock is real: the next thread could wait for it while it has the baton.
     return not _is_between_threads and not _imp.lock_held()
 
 
-def _run_thread(thread: Thread, functions: list[Callable[[], object]]) -> None:
-    thread.baton.acquire()
+def _run_threads(baton: Baton) -> NoReturn:
+    """The life of a real thread. It never ends, as its end would run code without the baton."""
+    while True:
+        baton.take()
 
-    # The list lets go of the function, so that its finalizers run while this thread has the baton.
-    functions.pop()()
-    while thread.on_exit:
-        thread.on_exit.pop()()
+        # A new context has no context variables of an earlier thread. Nothing keeps a task or its
+        # context, so their finalizers run here.
+        while current.tasks:
+            Context().run(current.tasks.pop())
 
-    _choose_next().baton.release()
+        _spare_batons.append(baton)
+        _choose_next().baton.give()
 
 
 def _switch(thread: Thread) -> None:
     successor = _choose_next()
     if successor is not thread:
-        successor.baton.release()
-        thread.baton.acquire()
+        successor.baton.give()
+        thread.baton.take()
 
 
 def _choose_next() -> Thread:

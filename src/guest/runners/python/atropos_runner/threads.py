@@ -9,6 +9,7 @@ from types import SimpleNamespace
 
 from . import imports, scheduler
 from .scheduler import count_poll, maybe_switch, runnable
+from .thread_local import Local
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -205,6 +206,7 @@ def install() -> None:
         LockType=Lock,
         lock=Lock,
         RLock=RLock,
+        _local=Local,
         get_ident=get_ident,
         get_native_id=get_ident,
         start_new_thread=start_new_thread,
@@ -245,7 +247,7 @@ def start_joinable_thread(
 
     handle = handle or ThreadHandle()
     handle.ident = thread.ident
-    thread.on_exit.append(handle._set_done)
+    thread.tasks.insert(0, handle._set_done)
     if not daemon:
         _non_daemons[thread.ident] = handle
 
@@ -255,7 +257,7 @@ def start_joinable_thread(
 def make_exit_lock() -> Lock:
     """Returns a lock that is released when the current thread ends."""
     lock = QuietLock()
-    scheduler.current.on_exit.append(lock.release)
+    scheduler.current.tasks.append(lock.release)
 
     return lock
 
