@@ -39,11 +39,13 @@ class Importer:
 
 
 def boot() -> None:
+    events = os.fdopen(os.dup(0), "rb")
+    files = json.loads(events.readline())
+
     if sys.implementation.name != "cpython" or sys.hexversion < 0x03090000:
         sys.exit(f"atropos needs CPython 3.9 or later, but this is {sys.version.split()[0]}")
 
-    events = os.fdopen(os.dup(0), "rb")
-    sys.meta_path.insert(0, Importer(json.loads(events.readline())))
+    sys.meta_path.insert(0, Importer(files))
 
     from atropos_runner import program
 

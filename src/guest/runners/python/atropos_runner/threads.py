@@ -191,6 +191,9 @@ class ThreadHandle:
 
 
 def install() -> None:
+    # trio asserts this.
+    RLock.__module__ = "_thread"
+
     # The import system keeps its own reference to `_thread`.
     import_locks = SimpleNamespace(
         allocate_lock=QuietLock,
