@@ -4,7 +4,7 @@ use super::schedule::selects_no_link;
 use super::swarm::{ClusterRequirement, FaultGenerator, SettingsSampler};
 use super::{Action, COMMON, FaultKind, OPTIONAL_FOR, require_single_key};
 use crate::base::keys::{Key, KeyKind, KeyProblem, Settings, Target, keys};
-use crate::base::{NodeId, Probability};
+use crate::base::{Draw, NodeId, Probability};
 use crate::concat_slices;
 use crate::network::Shape;
 
@@ -38,6 +38,9 @@ pub enum PartitionShape {
     Mesh(Vec<NodeId>),
     /// Blocks each directed link with the given probability.
     Random(Probability),
+    /// Each occurrence draws one of Jepsen's shapes. The interval to the next occurrence begins at
+    /// the end of this one.
+    Drawn,
 }
 
 impl PartitionShape {
@@ -54,7 +57,22 @@ impl PartitionShape {
             PartitionShape::Chain(_) => "chain",
             PartitionShape::Mesh(_) => "mesh",
             PartitionShape::Random(_) => "random",
+            PartitionShape::Drawn => "shape",
         }
+    }
+
+    /// Draws a shape of `jepsen.nemesis.combined`: one node, less than a third, half of the nodes,
+    /// or a ring of majorities.
+    pub(crate) fn draw(nodes: u32, draws: &mut impl Draw) -> PartitionShape {
+        const MIN_NODES_OF_RING: u32 = 3;
+
+        let isolated = match draws.below(4) {
+            0 => 1,
+            1 => nodes.saturating_sub(1) / 3,
+            2 if nodes >= MIN_NODES_OF_RING => return PartitionShape::Ring(Target::All),
+            _ => nodes / 2,
+        };
+        PartitionShape::Isolate(Target::Some(isolated.max(1)))
     }
 }
 
@@ -75,6 +93,7 @@ pub(super) const KINDS: &[FaultKind] = &[
             &["chain"],
             &["mesh"],
             &["random"],
+            &["shape"],
         ],
         matches: |action| matches!(action, Action::Partition(_)),
         parse: Some(|table| Ok(Action::Partition(parse_partition_shape(table)?))),
@@ -141,13 +160,17 @@ const PARTITION_KEYS: &[Key] = concat_slices![
         /// Probability that the partition blocks the messages from one node to another. Each
         /// occurrence of the fault selects the blocked links at random.
         random = None, KeyKind::Probability;
+        /// With `random`, each occurrence draws one of Jepsen's shapes: it isolates one node, less
+        /// than a third or half of the nodes, or it forms a `ring`. These partitions never overlap,
+        /// because `every` counts from the end of the previous one.
+        shape = None, KeyKind::Choice(&["random"]);
     },
     &[OPTIONAL_FOR],
 ];
 
 fn parse_partition_shape(table: &Settings) -> Result<PartitionShape, KeyProblem> {
     const ONE: &str = "a partition needs exactly one of `groups`, `isolate`, `one_way_from` with \
-         `one_way_to`, `between`, `bridge`, `star`, `ring`, `chain`, `mesh` or `random`";
+         `one_way_to`, `between`, `bridge`, `star`, `ring`, `chain`, `mesh`, `random` or `shape`";
 
     let one_way = match (table.target("one_way_from"), table.target("one_way_to")) {
         (Some(from), Some(to)) => Some(PartitionShape::OneWay(from, to)),
@@ -179,6 +202,7 @@ fn parse_partition_shape(table: &Settings) -> Result<PartitionShape, KeyProblem>
         table.nodes("chain").map(PartitionShape::Chain),
         table.nodes("mesh").map(PartitionShape::Mesh),
         table.probability("random").map(PartitionShape::Random),
+        table.text("shape").map(|_| PartitionShape::Drawn),
     ];
     let set = shapes
         .into_iter()
@@ -236,6 +260,7 @@ pub(super) fn explain_ineffective_partition(
         {
             "this blocks no link"
         }
+        PartitionShape::Drawn if nodes == 1 => "a single node has no link to block",
         PartitionShape::Groups(groups) if Shape::create_group_partition(groups).is_none() => {
             return Some(KeyProblem::new(
                 "groups",

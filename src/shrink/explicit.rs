@@ -117,7 +117,7 @@ fn identify_fault(fault: &Settings) -> String {
 fn create_fault_tables(template: &Settings, fault: &InjectedFault) -> Vec<Settings> {
     let mut table = template.clone();
     for key in [
-        "every", "when", "until", "max_down", "for", "between", "random",
+        "every", "when", "until", "max_down", "for", "between", "random", "shape",
     ] {
         table.remove_setting(key);
     }
@@ -149,6 +149,9 @@ fn create_fault_tables(template: &Settings, fault: &InjectedFault) -> Vec<Settin
             if let Some(to) = to {
                 set_target(&mut table, "to", to);
             }
+        }
+        Action::Partition(shape) if template.has_key("shape") => {
+            set_target(&mut table, shape.toml_key(), &targets);
         }
         Action::Partition(PartitionShape::OneWay(from, to)) => {
             set_target(&mut table, "one_way_from", from);

@@ -74,6 +74,7 @@ impl<P: Process, C> World<P, C> {
             PartitionShape::Mesh(order) => {
                 Shape::create_partial_partition(PartialPartition::Mesh, order)
             }
+            PartitionShape::Drawn => unreachable!("`inject_fault` has drawn a shape"),
             PartitionShape::Random(chance) => {
                 let seed = self
                     .core

@@ -17,7 +17,7 @@ use super::world::{World, WorldConfig};
 use crate::base::keys::Target;
 use crate::base::{Draw, LinkId, NodeId, Probability, RandomStreamId, SimDuration, SimTime};
 use crate::clocks::{Clock, ClockChange};
-use crate::faults::{Action, Fault, Healing};
+use crate::faults::{Action, Fault, Healing, PartitionShape};
 use crate::network::Shape;
 use crate::process::Process;
 
@@ -135,8 +135,16 @@ impl<P: Process, C> World<P, C> {
             .core
             .decisions
             .random_stream(RandomStreamId::Nemesis(fault));
-        let next = when.next(self.core.now, &mut draws);
+        let mut next = when.next(self.core.now, &mut draws);
         let lasts = lasts.map(|lasts| lasts.sample(&mut draws));
+
+        if action == Action::Partition(PartitionShape::Drawn) {
+            let nodes = self.core.nodes.len() as u32;
+            action = Action::Partition(PartitionShape::draw(nodes, &mut draws));
+            next = next
+                .map(|next| next + lasts.unwrap_or_default())
+                .filter(|next| *next < when.until);
+        }
 
         if let Some(next) = next {
             self.core
