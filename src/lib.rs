@@ -133,13 +133,15 @@
 //!
 //! # Cargo features
 //!
-//! Each built-in protocol has a feature of its name. All are on by default. A program that tests
+//! Each built-in protocol has a feature of its name. These are on by default. A program that tests
 //! only its own protocol builds much faster with `default-features = false`.
 //!
 //! | feature | enables |
 //! | --- | --- |
 //! | `protocols` | `raft`, `paxos`, `multi-paxos`, `primary-secondary`, `abd`, `sharded` and `two-phase-commit` |
 //! | `databases` | the models `arangodb`, `aerospike`, `zookeeper` and `zookeeper-failover` |
+//! | `program` | nodes in Python, JavaScript and other languages |
+//! | `wasm` | nodes in WebAssembly, such as Go programs; off by default |
 //!
 //! [`Registry::builtin`](registry::Registry::builtin) contains the enabled protocols, and
 //! [`Registry::empty`](registry::Registry::empty) contains none.
@@ -150,7 +152,7 @@
 #![warn(missing_docs)]
 // Some shared code has no caller without the protocols. The default build finds what is really unused.
 #![cfg_attr(
-    not(all(feature = "protocols", feature = "databases")),
+    not(all(feature = "protocols", feature = "databases", feature = "program")),
     allow(dead_code, unused_imports, unused_macros)
 )]
 
@@ -163,6 +165,7 @@ pub mod compare;
 mod deprecated;
 pub mod engine;
 pub mod faults;
+mod guest;
 pub mod history;
 pub mod monitor;
 pub mod network;

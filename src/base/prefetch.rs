@@ -1,4 +1,4 @@
-//! Prefetches cache lines. Only this file contains `unsafe` code.
+//! Prefetches cache lines. Only this file and `guest/lifeline.rs` contain `unsafe` code.
 //!
 //! In a large cluster, cache misses dominate the run time, so the event loop prefetches the next
 //! node. Prefetching doubles the speed of runs with 100,000 nodes.

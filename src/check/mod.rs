@@ -19,7 +19,6 @@ mod automaton;
 mod budget;
 mod contradiction;
 mod erased;
-mod isolation_model;
 mod levels;
 mod linearizability;
 mod models;
@@ -32,6 +31,7 @@ mod special;
 #[cfg(test)]
 mod tests;
 pub mod transactions;
+mod unconstrained;
 mod witness;
 pub mod workloads;
 

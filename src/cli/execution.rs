@@ -36,28 +36,57 @@ pub(super) struct FinishedRun {
     pub(super) page: Option<String>,
 }
 
+/// Says which runs are repeated to verify that they are deterministic.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Verification {
+    Never,
+    IfFailed,
+    Always,
+}
+
+impl Verification {
+    /// No compiler keeps a program from the real time, so its first seed and its failures run twice.
+    pub(super) fn select(scenario: &Scenario, is_requested: bool, is_first_seed: bool) -> Self {
+        let is_default = scenario
+            .maelstrom()
+            .is_some_and(|config| config.verify_determinism);
+
+        if is_requested || (is_default && is_first_seed) {
+            Verification::Always
+        } else if is_default {
+            Verification::IfFailed
+        } else {
+            Verification::Never
+        }
+    }
+}
+
 impl FinishedRun {
     pub(super) fn run_seed(
         runner: RunFunction<'_>,
         scenario: &Scenario,
         seed: &ForkedSeed,
-        check_determinism: bool,
+        verification: Verification,
         interrupt: &Interrupt,
     ) -> Result<Self, Interrupted> {
         let watch = Stopwatch::start();
         let scenario = &*scenario.with_forks(seed);
         let seed = seed.seed;
 
-        let (outcome, mismatch, trail) = if check_determinism {
-            run_twice_and_record_digests(runner, scenario, seed, interrupt)?
-        } else {
+        let must_repeat = |first: &Outcome| {
+            verification == Verification::Always || first.verdict == Verdict::Invalid
+        };
+        let (outcome, mismatch, trail) = if verification == Verification::Never {
             let mut recorder = EventDigestRecorder::default();
             let outcome = run_guarded(runner, scenario, seed, &mut recorder, interrupt)?;
             (outcome, None, recorder.trail)
+        } else {
+            run_twice_and_record_digests(runner, scenario, seed, interrupt, &must_repeat)?
         };
 
+        let is_repeated = verification != Verification::Never && must_repeat(&outcome);
         let mut run = FinishedRun::new(scenario, outcome, watch);
-        run.results.deterministic = check_determinism.then_some(mismatch.is_none());
+        run.results.deterministic = is_repeated.then_some(mismatch.is_none());
         let code = if mismatch.is_some() {
             ExitCode::Mismatch
         } else {
@@ -143,6 +172,9 @@ impl FinishedRun {
         if self.code != ExitCode::Violation {
             self.outcome.history = History::default();
             self.outcome.strikes = Vec::new();
+            if let Some(program) = &mut self.outcome.program {
+                program.logs = Vec::new();
+            }
             self.operations = Vec::new();
             self.trail = Vec::new();
         }
@@ -281,6 +313,14 @@ impl FinishedRun {
     }
 }
 
+const LIKELY_CAUSES_IN_PROGRAMS: &str = "\
+Likely causes in a program:
+  - It reads or writes real files, which outlast a run.
+  - It depends on addresses, as `id()`, `hash()` and the order of a set of objects do in Python.
+  - A native extension reads the real clock, draws random numbers or starts threads.
+  - With the runner `lock-step`, it uses other times or random numbers than those of its turns.
+";
+
 pub(super) fn report_nondeterminism(
     mismatch: &RunDifference,
     out: &mut dyn Write,
@@ -313,6 +353,10 @@ pub(super) fn report_nondeterminism(
         let cause = "the difference is in state that the trace does not show, or the protocol \
              uses an unseeded source of randomness";
         writeln!(out, "The traces agree: {cause}.")?;
+    }
+
+    if mismatch.is_of_program {
+        out.write_all(LIKELY_CAUSES_IN_PROGRAMS.as_bytes())?;
     }
 
     Ok(())

@@ -17,6 +17,7 @@ mod export;
 mod generate;
 mod history_file;
 mod list;
+mod maelstrom;
 mod merge;
 mod new;
 mod output;
@@ -58,6 +59,7 @@ Examples:
   atropos sweep scenarios/raft --seeds 0..1000
   atropos replay scenarios/raft/leader-partition.toml --seed 0x2a
   atropos shrink canary/raft-forgets-vote --seed 0x9
+  atropos maelstrom test -w broadcast --bin node.py --nemesis partition
   atropos check results/raft/leader-partition/0x1/history.jsonl";
 
 const EXIT_CODES: &str = "\
@@ -89,6 +91,7 @@ enum Command {
     Merge(merge::MergeArguments),
     Replay(replay::ReplayArguments),
     Shrink(shrink::ShrinkArguments),
+    Maelstrom(maelstrom::MaelstromArguments),
     Check(check::CheckArguments),
     Export(export::ExportArguments),
     Placement(placement::PlacementArguments),
@@ -197,6 +200,7 @@ impl Command {
             Command::Merge(args) => args.json,
             Command::Replay(args) => args.has_machine_readable_output(),
             Command::Shrink(args) => args.json,
+            Command::Maelstrom(args) => args.prints_json(),
             Command::Check(args) => args.json,
             Command::Validate(args) => args.json,
             Command::List(args) => args.json,
@@ -216,6 +220,7 @@ fn execute_command(command: &Command, session: &mut CommandContext) -> Result<()
         Command::Merge(args) => return merge::merge_shards(args, session),
         Command::Replay(args) => return replay::replay_seed(args, session),
         Command::Shrink(args) => return shrink::shrink_failure(args, session),
+        Command::Maelstrom(args) => return maelstrom::test_program(args, session),
         Command::Check(args) => return check::check_history_file(args, session),
         Command::Validate(args) => return validate::validate_scenarios(args, session),
         Command::Export(args) => export::export_history(args, session),

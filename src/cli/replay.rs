@@ -139,6 +139,7 @@ impl ReplayArguments {
 pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) -> Result<()> {
     let scenario = scenario_file::load_scenario(session.protocols, &args.scenario, &args.set)?;
     args.check_filters(&scenario)?;
+    scenario_file::prepare_programs(&scenario)?;
     session.interrupt.listen_for_signals()?;
 
     let seed = args.seed.clone().unwrap_or_else(|| scenario.forked_seed());

@@ -12,13 +12,14 @@ use serde_json::Value;
 use super::CommandContext;
 use super::execution::FinishedRun;
 use super::run_options::{SeedRange, Shard};
+use super::scenario_file::relocate_programs;
 use super::sweep::SweepScenario;
 use crate::base::ForkedSeed;
 use crate::history::write_jsonl;
 use crate::report::{
     self, FileBatch, FileError, RunResults, lock_folder, write_operations_with_shards,
 };
-use crate::run::{create_scenario_for_seed, to_toml};
+use crate::run::{Outcome, create_scenario_for_seed, to_toml};
 use crate::scenario::Scenario;
 
 pub(super) const DEFAULT: &str = "results";
@@ -258,7 +259,7 @@ pub(super) fn remove_old_failures(
         let names = [
             HISTORY, OPERATIONS, TRAIL, SCENARIO, TRACE, TIMELINE, RESULTS,
         ];
-        for name in names {
+        for name in find_log_files(&run).iter().map(String::as_str).chain(names) {
             let _ = fs::remove_file(run.join(name));
         }
 
@@ -329,7 +330,12 @@ pub(super) fn save_run_results(
 ) -> Result<(), FileError> {
     write_run_files(FileBatch::new(dir)?, scenario, run)?;
 
+    let written = list_log_files(&run.outcome);
+    let mut old_logs = find_log_files(dir);
+    old_logs.retain(|old| written.iter().all(|(name, _)| name != old));
+
     let mut outdated = vec![TRACE];
+    outdated.extend(old_logs.iter().map(String::as_str));
     if scenario.swarm.is_none() {
         outdated.push(SCENARIO);
     }
@@ -375,7 +381,12 @@ pub(super) fn write_run_files(
             &scenario.with_forks(&outcome.forked_seed()),
             outcome.seed,
         ));
+        let text = relocate_programs(text, scenario, draft.folder());
         draft.write(SCENARIO, |file| file.write_all(text.as_bytes()))?;
+    }
+
+    for (name, text) in list_log_files(outcome) {
+        draft.write(&name, |file| file.write_all(text.as_bytes()))?;
     }
 
     if let Some(page) = page {
@@ -384,4 +395,25 @@ pub(super) fn write_run_files(
 
     draft.write(TRAIL, |file| file.write_all(trail))?;
     draft.save_files()
+}
+
+/// Returns the name and the content of a file for each program that has printed to stderr.
+fn list_log_files(outcome: &Outcome) -> Vec<(String, String)> {
+    let logs = outcome.program.iter().flat_map(|program| &program.logs);
+    logs.enumerate()
+        .filter_map(|(node, log)| Some((format!("n{node}.log"), log.format_file()?)))
+        .collect()
+}
+
+fn find_log_files(folder: &Path) -> Vec<String> {
+    let is_log = |name: &String| {
+        let node = name
+            .strip_prefix('n')
+            .and_then(|rest| rest.strip_suffix(".log"));
+        node.is_some_and(|node| node.parse::<u32>().is_ok())
+    };
+
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
+    names.filter(is_log).collect()
 }

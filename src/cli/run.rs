@@ -2,7 +2,7 @@
 
 use clap::Args;
 
-use super::execution::FinishedRun;
+use super::execution::{FinishedRun, Verification};
 use super::run_options::{RunOptions, SeedRange};
 use super::sweep::{SweepPlan, SweepScenario, run_sweep};
 use super::warnings::report_mistakes;
@@ -16,21 +16,21 @@ use crate::scenario::Scenario;
 pub(super) struct RunArguments {
     /// Scenario file, or the name of a shipped scenario such as raft/leader-partition
     #[arg(value_name = "SCENARIO")]
-    scenario: String,
+    pub(super) scenario: String,
     /// Seed, decimal or hexadecimal, or a seed with forks from a guided sweep [default: from the
     /// scenario]
     #[arg(long, value_name = "N", conflicts_with = "seeds")]
-    seed: Option<ForkedSeed>,
+    pub(super) seed: Option<ForkedSeed>,
     /// Run several seeds: A..B excludes B, A..=B includes it. To save failing seeds and run them
     /// again later, use `atropos sweep`
     #[arg(long, value_name = "A..B")]
-    seeds: Option<SeedRange>,
+    pub(super) seeds: Option<SeedRange>,
     /// With --seeds, exit with 3 unless each kind of fault took effect in at least 5 % of the runs
     #[arg(long, requires = "seeds")]
-    require_coverage: bool,
+    pub(super) require_coverage: bool,
     /// Write timeline.html for a valid run, too [default: only for an invalid run]
     #[arg(long, conflicts_with = "seeds")]
-    timeline: bool,
+    pub(super) timeline: bool,
     #[command(flatten)]
     pub(super) options: RunOptions,
 }
@@ -38,6 +38,15 @@ pub(super) struct RunArguments {
 pub(super) fn run_scenario(args: &RunArguments, session: &mut CommandContext) -> Result<()> {
     let scenario =
         scenario_file::load_scenario(session.protocols, &args.scenario, &args.options.set)?;
+    run_loaded_scenario(args, scenario, session)
+}
+
+pub(super) fn run_loaded_scenario(
+    args: &RunArguments,
+    scenario: Scenario,
+    session: &mut CommandContext,
+) -> Result<()> {
+    scenario_file::prepare_programs(&scenario)?;
     session.interrupt.listen_for_signals()?;
 
     let Some(seeds) = args.seeds else {
@@ -78,7 +87,7 @@ fn run_one_seed(
         runner,
         scenario,
         &seed,
-        options.check_determinism,
+        Verification::select(scenario, options.check_determinism, true),
         interrupt,
     )?;
     report_mistakes(&run.outcome.mistakes)?;

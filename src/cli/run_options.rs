@@ -12,7 +12,7 @@ use crate::base::{Seed, SimTime};
 use crate::scenario::parse_duration;
 use crate::sweep::Guide;
 
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(super) struct RunOptions {
     /// Override a value of the scenario, as in network.loss=0.05. Can be repeated
     #[arg(long, value_name = "KEY=VALUE")]

@@ -10,6 +10,7 @@ use std::sync::LazyLock;
 use super::exit_code::format_name_suggestion;
 use super::warnings::print_warning;
 use super::{CommandError, Result};
+use crate::base::keys::quote_for_toml;
 use crate::registry::explain_missing_protocol;
 use crate::scenario::{
     Contestant, ContestantSelection, Diagnostics, Opened, ProtocolSpec, Reader, Scenario, Source,
@@ -142,6 +143,49 @@ pub(super) fn read_scenarios_of_argument(
         .collect())
 }
 
+/// Reads `text` as if it were the file `path`.
+pub(super) fn load_scenario_from_text(
+    protocols: &[ProtocolSpec],
+    path: &Path,
+    text: &str,
+    set: &[String],
+) -> Result<Scenario> {
+    let reader = Reader::new(protocols)
+        .set(set)
+        .opener(&open_referenced_file);
+    let scenario = read_scenario_text(protocols, path, text.as_bytes(), |source| {
+        reader.read(source)
+    })?;
+    print_warnings(&scenario);
+
+    Ok(scenario)
+}
+
+/// Fails if no node could start. Only commands that run the scenario may call this function,
+/// because it starts interpreters.
+pub(super) fn prepare_programs(scenario: &Scenario) -> Result<()> {
+    for program in scenario.list_programs() {
+        program.prepare()?;
+    }
+    Ok(())
+}
+
+/// Returns `text`, which has the settings of `scenario`, with paths of programs that are valid in
+/// `folder`. A copy of a program would lack the files that it imports.
+pub(super) fn relocate_programs(mut text: String, scenario: &Scenario, folder: &Path) -> String {
+    let programs = scenario.list_programs().into_iter();
+    let files = programs.filter_map(|program| program.file);
+    let paths: BTreeMap<String, String> = files.map(|file| (file.name, file.path)).collect();
+
+    for (name, path) in paths {
+        let moved = make_path_relative(folder, Path::new(&path));
+        let [old, new] = [&*name, &moved.to_string_lossy()].map(quote_for_toml);
+        text = text.replace(&format!("bin = {old}"), &format!("bin = {new}"));
+    }
+
+    text
+}
+
 fn print_warnings(scenario: &Scenario) {
     for warning in &scenario.warnings {
         print_warning(warning);
@@ -157,13 +201,23 @@ fn read_scenario<T>(
     let describe = |why| format!("cannot read the scenario `{argument}`: {why}");
     let text =
         read_scenario_file(&path, || describe_missing_scenario_file(&path)).map_err(describe)?;
+
+    read_scenario_text(protocols, &path, &text, reader)
+}
+
+fn read_scenario_text<T>(
+    protocols: &[ProtocolSpec],
+    path: &Path,
+    text: &[u8],
+    reader: impl FnOnce(Source<'_>) -> Result<T, Diagnostics>,
+) -> Result<T> {
     let shown = path.to_string_lossy();
-    let name = derive_scenario_name(&path)?;
+    let name = derive_scenario_name(path)?;
 
     let source = Source {
         path: &shown,
         name,
-        text: &text,
+        text,
     };
     reader(source).map_err(|mut diagnostics| {
         diagnostics.replace_help(&|text| explain_missing_protocol(protocols, text));
@@ -218,7 +272,7 @@ pub(super) fn rewrite_relative_paths(
     Ok(copy)
 }
 
-fn make_path_relative(folder: &Path, file: &Path) -> PathBuf {
+pub(super) fn make_path_relative(folder: &Path, file: &Path) -> PathBuf {
     let folder = normalize_path(folder);
     let is_below = folder
         .components()
@@ -344,7 +398,7 @@ pub(super) fn find_scenarios_folder(argument: &str) -> Option<PathBuf> {
     path.parent().map(Path::to_owned)
 }
 
-fn open_referenced_file(base: &str, from: &str) -> Result<Opened, String> {
+pub(super) fn open_referenced_file(base: &str, from: &str) -> Result<Opened, String> {
     let folder = Path::new(from).parent().unwrap_or(Path::new(""));
     let path = normalize_path(&folder.join(base));
 

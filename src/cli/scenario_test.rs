@@ -3,7 +3,7 @@
 use std::io;
 use std::ops::Range;
 
-use super::execution::FinishedRun;
+use super::execution::{FinishedRun, Verification};
 use super::exit_code::{CommandError, ExitCode};
 use super::output::{quote_file_name, quote_for_shell};
 use super::sweep::{MIN_VALID, create_run_record};
@@ -110,7 +110,7 @@ impl ScenarioTest<'_> {
                 runner,
                 &scenario,
                 &seeds[index as usize],
-                false,
+                Verification::select(&scenario, false, index == 0),
                 &Interrupt::default(),
             )
             .expect("nothing interrupts the run")

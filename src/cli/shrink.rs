@@ -70,6 +70,7 @@ const MILLION: u64 = 1_000_000;
 pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContext) -> Result<()> {
     let (scenario, files) =
         scenario_file::load_scenario_and_files(session.protocols, &args.scenario, &args.set)?;
+    scenario_file::prepare_programs(&scenario)?;
     session.interrupt.listen_for_signals()?;
 
     let seed = args.seed.clone().unwrap_or_else(|| scenario.forked_seed());
@@ -109,7 +110,8 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
         return print_saved_result(args, &folder, saved, size, watch, session);
     }
 
-    let text = copy_referenced_files(shrunk.text.clone(), &files, &mut batch)?;
+    let text = scenario_file::relocate_programs(shrunk.text.clone(), &small, &folder);
+    let text = copy_referenced_files(text, &files, &mut batch)?;
     let written = scenario_file
         .write_all(text.as_bytes())
         .and_then(|()| scenario_file.flush());
@@ -405,7 +407,7 @@ fn copy_referenced_files(
 ) -> Result<String> {
     for (number, (name, file)) in files.iter().enumerate() {
         let quoted = format!("{name:?}");
-        if text.contains(&quoted) {
+        if text.contains(&quoted) && !text.contains(&format!("bin = {quoted}")) {
             // Files from different folders can have the same name.
             let copy = format!(
                 "{number}-{}",

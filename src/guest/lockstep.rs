@@ -3,7 +3,9 @@
 //! In a turn, the simulator writes one event, and the program answers with lines until it is idle.
 //! Only one program runs at a time, and no simulated time passes during a turn.
 
-use std::fmt::Write as _;
+use std::fmt::{self, Write as _};
+
+use crate::base::long_text::shorten_message;
 
 /// A turn with more lines is a flood.
 pub(crate) const MAX_LINES_PER_TURN: usize = 200_000;
@@ -60,7 +62,10 @@ pub(crate) enum Output {
     /// The term in which the node leads, or `None` if it has stopped leading.
     Leads(Option<u64>),
     Observe(String),
-    Moment { name: String, peer: Option<String> },
+    Moment {
+        name: String,
+        peer: Option<String>,
+    },
 }
 
 /// The reason why a program cannot continue.
@@ -76,6 +81,38 @@ pub(crate) enum GuestFailure {
     Flood,
     /// A line that the lock-step protocol does not have.
     UnknownLine(String),
+}
+
+impl GuestFailure {
+    /// Returns false if the simulator has cut the turn short. The amount of its output then depends
+    /// on the real time.
+    pub(crate) fn has_complete_output(&self) -> bool {
+        !matches!(self, GuestFailure::NeverIdle(_) | GuestFailure::Flood)
+    }
+}
+
+/// The text follows the name of the node.
+impl fmt::Display for GuestFailure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            GuestFailure::CannotStart(why) => write!(f, "cannot start: {why}"),
+            GuestFailure::Ended(how) => f.write_str(how),
+            GuestFailure::NeverIdle(limit) => write!(
+                f,
+                "did not wait for input or for a timer within {limit}; it may be in an endless loop"
+            ),
+            GuestFailure::Flood => write!(
+                f,
+                "printed more than {MAX_LINES_PER_TURN} lines or {} MiB without waiting",
+                MAX_BYTES_PER_TURN >> 20
+            ),
+            GuestFailure::UnknownLine(line) => write!(
+                f,
+                "printed `{}`, which is no line of the lock-step protocol",
+                shorten_message(line)
+            ),
+        }
+    }
 }
 
 impl Turn<'_> {

@@ -177,6 +177,20 @@ pub trait Monitor<O> {
     fn needs_leader_tracking(&self) -> bool {
         self.election().is_none()
     }
+
+    /// A line of a program's stderr can contain addresses, so only traces show it, and two runs need
+    /// not agree on it.
+    #[doc(hidden)]
+    fn is_stderr(&self, _event: &O) -> bool {
+        false
+    }
+
+    /// If true, the run ends before its duration.
+    #[doc(hidden)]
+    #[inline(always)]
+    fn is_workload_complete(&self) -> bool {
+        false
+    }
 }
 
 /// The monitor `()` checks no invariant.
@@ -221,6 +235,13 @@ impl Violations {
         Violations {
             ignores_others: true,
             ..Violations::new(checks)
+        }
+    }
+
+    /// Lists a check that only turns out to apply during the run.
+    pub(crate) fn add_check(&mut self, check: CheckSpec) {
+        if !self.names.contains(&check.name) {
+            self.names.push(check.name);
         }
     }
 

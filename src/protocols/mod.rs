@@ -24,6 +24,8 @@ pub mod paxos;
 mod planted_bugs;
 #[cfg(feature = "primary-secondary")]
 pub mod primary_secondary;
+#[cfg(feature = "program")]
+mod program;
 #[cfg(feature = "raft")]
 pub mod raft;
 #[cfg(feature = "arangodb")]
@@ -85,6 +87,8 @@ pub const PROTOCOLS: &[Protocol] = &[
         &[CONVERGENCE],
         run::CHECKS
     ]),
+    #[cfg(feature = "program")]
+    program::PROTOCOL,
 ];
 
 /// The names of all built-in protocols, enabled or not. Each is also the name of a Cargo feature.
@@ -100,6 +104,7 @@ pub(crate) const FEATURES: &[&str] = &[
     "aerospike",
     "zookeeper",
     "zookeeper-failover",
+    "program",
 ];
 
 /// Returns a duration of `count` milliseconds, which swarm testing can select for a scenario key.

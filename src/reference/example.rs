@@ -96,6 +96,8 @@ impl Reference {
             (KeyKind::Float { min, .. }, None) => format!("{min:?}"),
             (KeyKind::Text, None) => "\"text\"".to_owned(),
             (KeyKind::File, None) => "\"table.csv\"".to_owned(),
+            (KeyKind::Program, None) => "\"node.py\"".to_owned(),
+            (KeyKind::Texts, None) => "[\"--verbose\"]".to_owned(),
             (KeyKind::Places, None) => "[\"eu-west-1/a\", \"eu-west-1/b\"]".to_owned(),
             (KeyKind::Contestants, None) => "[\"today\"]".to_owned(),
             (KeyKind::Choice(valid_names), None) => first(valid_names),

@@ -282,7 +282,8 @@ impl Reference {
             }
             KeyKind::Bool => json!({ "type": "boolean" }),
             KeyKind::Text => json!({ "type": "string" }),
-            KeyKind::File => json!({ "type": "string", "minLength": 1 }),
+            KeyKind::Texts => json!({ "type": "array", "items": { "type": "string" } }),
+            KeyKind::File | KeyKind::Program => json!({ "type": "string", "minLength": 1 }),
             KeyKind::Places => json!({ "type": "array", "minItems": 1, "items": {
                 "type": "string", "pattern": format!("^{PLACE_PATTERN}$"),
             } }),

@@ -342,7 +342,10 @@ impl FigureStatistics {
 }
 
 fn can_sum_counter(name: &str) -> bool {
-    CounterCombination::of_counter(name) == CounterCombination::Sum
+    let is_average = name
+        .split('_')
+        .any(|word| ["median", "per"].contains(&word));
+    !is_average && CounterCombination::of_counter(name) == CounterCombination::Sum
 }
 
 /// Returns the minimum, the median, the 99th percentile and the maximum.

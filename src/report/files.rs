@@ -64,6 +64,10 @@ impl FileBatch {
         })
     }
 
+    pub(crate) fn folder(&self) -> &Path {
+        &self.folder
+    }
+
     pub fn write(
         &mut self,
         name: &str,

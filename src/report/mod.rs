@@ -19,6 +19,7 @@ pub(crate) mod isolation;
 pub(crate) mod measures;
 mod operations;
 pub mod palette;
+mod program;
 mod results;
 mod summary;
 pub mod summary_line;

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use super::figures::{RunFigures, combine_protocol_counters};
 use super::measures::convert_measures_to_json;
+use super::program::convert_program_figures_to_json;
 use super::{Latencies, LatencySummary};
 use crate::base::SimDuration;
 use crate::base::keys::Target;
@@ -72,6 +73,9 @@ pub struct RunResults {
     /// The counters that only this protocol has.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub protocol_counters: Option<Json>,
+    /// The figures that only the run of a program has, such as its messages per operation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub program: Option<Json>,
     /// The figures of [`Outcome::election`].
     pub election: Option<Json>,
     /// All counters of the engine, including those of messages and disks.
@@ -224,6 +228,10 @@ impl RunResults {
             leader_terms: outcome.leader_terms,
             protocol_events: outcome.protocol_events,
             protocol_counters: (!counters.is_empty()).then_some(Json::Object(counters)),
+            program: outcome
+                .program
+                .as_ref()
+                .map(|report| convert_program_figures_to_json(report, outcome.operations)),
             election: outcome.election.map(convert_election_to_json),
             faults: outcome.counters,
             measures: convert_measures_to_json(&outcome.measures),

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::accounts::format_accounts;
 use super::figures::{NOT_REPORTED, OptionalFigure, RunFigures, repeats_account};
 use super::palette::{BAD, FAINT, HEADING, choose_verdict_style, escape_for_terminal, style_text};
+use super::program::format_program_figures;
 use super::summary_line::pluralize;
 use super::timeline::draw_timeline;
 use super::{LatencySummary, RequiredEventResult, RunResults, Table, format_counter_name};
@@ -46,10 +47,16 @@ pub fn summary(
         format_accounts(&figures)
     );
     text += &format_measures(&outcome.measures, outcome.losses.is_some());
-    text += &format!("\n{}\n", format_operation_counts(results));
+    text += &format!("\n{}", format_operation_counts(results));
 
-    text += &format_run_figures(outcome, results, &figures);
-    text += &format_protocol_counters(outcome, &figures, verbose);
+    // The counters of a program repeat its figures.
+    if let Some(report) = &outcome.program {
+        text += &format_program_figures(report, outcome.operations);
+        text += &format_run_figures(outcome, results, &figures);
+    } else {
+        text += &format!("\n{}", format_run_figures(outcome, results, &figures));
+        text += &format_protocol_counters(outcome, &figures, verbose);
+    }
     text += &format!("\n{}", format_counters(outcome, results, verbose));
 
     // Swarm testing selects moments at random, and a violation ends a run before its later faults.
@@ -134,27 +141,8 @@ fn draw_timeline_of_run(
     }
 
     let violation = outcome.checks.iter().filter_map(|check| check.at).min();
-    let faults = end_faults_at_healing(scenario, &outcome.strikes);
+    let faults = FaultOccurrence::end_at_healing(&outcome.strikes, scenario.liveness.healing);
     draw_timeline(outcome.ended, &completed, &faults, violation)
-}
-
-/// An occurrence has the scheduled end of its fault, but `liveness.after` can end it earlier.
-fn end_faults_at_healing(scenario: &Scenario, faults: &[FaultOccurrence]) -> Vec<FaultOccurrence> {
-    let mut faults = faults.to_vec();
-    let Some(healing) = scenario.liveness.healing else {
-        return faults;
-    };
-
-    for fault in &mut faults {
-        // A crash ends with its restart. The nodes outside the core can stay partitioned.
-        let may_stay =
-            fault.kind == "crash" || (fault.kind == "partition" && !healing.core.is_zero());
-        if !may_stay && fault.at <= healing.at {
-            fault.until = fault.until.min(healing.at);
-        }
-    }
-
-    faults
 }
 
 #[doc(hidden)]

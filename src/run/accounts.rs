@@ -2,6 +2,7 @@
 
 use super::losses::{LossAccount, SurvivorFinder};
 use super::outages::{OutageAccount, OutageMeter, OutagePeriod};
+use super::program::ProgramReport;
 use super::transaction_accounts::{count_lost_steps, remove_lost_conflicts, split_by_key};
 use crate::base::{SimDuration, SimTime};
 use crate::check::SelectedModel;
@@ -25,6 +26,7 @@ pub(super) struct Sharding {
 /// The run that the accounts describe.
 pub(super) struct EndedRun<'a> {
     pub(super) scenario: &'a Scenario,
+    pub(super) program: Option<&'a ProgramReport>,
     pub(super) history: &'a History,
     pub(super) operations: &'a [HistoryOperation],
     pub(super) model: &'a SelectedModel,
@@ -70,7 +72,12 @@ impl<P: Process> DataDescription<P> {
             };
         }
 
-        let mut accounts = run.measure_outages(self.sharding.as_ref(), self.first_tool_process);
+        let classified = run.program.map(|program| program.classify(run.operations));
+        let operations = classified.as_deref().unwrap_or(run.operations);
+        let as_accesses = EndedRun { operations, ..*run };
+
+        let mut accounts =
+            as_accesses.measure_outages(self.sharding.as_ref(), self.first_tool_process);
         accounts.losses = LossAccount::of_run(
             world,
             self.find_survivors.as_deref(),

@@ -17,6 +17,8 @@ pub(super) enum RunEnd {
     Duration,
     /// The watcher ended the run.
     Stopped,
+    /// All clients have finished their workload.
+    WorkloadComplete,
     Violation,
     Limit(String),
     /// With `liveness.stop_at_recovery`, the cluster recovered early and passed these checks.
@@ -194,6 +196,10 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
                 "the run was cut short at {}{place}: {limit}",
                 world.now()
             )));
+        }
+
+        if observer.monitor.is_workload_complete() {
+            return Some(RunEnd::WorkloadComplete);
         }
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::base::{NodeId, SimTime};
 use crate::engine::Happening;
-use crate::faults::{Action, ClockChange};
+use crate::faults::{Action, ClockChange, Healing};
 use crate::process::Process;
 
 /// The period in which one fault of a run was active. Skipped faults have no occurrence.
@@ -22,6 +22,25 @@ pub struct FaultOccurrence {
 impl FaultOccurrence {
     /// The maximum number of occurrences that a run records.
     pub const MAX_RECORDED: usize = 10_000;
+
+    /// An occurrence has the scheduled end of its fault, but `liveness.after` can end it earlier.
+    pub(crate) fn end_at_healing(faults: &[Self], healing: Option<Healing>) -> Vec<Self> {
+        let mut faults = faults.to_vec();
+        let Some(healing) = healing else {
+            return faults;
+        };
+
+        for fault in &mut faults {
+            // A crash ends with its restart. The nodes outside the core can stay partitioned.
+            let may_stay =
+                fault.kind == "crash" || (fault.kind == "partition" && !healing.core.is_zero());
+            if !may_stay && fault.at <= healing.at {
+                fault.until = fault.until.min(healing.at);
+            }
+        }
+
+        faults
+    }
 }
 
 /// Says that a node crashed or paused at least once in a run.

@@ -33,6 +33,7 @@ mod observer;
 mod outages;
 mod outcome;
 mod panics;
+mod program;
 mod protocol;
 mod recovery;
 mod simulate;
@@ -63,6 +64,8 @@ pub use outcome::{
     NOT_JUDGED, Outcome, PANIC, ReadStaleness, WriteLosses,
 };
 pub(crate) use panics::catch_panic;
+#[doc(hidden)]
+pub use program::ProgramReport;
 pub use protocol::{Protocol, ProtocolRunner};
 pub use simulate::Simulation;
 pub use states::ReachedState;

@@ -238,6 +238,11 @@ impl<'w, M> RunObserver<'w, M> {
     ) where
         M: Monitor<O>,
     {
+        if self.monitor.is_stderr(observation) {
+            self.monitor.observe(at, node, observation);
+            return self.forward_observation_line("stderr", at, node, observation);
+        }
+
         match self.watcher.identify_next_observation(self.event, at) {
             Some(id) => id.assign(|| self.monitor.observe(at, node, observation)),
             None => self.monitor.observe(at, node, observation),
@@ -271,13 +276,23 @@ impl<'w, M> RunObserver<'w, M> {
             );
         }
 
+        self.forward_observation_line("observe", at, node, observation);
+    }
+
+    fn forward_observation_line(
+        &mut self,
+        kind: &'static str,
+        at: SimTime,
+        node: NodeId,
+        observation: &dyn fmt::Debug,
+    ) {
         if self.forwards_lines {
             let text = format_event(node, observation, self.role_starts);
             let place = node.to_string();
             self.watcher.on_line(TraceLine {
                 event: self.event,
                 time: at,
-                kind: "observe",
+                kind,
                 place,
                 text,
             });

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::transaction_accounts::classify_events;
 use super::{
     Cause, FaultOccurrence, LossAccount, MistakeKind, NodeFault, OutageAccount, OutagePeriod,
-    ProtocolMistake, ReachedState,
+    ProgramReport, ProtocolMistake, ReachedState,
 };
 use crate::base::keys::CheckSpec;
 use crate::base::{Digest, Fork, ForkedSeed, Seed, SimDuration, SimTime};
@@ -100,6 +100,9 @@ pub struct Outcome {
     /// The log lists no faults and messages unless [`Scenario::records_injections`] is true.
     #[doc(hidden)]
     pub injections: InjectionLog,
+    /// `None` unless the nodes are programs.
+    #[doc(hidden)]
+    pub program: Option<Box<ProgramReport>>,
 }
 
 impl Outcome {

@@ -17,6 +17,7 @@ use super::node_roles::NamedRole;
 use super::observer::RunObserver;
 use super::outcome::{CheckResult, EVIDENCE, LIMITS, LIVENESS, Measures, NOT_JUDGED, Outcome};
 use super::panics::catch_panic_in_sweep;
+use super::program::ProgramReport;
 use super::recovery::{Cluster, RecoveryResults};
 use super::trace::Watcher;
 use crate::base::keys::Settings;
@@ -69,6 +70,8 @@ struct ClusterSetup<P: Process> {
     roles: Vec<NamedRole>,
     /// False if each role numbers its nodes from 0.
     has_cluster_ids: bool,
+    /// The run calls the function after its last event.
+    create_program_report: Option<Box<dyn FnOnce() -> ProgramReport>>,
 }
 
 impl<P: Process> fmt::Debug for ClusterSetup<P> {
@@ -92,6 +95,7 @@ impl<P: Process> Simulation<P, NoClient, ()> {
                 search_time: SimDuration::ZERO,
                 roles: Vec::new(),
                 has_cluster_ids: false,
+                create_program_report: None,
             },
             clients: Vec::new(),
             monitor: (),
@@ -312,6 +316,19 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         self
     }
 
+    pub(crate) fn with_selected_model(self, model: SelectedModel) -> Self {
+        Simulation { model, ..self }
+    }
+
+    /// The clients of a program do not continue in extra time.
+    pub(crate) fn with_program_report(
+        mut self,
+        create: impl FnOnce() -> ProgramReport + 'static,
+    ) -> Self {
+        self.cluster.create_program_report = Some(Box::new(create));
+        self.without_extra_time()
+    }
+
     pub(crate) fn without_extra_time(mut self) -> Self {
         self.cluster.allows_extra_time = false;
         self
@@ -339,6 +356,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         };
         let data = std::mem::take(&mut cluster.data);
         let roles = std::mem::take(&mut cluster.roles);
+        let create_program_report = cluster.create_program_report.take();
         let quorum = quorum.unwrap_or(scenario.nodes as usize / 2 + 1);
         let allows_extra_time = cluster.allows_extra_time;
         let has_cluster_ids = cluster.has_cluster_ids;
@@ -391,8 +409,10 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         let history = recorder.finish();
         let all = expect_valid_history(history.operations());
         let first_fault = faults.recorded.first().map(|fault| fault.at);
+        let program = create_program_report.map(|create| create());
         let run = EndedRun {
             scenario,
+            program: program.as_ref(),
             history: &history,
             operations: &all,
             model: &model,
@@ -486,6 +506,10 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             );
             extra_time.judge_liveness(liveness.has_served_workload(), watcher, &mut outcome);
             sort_check_of_extra_time(scenario, &mut outcome.checks, invariant_count);
+        }
+
+        if let Some(program) = program {
+            program.judge(scenario, is_complete, &mut outcome);
         }
 
         decide_verdict(&mut outcome, own_workload);
@@ -586,7 +610,13 @@ fn check_final_state(
             judged,
             ..RecoveryResults::default()
         },
-        RunEnd::Duration | RunEnd::Stopped | RunEnd::NotJudged => cluster.check_recovery(liveness),
+        // Only a scenario can say how soon a program must recover.
+        _ if scenario.maelstrom().is_some() && scenario.liveness.within.is_none() => {
+            RecoveryResults::default()
+        }
+        RunEnd::Duration | RunEnd::Stopped | RunEnd::WorkloadComplete | RunEnd::NotJudged => {
+            cluster.check_recovery(liveness)
+        }
     };
 
     if !scenario.promises.contains(&ConsistencyPromise::Convergence) {

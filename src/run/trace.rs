@@ -119,6 +119,7 @@ impl TraceLine {
             "moment",
             "a node reaches a critical moment, in a run with faults at moments",
         ),
+        ("stderr", "a program prints a line to stderr"),
     ];
 
     /// `roles` contains the first node id of each role.

@@ -138,7 +138,7 @@ impl Decoder<'_> {
                 .collect(),
             None => self.find_default_levels(own, node_settings, stops_at_violation),
         };
-        self.fit_checks_to_protocol(&table, &mut levels, &measures);
+        self.fit_checks_to_protocol(own, &table, &mut levels, &measures);
         levels.sort_unstable();
 
         let duration = self.top.settings.duration("duration");

@@ -452,6 +452,8 @@ impl<'p> Decoder<'p> {
                 SettingValue::Text(self.decode_text(value, "a text in quotes")?.to_owned())
             }
             KeyKind::File => SettingValue::File(self.decode_file_reference(value)?),
+            KeyKind::Program => SettingValue::Program(self.decode_program_file(value)?),
+            KeyKind::Texts => SettingValue::Texts(self.decode_text_list(value)?),
             KeyKind::Places => SettingValue::Texts(self.decode_places(value)?),
             KeyKind::Contestants => SettingValue::Texts(self.decode_contestant_list(value)?),
             KeyKind::Choice(valid_names) => {
@@ -667,6 +669,10 @@ impl<'p> Decoder<'p> {
             None => return true,
         };
 
+        if protocol.is_some_and(|protocol| protocol.accepts_any_name(of)) {
+            return true;
+        }
+
         let mut valid_names =
             list_valid_names(of, protocol.map_or(self.protocols, std::slice::from_ref));
         let mut word = name;
@@ -684,7 +690,9 @@ impl<'p> Decoder<'p> {
             return true;
         }
 
-        if let (ScenarioItem::Level, Some(protocol)) = (of, self.protocol) {
+        if let (ScenarioItem::Level, Some(protocol)) = (of, self.protocol)
+            && !protocol.runs_program()
+        {
             let is_isolation = |name| IsolationLevel::from_name(name).is_some();
             valid_names.retain(|name| is_isolation(name) == protocol.has_transactions());
         }
@@ -971,8 +979,9 @@ pub(crate) fn is_name_protocol_specific(of: ScenarioItem) -> bool {
 #[doc(hidden)]
 pub fn list_protocol_checks(protocol: &ProtocolSpec) -> impl Iterator<Item = CheckSpec> + use<> {
     let has_transactions = protocol.has_transactions();
+    let has_any_workload = protocol.runs_program();
     let applies = move |check: &CheckSpec| {
-        IsolationLevel::from_name(check.name).is_some() == has_transactions
+        has_any_workload || IsolationLevel::from_name(check.name).is_some() == has_transactions
     };
 
     let of_levels = ConsistencyPromise::list_checks().filter(applies);

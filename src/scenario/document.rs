@@ -81,6 +81,9 @@ impl<'p> Decoder<'p> {
         let liveness =
             self.read_liveness_settings(liveness, own.as_ref(), &faults, swarm.is_some(), &network);
 
+        let healing = liveness.healing.map(|healing| healing.at);
+        self.require_time_for_final_reads(own.as_ref(), &clients_table, clients.as_ref(), healing);
+
         let until = clients.as_ref().and_then(|clients| clients.until);
         let (promises, stops_at_violation, measures) =
             self.decode_check_section(own.as_ref(), &node_settings, until);

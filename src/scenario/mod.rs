@@ -31,6 +31,7 @@ mod latency;
 mod node_settings;
 mod overrides;
 mod presets;
+mod program;
 mod protocol;
 mod reader;
 mod roles;

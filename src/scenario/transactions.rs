@@ -20,6 +20,10 @@ impl ProtocolSpec {
 impl Scenario {
     /// Returns the settings of the transactions, or `None` if the protocol has none.
     pub fn transactions(&self) -> Option<TransactionConfig> {
+        if let Some(config) = self.maelstrom() {
+            return config.transactions();
+        }
+
         let has_isolation = self.promises.iter().any(|promise| promise.is_isolation());
         has_isolation.then(|| TransactionConfig::from_settings(&self.protocol_settings))
     }
@@ -65,6 +69,7 @@ impl Decoder<'_> {
     /// protocol with transactions is strictly serializable unless it declares another level.
     pub(super) fn fit_checks_to_protocol(
         &mut self,
+        own: Option<&DecodedTable>,
         table: &DecodedTable,
         levels: &mut Vec<ConsistencyPromise>,
         measures: &[Measure],
@@ -72,10 +77,19 @@ impl Decoder<'_> {
         let Some(protocol) = self.protocol else {
             return;
         };
-        let name = protocol.name;
         let is_written = table.settings.has_key("levels") && !levels.is_empty();
 
-        if !protocol.has_transactions() {
+        // The workload of a program decides which checks fit.
+        let (name, has_transactions) = match self.read_maelstrom_config(own) {
+            Some(config) if config.workload.model().is_some() => {
+                return self.reject_levels_and_measures(config.workload, table, measures);
+            }
+            Some(config) => (config.workload.name(), config.workload.has_transactions()),
+            None if protocol.runs_program() => return,
+            None => (protocol.name, protocol.has_transactions()),
+        };
+
+        if !has_transactions {
             let Some(level) = levels.iter().find(|level| level.is_isolation()) else {
                 return;
             };
@@ -128,14 +142,18 @@ fn find_conflict_of_keys(config: &TransactionConfig, keys: u64) -> Option<KeyPro
 
 /// Clients read the keys of the workload, so they cannot differ between nodes.
 pub(super) fn declare_cluster_keys(effects: &mut Effects<'_>) {
-    if effects.scenario().transactions().is_some() {
+    let scenario = effects.scenario();
+    if scenario.transactions().is_some() && scenario.maelstrom().is_none() {
         effects.apply_to_cluster(TransactionConfig::KEYS.iter().map(|key| key.name));
     }
 }
 
 pub(super) fn declare_effects_of_transactions(effects: &mut Effects<'_>) {
     let scenario = effects.scenario();
-    let Some(config) = scenario.transactions() else {
+    let Some(config) = scenario
+        .transactions()
+        .filter(|_| scenario.maelstrom().is_none())
+    else {
         return;
     };
 

@@ -110,6 +110,12 @@ fn has_time(search: &Search<'_>) -> bool {
 }
 
 fn measure_futures(search: &Search<'_>, case: &Case) -> Option<Vec<FailingFutures>> {
+    // The hundreds of runs would take longer than the search, and no fork changes the random numbers
+    // of a running program.
+    if case.scenario.maelstrom().is_some() {
+        return None;
+    }
+
     let end = case.violation.at.unwrap_or(case.ended).as_ns();
 
     // A run that does not fail continues until its duration.

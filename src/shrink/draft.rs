@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::base::keys::{SettingValue, Settings};
+use crate::base::keys::{SettingValue, Settings, quote_for_toml};
 use crate::base::{ForkedSeed, SimDuration};
 use crate::scenario::{Scenario, SectionSettings};
 
@@ -143,9 +143,8 @@ impl Draft {
 
             for (key, value) in entries {
                 let _ = match value {
-                    // Unlike Rust's escapes, those of JSON are valid in TOML.
                     SettingValue::Text(value) => {
-                        writeln!(text, "{key} = {}", serde_json::Value::from(&**value))
+                        writeln!(text, "{key} = {}", quote_for_toml(value))
                     }
                     value => writeln!(text, "{key} = {value}"),
                 };

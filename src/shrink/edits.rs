@@ -351,9 +351,20 @@ fn list_workload_edits(case: &Case) -> Vec<Edit> {
         edits.push(Edit::Setting { header, key, value });
     };
 
-    for key in ["count", "keys", "reads", "writes", "cas"] {
+    // Each run of a program is slow, and its clients ignore most keys.
+    let keys: &[&str] = match case.scenario.maelstrom() {
+        Some(_) => &["count"],
+        None => &["count", "keys", "reads", "writes", "cas"],
+    };
+    for &key in keys {
         for count in list_smaller_counts(clients.count(key).unwrap_or(0)) {
             add_edit(key, SettingValue::Count(count));
+        }
+    }
+
+    if let Some(rate) = clients.float("rate") {
+        for divisor in [100.0, 10.0, 2.0] {
+            add_edit("rate", SettingValue::Float(rate / divisor));
         }
     }
 

@@ -142,8 +142,18 @@ pub(crate) fn find_reason(outcome: &Outcome) -> Option<String> {
 
 /// The start of a run costs about as much time as this number of events.
 const EVENTS_PER_START: u64 = 300;
+/// An event of a program, and the start of a program, each count as this number of events.
+const EVENTS_PER_TURN: u64 = 50;
+const EVENTS_PER_PROGRAM: u64 = 20_000;
 /// Smaller gains are not worth another pass over all edits.
 const MIN_GAIN: f64 = 0.001;
+
+fn estimate_work(scenario: &Scenario, events: u64) -> u64 {
+    match scenario.maelstrom() {
+        Some(_) => events * EVENTS_PER_TURN + u64::from(scenario.nodes) * EVENTS_PER_PROGRAM,
+        None => events + EVENTS_PER_START,
+    }
+}
 
 pub(super) struct Search<'a> {
     pub(super) environment: &'a Environment<'a>,
@@ -300,7 +310,7 @@ impl<'a> Search<'a> {
 
             let events = outcome.counters.events;
             trial.runs += 1;
-            trial.work += events + EVENTS_PER_START;
+            trial.work += estimate_work(&scenario, events);
 
             let is_complete = events < max_events;
             if !is_complete || !self.has_same_reason(&outcome) {

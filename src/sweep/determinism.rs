@@ -19,6 +19,9 @@ pub struct RunDifference {
     /// To trace `event`, the simulator runs the seed twice more, and these runs can be equal by
     /// chance.
     pub traced: [Vec<TraceLine>; 2],
+    /// True if the nodes are programs in other languages.
+    #[doc(hidden)]
+    pub is_of_program: bool,
 }
 
 /// Runs `scenario` twice with `seed`, as [`run_guarded`] does. Returns the first outcome, and the
@@ -33,15 +36,17 @@ pub fn run_twice(
     seed: Seed,
     interrupt: &Interrupt,
 ) -> Result<(Outcome, Option<RunDifference>), Interrupted> {
-    run_twice_and_record_digests(&runner, scenario, seed, interrupt)
+    run_twice_and_record_digests(&runner, scenario, seed, interrupt, &|_| true)
         .map(|(run, mismatch, _)| (run, mismatch))
 }
 
+/// The second run happens only if `must_repeat` accepts the first.
 pub(crate) fn run_twice_and_record_digests(
     runner: RunFunction<'_>,
     scenario: &Scenario,
     seed: Seed,
     interrupt: &Interrupt,
+    must_repeat: &dyn Fn(&Outcome) -> bool,
 ) -> Result<(Outcome, Option<RunDifference>, Vec<u8>), Interrupted> {
     let run = |watcher: &mut dyn Watcher| run_guarded(runner, scenario, seed, watcher, interrupt);
 
@@ -54,6 +59,9 @@ pub(crate) fn run_twice_and_record_digests(
     let first = run(&mut watcher)?;
     let first_observations = watcher.observations;
     let trail = recorder.trail;
+    if !must_repeat(&first) {
+        return Ok((first, None, trail));
+    }
 
     let mut equal = 0;
     let mut differs = false;
@@ -100,11 +108,22 @@ pub(crate) fn run_twice_and_record_digests(
         }
     }
 
-    Ok((first, Some(RunDifference { event, traced }), trail))
+    let difference = RunDifference {
+        event,
+        traced,
+        is_of_program: first.program.is_some(),
+    };
+    Ok((first, Some(difference), trail))
 }
 
 fn have_same_results(first: &Outcome, second: &Outcome) -> bool {
-    first.checks == second.checks
+    // The failure of a program quotes its stderr, which may contain addresses.
+    let has_same_checks = match first.program {
+        Some(_) => first.verdict == second.verdict && first.causes == second.causes,
+        None => first.checks == second.checks,
+    };
+
+    has_same_checks
         && first.counters == second.counters
         && first.leader_terms == second.leader_terms
         && first.protocol_events == second.protocol_events

@@ -62,6 +62,7 @@ impl Interrupt {
                 } else if !interrupt.is_interrupted() {
                     interrupt.signal.store(signal, Ordering::Relaxed);
                     interrupt.stop_tasks();
+                    crate::guest::abandon_current_turns();
                 }
             }
         };

@@ -104,6 +104,10 @@ impl<'a> Explanation<'a> {
             }
         }
 
+        if let Some(violation) = outcome.find_workload_violation() {
+            explanation.follow_lost_element(violation, recording, operations);
+        }
+
         explanation.list_faults();
         if recording.is_nondeterministic {
             let text = "The protocol is not deterministic, so these events come from a different \
@@ -772,7 +776,7 @@ fn remove_time_prefix(check: &CheckResult) -> &str {
         .trim_end_matches('.')
 }
 
-fn quote(text: &str) -> String {
+pub(super) fn quote(text: &str) -> String {
     format!(
         "`{}`",
         fit_debug_text(text.to_owned(), MAX_QUOTED_CHARACTERS)

@@ -34,6 +34,7 @@ mod page;
 mod recorder;
 mod recording;
 mod shiviz;
+mod workloads;
 
 use std::io::{self, Write};
 use std::ops::Range;

@@ -415,6 +415,10 @@ fn find_violation_of_run(
     case: &CheckInput,
 ) -> Option<HistoryViolation> {
     let check = outcome.violation()?;
+    if let Some(violation) = outcome.find_workload_violation() {
+        return HistoryViolation::from_workload(check.name, violation, case);
+    }
+
     let promise = scenario
         .promises
         .iter()

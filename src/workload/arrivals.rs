@@ -91,6 +91,10 @@ impl Rate {
     pub fn per_second(operations: f64) -> Self {
         Rate((operations * 1e6 + 0.5).max(1.0) as u64)
     }
+
+    pub(crate) fn mean_interval(self) -> SimDuration {
+        SimDuration::from_ns(ONE * 1_000_000 / self.0)
+    }
 }
 
 /// Calculates the start times of a client's operations from the keys `rate`, `arrivals`, `think`

@@ -10,6 +10,7 @@ mod arrivals;
 mod client;
 mod config;
 mod generator;
+mod maelstrom;
 mod service;
 mod transactions;
 
@@ -17,6 +18,10 @@ pub use arrivals::{ArrivalPattern, OpenLoop, OperationSchedule, Rate};
 pub use client::ServiceClient;
 pub use config::{Ask, CalmWorkload, Mix, SECTION, WorkloadConfig};
 pub use generator::Generator;
+pub(crate) use maelstrom::{
+    ClientAccount, MaelstromConfig, MaelstromWorkload, MessageCounts, NeighbourLayout,
+    OperationClass, RequestCounts,
+};
 pub use service::{Answer, ClientRequest, DirectService, Operation, Registers, Reply, Service};
 pub use transactions::{
     DirectTransactions, Step, StoredValue, Transaction, TransactionClient, TransactionConfig,

@@ -87,6 +87,12 @@ pub enum KeyKind {
     ProtocolSettings,
     /// A list of some of the given critical moments, such as `["elected"]`.
     Moments(&'static [Moment]),
+    /// A list of any strings.
+    Texts,
+    /// The path of a program, relative to the folder of the scenario. Only the built-in protocol
+    /// `program` can have such a key.
+    #[doc(hidden)]
+    Program,
 }
 
 choices! {
@@ -151,7 +157,8 @@ impl KeyKind {
             KeyKind::Float { .. } => "number",
             KeyKind::Bool => "true or false",
             KeyKind::Text => "text",
-            KeyKind::File => "file",
+            KeyKind::Texts => "list of texts",
+            KeyKind::File | KeyKind::Program => "file",
             KeyKind::Places => "list of places",
             KeyKind::Contestants => "list of contestants",
             KeyKind::Choice(_) => "word",

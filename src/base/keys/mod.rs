@@ -20,6 +20,7 @@ mod kind;
 mod literals;
 mod moment;
 mod names;
+mod program_file;
 mod target;
 mod text;
 pub(crate) mod used_names;
@@ -39,11 +40,13 @@ pub use literals::{find_key_kind, parse_varied_value};
 pub use moment::{Moment, MomentCondition};
 #[doc(hidden)]
 pub use names::write_name;
+#[doc(hidden)]
+pub use program_file::ProgramFile;
 pub use target::Target;
-pub(crate) use text::quote_input;
 pub use text::{
     DURATION_UNITS, format_duration_limit, format_exact_duration, parse_duration, shorten_text,
 };
+pub(crate) use text::{quote_for_toml, quote_input};
 pub use value::{KeyProblem, ReferencedFile, SettingValue, Settings};
 
 /// Declares a TOML table of a scenario file, with all keys that the table accepts.

@@ -121,6 +121,11 @@ pub fn format_duration_limit(duration: SimDuration) -> String {
     }
 }
 
+/// Unlike Rust's escapes, those of JSON are valid in TOML.
+pub(crate) fn quote_for_toml(text: &str) -> String {
+    serde_json::Value::from(text).to_string()
+}
+
 impl fmt::Display for SettingValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -133,7 +138,11 @@ impl fmt::Display for SettingValue {
             SettingValue::Bool(truth) => write!(f, "{truth}"),
             SettingValue::Text(text) => write!(f, "{text:?}"),
             SettingValue::File(file) => write!(f, "{:?}", file.name),
-            SettingValue::Texts(texts) => write!(f, "{texts:?}"),
+            SettingValue::Program(file) => f.write_str(&quote_for_toml(&file.name)),
+            SettingValue::Texts(texts) => {
+                let quoted: Vec<String> = texts.iter().map(|text| quote_for_toml(text)).collect();
+                write!(f, "[{}]", quoted.join(", "))
+            }
             SettingValue::Latency(latency) => format_latency(f, latency),
             SettingValue::Nodes(nodes) => write!(f, "{:?}", node_ids_as_integers(nodes)),
             SettingValue::NodeGroups(groups) => {

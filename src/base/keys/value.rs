@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::used_names::{NameUse, record_used_name};
-use super::{MomentCondition, Target, format_exact_duration};
+use super::{MomentCondition, ProgramFile, Target, format_exact_duration};
 use crate::base::{Digest, ForkedSeed, Latency, NodeId, Probability, Seed, SimDuration};
 
 /// The validated value of a key. The [`KeyKind`](super::KeyKind) of the key determines the variant.
@@ -40,6 +40,8 @@ pub enum SettingValue {
     Moment(MomentCondition),
     /// A nested table, such as `set` in `[[node_settings]]`.
     Table(Settings),
+    #[doc(hidden)]
+    Program(ProgramFile),
 }
 
 /// A file that a scenario refers to, such as a latency matrix.
@@ -246,5 +248,12 @@ impl Settings {
         target_pair: TargetPair -> [Target; 2];
         moment: Moment -> MomentCondition;
         table: Table -> Settings;
+    }
+
+    pub(crate) fn program(&self, key: &str) -> Option<ProgramFile> {
+        match self.find_value(key)? {
+            SettingValue::Program(file) => Some(file.clone()),
+            _ => None,
+        }
     }
 }

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use super::execution::FinishedRun;
+use super::execution::{FinishedRun, Verification};
 use super::output::format_replay_command;
 use super::run_options::{RunOptions, SeedRange};
 use super::sweep::create_progress_bar;
@@ -161,6 +161,9 @@ fn read_contestants(
         .map_or(ContestantSelection::All, ContestantSelection::Protocols);
     let all = scenario_file::load_selected_contestants(session.protocols, scenario, set, entrants)?;
     if all.len() > 1 {
+        for contestant in &all {
+            scenario_file::prepare_programs(&contestant.scenario)?;
+        }
         return Ok(all);
     }
 
@@ -214,7 +217,7 @@ fn simulate_contestants(
             runner,
             scenario,
             &seed.into(),
-            options.check_determinism,
+            Verification::select(scenario, options.check_determinism, index < turns),
             interrupt,
         )?;
         let is_failure = matches!(run.code, ExitCode::Violation | ExitCode::Mismatch);

@@ -13,7 +13,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use clap::Args;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-use super::execution::FinishedRun;
+use super::execution::{FinishedRun, Verification};
 use super::run_options::{MAX_SEEDS, RunOptions, SeedRange, Shard, parse_simulated_time};
 use super::warnings::{add_new_mistakes, fail_at_errors, report_mistakes};
 use super::{
@@ -137,6 +137,7 @@ fn load_sweep_scenarios(
             )?;
 
             for (named, mut scenario) in all {
+                scenario_file::prepare_programs(&scenario)?;
                 scenario.records_states = args.guided;
                 check_name_is_unused(&named, &scenario, &subjects)?;
 
@@ -472,8 +473,9 @@ fn run_all_seeds(
         };
 
         let scenario = &plan.scenarios[task.subject].scenario;
-        let runs_twice = plan.options.check_determinism;
-        let run = FinishedRun::run_seed(runner, scenario, &seed, runs_twice, &interrupt)?;
+        let is_first = task.seed == plan.seeds.seed(0);
+        let verification = Verification::select(scenario, plan.options.check_determinism, is_first);
+        let run = FinishedRun::run_seed(runner, scenario, &seed, verification, &interrupt)?;
 
         Ok(Some(Box::new(run.discard_history_unless_failed())))
     };

@@ -1,10 +1,10 @@
-//! Lets code that expects a [`SelectedModel`] pair and count the operations of transactions.
+//! Lets code that expects a [`SelectedModel`] pair and count operations that another
+//! checker judges, such as transactions.
 
 use super::{Effect, Model, SelectedModel};
 use crate::history::HistoryOperation;
 
-/// Accepts every operation, because [`check_transactions`](super::transactions::check_transactions)
-/// judges transactions.
+/// Accepts every operation.
 #[derive(Clone)]
 struct Unconstrained;
 
@@ -22,8 +22,13 @@ impl Model for Unconstrained {
 
 impl SelectedModel {
     pub(crate) fn for_transactions() -> Self {
+        SelectedModel::without_constraints("the history has transactions")
+    }
+
+    /// `why` explains that no consistency level applies.
+    pub(crate) fn without_constraints(why: &str) -> Self {
         let mut model = SelectedModel::new(Unconstrained);
-        model.specification = Err("the history has transactions".to_owned());
+        model.specification = Err(why.to_owned());
         model
     }
 }

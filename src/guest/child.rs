@@ -1,0 +1,298 @@
+//! A guest in a child process, which takes its turns through pipes.
+#![expect(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "only the real time reveals an endless loop in another process"
+)]
+
+use std::io::{self, ErrorKind, Read, Write};
+use std::os::unix::process::CommandExt;
+use std::process::{Child, ChildStderr, ChildStdin, ChildStdout, Command, Stdio};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::ioctl_fionbio;
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, waitid};
+
+use super::lockstep::{Line, MAX_BYTES_PER_TURN, MAX_LINES_PER_TURN};
+use super::{Guest, GuestFailure, Output, Turn};
+use crate::base::SimDuration;
+
+/// The time after which a waiting turn looks for an interrupt.
+const POLL_INTERVAL: Timespec = Timespec {
+    tv_sec: 0,
+    tv_nsec: 50_000_000,
+};
+/// A process closes its stdout shortly before it has an exit code.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
+const CHUNK_BYTES: usize = 64 << 10;
+
+static INTERRUPTS: AtomicU64 = AtomicU64::new(0);
+
+/// Ends the turns that are in progress, so that Ctrl-C need not wait for an endless loop.
+pub(crate) fn abandon_current_turns() {
+    INTERRUPTS.fetch_add(1, Ordering::Relaxed);
+}
+
+pub(super) struct Launch {
+    pub(super) command: Command,
+    /// Precedes the first turn on stdin.
+    pub(super) preamble: String,
+}
+
+pub(super) struct ChildGuest {
+    process: ProcessGroup,
+    stdin: ChildStdin,
+    stdout: Inbound<ChildStdout>,
+    stderr: Inbound<ChildStderr>,
+    unsent: Vec<u8>,
+    turn_timeout: SimDuration,
+}
+
+/// A child and all processes that it has started. Dropping the group kills them.
+struct ProcessGroup {
+    child: Child,
+    #[cfg(target_os = "linux")]
+    lifeline: Option<super::lifeline::Lifeline>,
+}
+
+/// A pipe from the child, with the bytes that are not yet taken as lines.
+struct Inbound<R> {
+    pipe: R,
+    chunk: Vec<u8>,
+    bytes: Vec<u8>,
+    /// `bytes[..line_start]` are taken, and `bytes[line_start..searched]` has no line break.
+    line_start: usize,
+    searched: usize,
+    is_closed: bool,
+}
+
+impl ChildGuest {
+    pub(super) fn start(launch: Launch, turn_timeout: SimDuration) -> Result<Self, GuestFailure> {
+        Self::spawn(launch, turn_timeout)
+            .map_err(|error| GuestFailure::CannotStart(error.to_string()))
+    }
+
+    fn spawn(mut launch: Launch, turn_timeout: SimDuration) -> io::Result<Self> {
+        let mut process = ProcessGroup::spawn(&mut launch.command)?;
+        let stdin = process.child.stdin.take().expect("stdin is a pipe");
+        let stdout = process.child.stdout.take().expect("stdout is a pipe");
+        let stderr = process.child.stderr.take().expect("stderr is a pipe");
+
+        ioctl_fionbio(&stdin, true)?;
+        ioctl_fionbio(&stdout, true)?;
+        ioctl_fionbio(&stderr, true)?;
+
+        Ok(ChildGuest {
+            process,
+            stdin,
+            stdout: Inbound::new(stdout),
+            stderr: Inbound::new(stderr),
+            unsent: launch.preamble.into_bytes(),
+            turn_timeout,
+        })
+    }
+
+    fn exchange_lines(&mut self, output: &mut Vec<Output>) -> Result<Option<u64>, GuestFailure> {
+        let deadline = Instant::now() + Duration::from_nanos(self.turn_timeout.as_ns());
+        let interrupts = INTERRUPTS.load(Ordering::Relaxed);
+        let mut received_bytes = 0;
+
+        loop {
+            self.send_input();
+
+            while let Some(line) = self.stdout.take_line() {
+                match Line::parse(&line) {
+                    Some(Line::Idle(deadline)) => return Ok(deadline),
+                    Some(Line::Output(line)) => output.push(line),
+                    None => return Err(GuestFailure::UnknownLine(line)),
+                }
+            }
+
+            if self.stdout.is_closed {
+                return Err(GuestFailure::Ended(self.process.describe_end()));
+            }
+            if output.len() > MAX_LINES_PER_TURN || received_bytes > MAX_BYTES_PER_TURN {
+                return Err(GuestFailure::Flood);
+            }
+            if Instant::now() > deadline || INTERRUPTS.load(Ordering::Relaxed) != interrupts {
+                let limit = format!("{} of real time (`turn_timeout`)", self.turn_timeout);
+                return Err(GuestFailure::NeverIdle(limit));
+            }
+
+            received_bytes += self.wait_for_output();
+        }
+    }
+
+    fn send_input(&mut self) {
+        if self.unsent.is_empty() {
+            return;
+        }
+
+        match self.stdin.write(&self.unsent) {
+            Ok(count) => drop(self.unsent.drain(..count)),
+            Err(error) if is_temporary(&error) => {}
+            // The child has closed its stdin. Its stdout tells why.
+            Err(_) => self.unsent.clear(),
+        }
+    }
+
+    /// Returns the number of new bytes.
+    fn wait_for_output(&mut self) -> usize {
+        let mut pipes = vec![PollFd::new(&self.stdout.pipe, PollFlags::IN)];
+        if !self.stderr.is_closed {
+            pipes.push(PollFd::new(&self.stderr.pipe, PollFlags::IN));
+        }
+        if !self.unsent.is_empty() {
+            pipes.push(PollFd::new(&self.stdin, PollFlags::OUT));
+        }
+
+        // After an error, such as a signal, the caller waits again.
+        let _ = poll(&mut pipes, Some(&POLL_INTERVAL));
+
+        // The child writes to stderr before it ends the turn on stdout, so this order misses nothing.
+        self.stdout.receive() + self.stderr.receive()
+    }
+}
+
+impl Guest for ChildGuest {
+    fn take_turn(
+        &mut self,
+        turn: &Turn<'_>,
+        output: &mut Vec<Output>,
+    ) -> Result<Option<u64>, GuestFailure> {
+        let mut lines = String::new();
+        turn.encode(&mut lines);
+        self.unsent.extend(lines.into_bytes());
+
+        let result = self.exchange_lines(output);
+        if result.is_err() {
+            self.stderr.receive();
+            self.stderr.end_last_line();
+        }
+
+        // The order between the two pipes depends on the real time, so stderr always comes last.
+        while let Some(line) = self.stderr.take_line() {
+            output.push(Output::Log(line));
+        }
+
+        result
+    }
+}
+
+impl ProcessGroup {
+    /// In a group of its own, the child does not get the Ctrl-C of the terminal.
+    fn spawn(command: &mut Command) -> io::Result<Self> {
+        let child = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .process_group(0)
+            .spawn()?;
+
+        #[cfg(not(target_os = "linux"))]
+        let group = ProcessGroup { child };
+
+        #[cfg(target_os = "linux")]
+        let group = {
+            let mut group = ProcessGroup {
+                child,
+                lifeline: None,
+            };
+            group.lifeline = Some(super::lifeline::Lifeline::attach(group.child.id())?);
+            group
+        };
+
+        Ok(group)
+    }
+
+    /// The child stays a zombie, so that no other process can get its id before the group is killed.
+    fn describe_end(&self) -> String {
+        let pid = Pid::from_child(&self.child);
+        let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+        let deadline = Instant::now() + EXIT_TIMEOUT;
+
+        while Instant::now() < deadline {
+            let Ok(Some(status)) = waitid(WaitId::Pid(pid), options) else {
+                std::thread::sleep(Duration::from_millis(1));
+                continue;
+            };
+
+            return match (status.exit_status(), status.terminating_signal()) {
+                (Some(code), _) => format!("exited with the code {code}"),
+                (_, Some(signal)) => format!("was killed by the signal {signal}"),
+                (None, None) => "exited".to_owned(),
+            };
+        }
+
+        "closed its stdout".to_owned()
+    }
+}
+
+impl Drop for ProcessGroup {
+    fn drop(&mut self) {
+        // These calls fail only if the processes have ended. The child may have left its group.
+        let _ = kill_process_group(Pid::from_child(&self.child), Signal::KILL);
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+impl<R: Read> Inbound<R> {
+    fn new(pipe: R) -> Self {
+        Inbound {
+            pipe,
+            chunk: vec![0; CHUNK_BYTES],
+            bytes: Vec::new(),
+            line_start: 0,
+            searched: 0,
+            is_closed: false,
+        }
+    }
+
+    /// Reads what the pipe holds, and returns the number of bytes.
+    fn receive(&mut self) -> usize {
+        self.bytes.drain(..self.line_start);
+        self.searched -= self.line_start;
+        self.line_start = 0;
+
+        let count = match self.pipe.read(&mut self.chunk) {
+            Err(error) if is_temporary(&error) => return 0,
+            result => result.unwrap_or(0),
+        };
+
+        self.is_closed |= count == 0;
+        self.bytes.extend_from_slice(&self.chunk[..count]);
+        count
+    }
+
+    fn take_line(&mut self) -> Option<String> {
+        let rest = &self.bytes[self.searched..];
+        let Some(offset) = rest.iter().position(|byte| *byte == b'\n') else {
+            self.searched = self.bytes.len();
+            return None;
+        };
+
+        let end = self.searched + offset;
+        let line = &self.bytes[self.line_start..end];
+        let line = String::from_utf8_lossy(line.strip_suffix(b"\r").unwrap_or(line)).into_owned();
+
+        self.line_start = end + 1;
+        self.searched = end + 1;
+        Some(line)
+    }
+
+    fn end_last_line(&mut self) {
+        if self.bytes[self.line_start..]
+            .last()
+            .is_some_and(|byte| *byte != b'\n')
+        {
+            self.bytes.push(b'\n');
+        }
+    }
+}
+
+fn is_temporary(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted)
+}

@@ -1,0 +1,169 @@
+//! Finds the interpreter of a program, and composes the command that starts the program.
+
+use std::collections::BTreeMap;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::{Mutex, PoisonError};
+
+use super::child::Launch;
+use super::language::find_interpreter_in_first_line;
+use super::runners::{NODE, PYTHON, Runner};
+use super::{GuestFailure, Program, RunnerKind};
+use crate::base::keys::ProgramFile;
+
+struct Language {
+    runner: &'static Runner,
+    /// For example, `Python 3.9 or later`.
+    requirement: &'static str,
+    default_commands: &'static [&'static str],
+    /// With these arguments, an interpreter that is new enough prints the path of its executable.
+    probe: [&'static str; 2],
+}
+
+const PYTHON_LANGUAGE: Language = Language {
+    runner: &PYTHON,
+    requirement: "Python 3.9 or later",
+    default_commands: &["python3", "python"],
+    probe: [
+        "-c",
+        "import sys; sys.version_info >= (3, 9) and sys.stdout.write(sys.executable)",
+    ],
+};
+
+const NODE_LANGUAGE: Language = Language {
+    runner: &NODE,
+    requirement: "Node.js 18 or later",
+    default_commands: &["node", "nodejs"],
+    probe: [
+        "-e",
+        "parseInt(process.versions.node) >= 18 && process.stdout.write(process.execPath)",
+    ],
+};
+
+pub(super) fn plan_launch(
+    program: &Program,
+    file: &ProgramFile,
+    kind: RunnerKind,
+) -> Result<Launch, GuestFailure> {
+    let path = std::path::absolute(&file.path)
+        .map_err(|error| GuestFailure::CannotStart(error.to_string()))?;
+
+    let mut launch = match kind {
+        RunnerKind::Python => PYTHON_LANGUAGE.plan_launch(program, file, &path)?,
+        RunnerKind::Node => NODE_LANGUAGE.plan_launch(program, file, &path)?,
+        RunnerKind::LockStep | RunnerKind::Wasm => plan_launch_without_runner(program, &path)?,
+    };
+
+    launch.command.args(&program.arguments);
+    Ok(launch)
+}
+
+fn plan_launch_without_runner(program: &Program, path: &Path) -> Result<Launch, GuestFailure> {
+    let command = match &program.interpreter {
+        Some(interpreter) if is_command(interpreter) => {
+            let mut command = Command::new(interpreter);
+            command.arg(path);
+            command
+        }
+        Some(interpreter) => {
+            let why = format!("the interpreter `{interpreter}` was not found");
+            return Err(GuestFailure::CannotStart(why));
+        }
+        None if is_executable(path) => Command::new(path),
+        None => {
+            let why = "it is not executable; use `chmod +x`, or name an interpreter";
+            return Err(GuestFailure::CannotStart(why.to_owned()));
+        }
+    };
+
+    Ok(Launch {
+        command,
+        preamble: String::new(),
+    })
+}
+
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the user's `PATH` selects the interpreter"
+)]
+fn is_command(name: &str) -> bool {
+    if name.contains('/') {
+        return is_executable(Path::new(name));
+    }
+
+    let folders = std::env::var_os("PATH").unwrap_or_default();
+    std::env::split_paths(&folders).any(|folder| is_executable(&folder.join(name)))
+}
+
+fn is_executable(path: &Path) -> bool {
+    path.metadata()
+        .is_ok_and(|found| found.is_file() && found.permissions().mode() & 0o111 != 0)
+}
+
+impl Language {
+    fn plan_launch(
+        &self,
+        program: &Program,
+        file: &ProgramFile,
+        path: &Path,
+    ) -> Result<Launch, GuestFailure> {
+        let runner = self.runner;
+
+        let mut command = Command::new(self.find_interpreter(program, file)?);
+        command.args(runner.flags);
+        command.arg(runner.boot);
+        command.args(runner.separator);
+        command.arg(path);
+        command.envs(runner.environment.iter().copied());
+
+        let files: BTreeMap<&str, &str> = runner.files.iter().copied().collect();
+        let preamble = serde_json::json!(files).to_string() + "\n";
+
+        Ok(Launch { command, preamble })
+    }
+
+    /// The first line of a stranger's program often names an interpreter that this machine lacks.
+    fn find_interpreter(
+        &self,
+        program: &Program,
+        file: &ProgramFile,
+    ) -> Result<PathBuf, GuestFailure> {
+        let mut commands = Vec::from_iter(program.interpreter.clone());
+        if commands.is_empty() {
+            commands.extend(find_interpreter_in_first_line(file).map(|(_, command)| command));
+            commands.extend(self.default_commands.iter().map(ToString::to_string));
+            commands.dedup();
+        }
+
+        let found = commands.iter().find_map(|command| self.resolve(command));
+        found.ok_or_else(|| {
+            GuestFailure::CannotStart(format!(
+                "it needs {}, and no such interpreter has the name `{}`",
+                self.requirement,
+                commands.join("` or `")
+            ))
+        })
+    }
+
+    /// Version managers put a script in front of the interpreter, which takes longer to start than
+    /// a node. So each command is asked only once for its executable.
+    fn resolve(&self, command: &str) -> Option<PathBuf> {
+        type Key = (&'static str, String);
+        static EXECUTABLES: Mutex<BTreeMap<Key, Option<PathBuf>>> = Mutex::new(BTreeMap::new());
+
+        let ask = || {
+            let output = Command::new(command)
+                .args(self.probe)
+                .stdin(Stdio::null())
+                .output()
+                .ok()?;
+            let path = PathBuf::from(String::from_utf8(output.stdout).ok()?);
+            is_executable(&path).then_some(path)
+        };
+
+        let mut executables = EXECUTABLES.lock().unwrap_or_else(PoisonError::into_inner);
+        let key = (self.requirement, command.to_owned());
+        executables.entry(key).or_insert_with(ask).clone()
+    }
+}

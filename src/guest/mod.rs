@@ -1,0 +1,32 @@
+//! Runs programs in other languages in lock-step with the simulator.
+//!
+//! * [`Program`] has the scenario keys that select a program, and starts it.
+//! * `lockstep` defines the turns that every [`Guest`] takes.
+//! * `child` runs a process. For Python and JavaScript, `interpreter` finds the interpreter, and
+//!   `runners` has the code that replaces its clocks, threads and random numbers.
+//! * `wasm` runs a WebAssembly module.
+//!
+//! Below layer 9, only this folder uses files, processes and the real time. The real time only ends
+//! a turn that never ends by itself.
+
+#[cfg(unix)]
+mod child;
+#[cfg(unix)]
+mod interpreter;
+mod language;
+#[cfg(target_os = "linux")]
+mod lifeline;
+mod lockstep;
+mod log;
+mod program;
+#[cfg(unix)]
+mod runners;
+#[cfg(feature = "wasm")]
+mod wasm;
+
+#[cfg(unix)]
+pub(crate) use child::abandon_current_turns;
+pub(crate) use language::RunnerKind;
+pub(crate) use lockstep::{Guest, GuestFailure, Input, Output, Turn};
+pub(crate) use log::NodeLog;
+pub(crate) use program::Program;

@@ -1,0 +1,405 @@
+//! Clients as in Maelstrom: each stays with one node, has one open request, and never retries.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use serde_json::{Value as Json, json};
+
+use super::consumer::{Consumer, Offsets, record_send};
+use super::envelope::{Endpoint, Envelope};
+use super::generator::{Generator, Operation};
+use super::node::ProgramNode;
+use super::responses::{Answer, interpret_acknowledgement, interpret_response};
+use crate::base::long_text::shorten_message;
+use crate::base::{Draw, Latency, NodeId, SimDuration, SimTime};
+use crate::history::{Event, Kind, Value};
+use crate::process::{Client, ClientContext, ClientTimer, RequestId};
+use crate::workload::{
+    ClientAccount, MaelstromConfig, MaelstromWorkload, OperationClass, RequestCounts,
+    WorkloadConfig,
+};
+
+const NEXT_OPERATION: ClientTimer = ClientTimer(0);
+const TIMEOUT: ClientTimer = ClientTimer(1);
+
+const COMMIT: &str = "commit_offsets";
+/// The pause after a final poll that returned nothing.
+const FINAL_POLL_PAUSE: SimDuration = SimDuration::from_ms(100);
+
+type Context<'a> = ClientContext<'a, ProgramNode>;
+
+/// What all clients of a run share.
+pub(super) struct ClientPool {
+    workload: MaelstromWorkload,
+    nodes: u32,
+    clients: u32,
+    timeout: SimDuration,
+    pace: Pace,
+    end_of_workload: SimTime,
+    final_reads: SimTime,
+
+    generator: Generator,
+    /// In `kafka`, the highest offset of each key that a node has acknowledged.
+    acknowledged: Offsets,
+    finished_clients: u32,
+    pub(super) account: ClientAccount,
+}
+
+enum Pace {
+    /// All clients share a rate. A free client takes the next start time, so clients that wait for a
+    /// response do not lower the rate.
+    Shared {
+        max_gap: u64,
+        next: SimTime,
+    },
+    Think(Latency),
+}
+
+pub(super) struct MaelstromClient {
+    pool: Rc<RefCell<ClientPool>>,
+    /// The process of the history, which changes after each unknown outcome.
+    process: u64,
+    last_request: RequestId,
+    pending: Option<Pending>,
+    phase: Phase,
+    consumer: Consumer,
+}
+
+struct Pending {
+    operation: Operation,
+    /// The position of the operation among all invocations.
+    index: usize,
+    request: &'static str,
+    /// The result of a poll whose offsets the client now commits.
+    polled: Option<Value>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    Workload,
+    Recovery,
+    FinalReads,
+}
+
+impl ClientPool {
+    /// The final reads begin at `recovery_start` plus the time for the recovery.
+    pub(super) fn new(
+        config: MaelstromConfig,
+        clients: &WorkloadConfig,
+        nodes: u32,
+        [end_of_workload, recovery_start]: [SimTime; 2],
+    ) -> Self {
+        let pace = match &clients.open {
+            Some(open) => Pace::Shared {
+                max_gap: 2 * open.rate.mean_interval().as_ns(),
+                next: SimTime::ZERO,
+            },
+            None => Pace::Think(clients.think.clone()),
+        };
+
+        ClientPool {
+            workload: config.workload,
+            nodes,
+            clients: clients.clients,
+            timeout: clients.timeout,
+            pace,
+            end_of_workload,
+            final_reads: recovery_start + config.recovery,
+            generator: Generator::new(config, nodes, clients.clients, clients.keys),
+            acknowledged: Offsets::new(),
+            finished_clients: 0,
+            account: ClientAccount::default(),
+        }
+    }
+
+    /// Without clients, only the duration ends a run.
+    pub(super) fn is_complete(&self) -> bool {
+        self.clients > 0 && self.finished_clients == self.clients
+    }
+
+    fn draw_start(&mut self, now: SimTime, draws: &mut impl Draw) -> SimTime {
+        match &mut self.pace {
+            Pace::Think(think) => now + think.sample(draws),
+            Pace::Shared { max_gap, next } => {
+                let start = now.max(*next);
+                *next = start + SimDuration::from_ns(draws.between(0, *max_gap));
+                start
+            }
+        }
+    }
+
+    fn count_answer(
+        &mut self,
+        request: &'static str,
+        answer: &Answer,
+        response: Option<&Envelope>,
+    ) {
+        let counts: &mut RequestCounts = self.account.requests.entry(request).or_default();
+        match answer {
+            Answer::Ok(_) => counts.ok += 1,
+            Answer::Conflict => counts.conflicts += 1,
+            Answer::Refused => counts.refused += 1,
+            Answer::Unknown => counts.unknown += 1,
+            Answer::Malformed(_) => counts.malformed += 1,
+        }
+
+        let Some(Envelope { src, body, .. }) = response else {
+            return;
+        };
+        let describe = || format!("{src} answered {}", shorten_message(body));
+
+        match answer {
+            Answer::Malformed(why) if counts.malformed == 1 => {
+                counts.example = Some(format!("{}: {why}", describe()));
+            }
+            Answer::Refused | Answer::Unknown if counts.example.is_none() => {
+                counts.example = Some(describe());
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Client<ProgramNode> for MaelstromClient {
+    fn start(&mut self, ctx: &mut Context) {
+        self.process = ctx.id().0.into();
+        self.plan_next_operation(ctx);
+    }
+
+    fn on_response(&mut self, _: NodeId, id: RequestId, response: Envelope, ctx: &mut Context) {
+        if id != self.last_request {
+            self.pool.borrow_mut().account.count_stray_response(id);
+            return;
+        }
+        let Some(pending) = self.pending.take() else {
+            return;
+        };
+
+        let workload = self.pool.borrow().workload;
+        let answer = match pending.polled {
+            Some(_) => interpret_acknowledgement(COMMIT, &response),
+            None => interpret_response(workload, &pending.operation, &response),
+        };
+
+        ctx.cancel_timer(TIMEOUT);
+        self.accept_answer(pending, answer, Some(&response), ctx);
+    }
+
+    fn on_timer(&mut self, _: ClientTimer, ctx: &mut Context) {
+        if let Some(pending) = self.pending.take() {
+            return self.accept_answer(pending, Answer::Unknown, None, ctx);
+        }
+
+        match self.phase {
+            Phase::Workload => {
+                let client = ctx.id();
+                let mut pool = self.pool.borrow_mut();
+                let operation = pool.generator.draw_operation(client, &mut ctx.workload());
+                drop(pool);
+
+                self.invoke(operation, ctx);
+            }
+            Phase::Recovery => self.start_final_reads(ctx),
+            Phase::FinalReads => self.invoke(Operation::Poll, ctx),
+        }
+    }
+}
+
+impl MaelstromClient {
+    pub(super) fn new(pool: Rc<RefCell<ClientPool>>) -> Self {
+        MaelstromClient {
+            pool,
+            process: 0,
+            last_request: RequestId(0),
+            pending: None,
+            phase: Phase::Workload,
+            consumer: Consumer::default(),
+        }
+    }
+
+    fn plan_next_operation(&mut self, ctx: &mut Context) {
+        let now = ctx.now();
+        let mut pool = self.pool.borrow_mut();
+
+        let start = pool.draw_start(now, &mut ctx.workload());
+        if start < pool.end_of_workload {
+            ctx.set_timer(NEXT_OPERATION, start.since(now));
+        } else if pool.workload.has_final_reads() {
+            self.phase = Phase::Recovery;
+            ctx.set_timer(NEXT_OPERATION, pool.final_reads.max(now).since(now));
+        } else {
+            self.phase = Phase::Recovery;
+            ctx.set_timer(NEXT_OPERATION, pool.end_of_workload.max(now).since(now));
+        }
+    }
+
+    fn start_final_reads(&mut self, ctx: &mut Context) {
+        self.phase = Phase::FinalReads;
+
+        let workload = self.pool.borrow().workload;
+        match workload {
+            MaelstromWorkload::Kafka => {
+                self.seek_to_beginning(ctx);
+                self.invoke(Operation::Poll, ctx);
+            }
+            _ if workload.has_final_reads() => self.invoke(Operation::FinalRead, ctx),
+            _ => self.pool.borrow_mut().finished_clients += 1,
+        }
+    }
+
+    /// Assigns all keys with acknowledged messages. This operation needs no request.
+    fn seek_to_beginning(&mut self, ctx: &mut Context) {
+        let keys: Vec<String> = self.pool.borrow().acknowledged.keys().cloned().collect();
+        self.consumer = Consumer::default();
+        self.consumer.assign(&keys);
+
+        let operation = Operation::Assign(keys);
+        self.pool.borrow_mut().account.classes.push(None);
+        self.record(Kind::Invoke, &operation, operation.input(), ctx);
+        self.record(Kind::Ok, &operation, operation.input(), ctx);
+    }
+
+    /// A client of `kafka` polls until it has seen all messages. Other clients read only once.
+    fn continue_final_reads(&mut self, has_progress: bool, ctx: &mut Context) {
+        let mut pool = self.pool.borrow_mut();
+        self.consumer.drop_finished_keys(&pool.acknowledged);
+
+        let has_time = ctx.now() < pool.final_reads + MaelstromConfig::FINAL_POLLS;
+        if self.consumer.positions.is_empty() || !has_time {
+            pool.finished_clients += 1;
+        } else if has_progress {
+            ctx.set_timer(NEXT_OPERATION, SimDuration::ZERO);
+        } else {
+            ctx.set_timer(NEXT_OPERATION, FINAL_POLL_PAUSE);
+        }
+    }
+
+    fn invoke(&mut self, operation: Operation, ctx: &mut Context) {
+        self.record(Kind::Invoke, &operation, operation.input(), ctx);
+
+        let class = if operation.is_read() {
+            OperationClass::Read
+        } else {
+            OperationClass::Write
+        };
+        let mut pool = self.pool.borrow_mut();
+        let index = pool.account.classes.len();
+        pool.account.classes.push(Some(class));
+        drop(pool);
+
+        let (request, mut fields) = operation.create_request();
+        if matches!(operation, Operation::Poll) {
+            fields["offsets"] = json!(self.consumer.positions);
+        }
+
+        let pending = Pending {
+            operation,
+            index,
+            request,
+            polled: None,
+        };
+        self.send_request(pending, fields, ctx);
+    }
+
+    fn send_request(&mut self, pending: Pending, mut fields: Json, ctx: &mut Context) {
+        let mut pool = self.pool.borrow_mut();
+        pool.account.sent_requests += 1;
+        self.last_request.0 += 1;
+        fields["msg_id"] = self.last_request.0.into();
+
+        let client = Endpoint::Client(ctx.id());
+        let node = NodeId(ctx.id().0 % pool.nodes);
+        let request = Envelope::new(client, Endpoint::Node(node), pending.request, fields);
+
+        ctx.send(node, self.last_request, request);
+        ctx.set_timer(TIMEOUT, pool.timeout);
+        self.pending = Some(pending);
+    }
+
+    fn accept_answer(
+        &mut self,
+        mut pending: Pending,
+        answer: Answer,
+        response: Option<&Envelope>,
+        ctx: &mut Context,
+    ) {
+        self.pool
+            .borrow_mut()
+            .count_answer(pending.request, &answer, response);
+
+        // The client has received the polled messages, whatever becomes of the commit.
+        if let Some(polled) = pending.polled.take() {
+            return self.complete(&pending, Answer::Ok(polled), true, ctx);
+        }
+
+        match (&pending.operation, &answer) {
+            (Operation::Poll, Answer::Ok(polled)) => {
+                let before = self.consumer.positions.clone();
+                let offsets = self.consumer.advance(polled);
+
+                if self.consumer.positions != before {
+                    pending.request = COMMIT;
+                    pending.polled = Some(polled.clone());
+                    return self.send_request(pending, json!({ "offsets": offsets }), ctx);
+                }
+            }
+            (Operation::Assign(keys), Answer::Ok(_)) => self.consumer.assign(keys),
+            (Operation::Send { .. }, Answer::Ok(sent)) => {
+                record_send(&mut self.pool.borrow_mut().acknowledged, sent);
+            }
+            _ => {}
+        }
+
+        self.complete(&pending, answer, false, ctx);
+    }
+
+    /// `has_progress` is true for a poll that has returned new messages.
+    fn complete(
+        &mut self,
+        pending: &Pending,
+        answer: Answer,
+        has_progress: bool,
+        ctx: &mut Context,
+    ) {
+        let operation = &pending.operation;
+        let mut pool = self.pool.borrow_mut();
+        if answer == Answer::Conflict {
+            pool.account.classes[pending.index] = Some(OperationClass::Conflict);
+        }
+
+        let (kind, value) = match answer {
+            Answer::Ok(value) => (Kind::Ok, value),
+            Answer::Conflict | Answer::Refused => (Kind::Fail, operation.input()),
+            _ if operation.is_read() => (Kind::Fail, operation.input()),
+            Answer::Unknown | Answer::Malformed(_) => (Kind::Info, operation.input()),
+        };
+        self.record(kind, operation, value, ctx);
+
+        if kind == Kind::Info {
+            pool.generator.count_unknown_outcome(operation);
+            self.process += u64::from(pool.clients);
+            self.consumer = Consumer::default();
+        }
+
+        let is_final = self.phase == Phase::FinalReads;
+        pool.account.has_final_read |= is_final && kind == Kind::Ok;
+        drop(pool);
+
+        if is_final {
+            self.continue_final_reads(has_progress, ctx);
+        } else {
+            self.plan_next_operation(ctx);
+        }
+    }
+
+    fn record(&self, kind: Kind, operation: &Operation, value: Value, ctx: &mut Context) {
+        ctx.record(Event {
+            process: self.process,
+            kind,
+            f: operation.function(),
+            key: operation.register().map(Value::Int),
+            value,
+            time: Some(ctx.now()),
+        });
+    }
+}

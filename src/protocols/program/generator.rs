@@ -1,0 +1,332 @@
+//! Draws the operations of each workload, in the proportions of Maelstrom.
+
+use serde_json::{Value as Json, json};
+
+use crate::base::{ClientId, Draw};
+use crate::check::workloads::FINAL_READ;
+use crate::history::{Function, Value};
+use crate::workload::{MaelstromConfig, MaelstromWorkload};
+
+/// The registers of `lin-kv` have the values below this number.
+const REGISTER_VALUES: u64 = 5;
+/// Clients of `lin-kv` move to a new key after this many operations, or unknown outcomes. Each
+/// unknown outcome doubles the orders that the check may have to try.
+const OPERATIONS_PER_REGISTER: u32 = 200;
+const UNKNOWN_OUTCOMES_PER_REGISTER: u32 = 10;
+/// A client of `kafka` changes its keys once in this many operations.
+const OPERATIONS_PER_ASSIGNMENT: u64 = 32;
+
+/// An operation, as the history and as the first request show it.
+#[derive(Clone, Debug)]
+pub(super) enum Operation {
+    Echo(String),
+    Generate,
+    Broadcast(i64),
+    AddElement(i64),
+    AddDelta(i64),
+    /// Reads a set or a counter.
+    Read,
+    FinalRead,
+    ReadKey(i64),
+    Write {
+        key: i64,
+        value: i64,
+    },
+    Cas {
+        key: i64,
+        from: i64,
+        to: i64,
+    },
+    Send {
+        key: String,
+        message: i64,
+    },
+    Poll,
+    Assign(Vec<String>),
+    Transaction(Vec<Step>),
+}
+
+/// `value` is `None` in a read.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Step {
+    pub(super) f: &'static str,
+    pub(super) key: i64,
+    pub(super) value: Option<i64>,
+}
+
+impl Operation {
+    pub(super) fn function(&self) -> Function {
+        match self {
+            Operation::Echo(_) => Function::parse("echo"),
+            Operation::Generate => Function::parse("generate"),
+            Operation::Broadcast(_) => Function::parse("broadcast"),
+            Operation::AddElement(_) | Operation::AddDelta(_) => Function::Add,
+            Operation::Read | Operation::ReadKey(_) => Function::Read,
+            Operation::FinalRead => Function::parse(FINAL_READ),
+            Operation::Write { .. } => Function::Write,
+            Operation::Cas { .. } => Function::Cas,
+            Operation::Send { .. } => Function::parse("send"),
+            Operation::Poll => Function::parse("poll"),
+            Operation::Assign(_) => Function::parse("assign"),
+            Operation::Transaction(_) => Function::Txn,
+        }
+    }
+
+    pub(super) fn register(&self) -> Option<i64> {
+        match self {
+            Operation::ReadKey(key) | Operation::Write { key, .. } | Operation::Cas { key, .. } => {
+                Some(*key)
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns the value of the invocation.
+    pub(super) fn input(&self) -> Value {
+        let wrap = |step: Vec<Value>| Value::from(vec![Value::from(step)]);
+
+        match self {
+            Operation::Echo(text) => text.as_str().into(),
+            Operation::Broadcast(value)
+            | Operation::AddElement(value)
+            | Operation::AddDelta(value)
+            | Operation::Write { value, .. } => Value::Int(*value),
+            Operation::Generate
+            | Operation::Read
+            | Operation::FinalRead
+            | Operation::ReadKey(_) => Value::Nil,
+            Operation::Cas { from, to, .. } => Value::new_pair(Value::Int(*from), Value::Int(*to)),
+            Operation::Send { key, message } => wrap(vec![
+                "send".into(),
+                key.as_str().into(),
+                Value::Int(*message),
+            ]),
+            Operation::Poll => wrap(vec!["poll".into()]),
+            Operation::Assign(keys) => {
+                Vec::from_iter(keys.iter().map(|key| Value::from(key.as_str()))).into()
+            }
+            Operation::Transaction(steps) => {
+                let describe =
+                    |step: &Step| step.describe(step.value.map_or(Value::Nil, Value::Int));
+                Vec::from_iter(steps.iter().map(describe)).into()
+            }
+        }
+    }
+
+    /// Returns the type and the fields of the request. A poll still needs its offsets.
+    pub(super) fn create_request(&self) -> (&'static str, Json) {
+        match self {
+            Operation::Echo(text) => ("echo", json!({ "echo": text })),
+            Operation::Generate => ("generate", json!({})),
+            Operation::Broadcast(message) => ("broadcast", json!({ "message": message })),
+            Operation::AddElement(element) => ("add", json!({ "element": element })),
+            Operation::AddDelta(delta) => ("add", json!({ "delta": delta })),
+            Operation::Read | Operation::FinalRead => ("read", json!({})),
+            Operation::ReadKey(key) => ("read", json!({ "key": key })),
+            Operation::Write { key, value } => ("write", json!({ "key": key, "value": value })),
+            Operation::Cas { key, from, to } => {
+                ("cas", json!({ "key": key, "from": from, "to": to }))
+            }
+            Operation::Send { key, message } => ("send", json!({ "key": key, "msg": message })),
+            Operation::Poll => ("poll", json!({})),
+            Operation::Assign(keys) => ("list_committed_offsets", json!({ "keys": keys })),
+            Operation::Transaction(steps) => {
+                let steps = steps
+                    .iter()
+                    .map(|step| json!([step.f, step.key, step.value]));
+                ("txn", json!({ "txn": Json::from_iter(steps) }))
+            }
+        }
+    }
+
+    /// Such an operation changes nothing, so it fails if its outcome is unknown.
+    pub(super) fn is_read(&self) -> bool {
+        use Operation::{Assign, FinalRead, Poll, Read, ReadKey};
+        matches!(self, Read | FinalRead | ReadKey(_) | Poll | Assign(_))
+    }
+}
+
+impl Step {
+    pub(super) fn describe(&self, value: Value) -> Value {
+        vec![self.f.into(), Value::Int(self.key), value].into()
+    }
+}
+
+/// All clients share the generator, so that written values are unique.
+pub(super) struct Generator {
+    config: MaelstromConfig,
+    clients: u32,
+    /// In `lin-kv`, this many clients share a register.
+    group_size: u32,
+    next_element: i64,
+    /// In `lin-kv`, each group has an entry. Otherwise, these are the keys that all clients use.
+    keys: Vec<ActiveKey>,
+    next_key: i64,
+}
+
+#[derive(Default)]
+struct ActiveKey {
+    key: i64,
+    uses: u32,
+    unknown_outcomes: u32,
+}
+
+impl Generator {
+    pub(super) fn new(config: MaelstromConfig, nodes: u32, clients: u32, keys: u32) -> Self {
+        let group_size = 2 * nodes;
+        let count = match config.workload {
+            MaelstromWorkload::LinKv => clients.div_ceil(group_size),
+            _ => keys,
+        };
+
+        Generator {
+            config,
+            clients,
+            group_size,
+            next_element: 0,
+            keys: (0..count.into()).map(ActiveKey::new).collect(),
+            next_key: count.into(),
+        }
+    }
+
+    pub(super) fn draw_operation(&mut self, client: ClientId, draws: &mut impl Draw) -> Operation {
+        use MaelstromWorkload as Workload;
+        let is_read = draws.below(2) == 0;
+
+        match self.config.workload {
+            Workload::Echo => Operation::Echo(format!("Please echo {}", draws.below(128))),
+            Workload::UniqueIds => Operation::Generate,
+            Workload::LinKv => self.draw_register_operation(client, draws),
+            Workload::Kafka => self.draw_log_operation(is_read, draws),
+            Workload::TxnListAppend => self.draw_transaction("append", draws),
+            Workload::TxnRwRegister => self.draw_transaction("w", draws),
+            _ if is_read => Operation::Read,
+            Workload::Broadcast => Operation::Broadcast(self.take_element()),
+            Workload::GSet => Operation::AddElement(self.take_element()),
+            Workload::GCounter => Operation::AddDelta(draws.below(5) as i64),
+            Workload::PnCounter => Operation::AddDelta(draws.below(10) as i64 - 5),
+        }
+    }
+
+    pub(super) fn count_unknown_outcome(&mut self, operation: &Operation) {
+        let register = operation.register();
+        if let Some(active) = self.keys.iter_mut().find(|one| Some(one.key) == register) {
+            active.unknown_outcomes += 1;
+        }
+    }
+
+    fn take_element(&mut self) -> i64 {
+        self.next_element += 1;
+        self.next_element - 1
+    }
+
+    fn replace_key(&mut self, slot: usize) {
+        self.keys[slot] = ActiveKey::new(self.next_key);
+        self.next_key += 1;
+    }
+
+    /// The first half of a group only reads, so that reads continue while writes time out.
+    fn draw_register_operation(&mut self, client: ClientId, draws: &mut impl Draw) -> Operation {
+        let group = client.0 / self.group_size;
+        let members = self.group_size.min(self.clients - group * self.group_size);
+        let slot = group as usize;
+
+        let active = &self.keys[slot];
+        if active.uses >= OPERATIONS_PER_REGISTER
+            || active.unknown_outcomes >= UNKNOWN_OUTCOMES_PER_REGISTER
+        {
+            self.replace_key(slot);
+        }
+        self.keys[slot].uses += 1;
+
+        let key = self.keys[slot].key;
+        let is_read = match members {
+            1 => draws.below(2) == 0,
+            _ => client.0 % self.group_size < members / 2,
+        };
+        let is_write = draws.below(3) == 0;
+        let from = draws.below(REGISTER_VALUES) as i64;
+        let to = draws.below(REGISTER_VALUES) as i64;
+
+        match (is_read, is_write) {
+            (true, _) => Operation::ReadKey(key),
+            (false, true) => Operation::Write { key, value: to },
+            (false, false) => Operation::Cas { key, from, to },
+        }
+    }
+
+    /// As in Elle, each key is half as likely as the one before.
+    fn draw_slot(&self, draws: &mut impl Draw) -> usize {
+        draws.next_u64().trailing_zeros() as usize % self.keys.len()
+    }
+
+    /// Returns the key, and a value that is unique for this key.
+    fn draw_write(&mut self, draws: &mut impl Draw) -> (i64, i64) {
+        let slot = self.draw_slot(draws);
+        if self.keys[slot].uses >= self.config.writes_per_key {
+            self.replace_key(slot);
+        }
+
+        let active = &mut self.keys[slot];
+        active.uses += 1;
+        (active.key, active.uses.into())
+    }
+
+    fn draw_log_operation(&mut self, is_read: bool, draws: &mut impl Draw) -> Operation {
+        if draws.below(OPERATIONS_PER_ASSIGNMENT) == 0 {
+            return self.draw_assignment(draws);
+        }
+        if is_read {
+            return Operation::Poll;
+        }
+
+        let (key, message) = self.draw_write(draws);
+        Operation::Send {
+            key: key.to_string(),
+            message,
+        }
+    }
+
+    fn draw_assignment(&self, draws: &mut impl Draw) -> Operation {
+        let mut keys = Vec::new();
+        for _ in 0..draws.between(1, 4) {
+            keys.push(self.keys[self.draw_slot(draws)].key.to_string());
+        }
+
+        keys.sort_unstable();
+        keys.dedup();
+        Operation::Assign(keys)
+    }
+
+    fn draw_transaction(&mut self, write: &'static str, draws: &mut impl Draw) -> Operation {
+        let mut steps = Vec::new();
+
+        for _ in 0..draws.between(1, self.config.max_steps.into()) {
+            if draws.below(2) == 0 {
+                steps.push(Step {
+                    f: "r",
+                    key: self.keys[self.draw_slot(draws)].key,
+                    value: None,
+                });
+            } else {
+                let (key, value) = self.draw_write(draws);
+                steps.push(Step {
+                    f: write,
+                    key,
+                    value: Some(value),
+                });
+            }
+        }
+
+        Operation::Transaction(steps)
+    }
+}
+
+impl ActiveKey {
+    fn new(key: i64) -> Self {
+        ActiveKey {
+            key,
+            ..ActiveKey::default()
+        }
+    }
+}

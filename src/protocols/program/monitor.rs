@@ -1,0 +1,186 @@
+//! Keeps the stderr of each node, and reports a program that fails or shares its term.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, VecDeque};
+use std::fmt;
+use std::rc::Rc;
+
+use super::client::ClientPool;
+use crate::base::keys::CheckSpec;
+use crate::base::long_text::shorten_message;
+use crate::base::{NodeId, SimTime};
+use crate::guest::{GuestFailure, NodeLog};
+use crate::monitor::{Evidence, Monitor, Observations, Violations};
+
+pub(super) const PROGRAM: CheckSpec = CheckSpec {
+    name: "program",
+    doc: "No program exits, loops, floods, prints something other than messages, or fails to \
+          answer `init`.",
+};
+pub(super) const SINGLE_LEADER: CheckSpec = CheckSpec {
+    name: "single-leader",
+    doc: "No two programs report that they lead in the same term.",
+};
+
+const QUOTED_LINES: usize = 8;
+const QUOTED_CHARACTERS: usize = 200;
+
+#[derive(Clone)]
+pub(super) enum Observation {
+    Stderr(String),
+    /// The line `observe` of the lock-step protocol.
+    Reported(String),
+    Leads(Option<u64>),
+    Failed(Failure),
+}
+
+/// Each text follows the name of the node.
+#[derive(Clone)]
+pub(super) enum Failure {
+    Guest(GuestFailure),
+    Setup(String),
+    /// Too many messages, although each turn ends.
+    Storm(String),
+    Output {
+        line: String,
+        why: String,
+    },
+}
+
+impl fmt::Debug for Observation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Observation::Stderr(text) | Observation::Reported(text) => f.write_str(text),
+            Observation::Leads(Some(term)) => write!(f, "leads in term {term}"),
+            Observation::Leads(None) => f.write_str("no longer leads"),
+            Observation::Failed(failure) => write!(f, "{failure}"),
+        }
+    }
+}
+
+impl Failure {
+    fn kind(&self) -> &'static str {
+        match self {
+            Failure::Guest(GuestFailure::CannotStart(_)) => "cannot-start",
+            Failure::Guest(GuestFailure::Ended(_)) => "exit",
+            Failure::Guest(GuestFailure::NeverIdle(_)) => "endless-loop",
+            Failure::Guest(GuestFailure::Flood) | Failure::Storm(_) => "flood",
+            Failure::Guest(GuestFailure::UnknownLine(_)) | Failure::Output { .. } => "bad-output",
+            Failure::Setup(_) => "setup",
+        }
+    }
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Failure::Guest(failure) => write!(f, "{failure}"),
+            Failure::Setup(text) | Failure::Storm(text) => f.write_str(text),
+            Failure::Output { line, why } => {
+                write!(f, "printed `{}`: {why}", shorten_message(line))
+            }
+        }
+    }
+}
+
+pub(super) struct ProgramMonitor {
+    clients: Rc<RefCell<ClientPool>>,
+    logs: Rc<RefCell<Vec<NodeLog>>>,
+    /// A log has a limited size, so its end is kept separately.
+    last_lines: Vec<VecDeque<String>>,
+    leaders: BTreeMap<u64, NodeId>,
+    earlier: Observations<Observation>,
+    violations: Violations,
+}
+
+impl ProgramMonitor {
+    /// `logs` has an entry for each node.
+    pub(super) fn new(clients: Rc<RefCell<ClientPool>>, logs: Rc<RefCell<Vec<NodeLog>>>) -> Self {
+        let nodes = logs.borrow().len();
+        ProgramMonitor {
+            clients,
+            logs,
+            last_lines: vec![VecDeque::new(); nodes],
+            leaders: BTreeMap::new(),
+            earlier: Observations::default(),
+            violations: Violations::new(&[PROGRAM]),
+        }
+    }
+
+    fn keep_line(&mut self, at: SimTime, node: NodeId, text: &str) {
+        self.logs.borrow_mut()[node.index()].push(at, text);
+
+        let last_lines = &mut self.last_lines[node.index()];
+        if last_lines.len() == QUOTED_LINES {
+            last_lines.pop_front();
+        }
+        last_lines.push_back(text.chars().take(QUOTED_CHARACTERS).collect());
+    }
+
+    fn check_leader(&mut self, node: NodeId, term: u64) -> Result<(), Evidence> {
+        let first = *self.leaders.entry(term).or_insert(node);
+        if first == node {
+            return Ok(());
+        }
+
+        let is_claim =
+            |_, event: &_| matches!(event, Observation::Leads(Some(own)) if *own == term);
+        let message = format!("{first} and {node} both lead in term {term}");
+        Err(Evidence::new("two-leaders", message)
+            .with_nodes([first, node])
+            .with_clash(self.earlier.find_first(is_claim)))
+    }
+
+    fn describe_failure(&self, node: NodeId, failure: &Failure) -> Evidence {
+        let last_lines = &self.last_lines[node.index()];
+
+        let mut message = format!("{node} {failure}");
+        if last_lines.is_empty() {
+            message += "\nits stderr is empty";
+        } else {
+            message += "\nits last lines of stderr:";
+        }
+        for line in last_lines {
+            message += &format!("\n| {line}");
+        }
+
+        Evidence::new(failure.kind(), message).with_nodes([node])
+    }
+}
+
+impl Monitor<Observation> for ProgramMonitor {
+    fn observe(&mut self, at: SimTime, node: NodeId, event: &Observation) {
+        match event {
+            Observation::Stderr(text) => self.keep_line(at, node, text),
+            Observation::Reported(_) | Observation::Leads(None) => {}
+            Observation::Leads(Some(term)) => {
+                self.earlier.record(node, event);
+                self.violations.add_check(SINGLE_LEADER);
+
+                let result = self.check_leader(node, *term);
+                self.violations.record(at, SINGLE_LEADER, result);
+            }
+            Observation::Failed(failure) => {
+                let evidence = self.describe_failure(node, failure);
+                self.violations.record(at, PROGRAM, Err(evidence));
+            }
+        }
+    }
+
+    fn violations(&self) -> &Violations {
+        &self.violations
+    }
+
+    /// The other checks depend on the workload, and on what the program reports.
+    fn omits_checks(&self) -> bool {
+        true
+    }
+
+    fn is_stderr(&self, event: &Observation) -> bool {
+        matches!(event, Observation::Stderr(_))
+    }
+
+    fn is_workload_complete(&self) -> bool {
+        self.clients.borrow().is_complete()
+    }
+}

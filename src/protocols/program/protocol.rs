@@ -1,0 +1,154 @@
+//! Adds programs to the list of protocols.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use super::client::{ClientPool, MaelstromClient};
+use super::cluster::Cluster;
+use super::monitor::{PROGRAM, ProgramMonitor, SINGLE_LEADER};
+use super::node::{ELECTED, NodeConfig, ProgramNode, WROTE};
+use crate::base::keys::{Key, KeyProblem, Section, Settings};
+use crate::base::{Seed, SimDuration};
+use crate::check::transactions::IsolationLevel;
+use crate::check::{ConsistencyPromise, SelectedModel};
+use crate::concat_slices;
+use crate::faults::ToleratedFaults;
+use crate::guest::{NodeLog, Program, RunnerKind};
+use crate::run::{self, Outcome, ProgramReport, Protocol, Simulation, Watcher};
+use crate::scenario::{Effects, LINEARIZABLE, Scenario, ValidationContext};
+use crate::workload::{MaelstromConfig, MaelstromWorkload};
+
+pub(in crate::protocols) const PROTOCOL: Protocol =
+    Protocol::new("program", DESCRIPTION, run_cluster)
+        .with_section(SECTION)
+        // Only the author knows which faults a program tolerates.
+        .with_tolerated_faults(ToleratedFaults::tolerated_by_default().names())
+        .with_validation(validate)
+        .with_consistency(list_consistency_levels)
+        .with_checks(concat_slices![
+            &[PROGRAM, SINGLE_LEADER],
+            ProgramReport::CHECKS,
+            run::CHECKS
+        ]);
+
+const DESCRIPTION: &str = "Your own program in Python, JavaScript, Go or another language, which \
+    speaks Maelstrom's protocol.";
+
+const SECTION: Section = Section {
+    name: "program",
+    doc: "The program that each node runs, and its workload. `atropos maelstrom test` writes this \
+          section. A scenario with a program runs foreign code: run only scenarios that you trust.",
+    keys: concat_slices![
+        Program::KEYS,
+        MaelstromConfig::KEYS,
+        &[Key::moments(&[ELECTED, WROTE])]
+    ],
+};
+
+fn list_consistency_levels(settings: &Settings) -> &'static [ConsistencyPromise] {
+    match MaelstromConfig::from_settings(settings).workload {
+        MaelstromWorkload::LinKv => LINEARIZABLE,
+        workload if workload.has_transactions() => {
+            ConsistencyPromise::isolation(IsolationLevel::StrictSerializable)
+        }
+        _ => &[],
+    }
+}
+
+fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
+    let program = Program::from_settings(settings);
+    let runner = match program.select_runner() {
+        Ok((_, runner)) => runner,
+        Err(problem) => return vec![problem],
+    };
+
+    let mut problems = Vec::new();
+    let max = Program::MAX_NODES;
+    if around.nodes.is_some_and(|nodes| nodes > max) {
+        let message = format!("each node is a program of its own: expected at most {max}");
+        problems.push(KeyProblem::new("nodes", message));
+    }
+
+    // The recovery time of a program is unknown, so the limit of a preset does not apply.
+    problems.extend(around.check_recovery_time(SimDuration::from_ns(u64::MAX)));
+
+    let config = MaelstromConfig::from_settings(settings);
+    problems.extend(around.declare_effects(|effects| declare_effects(&config, runner, effects)));
+    problems
+}
+
+fn declare_effects(config: &MaelstromConfig, runner: RunnerKind, effects: &mut Effects<'_>) {
+    let workload = config.workload;
+    let other_workload = format!("the workload is `{workload}`");
+    let mut require = |is_met, keys: &[&'static str]| {
+        effects.require(is_met, &other_workload, keys.iter().copied());
+    };
+
+    require(workload == MaelstromWorkload::Broadcast, &["neighbours"]);
+    require(workload.has_final_reads(), &["recovery"]);
+    require(workload.has_transactions(), &["max_steps"]);
+    require(workload.has_key_pool(), &["writes_per_key", "clients.keys"]);
+
+    effects.require(
+        runner != RunnerKind::Wasm,
+        "the program is a WebAssembly module",
+        ["interpreter", "turn_timeout"],
+    );
+    effects.require(
+        false,
+        "the clients of programs behave as Maelstrom's do",
+        [
+            "clients.arrivals",
+            "clients.in_flight",
+            "clients.skew",
+            "clients.reads",
+            "clients.writes",
+            "clients.cas",
+            "clients.readers",
+            "clients.read_back",
+            "clients.retry",
+            "clients.ask",
+            "clients.balance",
+            "clients.calm_share",
+        ],
+    );
+    effects.apply_to_cluster(MaelstromConfig::KEYS.iter().map(|key| key.name));
+}
+
+fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
+    let config = MaelstromConfig::from_settings(&scenario.protocol_settings);
+    let nodes = scenario.nodes;
+    let client_count = scenario.clients.clients;
+
+    let cluster = Rc::new(Cluster::new(config, nodes, client_count));
+    let read_config = |settings: &Settings| NodeConfig {
+        program: Program::from_settings(settings),
+        cluster: Rc::clone(&cluster),
+    };
+
+    let phases = [scenario.end_of_workload(), scenario.start_of_recovery()];
+    let pool = ClientPool::new(config, &scenario.clients, nodes, phases);
+    let pool = Rc::new(RefCell::new(pool));
+    let clients = (0..client_count).map(|_| MaelstromClient::new(Rc::clone(&pool)));
+
+    let logs = Rc::new(RefCell::new(vec![NodeLog::default(); nodes as usize]));
+    let monitor = ProgramMonitor::new(Rc::clone(&pool), Rc::clone(&logs));
+
+    let mut simulation =
+        Simulation::<ProgramNode, _, _>::new(read_config(&scenario.protocol_settings))
+            .with_node_settings(scenario, read_config)
+            .with_clients(clients.collect())
+            .with_monitor(monitor);
+    if config.workload != MaelstromWorkload::LinKv {
+        let model = SelectedModel::without_constraints("the workload has no registers");
+        simulation = simulation.with_selected_model(model);
+    }
+
+    let create_report = move || {
+        let account = std::mem::take(&mut pool.borrow_mut().account);
+        ProgramReport::new(account, cluster.message_counts(), logs.take())
+    };
+    simulation
+        .with_program_report(create_report)
+        .run(scenario, seed, watcher)
+}

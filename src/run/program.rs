@@ -1,0 +1,285 @@
+//! Checks the run of a program against Maelstrom's demands, and keeps its figures and logs.
+
+use super::consistency::expect_valid_history;
+use super::{Cause, CheckResult, FaultOccurrence, LossAccount, Outcome};
+use crate::base::keys::CheckSpec;
+use crate::base::{Probability, SimDuration};
+use crate::check::Verdict;
+use crate::check::workloads::{
+    STABLE_LATENCY_QUANTILES, WorkloadModel, WorkloadReport, WorkloadViolation, check_workload,
+};
+use crate::guest::NodeLog;
+use crate::history::{Completion, Function, HistoryOperation, OutcomeCounts};
+use crate::scenario::Scenario;
+use crate::workload::{ClientAccount, MaelstromConfig, MessageCounts, OperationClass};
+
+const WORKLOAD: CheckSpec = CheckSpec {
+    name: "workload",
+    doc: "The history satisfies the model of its workload, such as `broadcast` in `atropos check`.",
+};
+const REQUESTS: CheckSpec = CheckSpec {
+    name: "requests",
+    doc: "Each type of request gets a correct response at least once.",
+};
+const AVAILABILITY: CheckSpec = CheckSpec {
+    name: "availability",
+    doc: "At least the share `program.availability` of the operations succeeds.",
+};
+
+/// Fewer requests can all fail in a correct program, for example before its first election.
+const MIN_FAILED_REQUESTS: u64 = 10;
+
+/// The figures and logs that only the run of a program has.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ProgramReport {
+    pub(crate) clients: ClientAccount,
+    pub(crate) messages: MessageCounts,
+    /// `None` for registers and transactions, which have a level instead.
+    pub(crate) workload: Option<WorkloadReport>,
+    /// The stderr of each node.
+    pub(crate) logs: Vec<NodeLog>,
+}
+
+impl ProgramReport {
+    pub(crate) const CHECKS: &[CheckSpec] = &[WORKLOAD, REQUESTS, AVAILABILITY];
+
+    /// `messages` lacks the requests that `clients` counts.
+    pub(crate) fn new(
+        clients: ClientAccount,
+        mut messages: MessageCounts,
+        logs: Vec<NodeLog>,
+    ) -> Self {
+        messages.clients += clients.sent_requests;
+        ProgramReport {
+            clients,
+            messages,
+            workload: None,
+            logs,
+        }
+    }
+
+    /// Returns the operations as reads and writes, for the account of outages.
+    pub(super) fn classify(&self, operations: &[HistoryOperation]) -> Vec<HistoryOperation> {
+        let mut classified = Vec::with_capacity(operations.len());
+
+        for (operation, class) in operations.iter().zip(&self.clients.classes) {
+            let (f, outcome) = match class {
+                Some(OperationClass::Read) => (Function::Read, operation.outcome),
+                Some(OperationClass::Write) => (Function::Write, operation.outcome),
+                Some(OperationClass::Conflict) => (Function::Write, Completion::Ok),
+                None => continue,
+            };
+            classified.push(HistoryOperation {
+                f,
+                outcome,
+                ..operation.clone()
+            });
+        }
+
+        classified
+    }
+
+    /// Adds the checks and the report to `outcome`. `is_complete` is false if a violation or a limit
+    /// has ended the run.
+    pub(super) fn judge(mut self, scenario: &Scenario, is_complete: bool, outcome: &mut Outcome) {
+        let config = MaelstromConfig::from_settings(&scenario.protocol_settings);
+        let add = |outcome: &mut Outcome, (check, kind): Finding| {
+            if check.verdict == Verdict::Invalid {
+                outcome.causes.push(Cause::new(check.name, kind));
+            }
+            outcome.checks.push(check);
+        };
+
+        // Malformed responses explain an empty history better than the check of the workload does.
+        if is_complete {
+            add(outcome, self.check_requests());
+        }
+
+        if let Some(model) = config.workload.model() {
+            let excuse = match is_complete {
+                true => self.explain_missing_recovery(scenario, &config, outcome),
+                false => Some("the run ended early".to_owned()),
+            };
+            let finding = self.check_history(model, is_complete, excuse, outcome);
+            add(outcome, finding);
+        }
+
+        if is_complete && let Some(min) = config.availability {
+            add(outcome, check_availability(min, outcome.operations));
+        }
+
+        outcome.protocol_counters = self.list_counters(outcome.operations);
+        outcome.program = Some(Box::new(self));
+    }
+
+    /// Sweeps and comparisons summarize these figures.
+    fn list_counters(&self, operations: OutcomeCounts) -> Vec<(&'static str, u64)> {
+        let servers = self.messages.servers;
+        let malformed = self
+            .clients
+            .requests
+            .values()
+            .map(|one| one.malformed)
+            .sum();
+        let in_ms =
+            |quantile| Some(self.workload.as_ref()?.stable_latency(quantile)?.as_ns() / 1_000_000);
+
+        let counters = [
+            ("server_messages", Some(servers)),
+            (
+                "server_messages_per_100_operations",
+                (100 * servers).checked_div(operations.total()),
+            ),
+            ("median_stable_latency_ms", in_ms(0.5)),
+            ("max_stable_latency_ms", in_ms(1.0)),
+            ("malformed_responses", Some(malformed)),
+        ];
+        counters
+            .into_iter()
+            .filter_map(|(name, count)| Some((name, count?)))
+            .collect()
+    }
+
+    fn check_requests(&self) -> Finding {
+        let requests = self.clients.requests.iter();
+        let failed = requests.filter(|(_, counts)| counts.ok + counts.conflicts == 0);
+        let Some((request, counts)) = failed.max_by_key(|(_, counts)| counts.total()) else {
+            return create_finding(REQUESTS, Verdict::Valid, None);
+        };
+
+        let cause = match (&counts.example, self.clients.responses_without_id) {
+            (Some(example), _) => example.clone(),
+            (None, 0) => "no response came in time".to_owned(),
+            (None, count) => format!("{count} responses lack `in_reply_to`"),
+        };
+        let detail = format!("0 of {} `{request}` succeeded: {cause}", counts.total());
+
+        let is_proven = counts.total() >= MIN_FAILED_REQUESTS || counts.malformed > 0;
+        let verdict = if is_proven {
+            Verdict::Invalid
+        } else {
+            Verdict::Unknown
+        };
+        (create_finding(REQUESTS, verdict, Some(detail)).0, request)
+    }
+
+    /// Even a correct program needs time without faults to converge. Otherwise, `shrink` would turn
+    /// each lost element into a partition that lasts until the final reads.
+    fn explain_missing_recovery(
+        &self,
+        scenario: &Scenario,
+        config: &MaelstromConfig,
+        outcome: &Outcome,
+    ) -> Option<String> {
+        if !config.workload.has_final_reads() {
+            return None;
+        }
+
+        let start = scenario.start_of_recovery();
+        let faults = FaultOccurrence::end_at_healing(&outcome.strikes, scenario.liveness.healing);
+        if let Some(late) = faults.iter().find(|fault| fault.until > start) {
+            return Some(format!(
+                "a `{}` fault was active after {start}, in the time for the recovery; end all \
+                 faults with `liveness.after`",
+                late.kind
+            ));
+        }
+
+        (!self.clients.has_final_read).then(|| "no final read succeeded".to_owned())
+    }
+
+    /// With an `excuse`, the run cannot tell whether the nodes would have converged.
+    fn check_history(
+        &mut self,
+        model: WorkloadModel,
+        is_complete: bool,
+        excuse: Option<String>,
+        outcome: &mut Outcome,
+    ) -> Finding {
+        let mut report = expect_valid_history(check_workload(&outcome.history, model));
+
+        // An echo has no response only because the run has ended.
+        let is_open = |violation: &WorkloadViolation| {
+            violation.is_eventual || (!is_complete && model == WorkloadModel::Echo)
+        };
+        if excuse.is_some() {
+            report.violations.retain(|violation| !is_open(violation));
+        } else {
+            let counts = report.acknowledged().zip(report.lost_acknowledged());
+            outcome.losses = counts.map(|(acknowledged, lost)| LossAccount {
+                acknowledged,
+                lost,
+                dirty_reads: 0,
+                is_exact: false,
+            });
+        }
+
+        let finding = match (report.violations.first(), excuse) {
+            (Some(first), _) => {
+                let detail = Some(first.message.clone());
+                let (mut check, _) = create_finding(WORKLOAD, Verdict::Invalid, detail);
+                let last = first.events.last().expect("a violation has an event");
+                check.at = outcome.history.events[*last].time;
+                (check, first.kind)
+            }
+            (None, Some(excuse)) => create_finding(WORKLOAD, Verdict::Unknown, Some(excuse)),
+            (None, None) => create_finding(WORKLOAD, report.verdict, report.note.clone()),
+        };
+
+        report.verdict = finding.0.verdict;
+        self.workload = Some(report);
+        finding
+    }
+
+    /// The quantiles that Maelstrom reports, with their latencies. The list is empty unless the
+    /// workload is a set.
+    pub(crate) fn list_stable_latencies(&self) -> Vec<(f64, SimDuration)> {
+        let find = |quantile| Some((quantile, self.workload.as_ref()?.stable_latency(quantile)?));
+        STABLE_LATENCY_QUANTILES
+            .into_iter()
+            .filter_map(find)
+            .collect()
+    }
+}
+
+impl Outcome {
+    /// Returns the details of [`Self::violation`], if it is that of a program's workload.
+    pub(crate) fn find_workload_violation(&self) -> Option<&WorkloadViolation> {
+        let report = self.program.as_ref()?.workload.as_ref()?;
+        let is_first = self.violation()?.name == WORKLOAD.name;
+        report.violations.first().filter(|_| is_first)
+    }
+}
+
+/// A check, and the kind of its violation.
+type Finding = (CheckResult, &'static str);
+
+fn create_finding(check: CheckSpec, verdict: Verdict, detail: Option<String>) -> Finding {
+    let result = CheckResult {
+        name: check.name,
+        verdict,
+        detail,
+        at: None,
+    };
+    (result, check.name)
+}
+
+fn check_availability(min: Probability, operations: OutcomeCounts) -> Finding {
+    let total = operations.total();
+    if total == 0 {
+        let detail = "clients started no operation".to_owned();
+        return create_finding(AVAILABILITY, Verdict::Unknown, Some(detail));
+    }
+
+    let share = operations.ok as f64 / total as f64;
+    if share >= min.as_f64() {
+        return create_finding(AVAILABILITY, Verdict::Valid, None);
+    }
+
+    let detail = format!(
+        "{} of {total} operations succeeded; expected a share of at least {}",
+        operations.ok,
+        min.as_f64()
+    );
+    create_finding(AVAILABILITY, Verdict::Invalid, Some(detail))
+}

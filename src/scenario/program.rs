@@ -1,0 +1,150 @@
+//! Reads the scenarios of programs in other languages. Reading a scenario starts no program.
+
+use toml::de::DeValue;
+
+use super::decode::{DecodedTable, Decoder, Value};
+use super::diagnostics::quote_input;
+use super::{ProtocolSpec, Scenario};
+use crate::base::keys::{
+    KeyKind, KeyProblem, ProgramFile, ScenarioItem, SettingValue, format_exact_duration,
+};
+use crate::base::{SimDuration, SimTime};
+use crate::check::Measure;
+use crate::guest::Program;
+use crate::workload::{MaelstromConfig, MaelstromWorkload, WorkloadConfig};
+
+impl ProtocolSpec {
+    /// Returns true if the nodes are programs that the scenario names.
+    pub(crate) fn runs_program(&self) -> bool {
+        let mut keys = self.section.keys.iter();
+        keys.any(|key| key.kind == KeyKind::Program)
+    }
+
+    /// A program chooses the names of its messages and critical moments.
+    pub(crate) fn accepts_any_name(&self, of: ScenarioItem) -> bool {
+        matches!(of, ScenarioItem::Message | ScenarioItem::Moment) && self.runs_program()
+    }
+}
+
+impl Scenario {
+    /// Returns `None` unless the nodes are programs.
+    pub(crate) fn maelstrom(&self) -> Option<MaelstromConfig> {
+        let mut settings = self.protocol_settings.iter();
+        let has_program = settings.any(|(_, value)| matches!(value, SettingValue::Program(_)));
+        has_program.then(|| MaelstromConfig::from_settings(&self.protocol_settings))
+    }
+
+    /// With `[[node_settings]]`, a cluster can have several programs.
+    pub(crate) fn list_programs(&self) -> Vec<Program> {
+        if self.maelstrom().is_none() {
+            return Vec::new();
+        }
+
+        self.list_protocol_settings()
+            .map(|settings| Program::from_settings(&settings))
+            .collect()
+    }
+
+    /// Returns the time from which a program recovers for the final reads.
+    pub(crate) fn start_of_recovery(&self) -> SimTime {
+        let healing = self.liveness.healing.map(|healing| healing.at);
+        self.end_of_workload().max(healing.unwrap_or_default())
+    }
+}
+
+impl Decoder<'_> {
+    pub(super) fn decode_program_file(&mut self, value: &Value<'_>) -> Option<ProgramFile> {
+        let name = self.decode_text(value, "a file in quotes, such as \"node.py\"")?;
+        let from = &self.sources.file_at_offset(value.span().start).path;
+
+        match (self.open)(name, from) {
+            Ok(opened) => Some(ProgramFile::new(name, &opened.path, &opened.text)),
+            Err(why) => {
+                let title = format!("cannot read {}", quote_input(name));
+                self.add_error(value.span(), title, why);
+                None
+            }
+        }
+    }
+
+    pub(super) fn decode_text_list(&mut self, value: &Value<'_>) -> Option<Vec<String>> {
+        let DeValue::Array(array) = value.get_ref() else {
+            return self.report_wrong_type(value, "a list of texts, such as [\"--fast\"]");
+        };
+
+        let mut texts = Vec::new();
+        for element in array.iter() {
+            texts.push(self.decode_text(element, "a text in quotes")?.to_owned());
+        }
+        Some(texts)
+    }
+
+    /// Returns `None` unless `own` is the valid section of a program.
+    pub(super) fn read_maelstrom_config(
+        &self,
+        own: Option<&DecodedTable>,
+    ) -> Option<MaelstromConfig> {
+        let own = own.filter(|_| self.protocol.is_some_and(ProtocolSpec::runs_program))?;
+        Some(MaelstromConfig::from_settings(&own.settings))
+    }
+
+    /// A workload with a check of its own has no registers. `table` is `[check]`.
+    pub(super) fn reject_levels_and_measures(
+        &mut self,
+        workload: MaelstromWorkload,
+        table: &DecodedTable,
+        measures: &[Measure],
+    ) {
+        let label = "this workload has a check of its own: remove the key";
+        if table.settings.has_key("levels") {
+            let title = format!("`{workload}` has no consistency levels");
+            self.add_error(table.value_span("levels"), title, label);
+        }
+
+        if let Some(measure) = measures.first() {
+            let title = format!("`{measure}` is not measured for `{workload}`");
+            let label = "runs report lost writes and outages without this key";
+            self.add_error(table.value_span("measure"), title, label);
+        }
+    }
+
+    /// A workload that converges needs time for its final reads. `healing` is the end of all faults.
+    pub(super) fn require_time_for_final_reads(
+        &mut self,
+        own: Option<&DecodedTable>,
+        table: &DecodedTable,
+        clients: Option<&WorkloadConfig>,
+        healing: Option<SimTime>,
+    ) {
+        let config = self.read_maelstrom_config(own);
+        let duration = self.top.settings.duration("duration");
+        let (Some(own), Some(config), Some(clients), Some(duration)) =
+            (own, config, clients, duration)
+        else {
+            return;
+        };
+        if !config.workload.has_final_reads() {
+            return;
+        }
+
+        let Some(until) = clients.until else {
+            let title = format!("`{}` needs the time at which clients stop", config.workload);
+            let label = "set `until` in `[clients]`: the final reads follow after `recovery`";
+            self.add_error(own.value_span("workload"), title, label);
+            return;
+        };
+
+        let faults_end = healing.map_or(SimDuration::ZERO, |at| at.since(SimTime::ZERO));
+        let final_reads = until.max(faults_end) + config.recovery;
+        if final_reads >= duration {
+            let message = format!(
+                "the final reads begin at {}, which is `recovery` after the last operation and the \
+                 last fault, but the run ends at {}",
+                format_exact_duration(final_reads),
+                format_exact_duration(duration)
+            );
+            let problem = KeyProblem::new("until", message).conflicting_with("duration");
+            self.report_conflict(&problem, &[table]);
+        }
+    }
+}

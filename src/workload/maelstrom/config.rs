@@ -1,0 +1,122 @@
+//! The settings of the workloads of programs.
+
+use crate::base::keys::{KeyKind, choices, settings};
+use crate::base::{Probability, SimDuration};
+use crate::check::workloads::WorkloadModel;
+use crate::workload::{TransactionConfig, TransactionWorkload};
+
+choices! {
+    /// The requests of clients, with Maelstrom's names.
+    pub(crate) enum MaelstromWorkload {
+        /// Nodes repeat a text.
+        Echo = "echo",
+        /// Nodes generate ids that no other node generates.
+        UniqueIds = "unique-ids",
+        /// Nodes spread each message to all nodes.
+        Broadcast = "broadcast",
+        /// A set that only grows, and converges.
+        GSet = "g-set",
+        /// A counter that only grows, and converges.
+        GCounter = "g-counter",
+        /// A counter with decrements, which converges.
+        PnCounter = "pn-counter",
+        /// Linearizable registers with compare-and-set.
+        LinKv = "lin-kv",
+        /// Logs with offsets.
+        Kafka = "kafka",
+        /// Transactions on lists.
+        TxnListAppend = "txn-list-append",
+        /// Transactions on registers.
+        TxnRwRegister = "txn-rw-register",
+    }
+}
+
+choices! {
+    /// The neighbours that the message `topology` suggests to each node.
+    pub(crate) enum NeighbourLayout {
+        /// A square grid.
+        Grid = "grid",
+        /// A line.
+        Line = "line",
+        /// Each node is a neighbour of all others.
+        Total = "total",
+        /// The same as `tree2`.
+        Tree = "tree",
+        /// A tree in which a node has two children.
+        Tree2 = "tree2",
+        /// A tree in which a node has three children.
+        Tree3 = "tree3",
+        /// A tree in which a node has four children.
+        Tree4 = "tree4",
+    }
+}
+
+settings! {
+    /// The workload of a program, and what the run demands of it.
+    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    pub(crate) struct MaelstromConfig {
+        /// Maelstrom's workload, which determines the requests of clients and their check.
+        pub(crate) workload: MaelstromWorkload = "lin-kv";
+        /// With `broadcast`, the neighbours that each node is told. The network still connects all
+        /// nodes.
+        pub(crate) neighbours: NeighbourLayout = "grid";
+        /// Minimum share of operations that succeed. By default, the share is only reported.
+        pub(crate) availability: Option<Probability> = None;
+        /// In workloads that converge, the time that nodes get after the last operation and the
+        /// last fault. Then each client reads once more.
+        pub(crate) recovery: SimDuration = "10s", KeyKind::TIMEOUT;
+        /// Maximum number of reads and writes in a transaction.
+        pub(crate) max_steps: u32 = 4, KeyKind::count(1..=1_000, "steps");
+        /// In `kafka` and in transactions, the number of writes after which clients replace a key.
+        pub(crate) writes_per_key: u32 = 16, KeyKind::count(1..=1_000_000_000, "writes");
+        /// Maximum number of messages that a node sends in ten simulated seconds. More messages
+        /// count as a flood.
+        pub(crate) max_messages: u64 = 100_000, KeyKind::count(1..=u64::MAX, "messages");
+        /// If true, the first seed and each failing seed run twice, and a difference gives the exit
+        /// code 4.
+        pub(crate) verify_determinism: bool = true;
+    }
+    pub(crate) fn from_settings(settings: &Settings) -> Self;
+}
+
+impl MaelstromWorkload {
+    /// Returns `None` for the workloads that have a consistency level or an isolation level.
+    pub(crate) fn model(self) -> Option<WorkloadModel> {
+        WorkloadModel::from_name(self.name())
+    }
+
+    /// True if the check needs reads after the cluster has recovered.
+    pub(crate) fn has_final_reads(self) -> bool {
+        use MaelstromWorkload::{Broadcast, GCounter, GSet, Kafka, PnCounter};
+        matches!(self, Broadcast | GSet | GCounter | PnCounter | Kafka)
+    }
+
+    pub(crate) fn has_transactions(self) -> bool {
+        matches!(self, Self::TxnListAppend | Self::TxnRwRegister)
+    }
+
+    /// True if `clients.keys` and `writes_per_key` select the keys.
+    pub(crate) fn has_key_pool(self) -> bool {
+        self == Self::Kafka || self.has_transactions()
+    }
+}
+
+impl MaelstromConfig {
+    /// The final polls of `kafka` end after this time.
+    pub(crate) const FINAL_POLLS: SimDuration = SimDuration::from_secs(10);
+
+    pub(crate) fn transactions(&self) -> Option<TransactionConfig> {
+        let workload = match self.workload {
+            MaelstromWorkload::TxnListAppend => TransactionWorkload::ListAppend,
+            MaelstromWorkload::TxnRwRegister => TransactionWorkload::RwRegister,
+            _ => return None,
+        };
+
+        Some(TransactionConfig {
+            workload,
+            max_steps: self.max_steps,
+            writes_per_key: self.writes_per_key,
+            ..TransactionConfig::default()
+        })
+    }
+}

@@ -1,0 +1,8 @@
+//! Maelstrom's workloads, as far as scenarios and reports need them. `protocols/program` has the
+//! clients.
+
+mod account;
+mod config;
+
+pub(crate) use account::{ClientAccount, MessageCounts, OperationClass, RequestCounts};
+pub(crate) use config::{MaelstromConfig, MaelstromWorkload, NeighbourLayout};
