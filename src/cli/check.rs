@@ -11,9 +11,11 @@ use super::check_transactions::{
     RequestedLevel, TransactionArguments, check_transaction_file, guess_transaction_model,
     reject_transaction_options,
 };
+use super::check_workloads::check_workload_file;
 use super::history_file::{HistoryFile, suggest_initial_value, suggest_models};
 use super::{CommandContext, CommandError, ExitCode, Result, results_folder};
 use crate::check::transactions::TransactionModel;
+use crate::check::workloads::{WorkloadAlias, WorkloadModel};
 use crate::check::{
     CheckInput, ConsistencyReport, Durability, Level, LevelResult, ModelName, NamedModel, NilReads,
     Report, SelectedModel, Specification, Staleness, Verbosity, Verdict,
@@ -27,13 +29,13 @@ use crate::sweep::{
 };
 use crate::timeline::{CheckedHistory, render_history_page};
 
-/// Check a history file of atropos, Jepsen, Knossos, Porcupine or elle-cli
+/// Check a history file of atropos, Jepsen, Maelstrom, Knossos, Porcupine or elle-cli
 #[derive(Debug, Args)]
 pub(super) struct CheckArguments {
     #[command(flatten)]
     pub(super) source: HistoryFile,
-    /// Data type of the checked objects: register, cas-register, kv, list-append, … (`atropos list
-    /// models`)
+    /// Data type of the checked objects: register, cas-register, kv, list-append, broadcast, …
+    /// (`atropos list models`)
     #[arg(long, value_name = "MODEL", default_value = ModelName::default().name())]
     pub(super) model: String,
     /// Initial value in JSON, or nil for the default of the data type
@@ -83,6 +85,11 @@ pub(super) struct CheckArguments {
 const DEFAULT_MEMORY_BYTES: u64 = 2 << 30;
 
 impl CheckArguments {
+    /// Returns the name of the built-in model, for which `--model` may give Maelstrom's name.
+    fn resolve_model_name(&self) -> &str {
+        WorkloadAlias::from_name(&self.model).map_or(&self.model, |alias| alias.model_name())
+    }
+
     fn has_analysis(&self) -> bool {
         self.staleness || self.durability
     }
@@ -137,7 +144,7 @@ fn select_model(args: &CheckArguments, own: &[NamedModel]) -> Result<NamedModel>
         return Ok(model.clone());
     }
 
-    let name = ModelName::parse(&args.model)
+    let name = ModelName::parse(args.resolve_model_name())
         .map_err(|why| format!("--model: {why}{}", describe_custom_models(own)))?;
     let mut specification = Specification::new(name, args.initial.clone());
     specification.nil_reads = args.nil_reads.unwrap_or(specification.nil_reads);
@@ -162,8 +169,11 @@ pub(super) fn check_history_file(
     session: &mut CommandContext,
 ) -> Result<()> {
     let is_own_model = session.models.iter().any(|model| model.name == args.model);
-    if !is_own_model && let Some(model) = TransactionModel::from_name(&args.model) {
+    if !is_own_model && let Some(model) = TransactionModel::from_name(args.resolve_model_name()) {
         return check_transaction_file(args, model, session);
+    }
+    if !is_own_model && let Some(model) = WorkloadModel::from_name(&args.model) {
+        return check_workload_file(args, model, session);
     }
 
     let watch = Stopwatch::start();
@@ -265,7 +275,14 @@ fn read_history(
 ) -> Result<(History, Vec<HistoryOperation>)> {
     let invalid = |error: HistoryError| args.source.describe_history_error(&error);
 
-    let history = args.source.read(KeyDetection::Recognised)?;
+    // Only reads reveal values of the form `[key value]`, and a history of lin-kv may have none.
+    let keys = if args.model == WorkloadAlias::LinKv.name() && model.specification.is_ok() {
+        KeyDetection::Independent
+    } else {
+        KeyDetection::Recognised
+    };
+
+    let history = args.source.read(keys)?;
     let operations = history.operations().map_err(invalid)?;
     if let Ok(specification) = &model.specification {
         reject_reads_with_steps(specification, &history, &operations).map_err(invalid)?;

@@ -113,7 +113,9 @@ pub(super) fn reject_transaction_options(args: &CheckArguments) -> Result<()> {
     .into())
 }
 
-fn find_first_given<const N: usize>(options: [(&'static str, bool); N]) -> Option<&'static str> {
+pub(super) fn find_first_given<const N: usize>(
+    options: [(&'static str, bool); N],
+) -> Option<&'static str> {
     let given = options.into_iter().find(|(_, is_given)| *is_given);
     given.map(|(name, _)| name)
 }

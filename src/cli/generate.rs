@@ -90,7 +90,8 @@ pub(super) fn print_shell_completion(
     let protocols =
         PossibleValuesParser::new(session.protocols.iter().map(|protocol| protocol.name));
     let own_models = session.models.iter().map(|model| model.name);
-    let models = PossibleValuesParser::new(ModelName::NAMES.into_iter().chain(own_models));
+    let models =
+        PossibleValuesParser::new(ModelName::list_all_names().into_iter().chain(own_models));
 
     // The lists of names are only for shell completions, because each command reports unknown names
     // itself.

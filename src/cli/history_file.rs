@@ -11,6 +11,7 @@ use super::output::quote_for_shell;
 use super::{CommandError, Result};
 use crate::base::{SimDuration, decode_text};
 use crate::check::transactions::TransactionModel;
+use crate::check::workloads::WorkloadModel;
 use crate::check::{ModelName, ReportedOperation, Specification};
 use crate::history::{
     Completion, Event, Format, FormatAssumptions, History, HistoryError, HistoryOperation,
@@ -46,7 +47,10 @@ pub(super) struct HistoryFile {
 
 impl HistoryFile {
     pub(super) fn read(&self, keys: KeyDetection) -> Result<History> {
-        self.read_with_packing(keys, false)
+        self.read_with_config(ReaderConfig {
+            keys,
+            ..ReaderConfig::default()
+        })
     }
 
     /// If `is_packed` is true, only the checker of transactions can see the values of the events.
@@ -55,20 +59,40 @@ impl HistoryFile {
             let why = "a transaction names its keys in its steps";
             return Err(format!("--independent does not apply to transactions: {why}").into());
         }
-        self.read_with_packing(KeyDetection::Plain, is_packed)
+
+        self.read_with_config(ReaderConfig {
+            keys: KeyDetection::Plain,
+            packs_transactions: is_packed,
+            ..ReaderConfig::default()
+        })
     }
 
-    fn read_with_packing(&self, keys: KeyDetection, packs_transactions: bool) -> Result<History> {
+    pub(super) fn read_workload(&self, model: WorkloadModel) -> Result<History> {
+        if self.independent {
+            let problem = format!("--independent does not apply to the model `{model}`");
+            return Err(format!("{problem}: it has a single object").into());
+        }
+
+        // An id or a payload can be any JSON.
+        self.read_with_config(ReaderConfig {
+            keys: KeyDetection::Plain,
+            accepts_all_numbers: true,
+            ..ReaderConfig::default()
+        })
+    }
+
+    /// The options of the command line override `config`.
+    fn read_with_config(&self, config: ReaderConfig) -> Result<History> {
         let keys = match (self.independent, self.no_independent) {
             (true, _) => KeyDetection::Independent,
             (_, true) => KeyDetection::Plain,
-            _ => keys,
+            _ => config.keys,
         };
 
         let reading = ReaderConfig {
             keys,
             by_time: self.by_time,
-            packs_transactions,
+            ..config
         };
         let unreadable = |error| format!("cannot read the history `{}`: {error}", self.file);
         let invalid = |error: HistoryError| self.describe_history_error(&error);
@@ -137,6 +161,14 @@ impl HistoryFile {
         CommandError::Input(format!("{}:{}{column}: {message}", self.file, error.line))
     }
 
+    /// The values of a workload contain no keys, so there are no notes about pairs.
+    pub(super) fn list_workload_assumptions(&self, history: &History) -> Vec<String> {
+        let mut notes = Vec::new();
+        notes.extend(describe_ignored_events(history));
+        notes.extend(self.list_assumptions_about_times(history));
+        notes
+    }
+
     pub(super) fn list_parser_assumptions(&self, history: &History) -> Vec<String> {
         let remarks = history.file_warnings();
         let mut notes = Vec::new();
@@ -151,16 +183,22 @@ impl HistoryFile {
             notes.push(note.to_owned());
         }
 
-        if let Some(unit) = remarks.time_unit {
+        notes.extend(self.list_assumptions_about_times(history));
+        notes.extend(describe_ignored_fields(remarks));
+        notes.extend(describe_error_fields(remarks));
+
+        notes
+    }
+
+    fn list_assumptions_about_times(&self, history: &History) -> Vec<String> {
+        let mut notes = Vec::new();
+        if let Some(unit) = history.file_warnings().time_unit {
             notes.push(format!("times have fractions and are read as {unit}"));
         }
 
         if !self.by_time {
             notes.extend(describe_decreasing_times(history));
         }
-
-        notes.extend(describe_ignored_fields(remarks));
-        notes.extend(describe_error_fields(remarks));
 
         notes
     }
@@ -282,23 +320,33 @@ pub(super) fn suggest_models(
         return error;
     }
 
-    let names = history.events.iter().map(|event| event.f.name());
-    let supports_all = |model: &ModelName| {
-        names
-            .clone()
-            .all(|f| model.list_operation_names().contains(&f))
+    error.message += &suggest_models_of_functions(history, model.list_operation_names());
+    error
+}
+
+/// Returns the end of an error message. It is empty unless `history` has a function that is not
+/// `supported`, and another model has all its functions.
+pub(super) fn suggest_models_of_functions(history: &History, supported: &[&str]) -> String {
+    let has_all_functions = |names: &[&str]| {
+        let mut events = history.events.iter();
+        events.all(|event| names.contains(&event.f.name()))
     };
 
-    let models = ModelName::ALL.iter().filter(|model| supports_all(model));
-    let options: Vec<String> = models.map(|model| format!("--model {model}")).collect();
-    if !supports_all(&model) && !options.is_empty() {
-        error.message += &format!(
-            "; all functions of this history are those of {}",
-            options.join(" or ")
-        );
+    let of_objects = ModelName::ALL.map(|model| (model.name(), model.list_operation_names()));
+    let of_workloads = WorkloadModel::ALL.map(|model| (model.name(), model.list_operation_names()));
+    let options: Vec<String> = of_objects
+        .into_iter()
+        .chain(of_workloads)
+        .filter(|(_, functions)| has_all_functions(functions))
+        .map(|(model, _)| format!("--model {model}"))
+        .collect();
+
+    if has_all_functions(supported) || options.is_empty() {
+        return String::new();
     }
 
-    error
+    let options = options.join(" or ");
+    format!("; all functions of this history are those of {options}")
 }
 
 /// A value that was read, but never written, may be the initial value.

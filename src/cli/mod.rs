@@ -10,6 +10,7 @@
 
 mod check;
 mod check_transactions;
+mod check_workloads;
 mod compare;
 mod execution;
 mod exit_code;

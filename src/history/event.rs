@@ -71,6 +71,7 @@ impl History {
     pub(crate) fn copy_selected_events(&self, indices: &[usize]) -> History {
         let events = indices.iter().map(|&index| self.events[index].clone());
         History {
+            origin: self.origin.copy_final_marks(indices),
             notation: self.notation.clone(),
             ..History::new(events.collect())
         }

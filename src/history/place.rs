@@ -88,6 +88,19 @@ impl SourceMap {
         self.sources[index].is_final = true;
     }
 
+    /// Returns the map of a history that has only the events `indices`, and comes from no file.
+    pub(super) fn copy_final_marks(&self, indices: &[usize]) -> SourceMap {
+        let mut copy = SourceMap::default();
+        for (position, &index) in indices.iter().enumerate() {
+            if self.is_marked_final(index) {
+                copy.store_source_positions(indices.len());
+                copy.sources[position].is_final = true;
+            }
+        }
+
+        copy
+    }
+
     /// Returns true if the event has Jepsen's field `:final? true`.
     pub(crate) fn is_marked_final(&self, index: usize) -> bool {
         self.sources

@@ -189,7 +189,9 @@ impl Reference {
             Topic::Moment(moment) => crash_when("itself", moment.name) + "for = \"1s\"\n",
             Topic::Observation(seen) => format!("[[expect]]\nsometimes = \"{}\"\n", seen.name),
             Topic::Model(_) | Topic::OutputNames(_) | Topic::Counter(_) => return None,
-            Topic::TransactionModel(_) | Topic::Anomaly(_) => return None,
+            Topic::TransactionModel(_) | Topic::WorkloadModel(_) | Topic::Anomaly(_) => {
+                return None;
+            }
             // An isolation level is a check if any protocol has transactions.
             Topic::Level(name, _) if IsolationLevel::from_name(name).is_some() => return None,
             Topic::Level(name, _) => format!("[check]\nlevels = [\"{name}\"]\n"),

@@ -156,6 +156,13 @@ impl Reference {
                 let usage = format!("atropos check HISTORY --model {model} --level LEVEL");
                 fact("a model of transactions", model.doc(), "use", usage)
             }
+            Topic::WorkloadModel(model) => {
+                let rows = [
+                    ("operations", model.list_operation_names().join(", ")),
+                    ("use", format!("atropos check HISTORY --model {model}")),
+                ];
+                ("a workload of Maelstrom", format_topic(model.doc(), &rows))
+            }
             Topic::Anomaly(anomaly) => {
                 let levels = list_weakest_violated_levels(*anomaly).join(", ");
                 let violated = format!("{levels}, and all stronger levels");

@@ -22,6 +22,7 @@ use crate::base::keys::{
 };
 use crate::check::ModelName;
 use crate::check::transactions::{AnomalyType, TransactionModel};
+use crate::check::workloads::{WorkloadAlias, WorkloadModel};
 use crate::engine::{COUNTERS, CounterSpec};
 use crate::faults::{FaultKind, list_schedulable_fault_kinds};
 use crate::scenario::sections::{LIVENESS, SWARM};
@@ -170,6 +171,7 @@ impl Reference {
         topics.extend(OBSERVATIONS.iter().map(Topic::Observation));
         topics.extend(ModelName::ALL.map(Topic::Model));
         topics.extend(TransactionModel::ALL.map(Topic::TransactionModel));
+        topics.extend(WorkloadModel::ALL.map(Topic::WorkloadModel));
         topics.extend(AnomalyType::ALL.map(Topic::Anomaly));
         topics.extend(Target::DESCRIPTIONS.map(|(target, meaning)| Topic::Target(target, meaning)));
 
@@ -262,9 +264,13 @@ impl Reference {
                 let of_objects = ModelName::ALL.map(|model| (model.name(), model.doc()));
                 let of_transactions =
                     TransactionModel::ALL.map(|model| (model.name(), model.doc()));
+                let of_workloads = WorkloadModel::ALL.map(|model| (model.name(), model.doc()));
+                let aliases = WorkloadAlias::ALL.map(|alias| (alias.name(), alias.doc()));
                 of_objects
                     .into_iter()
                     .chain(of_transactions)
+                    .chain(of_workloads)
+                    .chain(aliases)
                     .map(item)
                     .collect()
             }
@@ -308,6 +314,7 @@ pub enum Topic<'r> {
     Observation(&'static ExpectedEvent),
     Model(ModelName),
     TransactionModel(TransactionModel),
+    WorkloadModel(WorkloadModel),
     Anomaly(AnomalyType),
     Target(&'static str, &'static str),
     Distribution(&'static str, &'static str, &'static str),
@@ -316,6 +323,13 @@ pub enum Topic<'r> {
     /// A table row in `docs/` that explains names in the output, such as JSON fields.
     OutputNames(&'static str),
     Counter(&'static CounterSpec),
+}
+
+/// Returns Maelstrom's name for the model with this name.
+fn find_workload_alias(model: &str) -> Option<String> {
+    let mut aliases = WorkloadAlias::ALL.into_iter();
+    let alias = aliases.find(|alias| alias.model_name() == model)?;
+    Some(alias.name().to_owned())
 }
 
 impl Topic<'_> {
@@ -336,6 +350,7 @@ impl Topic<'_> {
             Topic::Observation(observation) => observation.name,
             Topic::Model(model) => model.name(),
             Topic::TransactionModel(model) => model.name(),
+            Topic::WorkloadModel(model) => model.name(),
             Topic::Anomaly(anomaly) => anomaly.name(),
             Topic::Preset(preset) => preset.name,
             Topic::Message(_, name) | Topic::Level(name, _) => name,
@@ -366,7 +381,9 @@ impl Topic<'_> {
             }
             Topic::Model(model) => {
                 names.extend(model.list_aliases().into_iter().map(str::to_owned));
+                names.extend(find_workload_alias(model.name()));
             }
+            Topic::TransactionModel(model) => names.extend(find_workload_alias(model.name())),
             Topic::OutputNames(row) => {
                 let (in_row, _) = parse_documentation_table_row(row);
                 names = in_row.into_iter().map(str::to_owned).collect();

@@ -25,6 +25,7 @@ mod summary;
 pub mod summary_line;
 mod table;
 mod timeline;
+pub(crate) mod workload_check;
 
 pub(crate) use figure_statistics::FigureStatistics;
 pub use files::{

@@ -24,5 +24,6 @@ mod terminal;
 mod timeline;
 mod transactions;
 mod warnings;
+mod workload_histories;
 
 use support::{folder, golden, shipped};

@@ -25,6 +25,7 @@ pub use unordered_queue::{UnorderedQueue, UnorderedQueueState};
 
 use super::erased::ErasedModel;
 use super::transactions::TransactionModel;
+use super::workloads::{WorkloadAlias, WorkloadModel};
 use super::{CheckInput, Online};
 use crate::base::keys::choices;
 use crate::history::{
@@ -263,6 +264,17 @@ impl ModelName {
             .collect()
     }
 
+    /// Returns the names of all built-in models of `atropos check`, not only those of this enum.
+    pub(crate) fn list_all_names() -> Vec<&'static str> {
+        [
+            &Self::NAMES[..],
+            &TransactionModel::NAMES,
+            &WorkloadModel::NAMES,
+            &WorkloadAlias::NAMES,
+        ]
+        .concat()
+    }
+
     /// Returns the model with this name or alias. The error suggests valid names.
     pub fn parse(name: &str) -> Result<ModelName, String> {
         if TransactionModel::from_name(name).is_some() {
@@ -272,7 +284,20 @@ impl ModelName {
             ));
         }
 
-        let names = [&Self::NAMES[..], &TransactionModel::NAMES].concat();
+        if WorkloadModel::from_name(name).is_some() {
+            let function = "`check::workloads::check_workload`";
+            return Err(format!(
+                "the model `{name}` is a workload of Maelstrom: use {function}"
+            ));
+        }
+        if let Some(alias) = WorkloadAlias::from_name(name) {
+            let model = alias.model_name();
+            return Err(format!(
+                "`{name}` is a workload of Maelstrom: use `{model}`"
+            ));
+        }
+
+        let names = Self::list_all_names();
         if UNSUPPORTED.contains(&name) {
             return Err(format!(
                 "Jepsen's workload `{name}` is not supported: expected one of {}",

@@ -5,6 +5,7 @@
 //! consistent, so stale reads are legal. `docs/programs/workloads.md` lists the differences from
 //! Maelstrom's checkers.
 
+mod alias;
 mod anomaly;
 mod counter;
 mod echo;
@@ -12,8 +13,11 @@ mod findings;
 mod kafka;
 mod set;
 mod subset_sums;
+#[cfg(test)]
+mod tests;
 mod unique_ids;
 
+pub(crate) use alias::WorkloadAlias;
 pub use anomaly::WorkloadAnomaly;
 
 use super::Verdict;

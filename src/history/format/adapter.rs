@@ -15,11 +15,12 @@ use crate::base::HashTable;
 use crate::history::packed::count_steps;
 use crate::history::{Event, Function, History, Kind, Value};
 
-/// Calls `write_event` with each adapted event, and with the error that its value contained.
+/// Calls `write_event` with each adapted event, its mark `:final?`, and the error that its value
+/// contained.
 pub(super) fn write_adapted_events(
     history: &History,
     out: &mut impl io::Write,
-    mut write_event: impl FnMut(&Event, Option<&Value>, &mut String) -> fmt::Result,
+    mut write_event: impl FnMut(&Event, bool, Option<&Value>, &mut String) -> fmt::Result,
 ) -> io::Result<()> {
     let used: BTreeSet<u64> = history.events.iter().map(|event| event.process).collect();
     let mut unused = (0_u64..).filter(|number| !used.contains(number));
@@ -28,7 +29,7 @@ pub(super) fn write_adapted_events(
     // A process has crashed if its last event is an `info`.
     let mut crashed: HashTable<u64, ()> = HashTable::new();
     let mut open: HashTable<u64, &Event> = HashTable::new();
-    write_event_lines(&history.events, out, |event, line| {
+    write_event_lines(history, out, |event, is_final, line| {
         let mut adapted = event.clone();
         let mut error = None;
         if event.kind == Kind::Invoke {
@@ -63,6 +64,6 @@ pub(super) fn write_adapted_events(
             .get(&event.process)
             .copied()
             .unwrap_or(event.process);
-        write_event(&adapted, error, line)
+        write_event(&adapted, is_final, error, line)
     })
 }

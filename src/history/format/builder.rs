@@ -748,6 +748,7 @@ mod tests {
         keys: KeyDetection::Recognised,
         by_time: true,
         packs_transactions: false,
+        accepts_all_numbers: false,
     };
 
     fn write_timed_events(events: &[(u64, Kind, u64)]) -> String {

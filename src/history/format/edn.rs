@@ -13,14 +13,14 @@ use std::borrow::Cow;
 use super::ReaderConfig;
 use super::builder::HistoryBuilder;
 use super::fields::{
-    Field, FieldParser, ParsedEvent, ProcessId, parse_decimal_number, parse_event_type,
+    Field, FieldParser, ParsedEvent, ProcessId, parse_decimal_number, parse_event_type, wrap_number,
 };
 use super::json::{DEPTH_MAX, parse_integer_token};
 use super::steps::ListParser;
 use crate::base::HashTable;
 use crate::history::packed::PackedSteps;
 use crate::history::place::{
-    FilePosition, ParseResult, create_position_finder, excerpt, reject_at,
+    FilePosition, ParseError, ParseResult, create_position_finder, excerpt, reject_at,
 };
 use crate::history::{Function, History, HistoryError, Kind, Map, Text, Value};
 
@@ -33,6 +33,8 @@ pub(super) fn read(
     let mut builder = HistoryBuilder::new(text.len()).with_config(config);
     let mut find_place = create_position_finder(text);
     let mut parser = EdnParser::new(text, "the end of the file");
+    parser.accepts_all_numbers = config.accepts_all_numbers;
+
     let events = parser.parse_events(|parser| {
         let parsed = parser.parse_event(builder.packed_steps())?;
         let may_be_client = parsed.process_name.is_none() || parsed.is_known_client_event();
@@ -64,6 +66,8 @@ pub(super) struct EdnParser<'a> {
     /// Description of the end of the input in error messages, such as "the end of the line".
     end: &'static str,
     depth: usize,
+    /// See [`ReaderConfig::accepts_all_numbers`].
+    accepts_all_numbers: bool,
     pub(super) notation: EdnTypeHints,
 }
 
@@ -74,6 +78,7 @@ impl<'a> EdnParser<'a> {
             at: 0,
             end,
             depth: 0,
+            accepts_all_numbers: false,
             notation: EdnTypeHints::default(),
         }
     }
@@ -249,6 +254,20 @@ impl<'a> EdnParser<'a> {
         match &self.take_token()[1..] {
             "" | ":" => reject_at(at, "expected a name after the `:` of a keyword"),
             name => Ok(name),
+        }
+    }
+
+    /// `error` rejects the token that the parser has just passed.
+    #[cold]
+    fn accept_other_number(&self, error: Box<ParseError>) -> ParseResult<Value> {
+        // The suffixes mark integers and decimals of any size.
+        let token = &self.text[error.offset..self.at];
+        let digits = token.strip_suffix(['N', 'M']).unwrap_or(token);
+
+        if self.accepts_all_numbers && digits.parse::<f64>().is_ok() {
+            Ok(wrap_number(digits))
+        } else {
+            Err(error)
         }
     }
 
@@ -468,7 +487,9 @@ impl FieldParser for EdnParser<'_> {
         let next = self.peek()?;
         let at = self.at;
         match next {
-            Some(b'-' | b'+' | b'0'..=b'9') => parse_number(at, self.take_token()),
+            Some(b'-' | b'+' | b'0'..=b'9') => {
+                parse_number(at, self.take_token()).or_else(|error| self.accept_other_number(error))
+            }
             Some(b':') => {
                 let name = Text::from(self.parse_keyword()?);
                 self.notation.keywords.insert(name.clone(), ());
@@ -497,7 +518,14 @@ impl FieldParser for EdnParser<'_> {
             [b'-' | b'+', b'0'..=b'9', ..] | [b'0'..=b'9', ..]
         );
 
-        match self.parse_value() {
+        // A process such as 1.5 is an error, even if a value can be any number.
+        let value = if is_number {
+            parse_number(at, self.take_token())
+        } else {
+            self.parse_value()
+        };
+
+        match value {
             Ok(Value::Int(number @ 0..)) => Ok(Some(ProcessId::Number(number as u64))),
             Ok(Value::Int(number)) => {
                 reject_at(at, format!("expected a process, but {number} is negative"))

@@ -19,8 +19,8 @@ pub fn write_edn(history: &History, out: &mut impl io::Write) -> io::Result<()> 
         notation: &history.notation,
         reads_are_sets: false,
     };
-    write_event_lines(&history.events, out, |event, line| {
-        writer.write_event(event, None, line)
+    write_event_lines(history, out, |event, is_final, line| {
+        writer.write_event(event, is_final, None, line)
     })
 }
 
@@ -39,8 +39,8 @@ pub(crate) fn write_edn_for_checkers(
         notation: &history.notation,
         reads_are_sets,
     };
-    write_adapted_events(history, out, |event, error, line| {
-        writer.write_event(event, error, line)
+    write_adapted_events(history, out, |event, is_final, error, line| {
+        writer.write_event(event, is_final, error, line)
     })
 }
 
@@ -54,7 +54,13 @@ struct EventWriter<'h> {
 }
 
 impl EventWriter<'_> {
-    fn write_event(&self, event: &Event, error: Option<&Value>, line: &mut String) -> fmt::Result {
+    fn write_event(
+        &self,
+        event: &Event,
+        is_final: bool,
+        error: Option<&Value>,
+        line: &mut String,
+    ) -> fmt::Result {
         write!(
             line,
             "{{:process {}, :type :{}, :f ",
@@ -78,6 +84,10 @@ impl EventWriter<'_> {
 
         if let Some(time) = event.time {
             write!(line, ", :time {}", time.as_ns())?;
+        }
+
+        if is_final {
+            line.push_str(", :final? true");
         }
         line.write_char('}')
     }

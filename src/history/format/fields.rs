@@ -9,7 +9,7 @@ use super::steps::{ListParser, pack_steps};
 use crate::base::SimTime;
 use crate::history::packed::PackedSteps;
 use crate::history::place::{ParseError, ParseResult, excerpt, reject_at, suggest_similar_name};
-use crate::history::{Event, Function, Kind, Text, Value};
+use crate::history::{Event, Function, Kind, Map, Text, Value};
 
 /// The variants have the order in which atropos writes the fields of an event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -117,6 +117,12 @@ pub(super) fn parse_decimal_number(token: &str) -> Option<(u64, u32)> {
         token.parse().unwrap_or(number as u64),
         (number.fract() * 1e9) as u32,
     ))
+}
+
+/// Returns the value that stands for a number which is no 64-bit integer.
+pub(super) fn wrap_number(digits: &str) -> Value {
+    let map = Map::new(vec![("number".into(), digits.into())]);
+    Value::Map(map.expect("a single text is a valid key"))
 }
 
 pub(super) struct ParsedEvent {

@@ -8,19 +8,22 @@ use std::str::FromStr;
 use super::ReaderConfig;
 use super::builder::HistoryBuilder;
 use super::fields::{
-    Field, FieldParser, ParsedEvent, ProcessId, parse_decimal_number, parse_event_type,
+    Field, FieldParser, ParsedEvent, ProcessId, parse_decimal_number, parse_event_type, wrap_number,
 };
 use super::steps::ListParser;
 use crate::history::packed::PackedSteps;
 use crate::history::place::{
-    HistoryError, ParseResult, create_position_finder, excerpt, reject_at,
+    HistoryError, ParseError, ParseResult, create_position_finder, excerpt, reject_at,
 };
 use crate::history::{Function, History, Kind, Map, Value};
 
 pub(super) fn read(text: &str, config: ReaderConfig) -> Result<History, HistoryError> {
     let mut builder = HistoryBuilder::new(text.len()).with_config(config);
     let mut find_place = create_position_finder(text);
-    let items = JsonParser::new(text, false).parse_objects(|parser| {
+    let mut parser = JsonParser::new(text, false);
+    parser.accepts_all_numbers = config.accepts_all_numbers;
+
+    let items = parser.parse_objects(|parser| {
         let parsed = parser.parse_event(builder.packed_steps())?;
         builder.push(text, find_place(parsed.start), parsed);
         Ok(())
@@ -38,6 +41,8 @@ pub(super) struct JsonParser<'a> {
     /// In JSON Lines, a line feed ends an event.
     by_line: bool,
     depth: usize,
+    /// See [`ReaderConfig::accepts_all_numbers`].
+    pub(super) accepts_all_numbers: bool,
 }
 
 impl<'a> JsonParser<'a> {
@@ -49,6 +54,7 @@ impl<'a> JsonParser<'a> {
             at: 0,
             by_line,
             depth: 0,
+            accepts_all_numbers: false,
         }
     }
 
@@ -252,6 +258,25 @@ impl<'a> JsonParser<'a> {
         Ok(sign * number)
     }
 
+    #[inline]
+    fn parse_number_value(&mut self) -> ParseResult<Value> {
+        match self.parse_integer("a whole number") {
+            Ok(number) => Ok(Value::Int(number)),
+            Err(error) => self.accept_other_number(error),
+        }
+    }
+
+    /// `error` rejects the token that the parser has just passed.
+    #[cold]
+    fn accept_other_number(&self, error: Box<ParseError>) -> ParseResult<Value> {
+        let token = &self.text[error.offset..self.at];
+        if self.accepts_all_numbers && serde_json::from_str::<f64>(token).is_ok() {
+            Ok(wrap_number(token))
+        } else {
+            Err(error)
+        }
+    }
+
     fn take_number_token(&mut self) -> &'a str {
         let rest = &self.text[self.at..];
         let length = rest
@@ -264,7 +289,7 @@ impl<'a> JsonParser<'a> {
 
     fn parse_value_slow_path(&mut self) -> ParseResult<Value> {
         match self.peek() {
-            Some(b'-') => self.parse_integer("a whole number").map(Value::Int),
+            Some(b'-') => self.parse_number_value(),
             Some(b'n') if self.take_bytes(b"null") => Ok(Value::Nil),
             Some(b't') if self.take_bytes(b"true") => Ok(Value::Bool(true)),
             Some(b'f') if self.take_bytes(b"false") => Ok(Value::Bool(false)),
@@ -387,7 +412,7 @@ impl FieldParser for JsonParser<'_> {
     #[inline]
     fn parse_value(&mut self) -> ParseResult<Value> {
         match self.peek() {
-            Some(b'0'..=b'9') => self.parse_integer("a whole number").map(Value::Int),
+            Some(b'0'..=b'9') => self.parse_number_value(),
             _ => self.parse_value_slow_path(),
         }
     }

@@ -107,6 +107,7 @@ impl JsonLines {
             },
         )?;
         let mut parser = JsonParser::new(text, true);
+        parser.accepts_all_numbers = self.config.accepts_all_numbers;
 
         loop {
             self.lines += 1;
@@ -164,7 +165,7 @@ fn parse_event_line(
 
 /// Writes one JSON object for each event. The same events always give the same bytes.
 pub fn write_jsonl(history: &History, out: &mut impl io::Write) -> io::Result<()> {
-    write_event_lines(&history.events, out, write_event)
+    write_event_lines(history, out, write_event)
 }
 
 /// Writes the JSON array of elle-cli, with one event on each line.
@@ -172,9 +173,9 @@ pub(crate) fn write_elle_json(history: &History, out: &mut impl io::Write) -> io
     out.write_all(b"[")?;
 
     let mut written = 0;
-    write_adapted_events(history, out, |event, error, line| {
+    write_adapted_events(history, out, |event, is_final, error, line| {
         write!(line, "{{\"index\":{written},")?;
-        write_fields(event, line)?;
+        write_fields(event, is_final, line)?;
         if let Some(error) = error {
             write!(line, ",\"error\":{error}")?;
         }
@@ -190,13 +191,13 @@ pub(crate) fn write_elle_json(history: &History, out: &mut impl io::Write) -> io
     out.write_all(b"]\n")
 }
 
-fn write_event(event: &Event, line: &mut String) -> fmt::Result {
+fn write_event(event: &Event, is_final: bool, line: &mut String) -> fmt::Result {
     line.push('{');
-    write_fields(event, line)?;
+    write_fields(event, is_final, line)?;
     line.write_char('}')
 }
 
-fn write_fields(event: &Event, line: &mut String) -> fmt::Result {
+fn write_fields(event: &Event, is_final: bool, line: &mut String) -> fmt::Result {
     write!(
         line,
         "\"process\":{},\"type\":\"{}\",\"f\":",
@@ -212,6 +213,10 @@ fn write_fields(event: &Event, line: &mut String) -> fmt::Result {
     write!(line, ",\"value\":{}", event.value)?;
     if let Some(time) = event.time {
         write!(line, ",\"time\":{}", time.as_ns())?;
+    }
+
+    if is_final {
+        line.push_str(",\"final?\":true");
     }
     Ok(())
 }

@@ -80,6 +80,9 @@ pub struct ReaderConfig {
     /// events have the value nil, so the history serves no other purpose.
     #[doc(hidden)]
     pub packs_transactions: bool,
+    /// If true, a fraction or an integer beyond 64 bits is no error in JSON or EDN. It becomes a map
+    /// such as `{"number": "1.5"}`, which differs from the string `"1.5"`.
+    pub accepts_all_numbers: bool,
 }
 
 impl From<ReadOptions> for ReaderConfig {
@@ -257,16 +260,19 @@ fn replace_unicode_spaces(text: &str) -> Cow<'_, str> {
     Cow::Owned(plain)
 }
 
+/// Calls `write_event` with each event, and with true if the event has the mark `:final?`.
 #[inline]
 fn write_event_lines<'h>(
-    events: impl IntoIterator<Item = &'h Event>,
+    history: &'h History,
     out: &mut impl io::Write,
-    mut write_event: impl FnMut(&'h Event, &mut String) -> fmt::Result,
+    mut write_event: impl FnMut(&'h Event, bool, &mut String) -> fmt::Result,
 ) -> io::Result<()> {
     let mut line = String::new();
-    for event in events {
+    for (index, event) in history.events.iter().enumerate() {
+        let is_final = history.origin.is_marked_final(index);
+
         line.clear();
-        write_event(event, &mut line).expect("a string accepts any text");
+        write_event(event, is_final, &mut line).expect("a string accepts any text");
         line.push('\n');
         out.write_all(line.as_bytes())?;
     }

@@ -1,0 +1,231 @@
+//! Formats the results of `atropos check` for Maelstrom's workloads, as JSON and as text.
+
+use super::Json;
+use super::history_check::convert_value_to_json;
+use super::palette::{BAD, HEADING, WARNING, style_text};
+use super::summary_line::pluralize;
+use crate::check::Verdict;
+use crate::check::workloads::{
+    STABLE_LATENCY_QUANTILES, WorkloadAnomaly, WorkloadModel, WorkloadReport, WorkloadViolation,
+};
+use crate::history::{History, OutcomeCounts};
+
+/// The name of each quantile in [`STABLE_LATENCY_QUANTILES`].
+const QUANTILE_NAMES: [&str; STABLE_LATENCY_QUANTILES.len()] = ["min", "p50", "p95", "p99", "max"];
+
+pub(crate) struct WorkloadCheckResults<'a> {
+    pub(crate) file: &'a str,
+    pub(crate) model: WorkloadModel,
+    pub(crate) history: &'a History,
+    pub(crate) report: &'a WorkloadReport,
+    pub(crate) remarks: &'a [String],
+    pub(crate) load_seconds: f64,
+    pub(crate) wall_seconds: f64,
+    pub(crate) peak_memory_bytes: u64,
+}
+
+impl WorkloadCheckResults<'_> {
+    pub(crate) fn describe_violation(&self) -> Option<String> {
+        let violation = self.report.violations.first()?;
+        let kind = style_text(BAD, violation.kind);
+        Some(format!("{kind}: {}", violation.message))
+    }
+
+    pub(crate) fn summarize(&self) -> String {
+        let report = self.report;
+        let model = self.model;
+
+        match report.verdict {
+            Verdict::Valid => {
+                let count = pluralize(report.operations.total(), "operation", "operations");
+                format!("Satisfied: {model} ({count}).")
+            }
+            Verdict::Invalid => {
+                let kinds: Vec<&str> = report.violations.iter().map(|one| one.kind).collect();
+                format!("Violated: {model}: {}.", kinds.join(", "))
+            }
+            Verdict::Unknown => {
+                let why = report.note.as_deref().unwrap_or_default();
+                format!("Inconclusive: {why}.")
+            }
+        }
+    }
+
+    pub(crate) fn explain(&self) -> String {
+        let report = self.report;
+        let counts @ OutcomeCounts { ok, fail, info } = report.operations;
+        let total = pluralize(counts.total(), "operation", "operations");
+
+        let mut text = format!(
+            "{}: {}: {}: {total} ({ok} ok, {fail} fail, {info} info)\n\n",
+            style_text(HEADING, self.file),
+            self.model,
+            report.verdict
+        );
+        text += &self.format_figures();
+
+        for violation in &report.violations {
+            text += &self.explain_violation(violation);
+        }
+
+        if !self.remarks.is_empty() {
+            text += "\n";
+        }
+        for note in self.remarks {
+            text += &format!("{} {note}\n", style_text(WARNING, "note:"));
+        }
+
+        let load = self.load_seconds;
+        let wall = self.wall_seconds;
+        let algorithm = self.describe_algorithm();
+        text + &format!("\nread in {load:.3} s, checked in {wall:.3} s ({algorithm})\n")
+    }
+
+    fn format_figures(&self) -> String {
+        let mut text = String::new();
+        for (name, count) in &self.report.counts {
+            text += &format!("  {:17}  {count}\n", name.replace('_', " "));
+        }
+
+        if let Some(latencies) = self.list_stable_latencies_ms() {
+            let quantiles: Vec<String> = latencies
+                .iter()
+                .map(|(name, ms)| format!("{name} {ms} ms"))
+                .collect();
+            text += &format!("  {:17}  {}\n", "stable latency", quantiles.join(", "));
+        }
+
+        text
+    }
+
+    fn list_stable_latencies_ms(&self) -> Option<Vec<(&'static str, u64)>> {
+        let mut latencies = Vec::new();
+        for (name, quantile) in QUANTILE_NAMES.into_iter().zip(STABLE_LATENCY_QUANTILES) {
+            let latency = self.report.stable_latency(quantile)?;
+            latencies.push((name, latency.as_ns() / 1_000_000));
+        }
+
+        Some(latencies)
+    }
+
+    fn explain_violation(&self, violation: &WorkloadViolation) -> String {
+        let kind = style_text(BAD, violation.kind);
+        let cases = pluralize(violation.count, "case", "cases");
+        let doc = WorkloadAnomaly::from_name(violation.kind).map_or("", WorkloadAnomaly::doc);
+
+        let mut text = format!("\n{kind}, {cases}. {doc}\n\n");
+        text += &format!("  Example: {}.\n", violation.message);
+        for &index in &violation.events {
+            text += &format!("    {}\n", self.describe_event(index));
+        }
+
+        text
+    }
+
+    /// Returns a text such as `line 6 (:index 5), process 2, ok: read [0,1]`.
+    fn describe_event(&self, index: usize) -> String {
+        let positions = self.history.file_positions();
+        let event = &self.history.events[index];
+
+        format!(
+            "{}, {}, {}: {} {}",
+            positions.locate_event(index),
+            positions.describe_process(event.process),
+            event.kind,
+            event.f,
+            event.value.to_short_text()
+        )
+    }
+
+    fn describe_algorithm(&self) -> &'static str {
+        match self.model {
+            WorkloadModel::Echo => "comparison of payloads",
+            WorkloadModel::UniqueIds => "comparison of ids",
+            WorkloadModel::Broadcast | WorkloadModel::GSet => "visibility of elements",
+            WorkloadModel::GCounter | WorkloadModel::PnCounter => "subset sums",
+            WorkloadModel::Kafka => "order of offsets",
+        }
+    }
+
+    pub(crate) fn to_json(&self) -> Json {
+        let report = self.report;
+        let OutcomeCounts { ok, fail, info } = report.operations;
+        let operations = convert_figures_to_json(&[("ok", ok), ("fail", fail), ("info", info)]);
+
+        let violations = report.violations.iter();
+        let first_impossible = violations
+            .filter_map(|violation| violation.events.last())
+            .min()
+            .map(|&index| self.convert_event_to_json(index));
+        let latencies = self
+            .list_stable_latencies_ms()
+            .map(|latencies| convert_figures_to_json(&latencies));
+
+        let mut anomalies = Vec::new();
+        let mut anomaly_counts = Vec::new();
+        for violation in &report.violations {
+            let example = self.convert_example_to_json(violation);
+            anomalies.push((violation.kind, Json::List(vec![example])));
+            anomaly_counts.push((violation.kind, violation.count));
+        }
+
+        Json::Object(vec![
+            ("file", self.file.into()),
+            ("model", self.model.name().into()),
+            ("verdict", report.verdict.name().into()),
+            ("algorithm", self.describe_algorithm().into()),
+            ("operations", operations),
+            ("load_seconds", self.load_seconds.into()),
+            ("wall_seconds", self.wall_seconds.into()),
+            ("peak_memory_bytes", self.peak_memory_bytes.into()),
+            ("first_impossible", first_impossible.unwrap_or_default()),
+            ("note", report.note.as_deref().into()),
+            ("remarks", self.remarks.into()),
+            ("counts", convert_figures_to_json(&report.counts)),
+            ("stable_latencies_ms", latencies.unwrap_or_default()),
+            ("anomaly_counts", convert_figures_to_json(&anomaly_counts)),
+            ("anomalies", Json::Object(anomalies)),
+        ])
+    }
+
+    fn convert_example_to_json(&self, violation: &WorkloadViolation) -> Json {
+        let value = violation.value.as_ref().map(convert_value_to_json);
+        let events = violation.events.iter();
+        let events = events.map(|&index| self.convert_event_to_json(index));
+
+        Json::Object(vec![
+            ("type", violation.kind.into()),
+            ("value", value.into()),
+            ("explanation", vec![violation.message.as_str()].into()),
+            ("events", Json::List(events.collect())),
+        ])
+    }
+
+    /// The fields include those of `first_impossible` for other models.
+    fn convert_event_to_json(&self, index: usize) -> Json {
+        let positions = self.history.file_positions();
+        let event = &self.history.events[index];
+
+        let mut fields = vec![
+            ("index", index.into()),
+            ("line", positions.locate_event(index).line.into()),
+            ("process", event.process.into()),
+        ];
+        if let Some(name) = positions.find_process_name(event.process) {
+            fields.push(("process_name", name.into()));
+        }
+
+        fields.extend([
+            ("type", event.kind.name().into()),
+            ("f", event.f.name().into()),
+            ("key", Json::default()),
+            ("value", convert_value_to_json(&event.value).into()),
+        ]);
+        Json::Object(fields)
+    }
+}
+
+fn convert_figures_to_json(figures: &[(&'static str, u64)]) -> Json {
+    let fields = figures.iter().map(|&(name, number)| (name, number.into()));
+    Json::Object(fields.collect())
+}
