@@ -1,0 +1,176 @@
+// A node for the workload echo, with which ../go.sh tests the WebAssembly host.
+//
+// The argument names a behaviour, which runs before each reply. A behaviour panics if the host
+// treats it wrongly.
+package main
+
+import (
+	"bufio"
+	"context"
+	cryptorand "crypto/rand"
+	"encoding/json"
+	"fmt"
+	"log"
+	"math/rand"
+	"os"
+	"os/signal"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+var behaviours = map[string]func(){
+	// These nodes are correct.
+	"timers":  waitForTimers,
+	"random":  logRandomNumbers,
+	"signal":  waitForSignals,
+	"gosched": yieldUntilNextMessage,
+	"busy":    pollClock,
+	"recurse": func() { check(recurse(100_000) == 100_000, "the depth is wrong") },
+	"files":   findNoFiles,
+
+	// These nodes fail.
+	"panic":    func() { panic("last words") },
+	"exit":     func() { os.Exit(7) },
+	"deadlock": func() { select {} },
+	"loop":     loop,
+	"allocate": allocateGarbage,
+	"flood":    flood,
+	"leak":     leak,
+}
+
+type message struct {
+	Src  string         `json:"src"`
+	Dest string         `json:"dest"`
+	Body map[string]any `json:"body"`
+}
+
+var (
+	messageCount atomic.Int64
+	signalOnce   sync.Once
+	// The compiler cannot remove an allocation that is stored here.
+	buffers [][]byte
+)
+
+func main() {
+	behaviour := behaviours[os.Args[1]]
+	replies := json.NewEncoder(os.Stdout)
+
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		messageCount.Add(1)
+
+		var request message
+		check(json.Unmarshal(lines.Bytes(), &request) == nil, "the request is not JSON")
+
+		body := map[string]any{
+			"type":        fmt.Sprint(request.Body["type"], "_ok"),
+			"in_reply_to": request.Body["msg_id"],
+		}
+		if request.Body["type"] == "echo" {
+			behaviour()
+			body["echo"] = request.Body["echo"]
+		}
+
+		reply := message{Src: request.Dest, Dest: request.Src, Body: body}
+		check(replies.Encode(reply) == nil, "stdout is closed")
+	}
+}
+
+func check(condition bool, problem string) {
+	if !condition {
+		panic(problem)
+	}
+}
+
+func waitForTimers() {
+	start := time.Now()
+
+	ticker := time.NewTicker(10 * time.Millisecond)
+	defer ticker.Stop()
+	ctx, cancel := context.WithTimeout(context.Background(), 55*time.Millisecond)
+	defer cancel()
+
+	tickCount := 0
+	for ctx.Err() == nil {
+		select {
+		case <-ticker.C:
+			tickCount++
+		case <-ctx.Done():
+		}
+	}
+
+	check(tickCount == 5, "the ticker has a wrong period")
+	check(time.Since(start).Milliseconds() == 55, "the timeout has a wrong length")
+}
+
+func logRandomNumbers() {
+	bytes := make([]byte, 13)
+	_, err := cryptorand.Read(bytes)
+	check(err == nil, "crypto/rand has failed")
+
+	log.Printf("random %x %d", bytes, rand.Int63())
+}
+
+func waitForSignals() {
+	signalOnce.Do(func() { signal.Notify(make(chan os.Signal, 1), os.Interrupt) })
+
+	_, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	stop()
+}
+
+func yieldUntilNextMessage() {
+	seen := messageCount.Load()
+
+	go func() {
+		for messageCount.Load() == seen {
+			runtime.Gosched()
+		}
+	}()
+}
+
+func pollClock() {
+	start := time.Now()
+	check(time.Now().After(start), "two readings of the clock are equal")
+
+	for time.Since(start) < 50*time.Millisecond {
+	}
+}
+
+func recurse(depth int) int {
+	if depth == 0 {
+		return 0
+	}
+	return recurse(depth-1) + 1
+}
+
+func findNoFiles() {
+	check(len(os.Environ()) == 0, "the environment is not empty")
+
+	_, err := os.ReadDir("/")
+	check(err != nil, "a folder is readable")
+}
+
+func loop() {
+	for {
+	}
+}
+
+// The garbage collector reads the clock, which must not count as polling.
+func allocateGarbage() {
+	for {
+		buffers = [][]byte{make([]byte, 1000)}
+	}
+}
+
+func flood() {
+	for {
+		fmt.Fprintln(os.Stderr, "again")
+	}
+}
+
+func leak() {
+	for {
+		buffers = append(buffers, make([]byte, 64<<20))
+	}
+}
