@@ -5,7 +5,8 @@ use serde_json::{Value, json};
 use crate::folder::Folder;
 
 /// The message 0 is stable after 250 ms, and the message 1 is lost.
-const BROADCAST: &str = r#"#jepsen.history.Op{:index 0, :time 0, :type :invoke, :process 0, :f :broadcast, :value 0}
+const BROADCAST: &str = r#"#jepsen.history.Op{:index 0, :time 0,
+ :type :invoke, :process 0, :f :broadcast, :value 0}
 #jepsen.history.Op{:index 1, :time 1000000, :type :ok, :process 0, :f :broadcast, :value 0}
 {:index 2, :time 2000000, :type :info, :process :nemesis, :f :start-partition, :value :one}
 {:index 3, :time 3000000, :type :info, :process :nemesis, :f :start-partition,
@@ -61,7 +62,7 @@ fn text_has_figures_and_the_lines_of_the_violation() {
         "broadcast: invalid: 4 operations (4 ok, 0 fail, 0 info)",
         "min 250 ms, p50 250 ms",
         "lost, 1 case.",
-        "line 11 (:index 9), process 1, ok: read [0]",
+        "line 12 (:index 9), process 1, ok: read [0]",
         "ignored 2 events of process `nemesis`",
         "Violated: broadcast: lost.",
     ] {
@@ -77,7 +78,7 @@ fn json_has_figures_and_anomalies() {
     assert_eq!(json["stable_latencies_ms"]["max"], 250);
     assert_eq!(json["anomaly_counts"], json!({"lost": 1}));
     assert_eq!(json["anomalies"]["lost"][0]["value"], 1);
-    assert_eq!(json["first_impossible"]["line"], 11);
+    assert_eq!(json["first_impossible"]["line"], 12);
 }
 
 #[test]

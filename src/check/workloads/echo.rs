@@ -1,4 +1,4 @@
-//! Checks that each `echo` returns its payload. As in Maelstrom, each one must succeed.
+//! Checks that each `echo` returns its payload. A failure or a timeout is a violation too.
 
 use super::findings::Findings;
 use super::{WorkloadAnomaly, WorkloadReport, find_last_event};

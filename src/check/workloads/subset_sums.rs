@@ -10,7 +10,9 @@ const MAX_WORK: usize = 1 << 23;
 
 /// The sums of all subsets of some deltas. Sums of 64-bit deltas cannot overflow 128 bits.
 pub(super) struct SubsetSums {
-    /// Ascending, with a gap between neighbours. Each number in a range is a sum.
+    /// The greatest common divisor of the deltas, or 1. It closes the gaps between even sums.
+    unit: i128,
+    /// Ascending, with a gap between neighbours. Each number in a range, times `unit`, is a sum.
     ranges: Vec<SumRange>,
     /// False if the work reached its limit, so that `ranges` lacks sums.
     is_complete: bool,
@@ -27,7 +29,11 @@ struct SumRange {
 
 impl SubsetSums {
     pub(super) fn new(deltas: &[i64]) -> Self {
+        let magnitudes = deltas.iter().map(|delta| delta.unsigned_abs());
+        let divisor = magnitudes.fold(0, find_greatest_common_divisor);
+
         let mut sums = SubsetSums {
+            unit: i128::from(divisor.max(1)),
             ranges: vec![SumRange { first: 0, last: 0 }],
             is_complete: true,
             min: deltas.iter().map(|&delta| i128::from(delta.min(0))).sum(),
@@ -41,7 +47,7 @@ impl SubsetSums {
                 sums.is_complete = false;
                 break;
             }
-            sums.add_optional_delta(delta);
+            sums.add_optional_delta(delta / sums.unit);
         }
 
         sums
@@ -49,14 +55,18 @@ impl SubsetSums {
 
     /// Returns `None` if the limit of work leaves the answer open.
     pub(super) fn contains(&self, sum: i128) -> Option<bool> {
-        let position = self.ranges.partition_point(|range| range.last < sum);
+        if sum % self.unit != 0 || !(self.min..=self.max).contains(&sum) {
+            return Some(false);
+        }
+
+        let units = sum / self.unit;
+        let position = self.ranges.partition_point(|range| range.last < units);
         let range = self.ranges.get(position);
-        if range.is_some_and(|range| range.first <= sum) {
+        if range.is_some_and(|range| range.first <= units) {
             return Some(true);
         }
 
-        let is_within_bounds = (self.min..=self.max).contains(&sum);
-        (self.is_complete || !is_within_bounds).then_some(false)
+        self.is_complete.then_some(false)
     }
 
     fn add_optional_delta(&mut self, delta: i128) {
@@ -78,6 +88,13 @@ impl SubsetSums {
                 _ => self.ranges.push(range),
             }
         }
+    }
+}
+
+fn find_greatest_common_divisor(one: u64, other: u64) -> u64 {
+    match other {
+        0 => one,
+        _ => find_greatest_common_divisor(other, one % other),
     }
 }
 

@@ -80,8 +80,8 @@ pub struct ReaderConfig {
     /// events have the value nil, so the history serves no other purpose.
     #[doc(hidden)]
     pub packs_transactions: bool,
-    /// If true, a fraction or an integer beyond 64 bits is no error in JSON or EDN. It becomes a map
-    /// such as `{"number": "1.5"}`, which differs from the string `"1.5"`.
+    /// If true, a fraction or an integer beyond 64 bits is no error in JSON or EDN. It becomes a
+    /// map such as `{"number": "1.5"}`, which differs from the string `"1.5"`.
     pub accepts_all_numbers: bool,
 }
 

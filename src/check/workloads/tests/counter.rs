@@ -56,10 +56,10 @@ fn sums_beyond_64_bits_do_not_wrap() {
 
 #[test]
 fn thousands_of_small_deltas_are_decided() {
-    let sums = SubsetSums::new(&[-4, 2, 4].repeat(5_000));
+    let sums = SubsetSums::new(&[-4, 2, 1_000].repeat(5_000));
     assert_eq!(sums.contains(-20_000), Some(true));
-    assert_eq!(sums.contains(29_998), Some(true));
-    assert_eq!(sums.contains(29_999), Some(false));
+    assert_eq!(sums.contains(5_009_998), Some(true));
+    assert_eq!(sums.contains(5_010_002), Some(false));
     assert_eq!(sums.contains(1), Some(false));
 }
 
