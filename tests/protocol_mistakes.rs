@@ -927,6 +927,8 @@ fn assert_no_mistakes_in_shipped_scenarios(names: &[String], seeds: u64) {
 fn builtin_protocols_have_no_mistakes() {
     let hunts: Vec<String> = registry::specs()
         .iter()
+        // No scenario can ship with a program.
+        .filter(|spec| spec.name != "program")
         .map(|spec| format!("hunt/{}", spec.name))
         .collect();
 

@@ -167,7 +167,7 @@ fn commands_accept_registered_models() {
         ),
         ("list models", "The largest number offered."),
         ("explain maximum", "maximum: a model for `atropos check`"),
-        ("completions bash", "owned-mutex maximum"),
+        ("completions bash", " maximum"),
     ] {
         let words = words
             .split(' ')

@@ -164,12 +164,16 @@ impl Observation {
         operations: &[HistoryOperation],
         failure: Option<String>,
     ) -> Self {
-        let end = SimTime::ZERO + scenario.duration;
+        let is_complete = match &run.program {
+            Some(program) => program.is_complete,
+            None => run.ended >= SimTime::ZERO + scenario.duration,
+        };
+
         let mut observation = Observation {
             seed: run.seed,
             verdict: run.verdict,
             failure,
-            cut: Some(run.ended).filter(|ended| *ended < end),
+            cut: (!is_complete).then_some(run.ended),
             skipped_faults: run.counters.misses,
             violation_time: run.violation().and_then(|check| check.at),
             figures: RunFigures::new(&run),
@@ -207,7 +211,7 @@ impl Observation {
         }
 
         let begin = SimTime::ZERO + scenario.warmup;
-        let end = SimTime::ZERO + scenario.duration;
+        let end = find_end_of_measurement(scenario);
         let tenth = SimDuration::from_ns(end.since(begin).as_ns() / 10);
         let time = |index: usize| history.events[index].time;
         let has_transactions = scenario.transactions().is_some();
@@ -216,7 +220,8 @@ impl Observation {
         let mut aborted = 0;
 
         for operation in operations {
-            let Some(began) = time(operation.invoked).filter(|began| *began >= begin) else {
+            let is_measured = |began: &SimTime| (begin..=end).contains(began);
+            let Some(began) = time(operation.invoked).filter(is_measured) else {
                 continue;
             };
 
@@ -393,6 +398,14 @@ fn intern_string(name: &str, names: &mut Vec<String>) -> u16 {
             names.len() - 1
         });
     index as u16
+}
+
+/// The final reads of Maelstrom's workloads follow after a pause and are not part of the load.
+fn find_end_of_measurement(scenario: &Scenario) -> SimTime {
+    match scenario.maelstrom() {
+        Some(_) => scenario.end_of_workload(),
+        None => SimTime::ZERO + scenario.duration,
+    }
 }
 
 fn calculate_percentage(part: u64, whole: u64) -> Option<f64> {

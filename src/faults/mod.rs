@@ -300,7 +300,7 @@ mod tests {
                     SettingValue::Nodes((0..5).map(NodeId).collect())
                 }
                 KeyKind::Nodes => SettingValue::Nodes(nodes),
-                KeyKind::Name(_) => SettingValue::Text("any".to_owned()),
+                KeyKind::Name(_) | KeyKind::Choice(_) => SettingValue::Text("any".to_owned()),
                 KeyKind::Count { min, .. } => SettingValue::Count(min),
                 KeyKind::Probability => SettingValue::Probability(Probability::ALWAYS),
                 KeyKind::DurationOrLatency { .. } => {

@@ -16,6 +16,7 @@ use rustix::io::ioctl_fionbio;
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, waitid};
 
 use super::lockstep::{Line, MAX_BYTES_PER_TURN, MAX_LINES_PER_TURN};
+use super::scratch::ScratchFolder;
 use super::{Guest, GuestFailure, Output, Turn};
 use crate::base::SimDuration;
 
@@ -48,6 +49,8 @@ pub(super) struct ChildGuest {
     stderr: Inbound<ChildStderr>,
     unsent: Vec<u8>,
     turn_timeout: SimDuration,
+    /// Comes after `process`, so that the folder is removed after the processes have ended.
+    _scratch: ScratchFolder,
 }
 
 /// A child and all processes that it has started. Dropping the group kills them.
@@ -75,6 +78,9 @@ impl ChildGuest {
     }
 
     fn spawn(mut launch: Launch, turn_timeout: SimDuration) -> io::Result<Self> {
+        let scratch = ScratchFolder::create()?;
+        launch.command.env("TMPDIR", scratch.path());
+
         let mut process = ProcessGroup::spawn(&mut launch.command)?;
         let stdin = process.child.stdin.take().expect("stdin is a pipe");
         let stdout = process.child.stdout.take().expect("stdout is a pipe");
@@ -91,6 +97,7 @@ impl ChildGuest {
             stderr: Inbound::new(stderr),
             unsent: launch.preamble.into_bytes(),
             turn_timeout,
+            _scratch: scratch,
         })
     }
 

@@ -139,7 +139,7 @@ impl Language {
         let found = commands.iter().find_map(|command| self.resolve(command));
         found.ok_or_else(|| {
             GuestFailure::CannotStart(format!(
-                "it needs {}, and no such interpreter has the name `{}`",
+                "it needs {}, but `{}` is missing or too old",
                 self.requirement,
                 commands.join("` or `")
             ))

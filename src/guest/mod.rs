@@ -21,6 +21,8 @@ mod log;
 mod program;
 #[cfg(unix)]
 mod runners;
+#[cfg(unix)]
+mod scratch;
 #[cfg(feature = "wasm")]
 mod wasm;
 

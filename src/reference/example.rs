@@ -8,7 +8,7 @@ use crate::check::transactions::IsolationLevel;
 use crate::faults::{FaultKind, SECTION, list_schedulable_fault_kinds};
 use crate::network::topology::{ROUTE_SECTION, SECTION as TOPOLOGY};
 use crate::scenario::sections::EXPECT;
-use crate::scenario::{ScenarioSection, SectionRepetition};
+use crate::scenario::{ProtocolSpec, ScenarioSection, SectionRepetition, list_protocol_checks};
 
 fn find_example_value(key: &str) -> Option<&'static str> {
     Some(match key {
@@ -53,6 +53,9 @@ fn find_example_value(key: &str) -> Option<&'static str> {
         // Heartbeats must be more frequent than the timeouts in the other examples.
         "arangodb.heartbeat_interval" => "\"1s\"",
         "expect.sometimes" => "\"crashes\"",
+        "compare.warmup" => "\"1s\"",
+        "program.interpreter" => "\"python3\"",
+        "program.availability" => "0.99",
         "contestant.name" => "\"today\"",
         "liveness.after" => "\"30s\"",
         "liveness.core" => "0.5",
@@ -60,6 +63,9 @@ fn find_example_value(key: &str) -> Option<&'static str> {
         _ => return None,
     })
 }
+
+/// The only key that a scenario of a program needs.
+pub(super) const PROGRAM_LINE: &str = "bin = \"node.py\"\n";
 
 const TWO_RACKS: &str = "[topology]\nnodes = [\"eu-west-1/a/r1\", \"eu-west-1/b/r1\"]\n\n";
 
@@ -141,6 +147,38 @@ impl Reference {
     /// Returns `None` for names that occur in no scenario, such as models of `atropos check`.
     #[doc(hidden)]
     pub fn create_example_scenario(&self, topic: &Topic) -> Option<String> {
+        let example = self.create_example_lines(topic)?;
+        let Some(protocol) = self.find_protocol_of_programs(topic) else {
+            return Some(example);
+        };
+
+        let header = format!("[{}]\n", protocol.name);
+        let section = format!("{header}{PROGRAM_LINE}");
+        Some(match example.contains(&header) {
+            true if example.contains(PROGRAM_LINE) => example,
+            true => example.replace(&header, &section),
+            false => format!("{example}\n{section}"),
+        })
+    }
+
+    /// Returns the protocol that runs programs, if no other protocol has `topic`.
+    fn find_protocol_of_programs(&self, topic: &Topic) -> Option<&ProtocolSpec> {
+        let has_topic = |protocol: &&ProtocolSpec| match topic {
+            Topic::Protocol(other) => other.name == protocol.name,
+            Topic::Section(entry) | Topic::Key(entry, _) => entry.section.name == protocol.name,
+            Topic::Check(check) => list_protocol_checks(protocol).any(|own| own.name == check.name),
+            Topic::Moment(moment) => protocol.list_moments().any(|own| own == *moment),
+            _ => false,
+        };
+
+        let owners: Vec<&ProtocolSpec> = self.protocols().iter().filter(has_topic).collect();
+        match owners[..] {
+            [only] if only.runs_program() => Some(only),
+            _ => None,
+        }
+    }
+
+    fn create_example_lines(&self, topic: &Topic) -> Option<String> {
         let fault =
             |kind, lines| format!("[[faults]]\nkind = \"{kind}\"\n{lines}every = \"10s\"\n");
         let crash_when = |target: &str, moment: &str| {

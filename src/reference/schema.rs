@@ -121,6 +121,18 @@ impl Reference {
         schema
     }
 
+    /// A program chooses the names of its messages and moments. The schema of each other protocol
+    /// allows only the names of that protocol.
+    fn create_item_schema(&self, of: ScenarioItem) -> Value {
+        let known = create_name_schema(&self.list_allowed_values_with_docs(of));
+        let mut protocols = self.protocols.iter();
+
+        match protocols.any(|protocol| protocol.accepts_any_name(of)) {
+            true => json!({ "anyOf": [known, { "type": "string" }] }),
+            false => known,
+        }
+    }
+
     /// A file that compares protocols can contain the settings of several protocols.
     fn create_protocol_schema(&self, protocol: &ProtocolSpec) -> Value {
         let mut properties = SchemaProperties::new();
@@ -294,14 +306,11 @@ impl Reference {
                     .iter()
                     .flat_map(|protocol| protocol.admin_commands),
             ),
-            KeyKind::Name(of) => create_name_schema(&self.list_allowed_values_with_docs(of)),
+            KeyKind::Name(of) => self.create_item_schema(of),
             KeyKind::Names(of) => {
                 // The scenario reader rejects an empty list of consistency levels or measurements.
                 let min = usize::from(matches!(of, ScenarioItem::Level | ScenarioItem::Measure));
-                create_unique_list_schema(
-                    &create_name_schema(&self.list_allowed_values_with_docs(of)),
-                    min,
-                )
+                create_unique_list_schema(&self.create_item_schema(of), min)
             }
             KeyKind::Seed => {
                 let pattern = r"^(0[xX]0*[0-9a-fA-F]{1,16}|0*[0-9]{1,20})(\+\w+@[^+]+)*$";
@@ -391,15 +400,24 @@ fn create_schema_for_exclusive_keys(form: &[&str], all: &[&[&str]]) -> Value {
 const PLACE_PATTERN: &str = "[^/\\s\"'`:,]+(/[^/\\s\"'`:,]+){0,2}";
 
 fn create_protocol_value_schema(protocol: &ProtocolSpec, kind: KeyKind) -> Option<Value> {
-    let (KeyKind::Name(of) | KeyKind::Names(of)) = kind else {
-        return None;
+    let of = match kind {
+        KeyKind::Name(of) | KeyKind::Names(of) => of,
+        KeyKind::MomentCondition | KeyKind::Moments(_) => ScenarioItem::Moment,
+        _ => return None,
     };
+    if protocol.accepts_any_name(of) {
+        return None;
+    }
 
     let valid_names = list_valid_names(of, std::slice::from_ref(protocol));
     let names: Vec<(&str, &str)> = valid_names.into_iter().map(|name| (name, "")).collect();
     is_name_protocol_specific(of).then(|| match kind {
         KeyKind::Name(ScenarioItem::Command) => create_command_schema(protocol.admin_commands),
         KeyKind::Name(_) => create_name_schema(&names),
+        KeyKind::MomentCondition => {
+            let name = create_name_schema(&names);
+            json!({ "anyOf": [name, { "type": "object", "properties": { "moment": name } }] })
+        }
         _ => create_unique_list_schema(&create_name_schema(&names), 0),
     })
 }

@@ -3,6 +3,7 @@
 //! In a new scenario file, `# ` begins a comment. Lines such as `#bugs = []` are disabled keys.
 
 use super::columns::wrap_and_indent_paragraph;
+use super::example::PROGRAM_LINE;
 use super::{Reference, join_key_path};
 use crate::base::keys::{Key, KeyKind, Section};
 use crate::faults::{FaultKind, SECTION as FAULTS, list_schedulable_fault_kinds};
@@ -66,12 +67,18 @@ impl Reference {
 
         text +=
             "\n[network]\nlatency = { uniform = [\"1ms\", \"5ms\"] }\nloss = 0.001\n\n[clients]\n";
-        text += if easy.is_some() {
-            ""
+        if protocol.runs_program() {
+            text += &format!(
+                "count = 10\nrate = 20\n\n\
+                 # Name your program here. It runs with your rights.\n\
+                 [{name}]\n{PROGRAM_LINE}workload = \"lin-kv\"\n"
+            );
         } else {
-            "# Your own clients can ignore some of these keys.\n"
-        };
-        text += "count = 4\nkeys = 3\nthink = \"10ms\"\n";
+            if easy.is_none() {
+                text += "# Your own clients can ignore some of these keys.\n";
+            }
+            text += "count = 4\nkeys = 3\nthink = \"10ms\"\n";
+        }
 
         if !roles.is_empty() {
             let lines = self.format_example_lines(name, roles.iter().copied());
@@ -186,6 +193,7 @@ impl Reference {
                 "protocol" => format!("protocol = \"{}\"\n", protocol.name),
                 "description" => format!("description = \"A scenario of {}.\"\n", protocol.name),
                 "seed" => "seed = 1\n".to_owned(),
+                _ if key.kind == KeyKind::Program => PROGRAM_LINE.to_owned(),
                 "nodes" if has_fixed_roles => format_toml_comment(&default),
                 "duration" | "nodes" => default + "\n",
                 // The example value of `extends` names a file that does not exist.

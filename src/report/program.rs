@@ -3,7 +3,7 @@
 use super::palette::escape_for_terminal;
 use super::{Json, Table};
 use crate::history::OutcomeCounts;
-use crate::run::ProgramReport;
+use crate::run::{Cause, Outcome, ProgramReport};
 use crate::workload::RequestCounts;
 
 const ANSWERS: [&str; 5] = ["ok", "conflict", "refused", "unknown", "malformed"];
@@ -88,7 +88,11 @@ fn format_remarks(report: &ProgramReport, operations: OutcomeCounts) -> String {
         );
     }
 
-    if let Some(workload) = &report.workload {
+    if let Some(workload) = report
+        .workload
+        .as_ref()
+        .filter(|one| !one.counts.is_empty())
+    {
         let counts = workload.counts.iter();
         let counts = counts.map(|(name, count)| format!("{} {count}", name.replace('_', " ")));
         row("workload", counts.collect::<Vec<_>>().join(", "));
@@ -111,10 +115,11 @@ fn format_remarks(report: &ProgramReport, operations: OutcomeCounts) -> String {
     text
 }
 
-pub(super) fn convert_program_figures_to_json(
-    report: &ProgramReport,
-    operations: OutcomeCounts,
-) -> Json {
+/// Returns `None` unless the nodes are programs.
+pub(super) fn convert_program_figures_to_json(outcome: &Outcome) -> Option<Json> {
+    let report = outcome.program.as_ref()?;
+    let operations = outcome.operations;
+
     let mut requests = Vec::new();
     for (request, counts) in &report.clients.requests {
         let answers = ANSWERS
@@ -134,7 +139,11 @@ pub(super) fn convert_program_figures_to_json(
     let counts = report.workload.iter().flat_map(|workload| &workload.counts);
     let counts = counts.map(|(name, count)| (*name, (*count).into()));
 
-    Json::Object(vec![
+    Some(Json::Object(vec![
+        (
+            "failure_kind",
+            outcome.cause().map(Cause::name_failure_kind).into(),
+        ),
         (
             "availability",
             divide_by_operations(operations.ok, operations).into(),
@@ -147,7 +156,7 @@ pub(super) fn convert_program_figures_to_json(
             create_object_or_null(latencies.collect()),
         ),
         ("workload", create_object_or_null(counts.collect())),
-    ])
+    ]))
 }
 
 fn create_object_or_null(fields: Vec<(&'static str, Json)>) -> Json {

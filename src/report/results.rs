@@ -228,10 +228,7 @@ impl RunResults {
             leader_terms: outcome.leader_terms,
             protocol_events: outcome.protocol_events,
             protocol_counters: (!counters.is_empty()).then_some(Json::Object(counters)),
-            program: outcome
-                .program
-                .as_ref()
-                .map(|report| convert_program_figures_to_json(report, outcome.operations)),
+            program: convert_program_figures_to_json(outcome),
             election: outcome.election.map(convert_election_to_json),
             faults: outcome.counters,
             measures: convert_measures_to_json(&outcome.measures),

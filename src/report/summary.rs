@@ -186,9 +186,9 @@ pub fn format_failed_checks(outcome: &Outcome) -> String {
 
 fn format_run_heading(scenario: &Scenario, outcome: &Outcome, results: &RunResults) -> String {
     let RunResults { protocol, seed, .. } = results;
-    let nodes = scenario.nodes;
+    let nodes = pluralize(scenario.nodes.into(), "node", "nodes");
     let name = style_text(HEADING, escape_for_terminal(&results.scenario));
-    let mut text = format!("{name}: {protocol}, {nodes} nodes, seed {seed}\n");
+    let mut text = format!("{name}: {protocol}, {nodes}, seed {seed}\n");
     text.extend(
         scenario
             .description
@@ -619,7 +619,8 @@ mod tests {
             check(TEXT, &entry.section);
         }
 
-        for spec in others {
+        // A program needs a file.
+        for spec in others.iter().filter(|spec| !spec.runs_program()) {
             check(&format!("protocol = \"{}\"\n", spec.name), &spec.section);
         }
     }
@@ -683,7 +684,7 @@ mod tests {
             faults = [{ kind = 'partition', isolate = 0, at = '500ms' }]",
         );
         let outcome = registry::run(&scenario, scenario.seed, &mut ());
-        let faults = end_faults_at_healing(&scenario, &outcome.strikes);
+        let faults = FaultOccurrence::end_at_healing(&outcome.strikes, scenario.liveness.healing);
 
         assert_eq!(outcome.strikes[0].until.as_ns(), u64::MAX);
         assert_eq!(faults[0].until.as_ns(), 1_000_000_000);

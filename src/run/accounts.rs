@@ -7,7 +7,7 @@ use super::transaction_accounts::{count_lost_steps, remove_lost_conflicts, split
 use crate::base::{SimDuration, SimTime};
 use crate::check::SelectedModel;
 use crate::engine::World;
-use crate::history::{History, HistoryOperation, Value};
+use crate::history::{Completion, History, HistoryOperation, Value};
 use crate::process::Process;
 use crate::scenario::Scenario;
 
@@ -45,6 +45,7 @@ pub(super) struct Accounts {
 const MIN_OUTAGE: SimDuration = SimDuration::from_ms(100);
 /// A write may need a redirect, a new session, and two phases.
 const ROUND_TRIPS_OF_SLOW_WRITE: u64 = 5;
+const LATENCIES_OF_SLOW_OPERATION: u64 = 3;
 
 impl<P> Default for DataDescription<P> {
     fn default() -> Self {
@@ -91,9 +92,42 @@ impl<P: Process> DataDescription<P> {
 impl EndedRun<'_> {
     fn calculate_min_outage(&self) -> SimDuration {
         let slow_write = self.scenario.estimate_slow_round_trip() * ROUND_TRIPS_OF_SLOW_WRITE;
+
+        // Only the history shows how long a healthy program takes.
+        let usual = self
+            .program
+            .map_or(SimDuration::ZERO, |_| self.find_usual_latency());
+
         slow_write
+            .max(usual * LATENCIES_OF_SLOW_OPERATION)
             .max(MIN_OUTAGE)
             .min(self.scenario.clients.timeout)
+    }
+
+    /// Returns the median latency of the successful reads or writes, whichever is longer.
+    fn find_usual_latency(&self) -> SimDuration {
+        let time = |event: usize| self.history.events[event].time;
+        let find_latency = |operation: &HistoryOperation| {
+            Some(time(operation.returned?)?.since(time(operation.invoked)?))
+        };
+
+        let mut usual = SimDuration::ZERO;
+        for is_read in [false, true] {
+            let successes = self.operations.iter().filter(|operation| {
+                operation.outcome == Completion::Ok && operation.f.is_read() == is_read
+            });
+
+            let mut latencies: Vec<SimDuration> = successes.filter_map(find_latency).collect();
+            latencies.sort_unstable();
+            usual = usual.max(
+                latencies
+                    .get(latencies.len() / 2)
+                    .copied()
+                    .unwrap_or_default(),
+            );
+        }
+
+        usual
     }
 
     /// Returns the accounts without `losses`, which depend on the protocol's state.

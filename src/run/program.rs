@@ -1,12 +1,13 @@
 //! Checks the run of a program against Maelstrom's demands, and keeps its figures and logs.
 
 use super::consistency::expect_valid_history;
-use super::{Cause, CheckResult, FaultOccurrence, LossAccount, Outcome};
+use super::{Cause, CheckResult, Outcome};
 use crate::base::keys::CheckSpec;
-use crate::base::{Probability, SimDuration};
+use crate::base::{NodeId, Probability, SimDuration};
 use crate::check::Verdict;
 use crate::check::workloads::{
-    STABLE_LATENCY_QUANTILES, WorkloadModel, WorkloadReport, WorkloadViolation, check_workload,
+    STABLE_LATENCY_QUANTILES, WorkloadAnomaly, WorkloadModel, WorkloadReport, WorkloadViolation,
+    check_workload,
 };
 use crate::guest::NodeLog;
 use crate::history::{Completion, Function, HistoryOperation, OutcomeCounts};
@@ -38,6 +39,8 @@ pub struct ProgramReport {
     pub(crate) workload: Option<WorkloadReport>,
     /// The stderr of each node.
     pub(crate) logs: Vec<NodeLog>,
+    /// False if a violation or a limit has ended the run. A complete run can end before `duration`.
+    pub(crate) is_complete: bool,
 }
 
 impl ProgramReport {
@@ -55,10 +58,11 @@ impl ProgramReport {
             messages,
             workload: None,
             logs,
+            is_complete: false,
         }
     }
 
-    /// Returns the operations as reads and writes, for the account of outages.
+    /// Returns the operations as reads and writes. A conflict counts as a success.
     pub(super) fn classify(&self, operations: &[HistoryOperation]) -> Vec<HistoryOperation> {
         let mut classified = Vec::with_capacity(operations.len());
 
@@ -79,9 +83,10 @@ impl ProgramReport {
         classified
     }
 
-    /// Adds the checks and the report to `outcome`. `is_complete` is false if a violation or a limit
-    /// has ended the run.
+    /// Adds the checks and the report to `outcome`.
     pub(super) fn judge(mut self, scenario: &Scenario, is_complete: bool, outcome: &mut Outcome) {
+        self.is_complete = is_complete;
+
         let config = MaelstromConfig::from_settings(&scenario.protocol_settings);
         let add = |outcome: &mut Outcome, (check, kind): Finding| {
             if check.verdict == Verdict::Invalid {
@@ -96,11 +101,7 @@ impl ProgramReport {
         }
 
         if let Some(model) = config.workload.model() {
-            let excuse = match is_complete {
-                true => self.explain_missing_recovery(scenario, &config, outcome),
-                false => Some("the run ended early".to_owned()),
-            };
-            let finding = self.check_history(model, is_complete, excuse, outcome);
+            let finding = self.check_history(model, scenario, outcome);
             add(outcome, finding);
         }
 
@@ -121,6 +122,10 @@ impl ProgramReport {
             .values()
             .map(|one| one.malformed)
             .sum();
+        let lost = self
+            .workload
+            .as_ref()
+            .and_then(WorkloadReport::lost_acknowledged);
         let in_ms =
             |quantile| Some(self.workload.as_ref()?.stable_latency(quantile)?.as_ns() / 1_000_000);
 
@@ -132,6 +137,7 @@ impl ProgramReport {
             ),
             ("median_stable_latency_ms", in_ms(0.5)),
             ("max_stable_latency_ms", in_ms(1.0)),
+            ("lost_acknowledged", lost),
             ("malformed_responses", Some(malformed)),
         ];
         counters
@@ -163,57 +169,51 @@ impl ProgramReport {
         (create_finding(REQUESTS, verdict, Some(detail)).0, request)
     }
 
-    /// Even a correct program needs time without faults to converge. Otherwise, `shrink` would turn
-    /// each lost element into a partition that lasts until the final reads.
-    fn explain_missing_recovery(
-        &self,
-        scenario: &Scenario,
-        config: &MaelstromConfig,
-        outcome: &Outcome,
-    ) -> Option<String> {
-        if !config.workload.has_final_reads() {
-            return None;
-        }
+    /// Without a final read of each node, one of them may lack data unnoticed.
+    fn explain_missing_final_read(&self, scenario: &Scenario) -> Option<String> {
+        scenario
+            .maelstrom()
+            .filter(|config| config.workload.has_final_reads())?;
 
-        let start = scenario.start_of_recovery();
-        let faults = FaultOccurrence::end_at_healing(&outcome.strikes, scenario.liveness.healing);
-        if let Some(late) = faults.iter().find(|fault| fault.until > start) {
-            return Some(format!(
-                "a `{}` fault was active after {start}, in the time for the recovery; end all \
-                 faults with `liveness.after`",
-                late.kind
-            ));
-        }
-
-        (!self.clients.has_final_read).then(|| "no final read succeeded".to_owned())
+        let mut asked = (0..scenario.nodes.min(scenario.clients.clients)).map(NodeId);
+        let unread = asked.find(|node| !self.clients.finally_read.contains(node))?;
+        Some(format!("no final read of {unread} succeeded"))
     }
 
-    /// With an `excuse`, the run cannot tell whether the nodes would have converged.
     fn check_history(
         &mut self,
         model: WorkloadModel,
-        is_complete: bool,
-        excuse: Option<String>,
-        outcome: &mut Outcome,
+        scenario: &Scenario,
+        outcome: &Outcome,
     ) -> Finding {
         let mut report = expect_valid_history(check_workload(&outcome.history, model));
 
-        // An echo has no response only because the run has ended.
-        let is_open = |violation: &WorkloadViolation| {
-            violation.is_eventual || (!is_complete && model == WorkloadModel::Echo)
-        };
-        if excuse.is_some() {
-            report.violations.retain(|violation| !is_open(violation));
+        let has_missing_data = report.violations.iter().any(|one| one.is_eventual);
+        let may_keep_faults = scenario
+            .liveness
+            .healing
+            .is_some_and(|end| !end.core.is_zero());
+        let no_recovery = if !self.is_complete {
+            Some("the run ended early")
+        } else if has_missing_data && may_keep_faults {
+            Some("data is missing, but `liveness.core` may have kept nodes from recovering")
         } else {
-            let counts = report.acknowledged().zip(report.lost_acknowledged());
-            outcome.losses = counts.map(|(acknowledged, lost)| LossAccount {
-                acknowledged,
-                lost,
-                dirty_reads: 0,
-                is_exact: false,
-            });
+            None
+        };
+
+        // The nodes might still have converged, and an echo might still have come.
+        if no_recovery.is_some() {
+            let is_open = |kind| !self.is_complete && kind == WorkloadAnomaly::MissingEcho.name();
+            report
+                .violations
+                .retain(|one| !one.is_eventual && !is_open(one.kind));
+            report.counts.clear();
+            report.stable_latencies.clear();
         }
 
+        let excuse = no_recovery
+            .map(str::to_owned)
+            .or_else(|| self.explain_missing_final_read(scenario));
         let finding = match (report.violations.first(), excuse) {
             (Some(first), _) => {
                 let detail = Some(first.message.clone());

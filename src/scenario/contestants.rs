@@ -193,15 +193,25 @@ impl Decoder<'_> {
         Some(names.into_iter().collect())
     }
 
-    pub(super) fn decode_warmup_time(&mut self) -> Option<SimDuration> {
+    /// `measured_until` is the end of the measurement, if that is earlier than the end of the run.
+    pub(super) fn decode_warmup_time(
+        &mut self,
+        measured_until: Option<SimDuration>,
+    ) -> Option<SimDuration> {
         let table = self.decode_section(&sections::COMPARE, &[]);
         let duration = self.top.settings.duration("duration")?;
+        let (measured, duration) = match measured_until {
+            Some(until) if until < duration => ("workload", until),
+            _ => ("run", duration),
+        };
+
         let Some(warmup) = table.settings.duration("warmup") else {
             return Some(SimDuration::from_ns(duration.as_ns() / 10));
         };
 
         if warmup >= duration {
-            let message = format!("`warmup` must be shorter than the run, which lasts {duration}");
+            let message =
+                format!("`warmup` must be shorter than the {measured}, which lasts {duration}");
             self.report_conflict(
                 &KeyProblem::new("warmup", message).conflicting_with("duration"),
                 &[&table],

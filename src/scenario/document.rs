@@ -30,7 +30,7 @@ pub(super) struct DecodedNetwork {
 impl<'p> Decoder<'p> {
     pub(super) fn decode_scenario(&mut self, name: String) -> Option<Scenario> {
         self.top = self.decode_top_level_keys();
-        let liveness = self.decode_section(&LIVENESS, &[]);
+        let mut liveness = self.decode_section(&LIVENESS, &[]);
         self.lengthen_run_of_preset(&liveness);
 
         let nodes = self.top.settings.count("nodes").map(|nodes| nodes as u32);
@@ -78,6 +78,7 @@ impl<'p> Decoder<'p> {
 
         let node_settings = self.decode_node_settings(own.as_ref(), &context);
         let (faults, triggers, swarm) = self.decode_faults(own.as_ref(), &node_settings);
+        self.end_faults_with_workload(own.as_ref(), clients.as_ref(), &mut liveness);
         let liveness =
             self.read_liveness_settings(liveness, own.as_ref(), &faults, swarm.is_some(), &network);
 
@@ -89,7 +90,8 @@ impl<'p> Decoder<'p> {
             self.decode_check_section(own.as_ref(), &node_settings, until);
         let (expect, sometimes) = self.decode_expect_section(&promises);
         let limits = self.decode_limits_section();
-        let warmup = self.decode_warmup_time();
+        let is_program = self.read_maelstrom_config(own.as_ref()).is_some();
+        let warmup = self.decode_warmup_time(until.filter(|_| is_program));
         self.check_links_and_disks(&network, &disk_table);
 
         let ForkedSeed { seed, forks } = self.top.settings.seed("seed")?;

@@ -108,6 +108,34 @@ impl Decoder<'_> {
         }
     }
 
+    /// Even a correct program converges only without faults. So `liveness.after` has a default, and
+    /// no preset keeps nodes down.
+    pub(super) fn end_faults_with_workload(
+        &self,
+        own: Option<&DecodedTable>,
+        clients: Option<&WorkloadConfig>,
+        liveness: &mut DecodedTable,
+    ) {
+        let config = self.read_maelstrom_config(own);
+        if !config.is_some_and(|config| config.workload.has_final_reads()) {
+            return;
+        }
+
+        if self.is_set_by_preset(liveness, "core") {
+            liveness.settings.remove_setting("core");
+        }
+
+        let is_given =
+            liveness.settings.has_key("after") && !self.is_set_by_preset(liveness, "after");
+        let duration = self.top.settings.duration("duration");
+        let until = clients.and_then(|clients| clients.until);
+
+        if !is_given && let Some(until) = until.filter(|until| Some(*until) < duration) {
+            let after = SettingValue::Duration(until);
+            liveness.settings.insert_setting("after", after);
+        }
+    }
+
     /// A workload that converges needs time for its final reads. `healing` is the end of all faults.
     pub(super) fn require_time_for_final_reads(
         &mut self,

@@ -109,7 +109,8 @@ pub const COMPARE: Section = Section {
     doc: "Settings of `atropos compare`.",
     keys: keys! {
         /// Warm-up time at the start of each run. A comparison ignores operations that begin during
-        /// the warm-up. By default, the warm-up lasts for a tenth of `duration`.
+        /// the warm-up. By default, the warm-up lasts for a tenth of `duration`, or of a program's
+        /// workload.
         warmup = None, KeyKind::Duration { min: SimDuration::ZERO, max: YEAR };
     },
 };

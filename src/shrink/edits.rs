@@ -323,9 +323,12 @@ pub(super) fn list_fault_removals(draft: &Draft) -> Vec<Edit> {
 fn list_network_edits(case: &Case) -> Vec<Edit> {
     let network = &case.scenario.network.links.latency;
     let disk = &case.scenario.disk.sync;
+    // Most programs write nothing.
+    let ignores_disk = case.scenario.maelstrom().is_some() && !case.has_syncs;
+
     let mut edits = Vec::new();
     for (header, key, latency) in [("[network]", "latency", network), ("[disk]", "sync", disk)] {
-        if matches!(latency, Latency::Constant(_)) {
+        if matches!(latency, Latency::Constant(_)) || (header == "[disk]" && ignores_disk) {
             continue;
         }
 

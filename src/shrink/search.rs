@@ -32,6 +32,7 @@ pub(super) struct Case {
     pub(super) digest: Digest,
     pub(super) ended: SimTime,
     pub(super) size: RunSize,
+    pub(super) has_syncs: bool,
     pub(super) random_faults: Vec<RandomFault>,
     pub(super) ineffective: IneffectiveFaults,
     /// The search minimizes the cost.
@@ -87,6 +88,7 @@ impl Case {
             digest: outcome.digest,
             ended: outcome.ended,
             size,
+            has_syncs: outcome.counters.syncs > 0,
             random_faults: list_random_faults(draft, &outcome.counters),
             ineffective: IneffectiveFaults::new(outcome),
         })
@@ -144,7 +146,7 @@ pub(crate) fn find_reason(outcome: &Outcome) -> Option<String> {
 const EVENTS_PER_START: u64 = 300;
 /// An event of a program, and the start of a program, each count as this number of events.
 const EVENTS_PER_TURN: u64 = 50;
-const EVENTS_PER_PROGRAM: u64 = 20_000;
+const EVENTS_PER_PROGRAM: u64 = 50_000;
 /// Smaller gains are not worth another pass over all edits.
 const MIN_GAIN: f64 = 0.001;
 

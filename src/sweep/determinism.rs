@@ -10,6 +10,8 @@ use crate::base::{Digest, Seed};
 use crate::run::{Outcome, TraceLine, Watcher};
 use crate::scenario::Scenario;
 
+const MAX_EVENTS_UNTIL_HANDLED: u64 = 10_000;
+
 /// The first difference between two runs of the same seed. `Display` describes it in one line.
 #[derive(Clone, Debug)]
 pub struct RunDifference {
@@ -93,19 +95,28 @@ pub(crate) fn run_twice_and_record_digests(
 
     let mut traced = [Vec::new(), Vec::new()];
     if let Some(event) = event {
+        // A message of a program waits for the service time, and has its line only afterwards.
+        let last = event
+            + first
+                .program
+                .as_ref()
+                .map_or(0, |_| MAX_EVENTS_UNTIL_HANDLED);
+
         for lines in &mut traced {
-            let mut remaining = event;
+            let mut remaining = last;
             let on_event = |_| {
                 remaining -= 1;
                 remaining > 0
             };
             let on_line = |line: TraceLine| {
-                if line.event == event {
+                if (event..=last).contains(&line.event) && line.kind != "stderr" {
                     lines.push(line);
                 }
             };
             run(&mut TraceWatcher { on_line, on_event })?;
         }
+
+        keep_first_different_event(&mut traced, event);
     }
 
     let difference = RunDifference {
@@ -114,6 +125,17 @@ pub(crate) fn run_twice_and_record_digests(
         is_of_program: first.program.is_some(),
     };
     Ok((first, Some(difference), trail))
+}
+
+/// If the traces are equal, the lines of `event` stay.
+fn keep_first_different_event(traced: &mut [Vec<TraceLine>; 2], event: u64) {
+    let mut pairs = traced[0].iter().zip(&traced[1]);
+    let different = pairs.find(|(first, second)| first != second);
+    let kept = different.map_or([event; 2], |(first, second)| [first.event, second.event]);
+
+    for (lines, kept) in traced.iter_mut().zip(kept) {
+        lines.retain(|line| line.event == kept);
+    }
 }
 
 fn have_same_results(first: &Outcome, second: &Outcome) -> bool {

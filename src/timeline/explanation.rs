@@ -498,6 +498,11 @@ impl<'a> Explanation<'a> {
                     format!("{node} called `{}`", operation.call),
                     Subject::Step(step),
                 ),
+                // The text of a message between a program and a service names the service.
+                (None, Some((index, message))) if recording.is_service_message(message) => (
+                    format!("{} arrived, for {node}", quote(&message.text)),
+                    Subject::Message(index),
+                ),
                 (None, Some((index, message))) => {
                     let from = recording.label_lane(message.from);
                     let sent = format_time(message.sent);

@@ -405,7 +405,9 @@ fn find_writer(all: &[HistoryOperation], reader: usize) -> Option<usize> {
             && written == output
     };
 
-    all.iter().rposition(writes_result)
+    // If values repeat, no single operation is their origin.
+    let last = all.iter().rposition(writes_result)?;
+    (all.iter().position(writes_result) == Some(last)).then_some(last)
 }
 
 fn find_violation_of_run(

@@ -170,6 +170,12 @@ impl Recording {
         first == second
     }
 
+    /// A program reaches its services over the link to itself.
+    pub(super) fn is_service_message(&self, message: &Message) -> bool {
+        let has_programs = |(scenario, _): &(Scenario, _)| scenario.maelstrom().is_some();
+        message.from == message.to && self.setup.as_ref().is_some_and(has_programs)
+    }
+
     pub(super) fn find_received_message(&self, step: usize) -> Option<(usize, &Message)> {
         let Cause::Message(message) = self.steps[step].cause else {
             return None;

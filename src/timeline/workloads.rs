@@ -55,8 +55,8 @@ impl Explanation<'_> {
         };
 
         let read = operations.find_by_source(operations.violation.as_ref()?.impossible)?;
-        let request = *recording.list_requests(&operations.list[read]).last()?;
-        let node = recording.messages[request].to;
+        let (_, response) = recording.find_received_message(operations.list[read].return_step?)?;
+        let node = response.from;
         let name = recording.label_lane(node);
 
         let carriers = list_carriers(recording, node, *element)?;

@@ -13,6 +13,7 @@ mod histories_of_other_tools;
 mod history_evidence;
 mod levels;
 mod measures;
+mod programs;
 mod reference;
 mod regressions;
 mod run;

@@ -378,6 +378,11 @@ fn first_scenario_is_valid_and_its_bug_is_found() {
         let moves = usize::from(protocol.name == "sharded");
         assert_eq!(read(protocol, &text).faults.len(), 2 + moves, "{text}");
 
+        // The user writes the program and its bugs.
+        if protocol.name == "program" {
+            continue;
+        }
+
         let outcome = registry::run(&read(protocol, &text), Seed(1), &mut ());
         assert_eq!(
             outcome.verdict,

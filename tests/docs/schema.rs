@@ -474,13 +474,17 @@ fn value(stream: &mut RandomStream, kind: KeyKind, words: &[String]) -> String {
         .to_owned(),
         KeyKind::Bool => pick(stream, &["true", "false", "\"true\""]).to_owned(),
         KeyKind::Text | KeyKind::Choice(_) | KeyKind::Name(_) => word(stream),
-        KeyKind::File => pick(stream, &["\"regions.csv\"", "\"\"", "[\"regions.csv\"]"]).to_owned(),
+        KeyKind::File | KeyKind::Program => {
+            pick(stream, &["\"regions.csv\"", "\"\"", "[\"regions.csv\"]"]).to_owned()
+        }
         KeyKind::Places => place_list(stream),
-        KeyKind::Names(_) | KeyKind::Contestants | KeyKind::Moments(_) => match below(stream, 3) {
-            0 => "[]".to_owned(),
-            1 => format!("[{}]", word(stream)),
-            _ => format!("[{}, {}]", word(stream), word(stream)),
-        },
+        KeyKind::Names(_) | KeyKind::Contestants | KeyKind::Moments(_) | KeyKind::Texts => {
+            match below(stream, 3) {
+                0 => "[]".to_owned(),
+                1 => format!("[{}]", word(stream)),
+                _ => format!("[{}, {}]", word(stream), word(stream)),
+            }
+        }
         KeyKind::Seed => seed(stream),
         KeyKind::NodesOfRole | KeyKind::NodesOfOptionalRole => near(stream, 1, 3),
         KeyKind::Quota => pick(

@@ -19,7 +19,10 @@ fn index_lists_all_protocols_and_scenario_folders() {
     for spec in registry::specs() {
         let name = spec.name;
         let page = find_protocol_page(name);
-        let bugs = format!("[{}](faults/{name}-bugs.md)", spec.bugs.len());
+        let bugs = match spec.bugs.len() {
+            0 => "none".to_owned(),
+            count => format!("[{count}](faults/{name}-bugs.md)"),
+        };
         rows += &format!("| [`{name}`]({page}) | {} | {bugs} |\n", spec.doc);
     }
     golden::check_rows("docs/README.md", "| protocol | content |", &rows);
@@ -100,8 +103,9 @@ fn reference_page_lists_and_summarizes_its_files() {
 
     let mut searches = String::new();
     let mut models = String::new();
-    for protocol in list_protocols() {
-        let table = BugTable::read(&protocol);
+    for spec in list_protocols_with_bugs() {
+        let protocol = spec.name;
+        let table = BugTable::read(protocol);
         let link = format!("[`{protocol}`]({protocol}-bugs.csv)");
         let bugs = table.rows.len();
 
@@ -120,7 +124,7 @@ fn reference_page_lists_and_summarizes_its_files() {
 fn readme_counts_the_bugs_that_random_faults_find() {
     let mut planted = 0;
     let mut found = 0;
-    for spec in registry::specs() {
+    for spec in list_protocols_with_bugs() {
         planted += spec.bugs.len();
         found += BugTable::read(spec.name).count_found_bugs();
     }
@@ -238,10 +242,17 @@ fn list_protocols() -> Vec<String> {
     specs.iter().map(|spec| spec.name.to_owned()).collect()
 }
 
+fn list_protocols_with_bugs() -> Vec<atropos::scenario::ProtocolSpec> {
+    let mut specs = registry::specs();
+    specs.retain(|spec| !spec.bugs.is_empty());
+    specs
+}
+
 /// Returns the path of the page in `docs/`.
 fn find_protocol_page(protocol: &str) -> String {
     match protocol {
         "multi-paxos" => "systems/paxos.md".to_owned(),
+        "program" => "programs/maelstrom.md".to_owned(),
         _ => format!("systems/{protocol}.md"),
     }
 }

@@ -15,6 +15,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("storage", 2),
     ("clocks", 2),
     ("balancing", 2),
+    ("guest", 2),
     ("placement", 3),
     ("replication", 3),
     ("monitor", 3),
@@ -308,6 +309,7 @@ fn restricted_crates_are_imported_by_one_folder() {
 }
 
 /// Simulations are deterministic, so only the top layers may use files, clocks, threads and stdout.
+/// Programs in other languages need processes, and a limit of real time.
 #[test]
 fn simulator_does_no_io() {
     const IO: &[&str] = &[
@@ -321,7 +323,8 @@ fn simulator_does_no_io() {
     ];
 
     for (path, text) in sources("src") {
-        if layer(&folder_of(&path)) >= 9 {
+        let folder = folder_of(&path);
+        if layer(&folder) >= 9 || folder == "guest" {
             continue;
         }
 

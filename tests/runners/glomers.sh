@@ -90,6 +90,11 @@ run_row --interval=0.4 --targets 20 1000 2000
 
 challenge 4 g-counter g_counter.py --node-count 3 --rate 100 --time-limit 20 --nemesis partition
 expect_valid
+expect_violation workload --no-cas
+
+# A stale final read is a matter of chance, and seed 0 has none.
+challenge "4, seed 1" g-counter g_counter.py --node-count 3 --rate 100 --time-limit 20 --nemesis partition --seed 1
+expect_valid
 expect_violation workload --stale-reads
 
 challenge 5a kafka kafka_single.py --node-count 1 --concurrency 2n --time-limit 20 --rate 1000

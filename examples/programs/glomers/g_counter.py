@@ -5,7 +5,8 @@
 applies each change to its latest state. So a node writes a new value to a spare key before it
 reads.
 
-The bug `--stale-reads` omits this write, so even a final read can miss acknowledged adds.
+The bug `--stale-reads` omits this write, so even a final read can miss acknowledged adds. Whether
+it does depends on the seed. The bug `--no-cas` adds with a read and a write, and so loses adds.
 """
 
 import itertools
@@ -15,6 +16,7 @@ from node import Json, Node
 from store import Store
 
 READS_STALE = "--stale-reads" in sys.argv
+SKIPS_CAS = "--no-cas" in sys.argv
 COUNTER = "counter"
 
 node = Node()
@@ -26,6 +28,10 @@ barriers = itertools.count()
 async def on_add(request: Json) -> Json:
     while True:
         count = await store.read(COUNTER, default=0)
+        if SKIPS_CAS:
+            await store.write(COUNTER, count + request["delta"])
+            return {}
+
         if await store.compare_and_set(COUNTER, count, count + request["delta"]):
             return {}
 

@@ -16,7 +16,7 @@ choices! {
         Unexpected = "unexpected",
         /// A client received an element or a message although its write failed.
         AbortedRead = "aborted-read",
-        /// An element was acknowledged or seen, but the last read lacks it.
+        /// An element was acknowledged or seen, but a final read or the last read lacks it.
         Lost = "lost",
         /// A final read is not the sum of all acknowledged deltas and some unknown ones.
         WrongCount = "wrong-count",

@@ -28,7 +28,7 @@ use crate::history::{
     suggest_valid_names,
 };
 
-/// The operation with which a client reads a counter after the cluster has recovered.
+/// The operation with which a client reads a set or a counter after the cluster has recovered.
 pub const FINAL_READ: &str = "final-read";
 
 /// The quantiles of the stable latencies that Maelstrom reports.

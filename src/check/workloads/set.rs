@@ -9,8 +9,10 @@
 //! * If that read lacks the element, and began after it was known, the element is *lost*.
 //! * Otherwise the element was *never read*, which is legal.
 //!
-//! Unlike Jepsen, the check also rejects elements that no client added, or whose add failed. Its
-//! time is linear in the total size of all reads.
+//! Unlike Jepsen, the check also rejects elements that no client added, or whose add failed, and each
+//! final read must have all known elements. Jepsen misses a node that never gets an element, unless
+//! the very last read goes to this node. The time is linear in the total size of all reads, if the
+//! final reads are few.
 
 use std::collections::BTreeMap;
 
@@ -30,6 +32,7 @@ struct Read<'h> {
     invoked: usize,
     returned: usize,
     values: &'h [Value],
+    is_final: bool,
 }
 
 /// An element that a client tried to add. All numbers are indices of events.
@@ -47,6 +50,8 @@ struct Element<'h> {
     last_present: Option<usize>,
     /// The read with the latest invocation that lacks the element.
     last_absent: Option<Read<'h>>,
+    /// The same among the final reads.
+    last_final_absent: Option<Read<'h>>,
     /// The invocation of the read in which the scan found the element most recently.
     scanned_in: Option<usize>,
     is_duplicated: bool,
@@ -101,6 +106,7 @@ fn parse_read<'h>(
         invoked: operation.invoked,
         returned,
         values,
+        is_final: operation.f.name() == FINAL_READ,
     })
 }
 
@@ -129,6 +135,9 @@ impl<'h> Elements<'h> {
 
         for read in reads.iter().rev() {
             self.mark_present(read);
+            if read.is_final {
+                self.mark_absent_from_final_read(read);
+            }
 
             let added_later = never_absent
                 .partition_point(|&position| self.list[position].invoked > read.returned);
@@ -160,6 +169,14 @@ impl<'h> Elements<'h> {
         }
     }
 
+    fn mark_absent_from_final_read(&mut self, read: &Read<'h>) {
+        for element in &mut self.list {
+            if element.scanned_in != Some(read.invoked) {
+                element.last_final_absent.get_or_insert(*read);
+            }
+        }
+    }
+
     fn count(&self, condition: impl Fn(&Element) -> bool) -> u64 {
         let matching = self.list.iter().filter(|element| condition(element));
         matching.count() as u64
@@ -180,6 +197,7 @@ impl<'h> Element<'h> {
             first_seen: None,
             last_present: None,
             last_absent: None,
+            last_final_absent: None,
             scanned_in: None,
             is_duplicated: false,
         }
@@ -189,6 +207,10 @@ impl<'h> Element<'h> {
         let Some(known) = self.acknowledged.into_iter().chain(self.first_seen).min() else {
             return Status::NeverRead;
         };
+
+        if let Some(read) = self.last_final_absent.filter(|read| known < read.invoked) {
+            return Status::Lost { known, read };
+        }
 
         if self.last_present > self.last_absent.map(|read| read.invoked) {
             return Status::Stable { known };
@@ -214,14 +236,16 @@ impl<'h> Element<'h> {
         Some(SimDuration::from_ms(latency_ns / NS_PER_MS))
     }
 
-    fn describe_loss(&self) -> String {
+    fn describe_loss(&self, read: &Read) -> String {
         let value = self.value.to_short_text();
         let evidence = match (self.acknowledged, self.first_seen) {
             (Some(_), Some(_)) => "acknowledged and read",
             (Some(_), None) => "acknowledged",
             (None, _) => "read",
         };
-        format!("the element {value} was {evidence}, but the last read lacks it")
+        let which = if read.is_final { "a final" } else { "the last" };
+
+        format!("the element {value} was {evidence}, but {which} read lacks it")
     }
 }
 
@@ -245,7 +269,7 @@ fn create_report(history: &History, elements: &Elements) -> WorkloadReport {
 
                 let events = [known, read.returned];
                 findings.record(WorkloadAnomaly::Lost, element.value, &events, || {
-                    element.describe_loss()
+                    element.describe_loss(&read)
                 });
             }
             Status::NeverRead => never_read += 1,

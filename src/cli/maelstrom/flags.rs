@@ -264,7 +264,10 @@ fn parse_milliseconds(text: &str) -> Result<SimDuration, String> {
 }
 
 fn parse_rate(text: &str) -> Result<f64, String> {
-    parse_number(text, 0.0..=0.0).or_else(|_| parse_number(text, Rate::MIN..=Rate::MAX))
+    match text.parse() {
+        Ok(0.0) => Ok(0.0),
+        _ => parse_number(text, Rate::MIN..=Rate::MAX).map_err(|expected| expected + ", or 0"),
+    }
 }
 
 fn parse_availability(text: &str) -> Result<f64, String> {

@@ -84,6 +84,10 @@ pub(super) fn test_program(args: &MaelstromArguments, session: &mut CommandConte
 /// The reader would find the same errors, but would show them in a file that the user has not seen.
 fn check_program_file(flags: &TestFlags) -> Result<()> {
     let name = &flags.bin;
+    if Path::new(name).is_dir() {
+        return Err(format!("`{name}` is a folder; expected a program such as `node.py`").into());
+    }
+
     let opened = scenario_file::open_referenced_file(name, "")
         .map_err(|why| format!("cannot read the program `{name}`: {why}"))?;
 

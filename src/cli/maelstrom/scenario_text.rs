@@ -82,11 +82,13 @@ fn calculate_duration(flags: &TestFlags) -> SimDuration {
 
     // A poll also waits for its commit.
     let final_phase = match flags.workload {
-        MaelstromWorkload::Kafka => recovery + MaelstromConfig::FINAL_POLLS + timeout,
-        workload if workload.has_final_reads() => recovery,
-        _ => SimDuration::ZERO,
+        MaelstromWorkload::Kafka => recovery + MaelstromConfig::FINAL_POLLS + timeout * 2,
+        workload if workload.has_final_reads() => {
+            recovery + timeout * MaelstromConfig::FINAL_READ_ATTEMPTS
+        }
+        _ => timeout,
     };
-    flags.time_limit + final_phase + timeout
+    flags.time_limit + final_phase
 }
 
 fn write_program(flags: &TestFlags, program: &str, text: &mut ScenarioText) {
@@ -165,7 +167,6 @@ fn write_network(flags: &TestFlags, text: &mut ScenarioText) {
 
 fn write_faults(flags: &TestFlags, text: &mut ScenarioText) {
     let interval = flags.nemesis_interval.unwrap_or(NEMESIS_INTERVAL);
-    let length = text.0.len();
 
     // Jepsen's nemesis begins at once, and then starts and ends a partition in turn.
     if flags.has_partitions() {
@@ -185,12 +186,6 @@ fn write_faults(flags: &TestFlags, text: &mut ScenarioText) {
             text.set_time("for", create_uniform_time(interval));
             text.set_time("every", create_uniform_time(interval * 2));
         }
-    }
-
-    let has_faults = text.0.len() > length;
-    if has_faults && flags.workload.has_final_reads() {
-        text.table("[liveness]");
-        text.set_time("after", flags.time_limit);
     }
 }
 

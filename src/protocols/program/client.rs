@@ -1,4 +1,5 @@
-//! Clients as in Maelstrom: each stays with one node, has one open request, and never retries.
+//! Clients as in Maelstrom: each stays with one node, has one open request, and never retries an
+//! operation of the workload.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -11,7 +12,7 @@ use super::generator::{Generator, Operation};
 use super::node::ProgramNode;
 use super::responses::{Answer, interpret_acknowledgement, interpret_response};
 use crate::base::long_text::shorten_message;
-use crate::base::{Draw, Latency, NodeId, SimDuration, SimTime};
+use crate::base::{ClientId, Draw, Latency, NodeId, SimDuration, SimTime};
 use crate::history::{Event, Kind, Value};
 use crate::process::{Client, ClientContext, ClientTimer, RequestId};
 use crate::workload::{
@@ -62,6 +63,7 @@ pub(super) struct MaelstromClient {
     last_request: RequestId,
     pending: Option<Pending>,
     phase: Phase,
+    final_reads: u64,
     consumer: Consumer,
 }
 
@@ -115,6 +117,10 @@ impl ClientPool {
     /// Without clients, only the duration ends a run.
     pub(super) fn is_complete(&self) -> bool {
         self.clients > 0 && self.finished_clients == self.clients
+    }
+
+    fn find_node_of(&self, client: ClientId) -> NodeId {
+        NodeId(client.0 % self.nodes)
     }
 
     fn draw_start(&mut self, now: SimTime, draws: &mut impl Draw) -> SimTime {
@@ -213,6 +219,7 @@ impl MaelstromClient {
             last_request: RequestId(0),
             pending: None,
             phase: Phase::Workload,
+            final_reads: 0,
             consumer: Consumer::default(),
         }
     }
@@ -224,13 +231,16 @@ impl MaelstromClient {
         let start = pool.draw_start(now, &mut ctx.workload());
         if start < pool.end_of_workload {
             ctx.set_timer(NEXT_OPERATION, start.since(now));
-        } else if pool.workload.has_final_reads() {
-            self.phase = Phase::Recovery;
-            ctx.set_timer(NEXT_OPERATION, pool.final_reads.max(now).since(now));
-        } else {
-            self.phase = Phase::Recovery;
-            ctx.set_timer(NEXT_OPERATION, pool.end_of_workload.max(now).since(now));
+            return;
         }
+
+        let end = if pool.workload.has_final_reads() {
+            pool.final_reads
+        } else {
+            pool.end_of_workload
+        };
+        self.phase = Phase::Recovery;
+        ctx.set_timer(NEXT_OPERATION, end.max(now).since(now));
     }
 
     fn start_final_reads(&mut self, ctx: &mut Context) {
@@ -259,8 +269,18 @@ impl MaelstromClient {
         self.record(Kind::Ok, &operation, operation.input(), ctx);
     }
 
-    /// A client of `kafka` polls until it has seen all messages. Other clients read only once.
-    fn continue_final_reads(&mut self, has_progress: bool, ctx: &mut Context) {
+    fn repeat_final_read_unless(&mut self, has_succeeded: bool, ctx: &mut Context) {
+        self.final_reads += 1;
+
+        if has_succeeded || self.final_reads == MaelstromConfig::FINAL_READ_ATTEMPTS {
+            self.pool.borrow_mut().finished_clients += 1;
+        } else {
+            self.invoke(Operation::FinalRead, ctx);
+        }
+    }
+
+    /// A client of `kafka` polls until it has seen all messages.
+    fn continue_final_polls(&mut self, has_progress: bool, ctx: &mut Context) {
         let mut pool = self.pool.borrow_mut();
         self.consumer.drop_finished_keys(&pool.acknowledged);
 
@@ -308,7 +328,7 @@ impl MaelstromClient {
         fields["msg_id"] = self.last_request.0.into();
 
         let client = Endpoint::Client(ctx.id());
-        let node = NodeId(ctx.id().0 % pool.nodes);
+        let node = pool.find_node_of(ctx.id());
         let request = Envelope::new(client, Endpoint::Node(node), pending.request, fields);
 
         ctx.send(node, self.last_request, request);
@@ -382,13 +402,16 @@ impl MaelstromClient {
         }
 
         let is_final = self.phase == Phase::FinalReads;
-        pool.account.has_final_read |= is_final && kind == Kind::Ok;
+        if is_final && kind == Kind::Ok {
+            let node = pool.find_node_of(ctx.id());
+            pool.account.finally_read.insert(node);
+        }
         drop(pool);
 
-        if is_final {
-            self.continue_final_reads(has_progress, ctx);
-        } else {
-            self.plan_next_operation(ctx);
+        match operation {
+            Operation::FinalRead => self.repeat_final_read_unless(kind == Kind::Ok, ctx),
+            _ if is_final => self.continue_final_polls(has_progress, ctx),
+            _ => self.plan_next_operation(ctx),
         }
     }
 

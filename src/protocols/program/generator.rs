@@ -191,7 +191,12 @@ impl Generator {
 
     pub(super) fn draw_operation(&mut self, client: ClientId, draws: &mut impl Draw) -> Operation {
         use MaelstromWorkload as Workload;
-        let is_read = draws.below(2) == 0;
+
+        // Maelstrom's `g-counter` omits the negative half of the adds.
+        let is_read = match self.config.workload {
+            Workload::GCounter => draws.below(3) > 0,
+            _ => draws.below(2) == 0,
+        };
 
         match self.config.workload {
             Workload::Echo => Operation::Echo(format!("Please echo {}", draws.below(128))),

@@ -1,7 +1,8 @@
 //! What the clients of a program know beyond their history.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use crate::base::NodeId;
 use crate::process::RequestId;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -14,8 +15,8 @@ pub(crate) struct ClientAccount {
     pub(crate) responses_without_id: u64,
     /// An entry for each operation of the history. An operation without a request has no class.
     pub(crate) classes: Vec<Option<OperationClass>>,
-    /// True if a read after the recovery has succeeded.
-    pub(crate) has_final_read: bool,
+    /// The nodes at which a read after the recovery has succeeded.
+    pub(crate) finally_read: BTreeSet<NodeId>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

@@ -102,6 +102,8 @@ impl MaelstromWorkload {
 }
 
 impl MaelstromConfig {
+    /// The final read of a set or a counter is repeated if it fails.
+    pub(crate) const FINAL_READ_ATTEMPTS: u64 = 3;
     /// The final polls of `kafka` end after this time.
     pub(crate) const FINAL_POLLS: SimDuration = SimDuration::from_secs(10);
 

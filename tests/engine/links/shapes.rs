@@ -393,6 +393,30 @@ fn repeated_random_partition_blocks_different_links() {
 }
 
 #[test]
+fn drawn_partitions_take_turns_with_whole_networks() {
+    let when = When {
+        first: Some(at(US(500))),
+        ..When::repeat_every(MS(5))
+    };
+    let fault = Fault::new(when, Action::Partition(PartitionShape::Drawn)).with_duration(MS(5));
+    let (deliveries, _) = broadcast(7, 1, vec![fault], MS(400));
+
+    let count_links = |ms: u64| {
+        let arrivals = deliveries.0.iter().filter(|(now, ..)| *now == at(MS(ms)));
+        arrivals.count()
+    };
+
+    let mut blocked = BTreeSet::new();
+    for start in (0..390).step_by(10) {
+        blocked.insert(42 - count_links(start + 4));
+        assert_eq!(count_links(start + 9), 42);
+    }
+
+    // One, two or three nodes are isolated, or each node of a ring hears three of six others.
+    assert_eq!(blocked, BTreeSet::from([12, 20, 24, 21]));
+}
+
+#[test]
 fn partition_between_two_targets_keeps_all_other_links() {
     let shape = PartitionShape::Between(Target::Nodes(nodes(&[0, 1])), Target::Nodes(nodes(&[3])));
     let kept = ALL_OF_FIVE

@@ -25,6 +25,15 @@ fn stale_reads_are_valid_and_give_the_latency() {
 }
 
 #[test]
+fn each_final_read_must_have_all_known_elements() {
+    let report = check_set("0 add 1 -> 1; 1 final-read nil -> nil; 2 final-read nil -> [1]");
+    assert_eq!(list_violations(&report), [("lost", 1)]);
+
+    let late = "0 invoke add 1; 1 final-read nil -> nil; 0 ok add 1; 2 final-read nil -> [1]";
+    assert_eq!(check_set(late).verdict, Verdict::Valid);
+}
+
+#[test]
 fn history_without_times_has_no_latencies() {
     let mut history = parse_history("0 add 1 -> 1; 0 add 2 -> 2; 0 read nil -> [1,2]");
     history.events[1].time = None;

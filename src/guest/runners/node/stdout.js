@@ -8,6 +8,9 @@ const { StringDecoder } = require("node:string_decoder");
 const lockstep = require("./lockstep.js");
 const { replace } = require("./patch.js");
 
+/** A longer line is a flood for the simulator, so the runner need not wait for its end. */
+const MAX_LINE_LENGTH = 65 * 1024 * 1024;
+
 /** Collects writes into lines. */
 class Output {
   #word;
@@ -27,6 +30,14 @@ class Output {
 
     for (const line of lines) {
       lockstep.writeLine(`${this.#word} ${line}`);
+    }
+
+    // The last lines before an endless loop explain it.
+    if (this.#word === "log" && lines.length > 0) {
+      lockstep.flush();
+    }
+    if (this.#partialLine.length > MAX_LINE_LENGTH) {
+      this.finishLine();
     }
   }
 

@@ -12,6 +12,8 @@ if TYPE_CHECKING:
 
 # The simulator can stop a flood only if it sees the lines.
 MAX_BUFFERED_BYTES = 64 * 1024
+# A longer line is a flood for the simulator, so the runner need not wait for its end.
+MAX_LINE_BYTES = 65 * 1024 * 1024
 
 # The records that survived on the disk. A damaged record is None.
 records: list[bytes | None] = []

@@ -91,6 +91,12 @@ class Lines:
             for line in lines:
                 link.emit(self.prefix + line + b"\n")
 
+            # The last lines before an endless loop or a segmentation fault explain it.
+            if self is stderr:
+                link.flush()
+        elif len(self.open_line) > link.MAX_LINE_BYTES:
+            self.close()
+
         if self is stdout:
             scheduler.is_line_open = bool(self.open_line)
             scheduler.count_progress()

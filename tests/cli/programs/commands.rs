@@ -1,0 +1,261 @@
+//! The other commands with a program, and the optional lines of the lock-step protocol.
+
+use std::path::Path;
+
+use super::{create_folder, find_check, parse_results, test_node};
+use crate::folder::Folder;
+
+/// Answers `init`, writes a record and leads in the term `$1`, or else in a term of its own. It
+/// reports all other input.
+const LOCK_STEP_NODE: &str = r#"
+while read -r word monotonic wall rest; do
+    case "$word $rest" in
+        record*) echo "observe found $monotonic"; continue ;;
+        *'"init"'*)
+            node=$(echo "$rest" | sed 's/.*"dest":"\([^"]*\)".*/\1/')
+            echo "send {\"src\":\"$node\",\"dest\":\"c0\",\"body\":{\"type\":\"init_ok\",\"in_reply_to\":1}}"
+            echo "write first"
+            [ "$node" = n1 ] || [ -n "$1" ] && echo "leader ${1:-7}"
+            echo "idle $((monotonic + 2000000000))"; continue ;;
+        durable*) echo "moment saved" ;;
+    esac
+    echo "observe $word $monotonic $wall"
+    [ "$word" = durable ] && echo "idle $((monotonic + 2000000000))" || echo idle
+done
+"#;
+
+const LOCK_STEP_SCENARIO: &str = r#"
+protocol = "program"
+nodes = 2
+duration = "3s"
+disk.sync = "10ms"
+clients.count = 0
+
+[program]
+bin = "node.sh"
+runner = "lock-step"
+interpreter = "sh"
+workload = "echo"
+"#;
+
+fn create_lock_step_folder(more: &str) -> Folder {
+    let folder = Folder::new("lock-step");
+    folder.write("node.sh", LOCK_STEP_NODE);
+    folder.write("test.toml", format!("{LOCK_STEP_SCENARIO}{more}"));
+    folder
+}
+
+/// Returns the texts that `node` has reported.
+fn list_observations(folder: &Folder, node: &str) -> Vec<String> {
+    let replay = format!("replay test.toml --kind observe --node {node}");
+    let trace = folder.atropos(&replay).with(3).out;
+
+    let lines = trace.lines().filter(|line| line.contains("  observe  "));
+    let texts = lines.map(|line| {
+        line.split_whitespace()
+            .skip(4)
+            .collect::<Vec<_>>()
+            .join(" ")
+    });
+    texts.collect()
+}
+
+#[test]
+fn crash_of_the_leader_keeps_durable_records() {
+    let fault = "[[faults]]\nkind = \"crash\"\ntarget = \"leader\"\nat = \"1s\"\nfor = \"1500ms\"";
+    let folder = create_lock_step_folder(fault);
+
+    let expected = [
+        "start 0 1767225600000000000",
+        "leads in term 7",
+        "durable 10000000 1767225600010000000",
+        "found first",
+        "start 2500000000 1767225602500000000",
+        "leads in term 7",
+        "durable 2510000000 1767225602510000000",
+    ];
+    assert_eq!(list_observations(&folder, "n1"), expected);
+
+    let last = list_observations(&folder, "n0").pop().unwrap();
+    assert_eq!(last, "timer 2010000000 1767225602010000000");
+}
+
+#[test]
+fn fault_can_wait_for_a_moment_of_the_program() {
+    for (moment, crashes) in [("saved", 2), ("wrote", 2), ("elected", 1)] {
+        let fault =
+            format!("[[faults]]\nkind = \"crash\"\ntarget = \"itself\"\nwhen = \"{moment}\"");
+        let folder = create_lock_step_folder(&fault);
+
+        let results = parse_results(&folder.atropos("run test.toml --json").with(3));
+        assert_eq!(results["faults"]["crashes"], crashes, "{moment}");
+    }
+}
+
+#[test]
+fn step_back_of_a_clock_spares_the_monotonic_clock() {
+    let fault = "[[faults]]\nkind = \"step_clock\"\ntarget = 0\nat = \"1s\"\nback = \"500ms\"";
+    let folder = create_lock_step_folder(fault);
+
+    let last = list_observations(&folder, "n0").pop().unwrap();
+    assert!(last.starts_with("timer 2010000000 "), "{last}");
+}
+
+#[test]
+fn two_leaders_of_one_term_are_a_violation() {
+    let folder = create_lock_step_folder("arguments = [\"3\"]");
+
+    let results = parse_results(&folder.atropos("run test.toml --json").with(1));
+    let (_, detail) = find_check(&results, "single-leader");
+    assert!(
+        detail.ends_with("n0 and n1 both lead in term 3"),
+        "{detail}"
+    );
+}
+
+#[test]
+fn reading_a_scenario_starts_nothing() {
+    let folder = Folder::new("inert");
+    folder.write("node.py", "");
+    folder.write("python", "#!/bin/sh\ntouch started\n");
+
+    let executable = std::os::unix::fs::PermissionsExt::from_mode(0o755);
+    std::fs::set_permissions(folder.0.join("python"), executable).unwrap();
+
+    let text =
+        "protocol = \"program\"\n[program]\nbin = \"../node.py\"\ninterpreter = \"./python\"";
+    folder.write("scenarios/own.toml", text);
+
+    for command in [
+        "validate own",
+        "explain program",
+        "list scenarios",
+        "new --from own",
+    ] {
+        folder.atropos(command).with(0);
+    }
+    folder.atropos("explain own");
+    assert!(!folder.0.join("started").exists());
+
+    folder.atropos("run own").with(2);
+    assert!(folder.0.join("started").exists());
+}
+
+#[test]
+fn arguments_reach_the_program_without_a_shell() {
+    let folder = create_lock_step_folder("arguments = [\"$(touch expanded)\"]");
+
+    let results = parse_results(&folder.atropos("run test.toml --json").with(1));
+    let (_, detail) = find_check(&results, "program");
+    assert!(detail.contains("`leader $(touch expanded)`"), "{detail}");
+    assert!(!folder.0.join("expanded").exists());
+}
+
+#[test]
+fn scenario_must_fit_its_workload() {
+    let folder = Folder::new("fit");
+    folder.write("node.py", "");
+
+    let cases = [
+        ("workload = \"g-set\"", "set `until` in `[clients]`"),
+        (
+            "workload = \"g-set\"\n[clients]\nuntil = \"55s\"",
+            "the final reads begin at 65s",
+        ),
+        (
+            "workload = \"echo\"\n[check]\nlevels = [\"causal\"]",
+            "`echo` has no consistency levels",
+        ),
+        ("[check]\nlevels = [\"serializable\"]", "`lin-kv` has none"),
+        (
+            "workload = \"txn-list-append\"\n[check]\nlevels = [\"causal\"]",
+            "is no isolation level",
+        ),
+    ];
+
+    for (keys, message) in cases {
+        let text = format!("protocol = \"program\"\n[program]\nbin = \"node.py\"\n{keys}");
+        folder.write("test.toml", text);
+
+        let ended = folder.atropos("validate test.toml").with(2);
+        assert!((ended.out + &ended.err).contains(message), "{keys}");
+    }
+}
+
+#[test]
+fn flags_without_an_effect_get_a_warning() {
+    let Some(folder) = create_folder() else {
+        return;
+    };
+    let flags = "-w echo --node-count 1 --topology line --nemesis partition –-nemesis";
+
+    let err = test_node(&folder, flags).with(0).err;
+    for text in ["`--topology` has no", "on a single node", "a long dash"] {
+        assert!(err.contains(text), "{err}");
+    }
+}
+
+#[test]
+fn own_scenario_file_is_not_replaced() {
+    let Some(folder) = create_folder() else {
+        return;
+    };
+    folder.write("mine.toml", "protocol = \"raft\"");
+
+    test_node(&folder, "-w echo --scenario mine.toml").with(2);
+    assert_eq!(folder.read("mine.toml"), "protocol = \"raft\"");
+}
+
+#[test]
+fn shrunk_scenario_runs_in_a_copy_of_its_folder() {
+    let Some(folder) = create_folder() else {
+        return;
+    };
+    test_node(&folder, "-w broadcast --node-count 2 --nemesis partition").with(1);
+
+    let shrink = "shrink results/maelstrom-broadcast.toml --for 1ms --json";
+    let report = parse_results(&folder.atropos(shrink).with(0));
+    let path = report["file"].as_str().unwrap();
+
+    let copy = Folder::new("copy");
+    std::fs::create_dir_all(copy.0.join(Path::new(path).parent().unwrap())).unwrap();
+    for file in [path, "node.py"] {
+        copy.write(file, folder.read(file));
+    }
+
+    let results = parse_results(&copy.atropos(&format!("run {path} --json")).with(0));
+    assert_eq!(results["verdict"], "invalid");
+    assert_eq!(results["digest"], report["digest"]);
+}
+
+#[test]
+fn run_sweep_and_compare_agree_on_messages() {
+    let Some(folder) = create_folder() else {
+        return;
+    };
+    let run = parse_results(&test_node(&folder, "-w broadcast --node-count 2").with(0));
+    let expected = &run["program"]["messages"]["servers"];
+
+    let path = "results/maelstrom-broadcast.toml";
+    folder
+        .atropos(&format!("sweep {path} --seeds 0..1"))
+        .with(0);
+    let sweep = folder.read("results/maelstrom-broadcast/sweep.json");
+    let sweep: serde_json::Value = serde_json::from_str(&sweep).unwrap();
+    assert_eq!(
+        sweep["protocol_counters"]["server_messages"]["max"],
+        *expected
+    );
+
+    let contestants = "[[contestant]]\nname = \"a\"\n[[contestant]]\nname = \"b\"\n";
+    folder.write(path, folder.read(path) + contestants);
+    let out = folder
+        .atropos(&format!("compare {path} --seeds 0..1"))
+        .with(0)
+        .out;
+
+    let row = out
+        .lines()
+        .find(|line| line.trim().starts_with("server messages  "));
+    assert!(row.unwrap().contains(&format!(" {expected}")), "{out}");
+}
