@@ -169,6 +169,9 @@ planted_bugs! {
         /// A coordinator first queries tags and then stores a value. The coordinator counts late
         /// responses to the query as acknowledgements of the value.
         CountsLateAnswers = "abd/counts-late-answers",
+        /// A coordinator still counts the acknowledgement of a replica after it has learned that the
+        /// replica lost its disk. The operation can complete with too few copies of the value.
+        CountsReplacedDisks = "abd/counts-replaced-disks",
     }
 }
 

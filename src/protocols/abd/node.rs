@@ -800,7 +800,8 @@ impl Abd {
 
     #[inline]
     fn handle_disk_replacement(&mut self, node: NodeId, disk: u32) {
-        if self.disks.record_new_disk(node, disk) {
+        let is_new = self.disks.record_new_disk(node, disk);
+        if is_new && !self.config.bugs.has_bug(Bug::CountsReplacedDisks) {
             for operation in self.operations.values_mut() {
                 operation.holders = operation.holders.without_node(node);
             }

@@ -68,7 +68,10 @@ fn declare_effects(config: &AbdConfig, effects: &mut Effects<'_>) {
         ["resend_after"],
     );
     effects.require_spare_disk(config.max_damaged_disks() > 0);
-    effects.require_fault(&["replace", "bit_rot"], [Bug::Amnesia]);
+    effects.require_fault(
+        &["replace", "bit_rot"],
+        [Bug::Amnesia, Bug::CountsReplacedDisks],
+    );
 }
 
 fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {

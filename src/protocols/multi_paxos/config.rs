@@ -267,6 +267,9 @@ planted_bugs! {
         IgnoresDamage = "multi-paxos/ignores-damage",
         /// A node treats writes as durable even after their sync failed.
         IgnoresFailedSync = "multi-paxos/ignores-failed-sync",
+        /// A restarted acceptor promises ballots at once, although it may have granted a lease just
+        /// before the crash.
+        ForgetsGrantedLease = "multi-paxos/forgets-granted-lease",
     }
 }
 

@@ -367,7 +367,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             }
         };
 
-        if boot.kind != BootKind::First {
+        if boot.kind != BootKind::First && !config.bugs.has_bug(Bug::ForgetsGrantedLease) {
             // The node may have granted a lease just before the crash.
             node.leader_heard_at = Some(ctx.now());
         }

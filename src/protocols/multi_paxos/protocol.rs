@@ -87,7 +87,11 @@ fn declare_effects(config: &MultiPaxosConfig, effects: &mut Effects<'_>) {
     effects.require(
         has_leases,
         "leases need `reads = \"lease\"`",
-        ["drift_bound", Bug::LeaseIgnoresDrift.into()],
+        [
+            "drift_bound",
+            Bug::LeaseIgnoresDrift.into(),
+            Bug::ForgetsGrantedLease.into(),
+        ],
     );
 
     let confirms_reads = !matches!(config.reads, ReadMode::Slot | ReadMode::Stale);
@@ -121,6 +125,7 @@ fn declare_effects(config: &MultiPaxosConfig, effects: &mut Effects<'_>) {
     effects.require_fault(&["bit_rot"], [Bug::IgnoresDamage]);
     effects.require_fault(&["fail_sync", "full_disk"], [Bug::IgnoresFailedSync]);
     effects.require_crash_after_omitted_write([Bug::PromiseNotPersisted]);
+    effects.require_crash([Bug::ForgetsGrantedLease]);
 }
 
 fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {

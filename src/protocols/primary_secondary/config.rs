@@ -848,6 +848,12 @@ planted_bugs! {
         /// New writes wait without a timeout until a secondary has caught up. If the secondary
         /// crashes, the writes never continue.
         StopsForGood = "primary-secondary/stops-for-good",
+        /// A primary counts late acknowledgements from an earlier incarnation of a secondary. The
+        /// secondary may have lost the acknowledged entries with its disk.
+        CountsOldIncarnations = "primary-secondary/counts-old-incarnations",
+        /// A semi-synchronous primary still confirms reads after it has asked the supervisors to
+        /// appoint its successor. The successor may already have acknowledged newer writes.
+        ReadsDuringHandover = "primary-secondary/reads-during-handover",
     }
 }
 

@@ -434,7 +434,9 @@ impl<M: StateMachine> Replica<M> {
         };
 
         let progress = &mut primary.progress[from.index()];
-        if is_outdated || incarnation < progress.incarnation {
+        let is_from_old_incarnation = incarnation < progress.incarnation
+            && !self.config.bugs.has_bug(Bug::CountsOldIncarnations);
+        if is_outdated || is_from_old_incarnation {
             return;
         }
 

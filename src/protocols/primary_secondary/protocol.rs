@@ -82,7 +82,7 @@ fn validate<G: SupervisorProtocol>(
 }
 
 fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
-    effects.require_reads([Bug::ReadsUnfenced]);
+    effects.require_reads([Bug::ReadsUnfenced, Bug::ReadsDuringHandover]);
 
     let has_in_sync_set = config.form == ReplicationMode::InSync;
     let in_sync_bugs = [
@@ -108,8 +108,14 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
     effects.require(
         config.reads == ReadMode::Fenced,
         "it needs `reads = \"fenced\"`",
-        [Bug::ReadsUnfenced],
+        [Bug::ReadsUnfenced, Bug::ReadsDuringHandover],
     );
+    effects.require(
+        config.form == ReplicationMode::SemiSynchronous,
+        "it needs `form = \"semi-synchronous\"`",
+        [Bug::ReadsDuringHandover],
+    );
+    effects.require_command(&["failover"], [Bug::ReadsDuringHandover]);
 
     let has_supervisors = config.supervisors > 0;
     let may_force_failover = effects.may_send(&["failover", "force-failover"]);
@@ -158,7 +164,7 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         ],
     );
     effects.require_crash_after_omitted_write([Bug::ForgetsEpoch]);
-    effects.require_crash([Bug::ForgetsFollowers]);
+    effects.require_crash([Bug::ForgetsFollowers, Bug::CountsOldIncarnations]);
     effects.require_spare_disk(config.max_damaged_disks() > 0);
 
     effects.apply_to_role(

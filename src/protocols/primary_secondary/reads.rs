@@ -8,7 +8,7 @@
 //! Before a new primary starts, at least one member of every write quorum rejects the old primary.
 //! A new primary does not know the commit index, so reads wait for the first commit of its epoch.
 
-use super::{Replica, ReplicationMode, Role};
+use super::{Bug, Replica, ReplicationMode, Role};
 use crate::base::{NodeId, SimTime};
 use crate::process::Context;
 use crate::protocols::kv_log::Read;
@@ -64,7 +64,8 @@ impl<M: StateMachine> Replica<M> {
 
         let is_appointing = primary
             .handover
-            .is_some_and(|handover| handover.is_requested);
+            .is_some_and(|handover| handover.is_requested)
+            && !self.config.bugs.has_bug(Bug::ReadsDuringHandover);
         if self.config.form == ReplicationMode::SemiSynchronous && is_appointing {
             // During a handover, the successor may already accept writes.
             return 0;

@@ -365,6 +365,15 @@ planted_bugs! {
         /// A candidate that is not elected never starts another election. After all nodes have lost
         /// an election, the cluster stays without a leader.
         StandsOnce = "raft/stands-once",
+        /// A restarted node votes at once, although the lease of a leader may rely on a response
+        /// that the node sent just before the crash.
+        ForgetsGrantedLease = "raft/forgets-granted-lease",
+        /// A node that replaces its log with a snapshot keeps its term on the disk, but not its
+        /// vote. After a restart, the node can vote again in the same term.
+        SnapshotDropsVote = "raft/snapshot-drops-vote",
+        /// After a restart, a follower numbers its ReadIndex requests from zero again. The follower
+        /// can mistake the response to a request from before the crash for a current response.
+        RestartsReadIds = "raft/restarts-read-ids",
     }
 }
 

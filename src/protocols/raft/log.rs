@@ -183,9 +183,10 @@ impl<M: StateMachine> Raft<M> {
 
         let base = self.log.base;
         let snapshot = DiskRecord::Snapshot { snapshot, base };
+        let keeps_vote = !self.has_bug(Bug::SnapshotDropsVote);
         let vote = DiskRecord::Vote {
             term: self.term,
-            voted_for: self.voted_for,
+            voted_for: self.voted_for.filter(|_| keeps_vote),
         };
         let entries = Entries::from(self.log.entries.as_slice());
         let entries = DiskRecord::Entries {

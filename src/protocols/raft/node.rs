@@ -440,7 +440,9 @@ impl<M: StateMachine> Raft<M> {
             session_expired_at: SimTime::ZERO,
         };
 
-        node.forwarded_reads.last_id = boot.incarnation << 32;
+        if !config.bugs.has_bug(Bug::RestartsReadIds) {
+            node.forwarded_reads.last_id = boot.incarnation << 32;
+        }
         ctx.observe(LogEvent::Recovered);
 
         // A node without its old records could vote twice in a term (dissertation §3.8).
@@ -453,7 +455,8 @@ impl<M: StateMachine> Raft<M> {
             }
         };
 
-        if config.check_quorum && boot.kind != BootKind::First {
+        let forgets_lease = config.bugs.has_bug(Bug::ForgetsGrantedLease);
+        if config.check_quorum && boot.kind != BootKind::First && !forgets_lease {
             // A leader's lease may rely on a response that the node sent just before the crash.
             node.leader_contact = Some(ctx.now());
         }

@@ -66,7 +66,11 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
 
 fn declare_effects(config: &RaftConfig, effects: &mut Effects<'_>) {
     let has_leases = config.reads == ReadMode::Lease;
-    let lease_bugs = [Bug::LeaseIgnoresDrift, Bug::LeaseThroughTransfer];
+    let lease_bugs = [
+        Bug::LeaseIgnoresDrift,
+        Bug::LeaseThroughTransfer,
+        Bug::ForgetsGrantedLease,
+    ];
     effects.require(
         has_leases,
         "leases need `reads = \"lease\"`",
@@ -100,7 +104,7 @@ fn declare_effects(config: &RaftConfig, effects: &mut Effects<'_>) {
     effects.require(
         config.reads == ReadMode::Follower,
         "it needs `reads = \"follower\"`",
-        [Bug::ReusesQuestions],
+        [Bug::ReusesQuestions, Bug::RestartsReadIds],
     );
 
     let any_node_reads = matches!(config.reads, ReadMode::Follower | ReadMode::Stale);
@@ -151,7 +155,13 @@ fn declare_effects(config: &RaftConfig, effects: &mut Effects<'_>) {
     );
 
     effects.require_crash_after_omitted_write([Bug::VoteNotPersisted, Bug::TermNotPersisted]);
-    effects.require_crash([Bug::JoinsTailToSnapshot, Bug::SkipsApplyingAtRestart]);
+    effects.require_crash([
+        Bug::JoinsTailToSnapshot,
+        Bug::SkipsApplyingAtRestart,
+        Bug::ForgetsGrantedLease,
+        Bug::SnapshotDropsVote,
+        Bug::RestartsReadIds,
+    ]);
     effects.require_spare_disk(config.nodes > 2);
     effects.require_fault(&["replace", "bit_rot"], [Bug::Amnesia]);
     effects.require_fault(&["bit_rot"], [Bug::IgnoresDamage]);
