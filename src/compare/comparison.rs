@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use hdrhistogram::Histogram;
 
+use super::observation::find_end_of_measurement;
 use super::stalls::StalledLatency;
 use super::statistics::{Interval, MeanDifference, Pairing, estimate_mean};
 use super::{MEASURES, MeasuredQuantity, Observation};
@@ -29,7 +30,7 @@ pub struct Comparison {
     pub scenario: String,
     /// Says what the comparison shows.
     pub description: Option<String>,
-    /// The length of each run.
+    /// The length of each run. For programs, it excludes the time after `clients.until`.
     pub duration: SimDuration,
     /// The time at the start of each run that the latencies exclude.
     pub warmup: SimDuration,
@@ -92,9 +93,10 @@ impl Comparison {
     /// Creates a comparison without runs. Each contestant has a name and a scenario. The first
     /// scenario gives the duration and the warm-up.
     pub fn new(scenario: &str, contestants: &[(String, &Scenario)]) -> Self {
-        let first = contestants
-            .first()
-            .map(|(_, scenario)| (scenario.duration, scenario.warmup));
+        let first = contestants.first().map(|(_, scenario)| {
+            let end = find_end_of_measurement(scenario);
+            (end.since(SimTime::ZERO), scenario.warmup)
+        });
         let (duration, warmup) = first.unwrap_or_default();
 
         let mut warnings = Vec::new();

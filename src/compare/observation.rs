@@ -401,7 +401,7 @@ fn intern_string(name: &str, names: &mut Vec<String>) -> u16 {
 }
 
 /// The final reads of Maelstrom's workloads follow after a pause and are not part of the load.
-fn find_end_of_measurement(scenario: &Scenario) -> SimTime {
+pub(super) fn find_end_of_measurement(scenario: &Scenario) -> SimTime {
     match scenario.maelstrom() {
         Some(_) => scenario.end_of_workload(),
         None => SimTime::ZERO + scenario.duration,

@@ -16,7 +16,7 @@ use crate::report::charts::{
 };
 use crate::report::figures::{NOT_REPORTED, repeats_account};
 use crate::report::palette::{HEADING, escape_for_terminal, style_text};
-use crate::report::summary_line::describe_checked_levels;
+use crate::report::summary_line::{describe_checked_levels, pluralize};
 use crate::report::{Table, format_counter_name};
 
 #[doc(hidden)]
@@ -30,7 +30,11 @@ pub fn format_comparison_tables(comparison: &Comparison) -> String {
         ..
     } = comparison;
     let name = style_text(HEADING, escape_for_terminal(&comparison.scenario));
-    let counts = format!("{} contestants, {} seeds", contestants.len(), seeds.len());
+    let counts = format!(
+        "{}, {}",
+        pluralize(contestants.len() as u64, "contestant", "contestants"),
+        pluralize(seeds.len() as u64, "seed", "seeds")
+    );
     let mut text = format!("{name}: {counts}, {duration} each without the first {warmup}\n");
     text.extend(
         comparison

@@ -498,7 +498,7 @@ fn decide_verdict(
     match runs.worst_code {
         ExitCode::Interrupted => (
             ExitCode::Interrupted,
-            format!("interrupted after {count} seeds"),
+            format!("interrupted after {}", pluralize(*count, "seed", "seeds")),
         ),
         ExitCode::Violation => (
             ExitCode::Violation,
@@ -529,9 +529,9 @@ fn format_failed_runs(args: &CompareArguments, set: &[String], comparison: &Comp
             ..
         } = results;
         let title = format!(
-            "{} failed in {failed} of {} seeds",
+            "{} failed in {failed} of {}",
             shorten_text(name),
-            comparison.runs
+            pluralize(comparison.runs, "seed", "seeds")
         );
 
         text += &format!("\n{}\n", style_text(BAD, title));

@@ -259,3 +259,23 @@ fn run_sweep_and_compare_agree_on_messages() {
         .find(|line| line.trim().starts_with("server messages  "));
     assert!(row.unwrap().contains(&format!(" {expected}")), "{out}");
 }
+
+#[test]
+fn compare_reports_the_measured_time_of_a_program() {
+    let Some(folder) = create_folder() else {
+        return;
+    };
+    test_node(&folder, "-w broadcast --node-count 2").with(0);
+
+    let path = "results/maelstrom-broadcast.toml";
+    let contestants = "[[contestant]]\nname = \"a\"\n[[contestant]]\nname = \"b\"\n";
+    folder.write(path, folder.read(path) + contestants);
+    let compare = format!("compare {path} --seeds 0..1");
+
+    // The workload lasts two seconds. The pause and the final reads after it are not measured.
+    let out = folder.atropos(&compare).with(0).out;
+    assert!(out.contains(": 2 contestants, 1 seed, 2s each "), "{out}");
+
+    let json = parse_results(&folder.atropos(&format!("{compare} --json")).with(0));
+    assert_eq!(json["duration_s"], 2.0);
+}
