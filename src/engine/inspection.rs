@@ -50,6 +50,16 @@ impl<P: Process, C> World<P, C> {
         )
     }
 
+    /// Lists the result of [`Process::lease_end`] for each node that is up and has a lease.
+    pub(crate) fn list_leases(&self) -> impl Iterator<Item = (NodeId, SimTime)> {
+        let nodes = (0..).map(NodeId).zip(&self.processes);
+        nodes.filter_map(|(node, process)| Some((node, process.as_ref()?.lease_end()?)))
+    }
+
+    pub(crate) fn read_clock(&self, node: NodeId) -> SimTime {
+        self.core.read_node_clock(node)
+    }
+
     pub(crate) fn has_unsynced_writes(&self, node: NodeId) -> bool {
         self.core.nodes[node.index()].flags.has_write_barrier
     }

@@ -137,6 +137,16 @@ pub trait Process: Sized {
         self.process_status().takes_part()
     }
 
+    /// If the node would answer a read alone under a lease, returns the time on the node's clock at
+    /// which the lease ends. That time may have passed. Returns `None` if the node has given up its
+    /// lease, or cannot use it yet.
+    ///
+    /// With `check.leases`, the check `exclusive-leases` calls this method after each event. It
+    /// fails if two nodes of one role have a lease that has not ended.
+    fn lease_end(&self) -> Option<SimTime> {
+        None
+    }
+
     /// Returns the sets of voters that this node knows. Operations need a majority of each set of
     /// voters.
     fn electorates(&self) -> Vec<Vec<NodeId>> {

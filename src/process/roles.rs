@@ -505,6 +505,10 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Proces
         self.process.map_either(A::takes_part, B::takes_part)
     }
 
+    fn lease_end(&self) -> Option<SimTime> {
+        self.process.map_either(A::lease_end, B::lease_end)
+    }
+
     fn abstract_state(&self, now: SimTime) -> AbstractState {
         self.process.map_either(
             |first| first.abstract_state(now),

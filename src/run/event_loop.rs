@@ -171,6 +171,9 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
 
         if observer.inspects_world {
             observer.inspect_world(world);
+            if observer.has_overlapping_leases() {
+                return Some(RunEnd::Violation);
+            }
         }
 
         // The backlog is measured during the run, because clients may stop before the run ends.

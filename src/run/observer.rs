@@ -13,9 +13,9 @@ use crate::check::{Online, ReportedOperation, SelectedModel};
 use crate::engine::{Happening, LossCause, Observer, World};
 use crate::faults::MessageEffect;
 use crate::history::{self, Recorder};
-use crate::monitor::{LeaderTracker, Monitor};
+use crate::monitor::{LeaderTracker, LeaseMonitor, Monitor};
 use crate::process::{Client, Process};
-use crate::scenario::Scenario;
+use crate::scenario::{CheckSettings, Scenario, sections};
 
 /// Limits the memory of the consistency check during a run to a few tens of megabytes.
 const MAX_STATES: usize = 1 << 16;
@@ -35,7 +35,10 @@ pub(super) struct RunObserver<'w, M> {
     pub(super) leaders: Option<Box<LeaderTracker>>,
     /// The nodes that have run a handler in the current event. Empty without `leaders`.
     active_nodes: Vec<NodeId>,
-    /// True if `states`, `details` or `leaders` need the state of the world after each event.
+    /// `None` without `check.leases`.
+    pub(super) leases: Option<Box<LeaseMonitor>>,
+    /// True if `states`, `details`, `leaders` or `leases` need the state of the world after each
+    /// event.
     pub(super) inspects_world: bool,
     /// True if the watcher needs observations or their trace lines.
     forwards_observations: bool,
@@ -89,6 +92,9 @@ impl<'w, M> RunObserver<'w, M> {
         let tracks_leaders = monitor.needs_leader_tracking();
         let create_tracker = || Box::new(LeaderTracker::new(scenario.nodes, &scenario.role_starts));
 
+        let CheckSettings { checks_leases, .. } =
+            CheckSettings::from_settings(&scenario.section_settings(&sections::CHECK));
+
         RunObserver {
             monitor,
             recorder: Recorder::default(),
@@ -99,7 +105,11 @@ impl<'w, M> RunObserver<'w, M> {
             needs_frequent_events: watcher.traces() || needs_details || tracks_leaders,
             leaders: tracks_leaders.then(create_tracker),
             active_nodes: Vec::new(),
-            inspects_world: scenario.records_states || needs_details || tracks_leaders,
+            leases: checks_leases.then(|| Box::new(LeaseMonitor::new(&scenario.role_starts))),
+            inspects_world: scenario.records_states
+                || needs_details
+                || tracks_leaders
+                || checks_leases,
             forwards_observations: watcher.traces() || watcher.listens() || needs_details,
             watcher,
             role_starts: &scenario.role_starts,
@@ -135,6 +145,7 @@ impl<'w, M> RunObserver<'w, M> {
             needs_frequent_events: false,
             leaders: None,
             active_nodes: Vec::new(),
+            leases: None,
             inspects_world: false,
             forwards_observations: false,
             role_starts: &[],
@@ -219,6 +230,11 @@ impl<'w, M> RunObserver<'w, M> {
                 leaders.observe(world.now(), node, world.process(node).and_then(P::leads));
             }
         }
+        if let Some(leases) = &mut self.leases {
+            leases.check(world.now(), world.list_leases(), &|node| {
+                world.read_clock(node)
+            });
+        }
         if let Some(states) = &mut self.states {
             states.record_pending_moments(world, self.event);
         }
@@ -227,6 +243,12 @@ impl<'w, M> RunObserver<'w, M> {
                 self.watcher.on_detail(self.event, world.now(), detail);
             });
         }
+    }
+
+    pub(super) fn has_overlapping_leases(&self) -> bool {
+        self.leases
+            .as_ref()
+            .is_some_and(|leases| leases.is_violated())
     }
 
     #[cold]

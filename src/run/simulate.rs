@@ -403,6 +403,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             backlog,
             states,
             leaders,
+            leases,
             ..
         } = observer;
         let operations = recorder.counts();
@@ -465,7 +466,11 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             explain_missing_measures(scenario, limit.as_deref(), ended)
         };
 
-        let invariants = check_invariants(&monitor, panic, ended, &mut causes);
+        let mut invariants = check_invariants(&monitor, panic, ended, &mut causes);
+        if let Some(leases) = leases {
+            invariants.extend(check_invariants(&*leases, None, ended, &mut causes));
+        }
+
         let invariant_count = invariants.len();
         let checks = sort_checks(
             scenario,

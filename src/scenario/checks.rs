@@ -42,6 +42,10 @@ settings! {
         /// completed. If a limit ends a run early, the run is not measured. By default, nothing is
         /// measured.
         pub measures as measure: Option<Vec<String>> = None, KeyKind::Names(ScenarioItem::Measure);
+        /// If true, the check `exclusive-leases` ends the run as soon as two nodes could both answer
+        /// reads under a lease, even if no client reads. The key has no effect if no node gets a
+        /// lease, as in Raft and Multi-Paxos without `reads = "lease"`.
+        pub checks_leases as leases: bool = const { false };
     }
     pub fn from_settings(settings: &Settings) -> Self;
 }

@@ -26,6 +26,7 @@ use crate::check::transactions::IsolationLevel;
 use crate::check::{ConsistencyPromise, Level, Measure};
 use crate::faults::list_schedulable_fault_kinds;
 use crate::faults::swarm::list_random_fault_kinds;
+use crate::monitor::EXCLUSIVE_LEASES;
 use crate::network::topology::Topology;
 
 pub(super) type Value<'a> = Spanned<DeValue<'a>>;
@@ -988,8 +989,12 @@ pub fn list_protocol_checks(protocol: &ProtocolSpec) -> impl Iterator<Item = Che
     let linearizability = ConsistencyPromise::Level(Level::Linearizable).find_check_name();
     let own = protocol.checks.iter().copied();
 
+    // A program cannot report a lease.
+    let of_leases = (!protocol.runs_program()).then_some(EXCLUSIVE_LEASES);
+
     own.filter(move |check| !has_transactions || check.name != linearizability)
         .chain(of_levels)
+        .chain(of_leases)
 }
 
 pub(super) fn integer_to_u64(integer: &DeInteger<'_>) -> Option<u64> {

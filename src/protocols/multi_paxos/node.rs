@@ -194,6 +194,11 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
         }
     }
 
+    fn lease_end(&self) -> Option<SimTime> {
+        self.find_lease_end()
+            .filter(|_| self.has_applied_slots_of_earlier_leaders())
+    }
+
     fn abstract_state(&self, now: SimTime) -> AbstractState {
         let membership = (
             self.is_member(),

@@ -68,7 +68,7 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     /// The leader needs promises of new members, which may report commands of earlier leaders.
-    fn has_applied_slots_of_earlier_leaders(&self) -> bool {
+    pub(super) fn has_applied_slots_of_earlier_leaders(&self) -> bool {
         let Role::Leader(leader) = &self.role else {
             return false;
         };
@@ -78,9 +78,19 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     pub(super) fn has_valid_lease(&self, now: SimTime) -> bool {
+        self.find_lease_end().is_some_and(|end| now < end)
+    }
+
+    /// The result is a time on the leader's clock, and may have passed.
+    pub(super) fn find_lease_end(&self) -> Option<SimTime> {
         let (Role::Leader(leader), ReadMode::Lease) = (&self.role, self.config.reads) else {
-            return false;
+            return None;
         };
+
+        // A leader that is a quorum by itself needs no acknowledgements.
+        if self.is_round_acknowledged_by_quorum(u64::MAX) {
+            return Some(SimTime::MAX);
+        }
 
         let ppm = if self.has_planted_bug(Bug::LeaseIgnoresDrift) {
             0
@@ -89,10 +99,17 @@ impl<M: StateMachine> MultiPaxos<M> {
         };
         let length = calculate_lease_duration(self.config.election_timeout_min, ppm);
 
-        // An acceptor that has acknowledged a recent heartbeat still grants a lease.
-        let is_recent = |(_, start): &&(u64, SimTime)| now.since(*start) < length;
-        let oldest = leader.reads.round_starts.iter().find(is_recent);
-        self.is_round_acknowledged_by_quorum(oldest.map_or(u64::MAX, |(round, _)| *round))
+        // An acceptor that has acknowledged a round also grants the leases of earlier rounds. After
+        // a step of the clock, an earlier round can have the latest start.
+        let rounds = &leader.reads.round_starts;
+        let acknowledged =
+            rounds.partition_point(|(round, _)| self.is_round_acknowledged_by_quorum(*round));
+        let start = rounds
+            .range(..acknowledged)
+            .map(|(_, start)| *start)
+            .max()?;
+
+        Some(start + length)
     }
 
     fn is_round_acknowledged_by_quorum(&self, round: u64) -> bool {

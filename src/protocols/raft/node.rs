@@ -300,6 +300,15 @@ impl<M: StateMachine> Process for Raft<M> {
         matches!(self.role, Role::Leader(_)).then_some(self.term.0)
     }
 
+    fn lease_end(&self) -> Option<SimTime> {
+        match &self.role {
+            Role::Leader(leader) if self.commit_index >= leader.noop_index => {
+                self.find_lease_end(&leader.reads)
+            }
+            _ => None,
+        }
+    }
+
     fn abstract_state(&self, now: SimTime) -> AbstractState {
         let (changed_at, members) = self.membership.latest_configuration();
         let membership = (

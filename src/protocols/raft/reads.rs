@@ -90,9 +90,14 @@ impl<M: StateMachine> Raft<M> {
     }
 
     pub(super) fn has_valid_lease(&self, reads: &PendingReads, now: SimTime) -> bool {
+        self.find_lease_end(reads).is_some_and(|end| now < end)
+    }
+
+    /// The result is a time on the leader's clock, and may have passed.
+    pub(super) fn find_lease_end(&self, reads: &PendingReads) -> Option<SimTime> {
         let is_revoked = reads.is_lease_revoked && !self.has_bug(Bug::LeaseThroughTransfer);
         if self.config.reads != ReadMode::Lease || is_revoked {
-            return false;
+            return None;
         }
 
         let drift_bound = if self.has_bug(Bug::LeaseIgnoresDrift) {
@@ -102,9 +107,7 @@ impl<M: StateMachine> Raft<M> {
         };
         let duration = calculate_lease_duration(self.config.election_timeout_min, drift_bound);
 
-        reads
-            .confirmed_at
-            .is_some_and(|at| now.since(at) < duration)
+        Some(reads.confirmed_at? + duration)
     }
 
     pub(super) fn queue_read(&mut self, reader: ReadRequester, ctx: &mut Context<Self>) {
