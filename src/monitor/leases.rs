@@ -5,25 +5,38 @@
 //! with the clock of that node. A lease begins only in a handler, or when a clock steps back. Both
 //! are events, so the monitor misses no overlap.
 //!
+//! A new leader can commit writes before it has a lease of its own, and the old lease is then just
+//! as wrong. Such a leader reports a lease that has ended, and the monitor compares the terms.
+//!
 //! A paused node keeps its lease, because it could resume and answer a read at any time. A crashed
 //! node has no lease. The monitor does not run in the extra time after a run.
 
 use super::{Evidence, Monitor, Violations};
 use crate::base::keys::CheckSpec;
-use crate::base::{NodeId, SimDuration, SimTime};
+use crate::base::{NodeId, SimTime};
 
 pub(crate) const EXCLUSIVE_LEASES: CheckSpec = CheckSpec {
     name: "exclusive-leases",
-    doc: "No two nodes can answer reads under a lease at the same time. Only runs with \
-          `check.leases` have this check, and only if a node gets a lease.",
+    doc: "No two nodes can answer reads under a lease at the same time, and no lease lasts \
+          until the leader of a later term serves clients. Only runs with `check.leases` \
+          have this check, and only if a node gets a lease.",
 };
+
+/// What the monitor needs to know about a node that reports a lease.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LeaseHolder {
+    /// The time on the node's clock.
+    pub(crate) clock: SimTime,
+    /// The result of `Process::leads`.
+    pub(crate) term: Option<u64>,
+}
 
 #[derive(Clone, Debug)]
 pub(crate) struct LeaseMonitor {
     /// The first node of each role. Each role has a lease of its own.
     role_starts: Vec<NodeId>,
-    /// The leases of the current event in the order of their nodes, including expired leases. Each
-    /// ends at a time on the clock of its node.
+    /// The leases after the current event, including those that have ended. Each ends at a time on
+    /// the clock of its node.
     leases: Vec<(NodeId, SimTime)>,
     violations: Violations,
 }
@@ -37,13 +50,13 @@ impl LeaseMonitor {
         }
     }
 
-    /// Call this function after each event, with the `leases` in the order of their nodes.
+    /// Call this function after each event, with the `leases` of all nodes.
     #[inline]
     pub(crate) fn check(
         &mut self,
         at: SimTime,
         leases: impl Iterator<Item = (NodeId, SimTime)>,
-        read_clock: &dyn Fn(NodeId) -> SimTime,
+        inspect: &dyn Fn(NodeId) -> LeaseHolder,
     ) {
         self.leases.clear();
         self.leases.extend(leases);
@@ -54,30 +67,45 @@ impl LeaseMonitor {
 
         // Clocks are expensive to read, and most of the time only the leader reports a lease.
         if self.leases.len() > 1 {
-            let result = self.check_overlap(read_clock);
+            let result = self.check_overlap(inspect);
             self.violations.record(at, EXCLUSIVE_LEASES, result);
         }
     }
 
-    fn check_overlap(&self, read_clock: &dyn Fn(NodeId) -> SimTime) -> Result<(), Evidence> {
-        let mut previous: Option<(NodeId, SimDuration)> = None;
+    fn check_overlap(&self, inspect: &dyn Fn(NodeId) -> LeaseHolder) -> Result<(), Evidence> {
         for &(node, end) in &self.leases {
-            let remaining = end.since(read_clock(node));
+            let holder = inspect(node);
+            let remaining = end.since(holder.clock);
             if remaining.is_zero() {
                 continue;
             }
 
-            if let Some((other, other_remaining)) = previous
-                && self.find_role(other) == self.find_role(node)
-            {
-                let message = format!(
-                    "{other} and {node} can both answer reads under a lease: on their own clocks, \
-                     {other} for another {other_remaining} and {node} for another {remaining}"
-                );
-                return Err(Evidence::new("two-leases", message).with_nodes([other, node]));
-            }
+            for &(other, other_end) in &self.leases {
+                if other == node || self.find_role(other) != self.find_role(node) {
+                    continue;
+                }
 
-            previous = Some((node, remaining));
+                let rival = inspect(other);
+                let other_remaining = other_end.since(rival.clock);
+                if !other_remaining.is_zero() {
+                    let message = format!(
+                        "{node} and {other} can both answer reads under a lease: on their own \
+                         clocks, {node} for another {remaining} and {other} for another \
+                         {other_remaining}"
+                    );
+                    return Err(Evidence::new("two-leases", message).with_nodes([node, other]));
+                }
+
+                if let Some((term, other_term)) = holder.term.zip(rival.term)
+                    && term < other_term
+                {
+                    let message = format!(
+                        "{other} serves clients as a later leader, but {node} can answer reads \
+                         under its lease for another {remaining} on its own clock"
+                    );
+                    return Err(Evidence::new("later-leader", message).with_nodes([node, other]));
+                }
+            }
         }
 
         Ok(())

@@ -35,7 +35,7 @@ pub use cause::{Cause, Evidence};
 pub use elections::{Election, ProtocolEvents};
 pub use invariants::{Invariants, Origin};
 pub(crate) use leaders::LeaderTracker;
-pub(crate) use leases::{EXCLUSIVE_LEASES, LeaseMonitor};
+pub(crate) use leases::{EXCLUSIVE_LEASES, LeaseHolder, LeaseMonitor};
 pub use log::{LogEvent, LogMonitors, Role};
 pub(crate) use observations::ObservationMeaning;
 pub use observations::{ObservationId, ObservationSummary, Observations};

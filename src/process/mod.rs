@@ -138,11 +138,12 @@ pub trait Process: Sized {
     }
 
     /// If the node would answer a read alone under a lease, returns the time on the node's clock at
-    /// which the lease ends. That time may have passed. Returns `None` if the node has given up its
-    /// lease, or cannot use it yet.
+    /// which the lease ends. That time may have passed. A leader that serves clients without a
+    /// lease can return [`SimTime::ZERO`]. All other nodes return `None`.
     ///
     /// With `check.leases`, the check `exclusive-leases` calls this method after each event. It
-    /// fails if two nodes of one role have a lease that has not ended.
+    /// fails if a lease has not ended, and another node of the same role either has such a lease
+    /// too, or returns any time and [`leads`](Self::leads) a later term.
     fn lease_end(&self) -> Option<SimTime> {
         None
     }

@@ -13,7 +13,7 @@ use crate::check::{Online, ReportedOperation, SelectedModel};
 use crate::engine::{Happening, LossCause, Observer, World};
 use crate::faults::MessageEffect;
 use crate::history::{self, Recorder};
-use crate::monitor::{LeaderTracker, LeaseMonitor, Monitor};
+use crate::monitor::{LeaderTracker, LeaseHolder, LeaseMonitor, Monitor};
 use crate::process::{Client, Process};
 use crate::scenario::{CheckSettings, Scenario, sections};
 
@@ -231,9 +231,11 @@ impl<'w, M> RunObserver<'w, M> {
             }
         }
         if let Some(leases) = &mut self.leases {
-            leases.check(world.now(), world.list_leases(), &|node| {
-                world.read_clock(node)
-            });
+            let inspect = |node| LeaseHolder {
+                clock: world.read_clock(node),
+                term: world.process(node).and_then(P::leads),
+            };
+            leases.check(world.now(), world.list_leases(), &inspect);
         }
         if let Some(states) = &mut self.states {
             states.record_pending_moments(world, self.event);

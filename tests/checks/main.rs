@@ -13,6 +13,7 @@ mod history_formats;
 mod isolation;
 mod knossos;
 mod known_histories;
+mod leases;
 mod liveness;
 mod liveness_check;
 mod proven_losses;

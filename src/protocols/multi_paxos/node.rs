@@ -195,8 +195,11 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
     }
 
     fn lease_end(&self) -> Option<SimTime> {
-        self.find_lease_end()
-            .filter(|_| self.has_applied_slots_of_earlier_leaders())
+        if self.config.reads != ReadMode::Lease || !self.has_applied_slots_of_earlier_leaders() {
+            return None;
+        }
+
+        Some(self.find_lease_end().unwrap_or(SimTime::ZERO))
     }
 
     fn abstract_state(&self, now: SimTime) -> AbstractState {

@@ -102,12 +102,10 @@ impl<M: StateMachine> MultiPaxos<M> {
         // An acceptor that has acknowledged a round also grants the leases of earlier rounds. After
         // a step of the clock, an earlier round can have the latest start.
         let rounds = &leader.reads.round_starts;
-        let acknowledged =
-            rounds.partition_point(|(round, _)| self.is_round_acknowledged_by_quorum(*round));
-        let start = rounds
-            .range(..acknowledged)
-            .map(|(_, start)| *start)
-            .max()?;
+        let latest = rounds
+            .iter()
+            .rposition(|(round, _)| self.is_round_acknowledged_by_quorum(*round))?;
+        let start = rounds.range(..=latest).map(|(_, start)| *start).max()?;
 
         Some(start + length)
     }

@@ -301,12 +301,12 @@ impl<M: StateMachine> Process for Raft<M> {
     }
 
     fn lease_end(&self) -> Option<SimTime> {
-        match &self.role {
-            Role::Leader(leader) if self.commit_index >= leader.noop_index => {
-                self.find_lease_end(&leader.reads)
-            }
-            _ => None,
-        }
+        let (Role::Leader(leader), ReadMode::Lease) = (&self.role, self.config.reads) else {
+            return None;
+        };
+
+        let serves_clients = self.commit_index >= leader.noop_index;
+        serves_clients.then(|| self.find_lease_end(&leader.reads).unwrap_or(SimTime::ZERO))
     }
 
     fn abstract_state(&self, now: SimTime) -> AbstractState {
