@@ -104,6 +104,17 @@ impl RandomStream {
     pub fn count_drawn_numbers(&self) -> u64 {
         self.draw_count
     }
+
+    /// Two streams with the same state continue with the same numbers.
+    pub(crate) fn state(&self) -> u64 {
+        let offset = self.draw_count.wrapping_mul(GOLDEN);
+        self.key.get().wrapping_add(offset)
+    }
+
+    pub(crate) fn set_state(&mut self, state: u64) {
+        let key = state.wrapping_sub(self.draw_count.wrapping_mul(GOLDEN));
+        self.key = NonZeroU64::new(key).unwrap_or(NonZeroU64::MIN);
+    }
 }
 
 impl Draw for RandomStream {

@@ -8,12 +8,13 @@ use super::faults::{ActiveMessageFault, find_message_fault_effect};
 use super::injections::InjectionLog;
 use super::node::{NodeState, SentMessageCounter};
 use super::observer::Observer;
+use super::pins::{DrawPurpose, Pinner};
 use super::queue::{EventQueue, Slab};
 use super::timers::Timers;
 use super::world::WorldConfig;
 use crate::base::keys::used_names::{NameRecorder, NameUse, collects_used_names};
 use crate::base::{
-    Digest, Draw, LinkId, NodeId, Probability, RandomStreamId, SimDuration, SimTime,
+    Address, Digest, Draw, LinkId, NodeId, Probability, RandomStreamId, SimDuration, SimTime,
 };
 use crate::clocks::ClockConfig;
 use crate::faults::{DamagedDisks, FaultTrigger, MessageEffect};
@@ -81,6 +82,7 @@ pub(super) struct EngineState<P: Process> {
     /// Time that each node needs to handle an event, indexed by node id.
     pub(super) service_times: Vec<SimDuration>,
     pub(super) injections: Option<Box<InjectionLog>>,
+    pub(super) pinner: Option<Box<Pinner>>,
     /// True if the run compares the kinds of message and the moments with the declared ones.
     pub(super) records_names: bool,
     sent_kinds: NameRecorder,
@@ -196,6 +198,7 @@ impl<P: Process> EngineState<P> {
             damaged_disks: DamagedDisks::new(world.damaged_most),
             service_times: vec![world.service_time; world.nodes as usize],
             injections: None,
+            pinner: None,
             records_names: collects_used_names(),
             sent_kinds: NameRecorder::new(NameUse::MessageKind),
             reported_moments: NameRecorder::new(NameUse::Moment),
@@ -296,8 +299,10 @@ impl<P: Process> EngineState<P> {
     pub(super) fn update_link_fault_flags(&mut self) {
         self.all_links_open =
             self.network.partitions.is_empty() && !self.network.link_faults.has_stalled_link;
-        self.inspects_sends =
-            self.reports_sends || self.injections.is_some() || !self.message_faults.is_empty();
+        self.inspects_sends = self.reports_sends
+            || self.injections.is_some()
+            || self.pinner.is_some()
+            || !self.message_faults.is_empty();
         self.can_send_on_fast_path = self.network.can_use_fast_path()
             && !self.inspects_sends
             && !self.decisions.has_random_number_overrides();
@@ -488,6 +493,11 @@ impl<P: Process> EngineState<P> {
             }
         }
 
+        if let Some(pinner) = &mut self.pinner {
+            let is_delayed = matches!(effect, Some(MessageEffect::Delay(_)));
+            pinner.pin_delivery(link, event.kind(), self.now, &mut delivery, is_delayed);
+        }
+
         let reported = if self.reports_sends {
             event.copy_message(None)
         } else {
@@ -579,12 +589,28 @@ impl<P: Process> EngineState<P> {
         self.schedule_event(at, Event::Fault(FaultEvent::Corrupted(Box::new(message))));
     }
 
+    /// Returns the stream from which `owner` draws, after applying its pins.
+    #[inline(always)]
+    pub(super) fn prepare_draws(
+        &mut self,
+        owner: impl Into<Address>,
+        purpose: DrawPurpose,
+    ) -> RandomStreamId {
+        let owner = owner.into();
+        if let Some(pinner) = &mut self.pinner {
+            pinner.pin_draws(owner, purpose, self.now, &mut self.decisions);
+        }
+
+        purpose.select_stream(owner)
+    }
+
     #[inline]
     pub(super) fn start_disk_syncs(&mut self, node: NodeId) {
+        let stream = self.prepare_draws(node, DrawPurpose::Disk);
         let state = &mut self.nodes[node.index()];
         state.flags.has_unsynced_writes = false;
         let incarnation = state.incarnation;
-        let mut draws = self.decisions.random_stream(RandomStreamId::Disk(node));
+        let mut draws = self.decisions.random_stream(stream);
         let disk = &mut state.writes.get_or_init().disk;
         let slowed =
             disk.start_journal_syncs(self.now, &self.disk.sync, &mut draws, |journal, takes| {

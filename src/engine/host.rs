@@ -4,10 +4,10 @@ use super::core::EngineState;
 use super::event::{CriticalMomentNodes, Event};
 use super::node::{DelayedOutput, NodeState};
 use super::observer::{Happening, Observer};
+use super::pins::DrawPurpose;
 use crate::base::keys::Moment;
 use crate::base::{
-    ClientId, Draw, JournalId, LinkId, NodeId, Probability, RandomStreamId, SimDuration, SimTime,
-    Ticket,
+    ClientId, Draw, JournalId, LinkId, NodeId, Probability, SimDuration, SimTime, Ticket,
 };
 use crate::history;
 use crate::network::SentMessage;
@@ -226,10 +226,8 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
 
     #[inline(always)]
     fn draw_random_number(&mut self) -> u64 {
-        self.core
-            .decisions
-            .random_stream(RandomStreamId::Node(self.node))
-            .next_u64()
+        let stream = self.core.prepare_draws(self.node, DrawPurpose::Protocol);
+        self.core.decisions.random_stream(stream).next_u64()
     }
 
     fn has_monitors(&self) -> bool {
@@ -346,27 +344,40 @@ impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O>
     }
 
     fn draw_random_number(&mut self) -> u64 {
-        self.core
-            .decisions
-            .random_stream(RandomStreamId::Client(self.client))
-            .next_u64()
+        let stream = self.core.prepare_draws(self.client, DrawPurpose::Routing);
+        self.core.decisions.random_stream(stream).next_u64()
     }
 
     fn draw_random_workload_number(&mut self) -> u64 {
-        self.core
-            .decisions
-            .random_stream(RandomStreamId::Workload(self.client))
-            .next_u64()
+        let stream = self.core.prepare_draws(self.client, DrawPurpose::Workload);
+        self.core.decisions.random_stream(stream).next_u64()
     }
 
     #[inline]
     fn skips_operation(&mut self) -> bool {
+        let pinned_start = self.find_pinned_start();
         let core = &mut *self.core;
-        let stream = RandomStreamId::Client(self.client);
         let share = core.calm_share;
-        share != Probability::ALWAYS
-            && core.has_no_recent_faults()
-            && !core.decisions.random_stream(stream).chance(share)
+
+        let skips = match pinned_start {
+            Some(start) => start > core.now,
+            None if share == Probability::ALWAYS || !core.has_no_recent_faults() => false,
+            None => {
+                let stream = core.prepare_draws(self.client, DrawPurpose::Routing);
+                !core.decisions.random_stream(stream).chance(share)
+            }
+        };
+
+        if !skips && let Some(pinner) = &mut core.pinner {
+            pinner.start_operation(self.client, core.now, &mut core.decisions);
+        }
+
+        skips
+    }
+
+    fn find_pinned_start(&self) -> Option<SimTime> {
+        let pinner = self.core.pinner.as_ref()?;
+        pinner.find_next_start(self.client, self.core.now)
     }
 
     fn record(&mut self, event: history::Event) {

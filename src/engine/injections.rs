@@ -1,6 +1,7 @@
 //! Records the faults and messages of a run, so that explicit faults can replace its random ones.
 
 use super::ExceededMaxDown;
+use super::pins::TimingLog;
 use crate::base::{LinkId, NodeId, SimDuration, SimTime};
 use crate::faults::Action;
 use crate::network::{Delivery, Loss, SentMessage};
@@ -11,6 +12,7 @@ pub struct InjectionLog {
     pub(crate) faults: Vec<InjectedFault>,
     /// The list omits messages that a partition blocked when they were sent.
     pub(crate) messages: Vec<RoutedMessage>,
+    pub(crate) timing: TimingLog,
     /// True if a fault with fixed targets damaged more disks than the protocol tolerates.
     pub(crate) exceeds_disk_limit: bool,
     /// True if a node has read its clock. Every run records this field and the next one.
@@ -44,6 +46,7 @@ impl InjectionLog {
                 latency,
                 is_duplicated,
                 is_duplicated_by_degrade,
+                is_reordered: delivery.is_reordered,
             });
         }
     }
@@ -73,4 +76,5 @@ pub(crate) struct RoutedMessage {
     pub(crate) latency: Result<SimDuration, Loss>,
     pub(crate) is_duplicated: bool,
     pub(crate) is_duplicated_by_degrade: bool,
+    pub(crate) is_reordered: bool,
 }

@@ -28,6 +28,7 @@ mod inspection;
 mod lost_messages;
 mod node;
 mod observer;
+mod pins;
 mod queue;
 mod timers;
 mod world;
@@ -40,6 +41,9 @@ pub(crate) use injections::{InjectedFault, RoutedMessage};
 #[doc(hidden)]
 pub use lost_messages::LossCause;
 pub use observer::{DiskFaultEffect, Happening, Observer};
+#[doc(hidden)]
+pub use pins::Pins;
+pub(crate) use pins::{DrawPurpose, ModelRun, Pin, PinSubject, PinnedOperation};
 pub(crate) use queue::EventQueue;
 pub(crate) use world::NodeConfig;
 pub use world::{World, WorldConfig};

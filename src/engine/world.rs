@@ -11,6 +11,7 @@ use super::host::{ClientOutputHandler, NodeOutputHandler};
 use super::injections::InjectionLog;
 use super::node::{DelayedOutput, DiskWrites, InboxItem, NodeState};
 use super::observer::{Happening, Observer};
+use super::pins::{Pinner, Pins};
 use super::queue::Entry;
 use super::timers::PoppedTimer;
 use crate::base::keys::Moment;
@@ -257,8 +258,22 @@ impl<P: Process, C: Client<P>> World<P, C> {
         self.core.update_link_fault_flags();
     }
 
+    /// Call this function after `record_injections`. `faults_end` is the time of the healing.
+    pub(crate) fn pin_timing(&mut self, pins: &Pins, faults_end: SimTime) {
+        let records = self.core.injections.is_some();
+        if records || !pins.is_empty() {
+            let pinner = Pinner::new(pins, self.clients.len(), faults_end, records);
+            self.core.pinner = Some(Box::new(pinner));
+            self.core.update_link_fault_flags();
+        }
+    }
+
+    /// Also ends all pins, because clients must follow their random workload in extra time.
     pub(crate) fn take_injections(&mut self) -> InjectionLog {
+        let pinner = self.core.pinner.take();
+
         InjectionLog {
+            timing: pinner.map(|pinner| pinner.into_log()).unwrap_or_default(),
             reads_clocks: self.core.reads_clocks.is_set(),
             exceeded_max_down: self.exceeded_max_down().cloned(),
             ..*self.core.injections.take().unwrap_or_default()

@@ -108,6 +108,12 @@ pub trait ClientHost<P: Process> {
     fn skips_operation(&mut self) -> bool {
         false
     }
+
+    /// Returns the time at which the client should start its next operation, if the scenario has
+    /// `[[pinned_operations]]`. At this time, the client must call `skips_operation`.
+    fn find_pinned_start(&self) -> Option<SimTime> {
+        None
+    }
 }
 
 impl<P: Process> dyn ClientHost<P> + '_ {

@@ -181,13 +181,26 @@ impl RandomDraws {
 
     #[cold]
     fn create_random_stream_and_draw(&mut self, name: RandomStreamId) -> u64 {
+        self.find_or_create_stream(name);
+        self.draw_from_random_stream(name)
+    }
+
+    fn find_or_create_stream(&mut self, name: RandomStreamId) -> &mut RandomStream {
         let (purpose, index) = random_stream_index(name);
         let lane = &mut self.streams[purpose];
         if lane.len() <= index {
             lane.resize_with(index + 1, || None);
         }
-        lane[index] = Some(RandomStream::new(self.seed, name));
-        self.draw_from_random_stream(name)
+
+        lane[index].get_or_insert_with(|| RandomStream::new(self.seed, name))
+    }
+
+    pub(crate) fn find_stream_state(&mut self, name: RandomStreamId) -> u64 {
+        self.find_or_create_stream(name).state()
+    }
+
+    pub(crate) fn set_stream_state(&mut self, name: RandomStreamId, state: u64) {
+        self.find_or_create_stream(name).set_state(state);
     }
 }
 

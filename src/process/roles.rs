@@ -664,6 +664,10 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Client
         self.0.skips_operation()
     }
 
+    fn find_pinned_start(&self) -> Option<SimTime> {
+        self.0.find_pinned_start()
+    }
+
     fn record(&mut self, event: history::Event) {
         self.0.record(event);
     }

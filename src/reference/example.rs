@@ -7,6 +7,7 @@ use crate::check::ConsistencyPromise;
 use crate::check::transactions::IsolationLevel;
 use crate::faults::{FaultKind, SECTION, list_schedulable_fault_kinds};
 use crate::network::topology::{ROUTE_SECTION, SECTION as TOPOLOGY};
+use crate::scenario::pins::is_pin_section;
 use crate::scenario::sections::EXPECT;
 use crate::scenario::{ProtocolSpec, ScenarioSection, SectionRepetition, list_protocol_checks};
 
@@ -59,6 +60,12 @@ fn find_example_value(key: &str) -> Option<&'static str> {
         "contestant.name" => "\"today\"",
         "liveness.after" => "\"30s\"",
         "liveness.core" => "0.5",
+        "pinned_operations.description" => "\"write of key 0\"",
+        "pinned_operations.client" => "\"c0\"",
+        "pinned_deliveries.message" => "\"Vote\"",
+        "pinned_deliveries.from" | "pinned_draws.of" => "\"n0\"",
+        "pinned_deliveries.to" => "\"n1\"",
+        "pinned_deliveries.latency" => "\"3ms\"",
         "node_settings.since" => "\"0s\"",
         _ => return None,
     })
@@ -255,6 +262,7 @@ impl Reference {
             _ if section.starts_with(TOPOLOGY.name) => {
                 self.create_topology_example(section, key.name)
             }
+            _ if is_pin_section(section) => self.create_section_example(entry),
             _ if key.name == "racks_from_topology" => {
                 format!("{TWO_RACKS}{}\n{line}\n", entry.header())
             }

@@ -586,6 +586,10 @@ impl<P: Process> ClusterSetup<P> {
             world.record_injections();
         }
 
+        let healing = scenario.liveness.healing;
+        let faults_end = healing.map_or(SimTime::MAX, |healing| healing.at);
+        world.pin_timing(&scenario.pins, faults_end);
+
         world
     }
 }

@@ -12,6 +12,7 @@ use super::diagnostics::{
     MAX_KEPT, find_name_within_two_edits, find_similar_name, format_alternatives,
     point_to_related_key, quote_input, suggest_valid_names,
 };
+use super::pins::is_pin_section;
 use super::sections::{MAX_NODES, list_sections};
 use super::sources::{ScenarioFiles, SourceFile};
 use super::{
@@ -368,7 +369,9 @@ impl<'p> Decoder<'p> {
             return Some("the top of the file, above the first `[section]`".to_owned());
         }
 
-        let sections = list_sections(self.protocols);
+        // People rarely write pins, which share the names of their keys with faults.
+        let mut sections = list_sections(self.protocols);
+        sections.retain(|entry| !is_pin_section(entry.section.name));
         if let Some(entry) = sections.iter().find(|entry| has_key(entry.section.keys)) {
             return Some(format!("`{}`", entry.header()));
         }

@@ -78,6 +78,7 @@ impl<'p> Decoder<'p> {
 
         let node_settings = self.decode_node_settings(own.as_ref(), &context);
         let (faults, triggers, swarm) = self.decode_faults(own.as_ref(), &node_settings);
+        let pins = self.decode_pins(clients.as_ref());
         self.end_faults_with_workload(own.as_ref(), clients.as_ref(), &mut liveness);
         let liveness =
             self.read_liveness_settings(liveness, own.as_ref(), &faults, swarm.is_some(), &network);
@@ -119,6 +120,7 @@ impl<'p> Decoder<'p> {
             service_time: service_time.unwrap_or(SimDuration::ZERO),
             faults,
             triggers,
+            pins,
             swarm,
             max_down: self.find_max_down(own.as_ref()),
             liveness,

@@ -30,6 +30,7 @@ mod faults;
 mod latency;
 mod node_settings;
 mod overrides;
+pub(crate) mod pins;
 mod presets;
 mod program;
 mod protocol;
@@ -49,6 +50,7 @@ mod warnings;
 use std::borrow::Cow;
 use std::hash::Hasher;
 use std::panic::Location;
+use std::sync::Arc;
 
 pub use crate::base::keys::{DURATION_UNITS, parse_duration};
 pub use checks::{CheckSettings, Liveness, LivenessSettings};
@@ -84,6 +86,7 @@ use crate::clocks::ClockConfig;
 #[allow(deprecated)]
 #[doc(hidden)]
 pub use crate::deprecated::Entrants;
+use crate::engine::Pins;
 use crate::faults::swarm::Swarm;
 use crate::faults::{Fault, FaultTrigger};
 use crate::network::NetworkConfig;
@@ -139,6 +142,9 @@ pub struct Scenario {
     pub faults: Vec<Fault>,
     /// The conditions of the faults that occur at critical moments.
     pub triggers: Vec<FaultTrigger>,
+    /// The operations, deliveries and random draws that do not depend on the seed.
+    #[doc(hidden)]
+    pub pins: Arc<Pins>,
     /// The settings of swarm testing, or `None` if all seeds have the same fault schedule.
     pub swarm: Option<Swarm>,
     /// Random faults leave at most this number of nodes crashed or recovering at the same time. The

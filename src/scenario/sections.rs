@@ -4,6 +4,7 @@ use super::ProtocolSpec;
 pub use super::checks::{CHECK, LIVENESS};
 pub use super::expectations::{EXPECT, VERDICTS};
 pub use super::node_settings::NODE_SETTINGS;
+use super::pins::PIN_SECTIONS;
 use super::presets::NAMES;
 use crate::base::SimDuration;
 use crate::base::keys::{KeyKind, ScenarioItem, Section, keys, settings};
@@ -210,6 +211,7 @@ pub fn list_sections(protocols: &[ProtocolSpec]) -> Vec<ScenarioSection> {
         many(CONTESTANT),
         once(LIMITS),
     ]);
+    all.extend(PIN_SECTIONS.map(many));
 
     all
 }

@@ -5,6 +5,7 @@
 use super::WorkloadConfig;
 use crate::base::keys::{KeyKind, SettingType, Settings, choices, settings};
 use crate::base::{Draw, Latency, SimDuration, SimTime};
+use crate::process::{ClientContext, Process};
 
 settings! {
     /// An open loop starts operations at a given rate, even if earlier operations are unanswered.
@@ -144,6 +145,21 @@ impl OperationSchedule {
             Some(arrivals) => arrivals.next_start_time(draws).min(self.end).since(now),
             None => self.think.sample(draws),
         }
+    }
+
+    /// Like `next_interarrival_time`, but follows `[[pinned_operations]]`.
+    #[inline]
+    pub(super) fn choose_pause<P: Process>(&mut self, ctx: &mut ClientContext<P>) -> SimDuration {
+        let now = ctx.now();
+        if self.arrivals.is_none()
+            && now < self.end
+            && let Some(start) = ctx.find_pinned_start()
+        {
+            // Without a pause, the client would not call `skips_operation`.
+            return start.min(self.end).since(now).max(SimDuration::from_ns(1));
+        }
+
+        self.next_interarrival_time(now, &mut ctx.workload())
     }
 
     /// Moves all start times of an open loop back by `delay`.

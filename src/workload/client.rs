@@ -197,9 +197,7 @@ impl<S> ServiceClient<S> {
     where
         S: Service<P>,
     {
-        let pause = self
-            .schedule
-            .next_interarrival_time(ctx.now(), &mut ctx.workload());
+        let pause = self.schedule.choose_pause(ctx);
         if self.setup.config.open.is_none() && pause.is_zero() {
             self.start_operation(ctx);
         } else {

@@ -8,6 +8,7 @@ use crate::base::{Draw, NodeId, RandomStreamId, SimDuration};
 use crate::clocks::ClockChange;
 use crate::engine::event::{Event, FaultEvent};
 use crate::engine::observer::{DiskFaultEffect, Happening, Observer};
+use crate::engine::pins::DrawPurpose;
 use crate::engine::world::World;
 use crate::faults::{Action, Fault};
 use crate::process::{BootKind, Process};
@@ -90,13 +91,11 @@ impl<P: Process, C> World<P, C> {
             Vec::new()
         };
 
+        let stream = self.core.prepare_draws(node, DrawPurpose::Disk);
         let state = &mut self.core.nodes[node.index()];
         state.clear_volatile_state();
         self.processes[node.index()] = None;
-        let mut draws = self
-            .core
-            .decisions
-            .random_stream(RandomStreamId::Disk(node));
+        let mut draws = self.core.decisions.random_stream(stream);
         let loss = state
             .writes
             .get_or_init()

@@ -242,9 +242,7 @@ impl<S> TransactionClient<S> {
     where
         S: TransactionService<P>,
     {
-        let pause = self
-            .schedule
-            .next_interarrival_time(ctx.now(), &mut ctx.workload());
+        let pause = self.schedule.choose_pause(ctx);
         if self.config.open.is_none() && pause.is_zero() {
             self.invoke_transaction(ctx);
         } else {
