@@ -245,4 +245,8 @@ impl ClientHost<Aerospike> for RoutingContext<'_, '_> {
     fn skips_operation(&mut self) -> bool {
         self.ctx.skips_operation()
     }
+
+    fn find_pinned_start(&self) -> Option<SimTime> {
+        self.ctx.find_pinned_start()
+    }
 }

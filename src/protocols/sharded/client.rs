@@ -163,6 +163,10 @@ impl<P: Process<Request = Request>> ClientHost<P> for RoutingContext<'_, '_, P> 
         self.outer.skips_operation()
     }
 
+    fn find_pinned_start(&self) -> Option<SimTime> {
+        self.outer.find_pinned_start()
+    }
+
     fn record(&mut self, event: Event) {
         self.outer.record(event);
     }

@@ -384,6 +384,10 @@ impl ClientHost<Registers> for WorkloadHost<'_, '_> {
         self.ctx.skips_operation()
     }
 
+    fn find_pinned_start(&self) -> Option<SimTime> {
+        self.ctx.find_pinned_start()
+    }
+
     fn record(&mut self, event: history::Event) {
         self.ctx.record(event);
     }
