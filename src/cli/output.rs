@@ -234,6 +234,25 @@ pub(super) fn format_replay_command(
     command
 }
 
+pub(super) fn format_shrink_command(
+    scenario: &str,
+    set: &[String],
+    seed: impl std::fmt::Display,
+    out: &Path,
+) -> String {
+    let program = find_program_name();
+    let mut command = format!("{program} shrink {}", quote_file_name(scenario));
+    for setting in set {
+        command += &format_command_line_option("--set", setting);
+    }
+    command += &format!(" --seed {seed}");
+
+    if out != Path::new(results_folder::DEFAULT) {
+        command += &format_command_line_option("--out", &out.to_string_lossy());
+    }
+    command
+}
+
 /// If another program uses atropos as a library, replay commands contain the path of that program.
 pub(super) fn find_program_name() -> String {
     let path = std::env::args().next().unwrap_or_default();

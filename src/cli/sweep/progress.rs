@@ -10,7 +10,9 @@ use super::{SweepPlan, SweepScenario, SweepTable};
 use crate::base::{DIGEST_SCHEME, ForkedSeed, SimTime};
 use crate::check::{Measure, Verdict};
 use crate::cli::execution::{FinishedRun, report_nondeterminism};
-use crate::cli::output::{describe_expectation, format_replay_command, format_verdict};
+use crate::cli::output::{
+    describe_expectation, format_replay_command, format_shrink_command, format_verdict,
+};
 use crate::cli::{CommandContext, CommandError, ExitCode, Result, regressions, results_folder};
 use crate::report::figures::{FigureField, FigureGroup, OptionalFigure};
 use crate::report::palette::{self, BAD, FAINT, HEADING, WARNING, style_text};
@@ -86,6 +88,8 @@ struct SeedCounts {
     sim_seconds: f64,
     first_failure: Option<(ForkedSeed, Option<SimTime>)>,
     kinds: FailureKinds,
+    /// The kinds of failure that can be shrunk, each with its first seed.
+    violations: Vec<(String, ForkedSeed)>,
 }
 
 impl SeedCounts {
@@ -111,8 +115,16 @@ impl SeedCounts {
             self.first_failure = Some((record.forked_seed(), record.violation_time));
         }
 
-        self.kinds
-            .add_with_kind(record.forked_seed(), &record.failure_kind, &record.reason)
+        let kind = &record.failure_kind;
+        let similar = self
+            .kinds
+            .add_with_kind(record.forked_seed(), kind, &record.reason);
+
+        if similar == 1 && record.ending == Ending::Failed && !record.failing_check.is_empty() {
+            self.violations.push((kind.clone(), record.forked_seed()));
+        }
+
+        similar
     }
 }
 
@@ -880,7 +892,39 @@ impl<'a> ScenarioSweep<'a> {
         }
 
         write_failure_kinds("failures by kind", &self.seeds.kinds, text)?;
-        write_failure_kinds("regressions by kind", &self.regressions.kinds, text)
+        write_failure_kinds("regressions by kind", &self.regressions.kinds, text)?;
+        self.write_shrink_commands(text)
+    }
+
+    /// Suggests a command for the first seed of each kind of violation.
+    fn write_shrink_commands(&self, text: &mut dyn io::Write) -> io::Result<()> {
+        let mut firsts: Vec<&(String, ForkedSeed)> = Vec::new();
+        for first in self
+            .seeds
+            .violations
+            .iter()
+            .chain(&self.regressions.violations)
+        {
+            if firsts.iter().all(|(kind, _)| *kind != first.0) {
+                firsts.push(first);
+            }
+        }
+
+        if firsts.is_empty() {
+            return Ok(());
+        }
+
+        let heading = style_text(HEADING, "to find the cause of each kind");
+        writeln!(text, "{heading}")?;
+
+        let options = self.plan.options;
+        for (_, seed) in firsts.into_iter().take(MAX_KINDS) {
+            let command =
+                format_shrink_command(&self.subject.named, &options.set, seed, &options.out);
+            writeln!(text, "  {command}")?;
+        }
+
+        Ok(())
     }
 
     fn create_observation_table(&self) -> TextTable {
