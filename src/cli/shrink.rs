@@ -332,6 +332,9 @@ fn search_with_progress(
 ) -> Result<ShrunkScenario> {
     let protocols = session.protocols;
     let max_work = args.effort * MILLION;
+
+    // The seed has run twice so far. The result and its timeline may need as long again.
+    let reserved_seconds = watch.elapsed_seconds();
     let bar = if session.quiet {
         ProgressBar::hidden()
     } else {
@@ -351,8 +354,8 @@ fn search_with_progress(
         max_work,
         interrupt: &session.interrupt,
         elapsed_share: &|| {
-            args.time
-                .map_or(0.0, |time| watch.elapsed_seconds() / time.as_secs_f64())
+            let seconds = watch.elapsed_seconds() + reserved_seconds;
+            args.time.map_or(0.0, |time| seconds / time.as_secs_f64())
         },
         report_progress: &|progress| match progress {
             Progress::Searching { runs, work, size } => {

@@ -7,7 +7,9 @@ use serde::Serialize;
 
 use super::Progress;
 use super::describe::describe_fault;
+use super::draft::Draft;
 use super::edits::Edit;
+use super::pinning::follow_case;
 use super::search::{Case, Search};
 use crate::base::{Fork, ForkedSeed, Seed, SimTime};
 use crate::scenario::Scenario;
@@ -16,11 +18,13 @@ use crate::sweep::in_order;
 /// The search uses only lower seeds, so it has not selected the scenario for these seeds.
 const FIRST_SEED: u64 = 1 << 40;
 pub(crate) const OTHER_SEEDS: u64 = 100;
-/// Limits the events of all futures of one run.
-const MAX_EVENTS_OF_FUTURES: u64 = 10_000_000;
+/// The search may do this many times as much work as the futures of one run.
+const WORK_RATIO_OF_FUTURES: u64 = 30;
 const FORK_TIMES: u64 = 20;
-/// With longer runs, a plot would take longer than the search.
-const MAX_EVENTS_OF_PLOTTED_RUN: u64 = 500_000;
+const MIN_FUTURES: u64 = 5;
+const MAX_FUTURES: u64 = 50;
+/// A fault is needed only if the run passes without it with this number of other seeds, too.
+const SEEDS_PER_FAULT: u64 = 10;
 const MAX_TESTED_FAULTS: usize = 20;
 
 /// After an interrupt or a timeout, the remaining measurements are missing.
@@ -36,8 +40,10 @@ pub(crate) struct Ablation {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub(crate) struct FaultAblation {
     pub(crate) fault: String,
-    /// True if the run no longer fails for the same reason without the fault.
+    /// True if no run without the fault fails for the same reason, even with pinned timing.
     pub(crate) needed: bool,
+    /// True if the run passes without the fault, but fails with pinned timing or another seed.
+    pub(crate) shifts_timing: bool,
 }
 
 /// The runs that equal the failing run until the time `at`, and then continue with new seeds.
@@ -60,9 +66,13 @@ impl Ablation {
             .map(|i| Seed(FIRST_SEED + i).into())
             .collect();
 
+        let failing_seeds = can_afford(search, shrunk, OTHER_SEEDS)
+            .then(|| count_failures(search, &shrunk.scenario, &other_seeds))
+            .flatten();
+
         Ablation {
             faults,
-            failing_seeds: count_failures(search, &shrunk.scenario, &other_seeds),
+            failing_seeds,
             futures: measure_futures(search, shrunk).unwrap_or_default(),
             original_futures: measure_futures(search, original).unwrap_or_default(),
         }
@@ -71,8 +81,50 @@ impl Ablation {
 
 /// Runs `shrunk` without each of its faults in turn.
 fn measure_faults(search: &mut Search<'_>, shrunk: &Case) -> Vec<FaultAblation> {
-    let draft = &shrunk.draft;
+    if !has_time(search) {
+        return Vec::new();
+    }
 
+    let pinned = follow_case(search, shrunk).map(|(case, _)| case.draft);
+    let model = search.model.take();
+    let pinned_variants = list_variants(pinned.as_ref().unwrap_or(&shrunk.draft), shrunk);
+
+    let variants = list_variants(&shrunk.draft, shrunk);
+    let tries_seeds = can_afford(search, shrunk, SEEDS_PER_FAULT * variants.len() as u64);
+    let seeds = if tries_seeds { SEEDS_PER_FAULT } else { 0 };
+
+    let mut measured = Vec::new();
+    for ((fault, without), (_, pinned)) in variants.into_iter().zip(pinned_variants) {
+        let is_redundant = search.reproduce(&without, &shrunk.seed).is_some();
+
+        search.model.clone_from(&model);
+        let fails_if_pinned = !is_redundant && search.reproduce(&pinned, &shrunk.seed).is_some();
+        search.model = None;
+
+        let fails_with_seed = |i| {
+            search
+                .reproduce(&without, &Seed(FIRST_SEED + i).into())
+                .is_some()
+        };
+        let shifts_timing = fails_if_pinned || (!is_redundant && (0..seeds).any(fails_with_seed));
+
+        // An unfinished run does not fail.
+        if !has_time(search) {
+            break;
+        }
+
+        measured.push(FaultAblation {
+            fault,
+            needed: !is_redundant && !shifts_timing,
+            shifts_timing,
+        });
+    }
+
+    measured
+}
+
+/// Returns the description of each fault of `shrunk`, and `draft` without this fault.
+fn list_variants(draft: &Draft, shrunk: &Case) -> Vec<(String, Draft)> {
     let mut variants = Vec::new();
     for index in draft
         .list_fault_positions()
@@ -86,23 +138,18 @@ fn measure_faults(search: &mut Search<'_>, shrunk: &Case) -> Vec<FaultAblation> 
         variants.push((fault.describe(), fault.remove_from(draft)));
     }
 
-    let mut measured = Vec::new();
-    for (fault, without) in variants {
-        if !has_time(search) {
-            break;
-        }
+    variants
+}
 
-        let needed = search.reproduce(&without, &shrunk.seed).is_none();
+/// No measurement may take more work than the search.
+fn can_afford(search: &Search<'_>, case: &Case, runs: u64) -> bool {
+    estimate_events(case).saturating_mul(runs) <= search.environment.max_work
+}
 
-        // An interrupted run does not fail.
-        if search.interrupt.is_interrupted() {
-            break;
-        }
-
-        measured.push(FaultAblation { fault, needed });
-    }
-
-    measured
+/// A run that does not fail continues until its duration.
+fn estimate_events(case: &Case) -> u64 {
+    let growth = case.scenario.duration.as_ns() / case.ended.as_ns().max(1);
+    case.size.events.saturating_mul(growth).max(1)
 }
 
 fn has_time(search: &Search<'_>) -> bool {
@@ -118,14 +165,12 @@ fn measure_futures(search: &Search<'_>, case: &Case) -> Option<Vec<FailingFuture
 
     let end = case.violation.at.unwrap_or(case.ended).as_ns();
 
-    // A run that does not fail continues until its duration.
-    let growth = case.scenario.duration.as_ns() / case.ended.as_ns().max(1);
-    let events = case.size.events.saturating_mul(growth).max(1);
-    if events > MAX_EVENTS_OF_PLOTTED_RUN {
+    if !can_afford(search, case, MIN_FUTURES * (FORK_TIMES + 1)) {
         return None;
     }
 
-    let runs = (MAX_EVENTS_OF_FUTURES / FORK_TIMES / events).clamp(5, 50);
+    let max_events = search.environment.max_work / WORK_RATIO_OF_FUTURES;
+    let runs = (max_events / FORK_TIMES / estimate_events(case)).clamp(MIN_FUTURES, MAX_FUTURES);
 
     let mut futures = Vec::new();
     for step in 0..=FORK_TIMES {

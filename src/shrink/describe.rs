@@ -1,11 +1,12 @@
 //! Describes faults and shrunk scenarios in plain words.
 
-use super::draft::is_explicit;
+use super::draft::{Draft, PINNED_DELIVERIES, PINNED_DRAWS, is_explicit};
 use super::random_faults::RandomFault;
 use super::search::Case;
 use crate::base::keys::{SettingValue, Settings, Target};
 use crate::base::long_text::shorten_message;
 use crate::base::{NodeId, SimTime};
+use crate::report::summary_line::pluralize;
 
 /// A description lists at most this number of faults.
 const MAX_FAULTS: usize = 8;
@@ -14,6 +15,7 @@ const MAX_FAULTS: usize = 8;
 pub(super) fn describe_case(case: &Case) -> String {
     let faults = describe_all_faults(case);
     let healing = describe_healing(case);
+    let pins = count_pins(case);
 
     let check = case.violation.name;
     let detail = case.violation.detail.as_deref().unwrap_or_default();
@@ -21,7 +23,7 @@ pub(super) fn describe_case(case: &Case) -> String {
     let separator = if detail.starts_with("at ") { " " } else { ": " };
     let detail = detail.trim_end_matches('.');
 
-    format!("{faults}{healing} The check `{check}` fails{separator}{detail}.")
+    format!("{faults}{healing}{pins} The check `{check}` fails{separator}{detail}.")
 }
 
 fn describe_all_faults(case: &Case) -> String {
@@ -54,6 +56,61 @@ fn describe_healing(case: &Case) -> String {
     } else {
         format!(" All faults end at {at}, but a minority of the nodes may stay unavailable.")
     }
+}
+
+/// The text is empty without pins.
+fn count_pins(case: &Case) -> String {
+    let mut counts = Vec::new();
+    for (count, one, many) in [
+        (case.size.pinned_deliveries, "delivery", "deliveries"),
+        (case.size.pinned_draws, "random draw", "random draws"),
+    ] {
+        if count > 0 {
+            counts.push(pluralize(count, one, many));
+        }
+    }
+
+    if counts.is_empty() {
+        String::new()
+    } else {
+        format!(" Pinned: {}.", counts.join(" and "))
+    }
+}
+
+/// Returns a sentence for each pinned delivery and draw.
+pub(super) fn describe_pins(draft: &Draft) -> Vec<String> {
+    const MAX_PINS: usize = 20;
+
+    let mut sentences = Vec::new();
+    for table in &draft.tables {
+        let value = |key| format_key(&table.settings, key).unwrap_or_default();
+
+        match table.header.as_str() {
+            PINNED_DELIVERIES => sentences.push(format!(
+                "The first {} message from {} to {} after {} takes {}.",
+                value("message"),
+                value("from"),
+                value("to"),
+                value("at"),
+                value("latency"),
+            )),
+            PINNED_DRAWS => sentences.push(format!(
+                "From {} on, {} draws fixed random numbers for its {}.",
+                value("at"),
+                value("of"),
+                value("purpose"),
+            )),
+            _ => {}
+        }
+    }
+
+    if sentences.len() > MAX_PINS {
+        let more = sentences.len() - MAX_PINS;
+        sentences.truncate(MAX_PINS);
+        sentences.push(format!("Further pins in the scenario file: {more}."));
+    }
+
+    sentences
 }
 
 /// Returns a phrase such as "the crash of n3 at 8.21s for 2ms".

@@ -4,10 +4,15 @@ use std::fmt::Write as _;
 
 use crate::base::keys::{SettingValue, Settings, quote_for_toml};
 use crate::base::{ForkedSeed, SimDuration};
+use crate::scenario::pins::parse_address;
 use crate::scenario::{Scenario, SectionSettings};
 
 pub(super) const TOP: &str = "";
 pub(super) const FAULTS: &str = "[[faults]]";
+pub(super) const PINNED_OPERATIONS: &str = "[[pinned_operations]]";
+pub(super) const PINNED_DELIVERIES: &str = "[[pinned_deliveries]]";
+pub(super) const PINNED_DRAWS: &str = "[[pinned_draws]]";
+pub(super) const PINNED: [&str; 3] = [PINNED_OPERATIONS, PINNED_DELIVERIES, PINNED_DRAWS];
 
 /// The tables of a scenario without swarm testing, presets and base files. A draft may be invalid.
 #[derive(Clone, PartialEq, Debug)]
@@ -60,16 +65,40 @@ impl Draft {
         &mut self.tables[index].settings
     }
 
-    fn add_table(&mut self, header: &str, settings: Settings) {
+    pub(super) fn add_table(&mut self, header: &str, settings: Settings) {
         let header = header.to_owned();
         self.tables.push(SectionSettings { header, settings });
     }
 
     /// Returns the positions of the faults in `tables`.
     pub(super) fn list_fault_positions(&self) -> Vec<usize> {
+        self.list_positions(FAULTS)
+    }
+
+    pub(super) fn list_positions(&self, header: &str) -> Vec<usize> {
         (0..self.tables.len())
-            .filter(|index| self.tables[*index].header == FAULTS)
+            .filter(|index| self.tables[*index].header == header)
             .collect()
+    }
+
+    pub(super) fn has_table(&self, header: &str) -> bool {
+        self.tables.iter().any(|table| table.header == header)
+    }
+
+    pub(super) fn without_pinned_tables(&self) -> Self {
+        let mut draft = self.clone();
+        draft.tables.retain(|table| !is_pinned(&table.header));
+        draft
+    }
+
+    /// Removes the pinned tables that name a node or a client beyond these counts.
+    pub(super) fn restrict_pinned_tables(&mut self, nodes: u32, clients: u32) {
+        let exists = |name: String| parse_address(&name, nodes, clients).is_some();
+
+        self.tables.retain(|table| {
+            let keys = ["client", "from", "to", "of"].into_iter();
+            !is_pinned(&table.header) || keys.filter_map(|key| table.settings.text(key)).all(exists)
+        });
     }
 
     pub(super) fn list_faults(&self) -> impl Iterator<Item = &Settings> {
@@ -111,7 +140,7 @@ impl Draft {
     }
 
     pub(super) fn to_toml(&self) -> String {
-        const FIRST_KEYS: [&str; 8] = [
+        const FIRST_KEYS: [&str; 11] = [
             "description",
             "protocol",
             "verdict",
@@ -119,7 +148,18 @@ impl Draft {
             "command",
             "message",
             "target",
+            "client",
+            "of",
+            "purpose",
             "at",
+        ];
+
+        const LAST_TABLES: [&str; 5] = [
+            FAULTS,
+            PINNED_OPERATIONS,
+            PINNED_DELIVERIES,
+            PINNED_DRAWS,
+            "[expect]",
         ];
 
         let rank = |key: &str| {
@@ -130,7 +170,7 @@ impl Draft {
         };
 
         let mut tables: Vec<&SectionSettings> = self.tables.iter().collect();
-        tables.sort_by_key(|table| (table.header == "[expect]", table.header == FAULTS));
+        tables.sort_by_key(|table| LAST_TABLES.iter().position(|last| *last == table.header));
 
         let mut text = String::new();
         for SectionSettings { header, settings } in tables {
@@ -153,6 +193,10 @@ impl Draft {
 
         text
     }
+}
+
+pub(super) fn is_pinned(header: &str) -> bool {
+    PINNED.contains(&header)
 }
 
 /// Returns true if the fault occurs once, at a fixed time.

@@ -1,10 +1,12 @@
 //! Lists the changes that may make a failing scenario smaller, with the largest changes first.
 
-use super::draft::{Draft, FAULTS, TOP, is_explicit};
+use super::draft::{Draft, FAULTS, PINNED, PINNED_OPERATIONS, TOP, is_explicit, is_pinned};
+use super::merges::list_merges;
+use super::pinning::name_address;
 use super::search::Case;
 use crate::base::keys::{SettingValue, Settings, Target};
 use crate::base::{
-    Draw, Latency, NodeId, RandomStream, RandomStreamId, Seed, SimDuration, SimTime,
+    ClientId, Draw, Latency, NodeId, RandomStream, RandomStreamId, Seed, SimDuration, SimTime,
 };
 use crate::scenario::{Scenario, SectionSettings};
 
@@ -31,8 +33,19 @@ pub(super) enum Edit {
         count: u32,
         max_down: u32,
     },
+    /// Removes the last client `from`, and gives its pinned operations to the client `to`.
+    MoveOperations {
+        from: ClientId,
+        to: ClientId,
+    },
+    /// Removes a fault, and replaces the tables of the faults that take over its effect.
+    Merge {
+        removed: usize,
+        changed: Vec<(usize, Settings)>,
+    },
     Duration(SimDuration),
-    /// Moves all faults from the time `since` on, and the end of faults, to an earlier time.
+    /// Moves all faults and pins from the time `since` on, and the end of faults, to an earlier
+    /// time.
     Advance {
         since: SimDuration,
         by: SimDuration,
@@ -66,10 +79,22 @@ impl Edit {
             Edit::Setting { header, key, value } => {
                 draft.section_mut(header).insert_setting(key, value.clone());
                 remove_surplus_readers(&mut draft);
+
+                if let ("count", SettingValue::Count(clients)) = (*key, value) {
+                    draft.restrict_pinned_tables(u32::MAX, *clients as u32);
+                }
             }
             Edit::Nodes { count, max_down } => {
                 keep_first_nodes(&mut draft, *count);
                 lower_max_down(&mut draft, *max_down);
+                draft.restrict_pinned_tables(*count, u32::MAX);
+            }
+            Edit::MoveOperations { from, to } => move_operations(&mut draft, *from, *to),
+            Edit::Merge { removed, changed } => {
+                for (table, settings) in changed {
+                    draft.tables[*table].settings = settings.clone();
+                }
+                draft.tables.remove(*removed);
             }
             Edit::Duration(duration) => draft.set_duration(*duration),
             Edit::Advance { since, by } => advance_faults(&mut draft, *since, *by),
@@ -89,7 +114,7 @@ impl Edit {
                 "[network]" | "[[network.link]]" => concerns("fifo"),
                 "[liveness]" => key == Some("within"),
                 "[check]" => concerns("levels"),
-                _ => true,
+                header => !is_pinned(header),
             }
         };
 
@@ -106,6 +131,7 @@ fn advance_faults(draft: &mut Draft, since: SimDuration, by: SimDuration) {
         let key = match header.as_str() {
             "[liveness]" => "after",
             FAULTS => "at",
+            header if is_pinned(header) => "at",
             _ => continue,
         };
 
@@ -115,6 +141,22 @@ fn advance_faults(draft: &mut Draft, since: SimDuration, by: SimDuration) {
             settings.insert_setting(key, SettingValue::Duration(at - by));
         }
     }
+}
+
+fn move_operations(draft: &mut Draft, from: ClientId, to: ClientId) {
+    for position in draft.list_positions(PINNED_OPERATIONS) {
+        let operation = &mut draft.tables[position].settings;
+        if operation.text("client") == Some(from.to_string()) {
+            operation.insert_setting("client", name_address(to.into()));
+        }
+    }
+
+    let count = SettingValue::Count(from.0.into());
+    draft
+        .section_mut("[clients]")
+        .insert_setting("count", count);
+    remove_surplus_readers(draft);
+    draft.restrict_pinned_tables(u32::MAX, from.0);
 }
 
 /// At least one client must be able to write.
@@ -204,7 +246,8 @@ fn list_node_lists(value: &mut SettingValue) -> Vec<&mut Vec<NodeId>> {
 /// Lists the edits that remove faults, operations, nodes, randomness or time.
 pub(super) fn list_large_edits(case: &Case) -> Vec<Edit> {
     let mut edits = list_shorter_durations(case);
-    edits.extend(list_fault_removals(&case.draft));
+    edits.extend(list_removals(&case.draft));
+    edits.extend(list_merges(&case.draft));
     edits.extend(list_network_edits(case));
     edits.extend(list_workload_edits(case));
 
@@ -219,7 +262,8 @@ pub(super) fn list_large_edits(case: &Case) -> Vec<Edit> {
     edits.extend(list_advances(case));
 
     for (index, table) in case.draft.tables.iter().enumerate() {
-        if table.header != TOP && table.header != FAULTS && find_max_down(table).is_none() {
+        let is_listed = table.header == FAULTS || is_pinned(&table.header);
+        if table.header != TOP && !is_listed && find_max_down(table).is_none() {
             edits.push(Edit::RemoveTables(vec![index]));
         }
     }
@@ -231,6 +275,11 @@ pub(super) fn list_large_edits(case: &Case) -> Vec<Edit> {
 pub(super) fn list_small_edits(case: &Case) -> Vec<Edit> {
     let mut edits = Vec::new();
     for (table, SectionSettings { header, settings }) in case.draft.tables.iter().enumerate() {
+        if is_pinned(header) {
+            edits.extend(list_pin_edits(case, table));
+            continue;
+        }
+
         for (key, value) in settings.iter() {
             if key == "max_down" && header != FAULTS {
                 continue;
@@ -266,6 +315,38 @@ pub(super) fn list_small_edits(case: &Case) -> Vec<Edit> {
     edits
 }
 
+/// Simplifies the values of the pinned table with the index `table`.
+fn list_pin_edits(case: &Case, table: usize) -> Vec<Edit> {
+    /// With many tables, removals gain more than simpler values.
+    const MAX_TABLES: usize = 40;
+    const SMALL_SEEDS: u64 = 4;
+
+    let pins = &case.scenario.pins;
+    if pins.operations.len() + pins.values.len() > MAX_TABLES {
+        return Vec::new();
+    }
+
+    let mut edits = Vec::new();
+    for (key, value) in case.draft.tables[table].settings.iter() {
+        let mut values: Vec<SettingValue> = match (key, value) {
+            ("at", _) => list_simpler_values(value, false),
+            // A rounder latency could be one that only a fault causes.
+            ("latency", SettingValue::Duration(latency)) => {
+                vec![SettingValue::Duration(round_down(*latency, 3))]
+            }
+            ("seed", SettingValue::Text(_)) => (0..SMALL_SEEDS).map(SettingValue::Count).collect(),
+            _ => Vec::new(),
+        };
+
+        values.retain(|simpler| simpler != value);
+        for value in values.into_iter().map(Some) {
+            edits.push(Edit::Key { table, key, value });
+        }
+    }
+
+    edits
+}
+
 /// A run that stops at its violation gains nothing from a shorter duration.
 fn list_shorter_durations(case: &Case) -> Vec<Edit> {
     let duration = case.scenario.duration;
@@ -287,8 +368,9 @@ fn list_shorter_durations(case: &Case) -> Vec<Edit> {
     edits
 }
 
-/// Removes all faults of a kind, and then ever smaller runs of faults (Zeller's delta debugging).
-pub(super) fn list_fault_removals(draft: &Draft) -> Vec<Edit> {
+/// Removes all faults of a kind, and then ever smaller runs of faults, operations and pins (Zeller's
+/// delta debugging).
+pub(super) fn list_removals(draft: &Draft) -> Vec<Edit> {
     let faults = draft.list_fault_positions();
     let kind_of = |index: &usize| draft.tables[*index].settings.text("kind");
 
@@ -306,17 +388,38 @@ pub(super) fn list_fault_removals(draft: &Draft) -> Vec<Edit> {
         }
     }
 
-    let mut size = faults.len().max(1);
-    loop {
-        for chunk in faults.chunks(size).rev() {
-            edits.push(Edit::RemoveTables(chunk.to_vec()));
-        }
+    let mut lists = PINNED.map(|header| draft.list_positions(header)).to_vec();
+    lists.push(faults);
 
-        if size == 1 {
-            return edits;
+    // Each removal makes later variants faster, so the long runs of all lists come first.
+    let mut parts = 1;
+    while !lists.is_empty() {
+        lists.retain(|tables| tables.len() > parts / 2);
+
+        for tables in &lists {
+            for run in tables.chunks(tables.len().div_ceil(parts)).rev() {
+                edits.push(Edit::RemoveTables(run.to_vec()));
+            }
         }
-        size = size.div_ceil(2);
+        parts *= 2;
     }
+
+    edits
+}
+
+/// Two faults can cancel each other, such as two transfers of the leadership. Neither can go alone.
+pub(super) fn list_pair_removals(case: &Case) -> Vec<Edit> {
+    const MAX_DISTANCE: usize = 8;
+
+    let faults = case.draft.list_fault_positions();
+    let mut edits = Vec::new();
+    for distance in 1..=MAX_DISTANCE {
+        for run in faults.windows(distance + 1) {
+            edits.push(Edit::RemoveTables(vec![run[0], run[distance]]));
+        }
+    }
+
+    edits
 }
 
 /// With fixed latencies, a change of one message does not change the latency of all later messages.
@@ -365,6 +468,12 @@ fn list_workload_edits(case: &Case) -> Vec<Edit> {
         }
     }
 
+    // The pauses and the end of the workload have no effect on pinned operations.
+    if case.draft.has_table(PINNED_OPERATIONS) {
+        edits.extend(list_client_renamings(case));
+        return edits;
+    }
+
     if let Some(rate) = clients.float("rate") {
         for divisor in [100.0, 10.0, 2.0] {
             add_edit("rate", SettingValue::Float(rate / divisor));
@@ -395,6 +504,19 @@ fn list_workload_edits(case: &Case) -> Vec<Edit> {
     }
 
     edits
+}
+
+/// Moves the pinned operations of the last client to another client, and removes the last client.
+fn list_client_renamings(case: &Case) -> Vec<Edit> {
+    const MAX_RENAMINGS: u32 = 8;
+
+    let last = case.scenario.clients.clients.saturating_sub(1);
+    let rename = |to| Edit::MoveOperations {
+        from: ClientId(last),
+        to: ClientId(to),
+    };
+
+    (0..last.min(MAX_RENAMINGS)).map(rename).collect()
 }
 
 /// Shortens the calm period before each fault.

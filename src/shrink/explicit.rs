@@ -11,6 +11,8 @@ use crate::faults::{Action, PartitionShape, TargetedMessageFault};
 /// Each message takes time for each active message fault. With more faults than this, a draft keeps
 /// its random choices.
 const MAX_MESSAGE_FAULTS: usize = 1_000;
+/// A fault with a start time is active only briefly.
+const MAX_TIMED_MESSAGE_FAULTS: usize = 5_000;
 
 /// The keys of `[network]` and `degrade` that lose or duplicate messages at random.
 const RANDOM_LOSS: [&str; 6] = [
@@ -22,8 +24,22 @@ const RANDOM_LOSS: [&str; 6] = [
     "burst_lasts",
 ];
 
+/// How a `drop`, `delay` or `duplicate` fault selects its message.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum MessageSelector {
+    /// As in "the third `Vote` from n1 to n0". The position survives changes of the timing.
+    Position,
+    /// As in "the first `Vote` from n1 to n0 after 1.5 s". While the timing is pinned, the time
+    /// survives the removal of earlier messages.
+    Time,
+}
+
 /// In the returned draft, each fault occurs once, with fixed targets and a fixed duration.
-pub(super) fn make_faults_explicit(draft: &Draft, log: &InjectionLog) -> Draft {
+pub(super) fn make_faults_explicit(
+    draft: &Draft,
+    log: &InjectionLog,
+    selector: MessageSelector,
+) -> Draft {
     let schedule: Vec<&Settings> = draft.list_faults().collect();
     let mut explicit = draft.clone();
     explicit.tables.retain(|table| table.header != FAULTS);
@@ -65,7 +81,7 @@ pub(super) fn make_faults_explicit(draft: &Draft, log: &InjectionLog) -> Draft {
         _ => None,
     };
 
-    add_message_faults(without_chance, log, choose_fault).unwrap_or(explicit)
+    add_message_faults(without_chance, log, selector, choose_fault).unwrap_or(explicit)
 }
 
 /// The scenario reader rejects a fixed fault without an effect, such as a `drop` of messages from a
@@ -102,11 +118,11 @@ pub(super) fn remove_rejected_faults(mut draft: Draft, is_valid: impl Fn(&Draft)
     draft
 }
 
-/// Faults that differ only in their times have the same text.
-fn identify_fault(fault: &Settings) -> String {
+/// Faults that differ only in their times and numbers of messages have the same text.
+pub(super) fn identify_fault(fault: &Settings) -> String {
     let mut text = String::new();
     for (key, value) in fault.iter() {
-        if !["at", "for", "by", "nth"].contains(&key) {
+        if !["at", "for", "by", "nth", "count"].contains(&key) {
             text += &format!("{key} = {value}\n");
         }
     }
@@ -227,24 +243,38 @@ pub(super) fn has_random_losses(draft: &Draft) -> bool {
 }
 
 fn has_random_loss(table: &Settings) -> bool {
-    RANDOM_LOSS.iter().any(|key| table.has_key(key))
+    let reorders =
+        table.has_key("reorder") && table.has_key("reorder_by") && !table.has_key("kind");
+    reorders || RANDOM_LOSS.iter().any(|key| table.has_key(key))
 }
 
-/// Replaces the random loss and duplication of messages with a `drop` or `duplicate` fault for each
-/// message.
-pub(super) fn make_losses_explicit(draft: &Draft, log: &InjectionLog) -> Draft {
+/// Replaces the random loss, duplication and reordering of messages with a `drop`, `duplicate` or
+/// `delay` fault for each message.
+pub(super) fn make_losses_explicit(
+    draft: &Draft,
+    log: &InjectionLog,
+    selector: MessageSelector,
+) -> Draft {
     let mut explicit = draft.clone();
     for key in RANDOM_LOSS {
         explicit.section_mut("[network]").remove_setting(key);
     }
 
+    let network = explicit.section_mut("[network]");
+    let reorder_by = network.duration("reorder_by");
+    if reorder_by.is_some() {
+        network.remove_setting("reorder");
+        network.remove_setting("reorder_by");
+    }
+
     let choose_fault = |message: &RoutedMessage| match message.latency {
         Err(Loss::Chance | Loss::Burst | Loss::Corrupted) => Some(("drop", None)),
+        Ok(_) if message.is_reordered && reorder_by.is_some() => Some(("delay", reorder_by)),
         Ok(_) if message.is_duplicated => Some(("duplicate", None)),
         _ => None,
     };
 
-    add_message_faults(explicit, log, choose_fault).unwrap_or_else(|| draft.clone())
+    add_message_faults(explicit, log, selector, choose_fault).unwrap_or_else(|| draft.clone())
 }
 
 /// Gives all messages the same `latency`, and adds a `delay` fault for each message that took
@@ -269,24 +299,30 @@ pub(super) fn make_delays_explicit(
         _ => None,
     };
 
-    add_message_faults(explicit, log, choose_fault).unwrap_or_else(|| draft.clone())
+    add_message_faults(explicit, log, MessageSelector::Position, choose_fault)
+        .unwrap_or_else(|| draft.clone())
 }
 
+/// A kind of message, its sender and its receiver. A fault cannot name a client, so `None` selects
+/// all nodes and clients.
+type MessageFilter = (&'static str, Option<NodeId>, Option<NodeId>);
+
 /// `choose_fault` returns the kind of fault for a message, and the added latency of a `delay`.
-///
-/// A fault selects its message by position, as in "the third `Vote` from n1 to n0". Unlike the send
-/// time, the position survives most edits of the scenario.
 fn add_message_faults(
     mut draft: Draft,
     log: &InjectionLog,
+    selector: MessageSelector,
     choose_fault: impl Fn(&RoutedMessage) -> Option<(&'static str, Option<SimDuration>)>,
 ) -> Option<Draft> {
-    if log.messages.iter().filter_map(&choose_fault).count() > MAX_MESSAGE_FAULTS {
+    let max_faults = match selector {
+        MessageSelector::Position => MAX_MESSAGE_FAULTS,
+        MessageSelector::Time => MAX_TIMED_MESSAGE_FAULTS,
+    };
+    if log.messages.iter().filter_map(&choose_fault).count() > max_faults {
         return None;
     }
 
-    // A fault cannot name a client, so `None` selects all nodes and clients.
-    let mut counts: BTreeMap<(&str, Option<NodeId>, Option<NodeId>), u64> = BTreeMap::new();
+    let mut send_times: BTreeMap<MessageFilter, Vec<SimTime>> = BTreeMap::new();
 
     for message in &log.messages {
         // Nodes send their first messages before any fault begins.
@@ -301,7 +337,8 @@ fn add_message_faults(
         selectors.dedup();
 
         for (from, to) in selectors {
-            *counts.entry((message.kind, from, to)).or_default() += 1;
+            let times = send_times.entry((message.kind, from, to)).or_default();
+            times.push(message.sent);
         }
 
         let Some((kind, by)) = choose_fault(message) else {
@@ -311,10 +348,7 @@ fn add_message_faults(
         let mut table = Settings::default();
         table.insert_setting("kind", SettingValue::Text(kind.to_owned()));
         table.insert_setting("message", SettingValue::Text(message.kind.to_owned()));
-        table.insert_setting(
-            "nth",
-            SettingValue::Count(counts[&(message.kind, from, to)]),
-        );
+        select_last_message(&mut table, &send_times[&(message.kind, from, to)], selector);
 
         for (key, node) in [("from", from), ("to", to)] {
             if let Some(node) = node {
@@ -330,4 +364,26 @@ fn add_message_faults(
     }
 
     Some(draft)
+}
+
+/// `send_times` has the times of all messages that match the `fault`, up to the selected one.
+fn select_last_message(fault: &mut Settings, send_times: &[SimTime], selector: MessageSelector) {
+    /// The message may be sent this much earlier in a variant.
+    const MAX_LEAD: u64 = 10_000_000;
+
+    let mut skipped = 0;
+    if selector == MessageSelector::Time {
+        let sent = send_times[send_times.len() - 1];
+        skipped = send_times.partition_point(|time| *time < sent);
+
+        let previous = send_times[..skipped].last().copied();
+        let gap = sent.since(previous.unwrap_or(SimTime::ZERO)).as_ns();
+        let at = SimDuration::from_ns(sent.as_ns() - (gap / 2).min(MAX_LEAD));
+        fault.insert_setting("at", SettingValue::Duration(at));
+    }
+
+    let nth = (send_times.len() - skipped) as u64;
+    if nth > 1 || selector == MessageSelector::Position {
+        fault.insert_setting("nth", SettingValue::Count(nth));
+    }
 }

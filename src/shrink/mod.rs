@@ -4,8 +4,10 @@
 //!    some seed.
 //! 2. `explicit` replaces the random faults with the faults of the smallest failing run.
 //! 3. The search continues, and can now remove single faults and messages. `ineffective` removes
-//!    the faults that only shift the timing.
-//! 4. `ablation` measures what the failure depends on.
+//!    the faults without any effect.
+//! 4. `pinning` keeps the timing of the run, and removes the faults and operations that only shift
+//!    it.
+//! 5. `ablation` measures what the failure depends on.
 //!
 //! Each variant is the text of a scenario file, so the result reproduces the failure on its own.
 
@@ -15,6 +17,8 @@ mod draft;
 mod edits;
 mod explicit;
 mod ineffective;
+mod merges;
+mod pinning;
 mod random_faults;
 mod report;
 mod search;
@@ -30,8 +34,9 @@ use crate::scenario::Scenario;
 use crate::sweep::{Interrupt, RunFunction};
 use ablation::Ablation;
 use draft::Draft;
-use edits::{Edit, list_fault_removals, list_large_edits, list_small_edits, round_down, round_up};
+use edits::{Edit, list_large_edits, list_removals, list_small_edits, round_down, round_up};
 use ineffective::{list_ineffective_kinds, remove_inapplicable_faults, remove_ineffective_faults};
+use pinning::remove_with_pins;
 use search::{Case, Search, calculate_cost, has_explicit_faults};
 pub(crate) use search::{RunSize, find_reason};
 
@@ -39,6 +44,10 @@ pub(crate) use search::{RunSize, find_reason};
 pub(crate) const MAX_WORK: u64 = 60_000_000;
 
 const MAX_READABLE_FAULTS: u64 = 20;
+/// With so few faults, the search tries new seeds before it pins the timing.
+const MAX_UNPINNED_FAULTS: u64 = 8;
+/// With more faults left, the search starts again from other seeds.
+const MAX_FAULTS_OF_SIMPLE_RUN: u64 = 7;
 
 pub(crate) struct Environment<'a> {
     pub(crate) runner: RunFunction<'a>,
@@ -71,6 +80,8 @@ pub(crate) struct ShrunkScenario {
     pub(crate) size: RunSize,
     /// Counts the tables of `[[faults]]`, and the probabilities that caused a fault.
     pub(crate) fault_sources: usize,
+    /// Describes the pinned deliveries and draws.
+    pub(crate) pins: Vec<String>,
     /// False if the run still has random faults.
     pub(crate) has_explicit_faults: bool,
     /// The kinds of fault that the original run injected, and that the shrunk run lacks.
@@ -103,12 +114,14 @@ pub(crate) fn shrink(
         .reproduce(&draft, &seed)
         .or_else(|| search.reproduce(&expecting, &seed))?;
 
+    search.ends_runs_at_time_limit = true;
     let first = stop_at_violation(&mut search, &original).unwrap_or_else(|| original.clone());
     let mut best = find_smallest_case(&mut search, first);
     remove_unused_settings(&mut search, &mut best);
 
     search.ignore_earlier_interrupt();
     let best = finish_case(&mut search, best);
+    let described = pinning::describe_operations(&search, &best);
     let runs = search.runs;
 
     // The measurements are optional, so an earlier interrupt also ends them.
@@ -116,9 +129,7 @@ pub(crate) fn shrink(
     let ablation = Ablation::measure(&mut search, &original, &best);
 
     let description = describe::describe_case(&best);
-    let text = best
-        .draft
-        .clone()
+    let text = described
         .expect_violation(expected_check)
         .add_seed_and_description(&best.seed, &description)
         .to_toml();
@@ -129,6 +140,7 @@ pub(crate) fn shrink(
         original_size: RunSize::new(&draft, scenario, outcome),
         size: best.size,
         fault_sources: best.draft.list_faults().count() + best.random_faults.len(),
+        pins: describe::describe_pins(&best.draft),
         has_explicit_faults: has_explicit_faults(&best.draft) && best.random_faults.is_empty(),
         removed_kinds: list_removed_kinds(outcome, &best),
         ineffective_kinds: list_ineffective_kinds(&best),
@@ -192,30 +204,32 @@ fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Case {
     let max_work = search.environment.max_work;
     let share = |percent: u64| max_work / 100 * percent;
 
-    remove_inapplicable_faults(search, &mut best, share(25));
+    remove_inapplicable_faults(search, &mut best, share(10));
     if !has_explicit_faults(&best.draft) {
-        improve(search, &mut best, share(45));
+        shrink_random_faults(search, &mut best, share(35));
     }
 
     let random = best.clone();
-    if let Some(case) = search.convert(&best, explicit::make_faults_explicit, share(60)) {
-        best = case;
-    }
+    let mut has_converged = shrink_run(search, &mut best, share(90));
 
-    if explicit::has_random_losses(&best.draft) {
-        improve_with_same_seed(search, &mut best, share(65));
-
-        if let Some(case) = search.convert(&best, explicit::make_losses_explicit, share(70)) {
-            best = case;
+    // Another seed may reach the same failure on a shorter path.
+    while best.size.faults > MAX_FAULTS_OF_SIMPLE_RUN
+        && !has_explicit_faults(&random.draft)
+        && !search.must_stop(share(75))
+        && let Some(mut other) = search.find_other_failure(&random, share(75))
+    {
+        let has_other_converged = shrink_run(search, &mut other, share(90));
+        if other.cost < best.cost && other.size.faults <= best.size.faults {
+            best = other;
+            has_converged = has_other_converged;
         }
     }
 
-    let mut has_converged = improve(search, &mut best, share(85));
-    if remove_ineffective_faults(search, &mut best, share(90)) {
+    if remove_ineffective_faults(search, &mut best, share(92)) {
         has_converged = false;
     }
 
-    if let Some(case) = replace_random_latency(search, &best, share(92)) {
+    if let Some(case) = replace_random_latency(search, &best, share(94)) {
         best = case;
         has_converged = false;
     }
@@ -239,6 +253,71 @@ fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Case {
     }
 
     best
+}
+
+/// Makes the faults of `best` explicit, and removes them one by one. Returns false if the search
+/// had to stop while it still made gains.
+fn shrink_run(search: &mut Search<'_>, best: &mut Case, max_work: u64) -> bool {
+    let start = search.work;
+    let share = |percent: u64| start + max_work.saturating_sub(start) / 100 * percent;
+
+    // A new seed rarely repeats a failure that still has many faults.
+    let is_pinned =
+        best.size.faults > MAX_UNPINNED_FAULTS && remove_with_pins(search, best, share(80));
+
+    if !is_pinned || !has_explicit_faults(&best.draft) {
+        let work = search.work;
+        let limit = |percent| max_work.min(work + search.environment.max_work / 100 * percent);
+        make_explicit(search, best, [5, 7, 10].map(limit));
+    }
+
+    // Pins and new seeds remove different faults, so each can make room for the other.
+    let mut has_converged = improve(search, best, share(85));
+    while remove_with_pins(search, best, max_work) {
+        has_converged = improve(search, best, share(92));
+    }
+
+    has_converged
+}
+
+fn shrink_random_faults(search: &mut Search<'_>, best: &mut Case, max_work: u64) {
+    /// The work for each attempt to find an earlier failure, in percent.
+    const SHARE_OF_ATTEMPT: u64 = 25;
+    const RUNS_PER_FAULT: u64 = 50;
+
+    let attempt = search.environment.max_work / 100 * SHARE_OF_ATTEMPT;
+    improve(search, best, max_work);
+
+    // Each fault needs some runs of its own in the later steps.
+    let is_expensive = |case: &Case| {
+        let work = case.size.faults.saturating_mul(case.size.events);
+        work > attempt / RUNS_PER_FAULT
+    };
+
+    while is_expensive(best) && !search.must_stop(max_work) {
+        let max_attempt = max_work.min(search.work + attempt);
+        let Some(earlier) = search.find_earlier_failure(best, max_attempt) else {
+            return;
+        };
+
+        *best = earlier;
+        improve(search, best, max_work);
+    }
+}
+
+/// The three steps end when the work reaches their entry of `max_work`.
+fn make_explicit(search: &mut Search<'_>, best: &mut Case, max_work: [u64; 3]) {
+    if let Some(case) = search.convert(best, explicit::make_faults_explicit, max_work[0]) {
+        *best = case;
+    }
+
+    if explicit::has_random_losses(&best.draft) {
+        improve_with_same_seed(search, best, max_work[1]);
+
+        if let Some(case) = search.convert(best, explicit::make_losses_explicit, max_work[2]) {
+            *best = case;
+        }
+    }
 }
 
 /// Removes or simplifies the assumptions of the protocol that have no effect on the events of
@@ -268,10 +347,12 @@ fn improve_with_same_seed(search: &mut Search<'_>, best: &mut Case, max_work: u6
 }
 
 /// Whenever a round gains little, the next round tries each edit with more seeds. Returns false if
-/// the search had to stop early.
+/// the search had to stop while it still made gains.
 fn improve(search: &mut Search<'_>, best: &mut Case, max_work: u64) -> bool {
     const MAX_SEEDS: u64 = 256;
     const LARGE_GAIN: f64 = 0.3;
+
+    search.expect_gain(best);
 
     let mut seeds = 1;
     while seeds <= MAX_SEEDS && !search.must_stop(max_work) {
@@ -286,6 +367,7 @@ fn improve(search: &mut Search<'_>, best: &mut Case, max_work: u64) -> bool {
         }
     }
 
+    search.gain_limit = None;
     !search.must_stop(max_work)
 }
 
@@ -298,7 +380,7 @@ fn replace_random_latency(search: &mut Search<'_>, best: &Case, max_work: u64) -
     }
 
     let log = search.record_injections(&best.scenario, &best.seed);
-    let list_removals = |case: &Case| list_fault_removals(&case.draft);
+    let list_removals = |case: &Case| list_removals(&case.draft);
 
     for (latency, limit) in list_delay_variants(&log) {
         let draft = explicit::make_delays_explicit(&best.draft, &log, latency, limit);

@@ -15,7 +15,12 @@ impl fmt::Display for RunSize {
         let operations = pluralize(self.operations, "operation", "operations");
         let events = pluralize(self.events, "event", "events");
 
-        write!(f, "{faults}, {operations}, {events}")
+        write!(f, "{faults}, {operations}, {events}")?;
+        if self.count_pins() > 0 {
+            write!(f, ", {}", pluralize(self.count_pins(), "pin", "pins"))?;
+        }
+
+        Ok(())
     }
 }
 
@@ -24,6 +29,7 @@ impl ShrunkScenario {
     pub(crate) fn list_findings(&self) -> Vec<(String, Vec<String>)> {
         let mut findings = vec![
             ("faults".to_owned(), self.describe_needed_faults()),
+            ("pins".to_owned(), self.pins.clone()),
             ("chance".to_owned(), self.describe_chance()),
         ];
         findings.retain(|(_, sentences)| !sentences.is_empty());
@@ -36,12 +42,14 @@ impl ShrunkScenario {
         let mut faults = Vec::new();
 
         for fault in tested {
-            let verb = if fault.needed {
-                "needs"
+            let name = &fault.fault;
+            faults.push(if fault.needed {
+                format!("The failure needs {name}.")
+            } else if fault.shifts_timing {
+                format!("With other timing, the failure also occurs without {name}.")
             } else {
-                "also occurs without"
-            };
-            faults.push(format!("The failure {verb} {}.", fault.fault));
+                format!("The failure also occurs without {name}.")
+            });
         }
 
         let untested = self.fault_sources - tested.len();
@@ -135,12 +143,13 @@ impl ShrunkScenario {
         let mut table = Table::default();
         table.add_heading(
             "run",
-            ["faults", "operations", "events", "nodes", "clients"],
+            ["faults", "pins", "operations", "events", "nodes", "clients"],
         );
 
         for (label, size) in [("original", self.original_size), ("shrunk", self.size)] {
             let cells = [
                 size.faults,
+                size.count_pins(),
                 size.operations,
                 size.events,
                 size.nodes.into(),

@@ -6,18 +6,21 @@
 //! different times of its faults.
 
 use std::io;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::draft::{Draft, is_explicit};
-use super::edits::{Edit, perturb_faults};
-use super::explicit::{has_random_losses, remove_rejected_faults};
+use super::draft::{Draft, PINNED_DELIVERIES, PINNED_DRAWS, PINNED_OPERATIONS, is_explicit};
+use super::edits::{Edit, perturb_faults, round_up};
+use super::explicit::{MessageSelector, has_random_losses, remove_rejected_faults};
 use super::ineffective::IneffectiveFaults;
+use super::pinning::find_usual_latencies;
 use super::random_faults::{RandomFault, list_random_faults};
 use super::{Environment, Progress};
 use crate::base::keys::{SettingValue, Settings, Target};
-use crate::base::{Digest, ForkedSeed, Latency, Seed, SimTime};
-use crate::engine::InjectionLog;
+use crate::base::{Digest, ForkedSeed, Latency, Seed, SimDuration, SimTime};
+use crate::engine::{InjectionLog, ModelRun};
 use crate::run::{Cause, CheckResult, FaultOccurrence, Outcome, Watcher};
 use crate::scenario::Scenario;
 use crate::sweep::{Interrupt, in_order_with_window, run_guarded};
@@ -47,6 +50,8 @@ pub(crate) struct RunSize {
     pub(crate) events: u64,
     pub(crate) nodes: u32,
     pub(crate) clients: u32,
+    pub(crate) pinned_deliveries: u64,
+    pub(crate) pinned_draws: u64,
 }
 
 impl RunSize {
@@ -71,7 +76,13 @@ impl RunSize {
             events: counters.events,
             nodes: scenario.nodes,
             clients: scenario.clients.clients,
+            pinned_deliveries: draft.list_positions(PINNED_DELIVERIES).len() as u64,
+            pinned_draws: draft.list_positions(PINNED_DRAWS).len() as u64,
         }
+    }
+
+    pub(super) fn count_pins(self) -> u64 {
+        self.pinned_deliveries + self.pinned_draws
     }
 }
 
@@ -99,13 +110,15 @@ impl Case {
 /// gain at any size.
 pub(super) fn calculate_cost(draft: &Draft, scenario: &Scenario, outcome: &Outcome) -> f64 {
     let log = |count: u64| libm::log(count as f64);
+    let size = RunSize::new(draft, scenario, outcome);
     let RunSize {
         faults,
         operations,
         events,
         nodes,
         clients,
-    } = RunSize::new(draft, scenario, outcome);
+        ..
+    } = size;
     let counters = &outcome.counters;
     let affected_messages =
         counters.messages_dropped + counters.messages_delayed + counters.messages_repeated;
@@ -116,6 +129,10 @@ pub(super) fn calculate_cost(draft: &Draft, scenario: &Scenario, outcome: &Outco
         _ => 1,
     };
     let declared: usize = draft.list_faults().map(targets).sum();
+
+    // A reader can skip the pinned tables at first.
+    let text = draft.without_pinned_tables().to_toml().len();
+    let pinned_text = draft.to_toml().len() - text;
 
     2.0 * log(1 + (faults + counters.messages_degraded).max(declared as u64))
         + log(4 + operations)
@@ -128,7 +145,9 @@ pub(super) fn calculate_cost(draft: &Draft, scenario: &Scenario, outcome: &Outco
         + 1.5 * is_random(&scenario.network.links.latency)
         + 0.5 * is_random(&scenario.disk.sync)
         + 0.2 * outcome.forks.len() as f64
-        + 0.002 * draft.to_toml().len() as f64
+        + 0.5 * log(1 + size.count_pins())
+        + 0.002 * text as f64
+        + 0.0004 * pinned_text as f64
 }
 
 /// Two failures have the same reason if the same check fails first, with the same kind of
@@ -144,11 +163,15 @@ pub(crate) fn find_reason(outcome: &Outcome) -> Option<String> {
 
 /// The start of a run costs about as much time as this number of events.
 const EVENTS_PER_START: u64 = 300;
+/// The same holds for reading a table of a scenario file.
+const EVENTS_PER_TABLE: u64 = 15;
 /// An event of a program, and the start of a program, each count as this number of events.
 const EVENTS_PER_TURN: u64 = 50;
 const EVENTS_PER_PROGRAM: u64 = 50_000;
 /// Smaller gains are not worth another pass over all edits.
 const MIN_GAIN: f64 = 0.001;
+/// One fault or one operation less is a clear gain, and a rounder time is not.
+const CLEAR_GAIN: f64 = 0.15;
 
 fn estimate_work(scenario: &Scenario, events: u64) -> u64 {
     match scenario.maelstrom() {
@@ -183,10 +206,25 @@ pub(super) struct Search<'a> {
     next_seed: u64,
     /// The cases that the search has improved on, as long as their faults were random.
     random_cases: Vec<Case>,
+    /// All variants follow the timing of this run.
+    pub(super) model: Option<ModelRun>,
+    /// The latencies that the network of the original run causes without faults.
+    pub(super) latencies: RangeInclusive<SimDuration>,
+    /// Ends the passes early if they gain little.
+    pub(super) gain_limit: Option<GainLimit>,
+    /// False for the few runs without which the search has no result.
+    pub(super) ends_runs_at_time_limit: bool,
+}
+
+/// The search expects a clear gain over `cost` before its work reaches `max_work`.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct GainLimit {
+    cost: f64,
+    max_work: u64,
 }
 
 /// Replaces random choices of a draft with the injections of one of its runs.
-pub(super) type Conversion = fn(&Draft, &InjectionLog) -> Draft;
+pub(super) type Conversion = fn(&Draft, &InjectionLog, MessageSelector) -> Draft;
 
 /// The result of one task of the search.
 #[derive(Default)]
@@ -223,18 +261,22 @@ impl<'a> Search<'a> {
             work: 0,
             next_seed: 0,
             random_cases: Vec::new(),
+            model: None,
+            latencies: find_usual_latencies(scenario),
+            gain_limit: None,
+            ends_runs_at_time_limit: false,
         };
 
         let seed = outcome.forked_seed();
         search.has_control =
             !scenario.bugs.is_empty() && search.passes_without_bugs(scenario, &seed, u64::MAX);
-        search.exceeds_disk_limit = search.record_injections(scenario, &seed).exceeds_disk_limit;
+        search.exceeds_disk_limit = search.damages_too_many_disks(scenario, &seed);
 
         Some(search)
     }
 
-    /// Returns `None` if the run was interrupted. A run with more than `max_events` events ends
-    /// early.
+    /// Returns `None` after an interrupt, or at the time limit. A run with more than `max_events`
+    /// events ends early.
     pub(super) fn run(
         &self,
         scenario: &Scenario,
@@ -243,9 +285,18 @@ impl<'a> Search<'a> {
     ) -> Option<Outcome> {
         let runner = self.environment.runner;
         let scenario = scenario.with_forks(seed);
-        let mut limit = EventLimit { left: max_events };
+        let mut limit = RunLimit {
+            events_left: max_events,
+            steps: 0,
+            is_late: &|| self.is_past_time_limit(),
+        };
 
-        run_guarded(runner, &scenario, seed.seed, &mut limit, &self.interrupt).ok()
+        let outcome = run_guarded(runner, &scenario, seed.seed, &mut limit, &self.interrupt);
+        outcome.ok().filter(|_| !self.is_past_time_limit())
+    }
+
+    fn is_past_time_limit(&self) -> bool {
+        self.ends_runs_at_time_limit && (self.environment.elapsed_share)() >= 1.0
     }
 
     /// With too many nodes down, even a correct protocol can fail.
@@ -293,35 +344,49 @@ impl<'a> Search<'a> {
         max_events: u64,
         accepts: impl Fn(&Case) -> bool,
     ) -> Trial {
-        let mut trial = Trial {
-            work: EVENTS_PER_START,
-            ..Trial::default()
-        };
-        let Some(scenario) = (self.environment.read)(&draft.to_toml()) else {
-            return trial;
+        let mut trial = match (self.environment.read)(&draft.to_toml()) {
+            Some(mut scenario) => {
+                Arc::make_mut(&mut scenario.pins).model = self.model.clone();
+                self.try_scenario(draft, &scenario, seeds, max_events, accepts)
+            }
+            None => Trial::default(),
         };
 
+        trial.work += EVENTS_PER_START + EVENTS_PER_TABLE * draft.tables.len() as u64;
+        trial
+    }
+
+    /// `scenario` has the tables of `draft`.
+    fn try_scenario(
+        &self,
+        draft: &Draft,
+        scenario: &Scenario,
+        seeds: &[ForkedSeed],
+        max_events: u64,
+        accepts: impl Fn(&Case) -> bool,
+    ) -> Trial {
+        let mut trial = Trial::default();
         for (index, seed) in seeds.iter().enumerate() {
             if index > 0 && self.is_cancelled() {
                 break;
             }
 
-            let Some(outcome) = self.run(&scenario, seed, max_events) else {
+            let Some(outcome) = self.run(scenario, seed, max_events) else {
                 break;
             };
 
             let events = outcome.counters.events;
             trial.runs += 1;
-            trial.work += estimate_work(&scenario, events);
+            trial.work += estimate_work(scenario, events);
 
             let is_complete = events < max_events;
             if !is_complete || !self.has_same_reason(&outcome) {
                 continue;
             }
 
-            if let Some(case) = Case::new(draft, &scenario, &outcome)
+            if let Some(case) = Case::new(draft, scenario, &outcome)
                 && accepts(&case)
-                && self.has_original_cause(&scenario, seed, max_events)
+                && self.has_original_cause(scenario, seed, max_events)
             {
                 trial.found = Some(case);
                 break;
@@ -334,18 +399,73 @@ impl<'a> Search<'a> {
     /// Returns false if the edits may have caused the failure: the variant damages too many disks,
     /// or it also fails without its planted bugs.
     fn has_original_cause(&self, scenario: &Scenario, seed: &ForkedSeed, max_events: u64) -> bool {
-        let damages_disks = scenario
-            .faults
-            .iter()
-            .any(|fault| fault.action.damages_durable_data());
-        if damages_disks
-            && !self.exceeds_disk_limit
-            && self.record_injections(scenario, seed).exceeds_disk_limit
-        {
+        if !self.exceeds_disk_limit && self.damages_too_many_disks(scenario, seed) {
             return false;
         }
 
-        !self.has_control || self.passes_without_bugs(scenario, seed, max_events)
+        // A run that ended at the time limit proves nothing.
+        (!self.has_control || self.passes_without_bugs(scenario, seed, max_events))
+            && !self.is_past_time_limit()
+    }
+
+    fn damages_too_many_disks(&self, scenario: &Scenario, seed: &ForkedSeed) -> bool {
+        let mut faults = scenario.faults.iter();
+
+        faults.any(|fault| fault.action.damages_durable_data())
+            && self.record_injections(scenario, seed).exceeds_disk_limit
+    }
+
+    /// Finds the first of the `groups` of recorded values that the failure of `case` does not need.
+    /// The model of `case` then lacks these values.
+    pub(super) fn stop_following(
+        &mut self,
+        case: &mut Case,
+        groups: &[&[usize]],
+        max_work: u64,
+    ) -> Option<usize> {
+        if self.must_stop(max_work) {
+            return None;
+        }
+
+        let try_group = |search: &Self, index: usize, _| {
+            let mut scenario = case.scenario.clone();
+            if let Some(model) = &mut Arc::make_mut(&mut scenario.pins).model {
+                model.ignore_values(groups[index]);
+            }
+
+            let own_seed = std::slice::from_ref(&case.seed);
+            let accepts = |variant: &Case| variant.cost < case.cost + CLEAR_GAIN;
+            search.try_scenario(
+                &case.draft,
+                &scenario,
+                own_seed,
+                limit_events(case),
+                accepts,
+            )
+        };
+
+        let (index, variant) = self.find_first(groups.len(), 0, max_work, case.size, try_group)?;
+        *case = variant;
+        Some(index)
+    }
+
+    /// From now on, the passes end if they gain little on `best` for some time. The more faults
+    /// `best` has, the more work a further gain is worth.
+    pub(super) fn expect_gain(&mut self, best: &Case) {
+        const MIN_WORK: u64 = 1_000_000;
+
+        let percent = match best.size.faults {
+            _ if !has_explicit_faults(&best.draft) => 4,
+            0 | 1 => 2,
+            2 => 4,
+            _ => 8,
+        };
+        let work = self.environment.max_work / 100 * percent;
+
+        self.gain_limit = Some(GainLimit {
+            cost: best.cost,
+            max_work: self.work + work.max(MIN_WORK),
+        });
     }
 
     /// Tries each edit of `list_edits` once, and applies each edit that lowers the cost. An edit
@@ -375,8 +495,13 @@ impl<'a> Search<'a> {
             };
 
             let earlier = std::mem::replace(best, smaller);
-            if !has_explicit_faults(&earlier.draft) {
+            if !has_explicit_faults(&earlier.draft) && self.model.is_none() {
                 self.random_cases.push(earlier);
+            }
+
+            let is_clear_gain = |limit: GainLimit| best.cost < limit.cost - CLEAR_GAIN;
+            if self.gain_limit.is_some_and(is_clear_gain) {
+                self.expect_gain(best);
             }
 
             position += index;
@@ -395,6 +520,12 @@ impl<'a> Search<'a> {
 
         let draft = edit.apply(&best.draft);
         let can_perturb = has_explicit_faults(&draft) && draft.list_faults().next().is_some();
+
+        // The random workload would follow the model, and no edit could remove its operations.
+        let unpins = best.draft.has_table(PINNED_OPERATIONS) && !draft.has_table(PINNED_OPERATIONS);
+        if self.model.is_some() && unpins && matches!(edit, Edit::RemoveTables(_)) {
+            return Trial::default();
+        }
 
         let mut seeds = Vec::new();
         if *edit != Edit::Nothing {
@@ -467,6 +598,55 @@ impl<'a> Search<'a> {
         Some(case)
     }
 
+    /// Looks for a seed with which the random faults of `best` cause the failure much sooner.
+    ///
+    /// A failure is about as likely in many short runs as in a long one with the same events. But a
+    /// short run has only a part of the faults.
+    pub(super) fn find_earlier_failure(&mut self, best: &Case, max_work: u64) -> Option<Case> {
+        const DIVISORS: [u64; 7] = [8, 4, 8, 2, 8, 4, 8];
+
+        let healing = best.scenario.liveness.healing;
+        let faults_end = healing
+            .map(|healing| healing.at)
+            .filter(|at| *at <= best.ended);
+
+        let try_seeds = |search: &Self, index: usize, first_seed: u64| {
+            let divisor = DIVISORS[index % DIVISORS.len()];
+
+            // A failure after the end of faults comes sooner only if they end sooner.
+            let (draft, max_events) = match faults_end {
+                Some(at) => {
+                    let since = at.since(SimTime::ZERO);
+                    let earlier = round_up(SimDuration::from_ns(since.as_ns() / divisor), 2);
+                    let by = since - earlier.min(since);
+                    (
+                        Edit::Advance { since, by }.apply(&best.draft),
+                        best.size.events,
+                    )
+                }
+                None => (best.draft.clone(), best.size.events / divisor + 1),
+            };
+
+            let seeds = list_seeds_of_task(first_seed);
+            search.try_seeds(&draft, &seeds, max_events, |case| case.cost < best.cost)
+        };
+
+        let (_, case) =
+            self.find_first(MAX_TASKS, SEEDS_PER_TASK, max_work, best.size, try_seeds)?;
+        Some(case)
+    }
+
+    /// Looks for another seed with which `case` fails.
+    pub(super) fn find_other_failure(&mut self, case: &Case, max_work: u64) -> Option<Case> {
+        let try_seeds = |search: &Self, _, first_seed: u64| {
+            let seeds = list_seeds_of_task(first_seed);
+            search.try_seeds(&case.draft, &seeds, limit_events(case), |_| true)
+        };
+
+        let found = self.find_first(MAX_TASKS, SEEDS_PER_TASK, max_work, case.size, try_seeds);
+        found.map(|(_, case)| case)
+    }
+
     /// Makes the random choices of `best` explicit with `convert`. If the failure then disappears,
     /// the function tries other failing seeds, and then the earlier, larger cases.
     pub(super) fn convert(
@@ -480,7 +660,7 @@ impl<'a> Search<'a> {
         self.ignore_earlier_interrupt();
         let earlier = std::mem::take(&mut self.random_cases);
 
-        if let Some(case) = self.try_conversion(best, convert).found {
+        if let Some(case) = self.convert_once(best, convert, MessageSelector::Position) {
             return Some(case);
         }
 
@@ -491,16 +671,35 @@ impl<'a> Search<'a> {
             return Some(case);
         }
 
-        earlier
-            .iter()
-            .rev()
-            .find_map(|case| self.try_conversion(case, convert).found)
+        for case in earlier.iter().rev() {
+            if self.must_stop(self.environment.max_work) {
+                break;
+            }
+            if let Some(case) = self.convert_once(case, convert, MessageSelector::Position) {
+                return Some(case);
+            }
+        }
+
+        None
     }
 
-    fn try_conversion(&self, case: &Case, convert: Conversion) -> Trial {
+    /// Makes the random choices of `case` explicit, and tries only its own seed.
+    pub(super) fn convert_once(
+        &mut self,
+        case: &Case,
+        convert: Conversion,
+        selector: MessageSelector,
+    ) -> Option<Case> {
+        let trial = self.try_conversion(case, convert, selector);
+        self.runs += trial.runs;
+        self.work += trial.work;
+        trial.found
+    }
+
+    fn try_conversion(&self, case: &Case, convert: Conversion, selector: MessageSelector) -> Trial {
         let log = self.record_injections(&case.scenario, &case.seed);
         let is_valid = |draft: &Draft| (self.environment.read)(&draft.to_toml()).is_some();
-        let converted = remove_rejected_faults(convert(&case.draft, &log), is_valid);
+        let converted = remove_rejected_faults(convert(&case.draft, &log, selector), is_valid);
 
         let own_seed = std::slice::from_ref(&case.seed);
         self.try_seeds(&converted, own_seed, u64::MAX, |_| true)
@@ -513,7 +712,7 @@ impl<'a> Search<'a> {
             return trial;
         };
 
-        let converted = self.try_conversion(case, convert);
+        let converted = self.try_conversion(case, convert, MessageSelector::Position);
 
         // The conversion has repeated the run to record its injections.
         Trial {
@@ -562,7 +761,7 @@ impl<'a> Search<'a> {
             report_progress(Progress::Searching { runs, work, size });
             found = trial.found.map(|case| (index as usize, case));
 
-            if found.is_some() || work >= max_work || self.is_out_of_time(max_work) {
+            if found.is_some() || self.must_stop_at(work, max_work) {
                 Err(Done)
             } else {
                 Ok(())
@@ -580,7 +779,12 @@ impl<'a> Search<'a> {
     }
 
     pub(super) fn must_stop(&self, max_work: u64) -> bool {
-        self.work >= max_work || self.is_out_of_time(max_work)
+        self.must_stop_at(self.work, max_work)
+    }
+
+    fn must_stop_at(&self, work: u64, max_work: u64) -> bool {
+        let gains_little = self.gain_limit.is_some_and(|limit| work >= limit.max_work);
+        work >= max_work || gains_little || self.is_out_of_time(max_work)
     }
 
     /// Each step of the search gets the same share of the time as of the work. After Ctrl-C, no
@@ -605,9 +809,22 @@ impl<'a> Search<'a> {
     }
 }
 
+/// A task that only changes the seed reads its scenario once for this number of runs.
+const SEEDS_PER_TASK: u64 = 8;
+const MAX_TASKS: usize = 100_000;
+
+fn list_seeds_of_task(first_seed: u64) -> Vec<ForkedSeed> {
+    let seeds = first_seed..first_seed + SEEDS_PER_TASK;
+    seeds.map(|seed| Seed(seed).into()).collect()
+}
+
 /// A longer run can be simpler if it has fewer faults, but rarely a much longer one.
 fn limit_events(best: &Case) -> u64 {
-    best.size.events + best.size.events / 2 + 300
+    let events = best.size.events;
+
+    // With pinned timing, a variant fails at about the same time, or not at all.
+    let has_model = best.scenario.pins.model.is_some();
+    events + events / if has_model { 16 } else { 2 } + 300
 }
 
 /// Returns true if no fault of the draft has a random time, and the draft loses no messages at
@@ -624,22 +841,32 @@ pub(super) fn has_explicit_faults(draft: &Draft) -> bool {
     has_fixed_times && !has_random_losses(draft)
 }
 
-struct EventLimit {
-    left: u64,
+struct RunLimit<'a> {
+    events_left: u64,
+    /// Counts the events, and the steps of checks.
+    steps: u64,
+    is_late: &'a dyn Fn() -> bool,
 }
 
-impl Watcher for EventLimit {
+impl Watcher for RunLimit<'_> {
     fn on_event(&mut self, _: Digest) -> bool {
-        self.left -= 1;
-        self.left > 0
+        self.events_left = self.events_left.saturating_sub(1);
+        self.on_check_step()
     }
 
     fn describe_reached_limit(&self) -> Option<String> {
-        (self.left == 0).then(|| "the variant is longer than the smallest failing run".to_owned())
+        (self.events_left == 0).then(|| "the variant takes too long".to_owned())
     }
 
     /// The history of a run that ended at the limit needs no check.
     fn on_check_step(&mut self) -> bool {
-        self.left > 0
+        const STEPS_PER_TIME_CHECK: u64 = 64;
+
+        self.steps += 1;
+        if self.steps.is_multiple_of(STEPS_PER_TIME_CHECK) && (self.is_late)() {
+            self.events_left = 0;
+        }
+
+        self.events_left > 0
     }
 }

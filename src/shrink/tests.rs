@@ -1,6 +1,7 @@
 //! Compares explicit faults with the random runs that they come from, and tests the limits of the
 //! search.
 
+use super::explicit::MessageSelector::{Position, Time};
 use super::explicit::{
     make_delays_explicit, make_faults_explicit, make_losses_explicit, remove_rejected_faults,
 };
@@ -77,7 +78,7 @@ fn explicit_faults_repeat_the_random_run() {
             "every = { uniform = ['300ms', '600ms'] }, for = { uniform = ['10ms', '250ms'] }";
         assert_same_history(
             &format!("faults = [{{ {fault}, {times} }}]"),
-            make_faults_explicit,
+            |draft, log| make_faults_explicit(draft, log, Position),
         );
     }
 }
@@ -105,8 +106,10 @@ clients.calm_share = 1.0";
             let draft = Draft::new(&create_scenario_for_seed(&swarm, Seed(*seed)));
             let (_, random) = run(&draft.to_toml(), *seed);
             let is_valid = |draft: &Draft| try_read(&draft.to_toml()).is_some();
-            let explicit =
-                remove_rejected_faults(make_faults_explicit(&draft, &random.injections), is_valid);
+            let explicit = remove_rejected_faults(
+                make_faults_explicit(&draft, &random.injections, Position),
+                is_valid,
+            );
             run(&explicit.to_toml(), *seed).1.operations == random.operations
         };
 
@@ -123,13 +126,19 @@ clients.calm_share = 1.0";
 fn explicit_fault_follows_its_critical_moment() {
     let fault = "faults = [{ kind = 'crash', target = 'itself', when = { moment = 'elected', nth \
          = 1 }, for = '9ms' }]";
-    assert_same_history(fault, make_faults_explicit);
+    assert_same_history(fault, |draft, log| {
+        make_faults_explicit(draft, log, Position)
+    });
 }
 
 #[test]
 fn drop_faults_repeat_random_losses() {
-    let draft = assert_same_history("network.loss = 0.05", make_losses_explicit);
-    assert!(!draft.to_toml().contains("loss"));
+    for selector in [Position, Time] {
+        let convert = |draft: &Draft, log: &_| make_losses_explicit(draft, log, selector);
+        let keys = "network = { loss = 0.05, reorder = 0.05, reorder_by = '5ms' }";
+        let text = assert_same_history(keys, convert).to_toml();
+        assert!(!text.contains("loss") && !text.contains("reorder"));
+    }
 }
 
 #[test]

@@ -253,3 +253,119 @@ fn changed_run_shows_the_first_different_event() {
         ended.err
     );
 }
+
+#[test]
+fn sweep_suggests_a_command_for_each_kind_of_failure() {
+    let folder = Folder::new("shrink-suggested");
+    folder.write("bug.toml", BUG);
+    let bugs = "bugs=['raft/votes-by-length','raft/truncates-always','raft/sessions-by-clock']";
+    let sweep = format!("sweep bug.toml --set {bugs} --seeds 0..20 --max-failures 20 --out other");
+    let text = folder.atropos(&sweep).with(1).out;
+
+    let summary: Value = serde_json::from_str(&folder.read("other/bug/sweep.json")).unwrap();
+    let kinds = summary["kinds"].as_array().unwrap();
+    let commands: Vec<&str> = text
+        .lines()
+        .filter(|line| line.contains(" shrink bug.toml --set "))
+        .collect();
+    assert!(kinds.len() > 1 && commands.len() == kinds.len(), "{text}");
+
+    for (kind, command) in kinds.iter().zip(commands) {
+        let seed = kind["seeds"][0].as_str().unwrap();
+        let options = format!(" --seed {seed} --out other");
+        assert!(command.ends_with(&options), "{command}");
+    }
+}
+
+const PINS: &str = "protocol = 'raft'
+nodes = 3
+duration = '2s'
+network.latency = '1ms'
+disk.sync = '1ms'
+clients.count = 2
+pinned_operations = [{ client = 'c1', at = '1s', seed = 1 }, { client = 'c1', at = '1.5s' }]
+pinned_draws = [
+    { of = 'n0', purpose = 'protocol', at = '0s', seed = 1 },
+    { of = 'n1', purpose = 'protocol', at = '0s', seed = 2 },
+    { of = 'n2', purpose = 'protocol', at = '0s', seed = 3 },
+]
+";
+
+fn run_pinned(folder: &Folder, arguments: &str) -> Value {
+    let command = format!("run pins.toml --json {arguments}");
+    serde_json::from_str(&folder.atropos(&command).out).unwrap()
+}
+
+#[test]
+fn pins_replace_the_workload_timeouts_and_latencies() {
+    let folder = Folder::new("shrink-pins");
+    folder.write("pins.toml", PINS);
+    let [first, second] = [1, 2].map(|seed| run_pinned(&folder, &format!("--seed {seed}")));
+    assert_eq!(first["operations"]["ok"], 2);
+    assert!(first["election"].is_object() && first["election"] == second["election"]);
+
+    let mut deliveries = String::new();
+    for message in ["Read", "OpenSession"] {
+        deliveries += &format!(
+            "[[pinned_deliveries]]\nmessage = '{message}'\nfrom = 'c1'\nto = 'n1'\n\
+             at = '1s'\nlatency = '90ms'\n"
+        );
+    }
+
+    folder.write("pins.toml", &format!("{PINS}{deliveries}"));
+    let slow = run_pinned(&folder, "--seed 1");
+    let latency = |run: &Value| run["latency_ms"]["max"].as_f64().unwrap();
+    assert!(latency(&first) < 50.0 && latency(&slow) > 90.0, "{slow}");
+}
+
+#[test]
+fn invalid_pins_are_errors() {
+    let folder = Folder::new("shrink-invalid-pins");
+    for (old, new, error) in [
+        (
+            "'c1', at = '1s'",
+            "'c2', at = '1s'",
+            "from \"c0\" to \"c1\"",
+        ),
+        ("of = 'n2'", "of = 'c0'", "from \"n0\" to \"n2\""),
+        (", seed = 3", "", "`seed` is missing"),
+        ("seed = 3", "seed = '3+4@1s'", "without forks"),
+    ] {
+        folder.write("pins.toml", &PINS.replace(old, new));
+        let errors = folder.atropos("run pins.toml").with(2).err;
+        assert!(errors.contains(error), "{errors}");
+    }
+}
+
+#[test]
+fn report_counts_and_describes_pins() {
+    let folder = Folder::new("shrink-counts-pins");
+    let pin = "[[pinned_draws]]\nof = 'n1'\npurpose = 'disk'\nat = '1ms'\nseed = 1\n";
+    let seed = find_failing_seed(&folder, &format!("{BUG}{pin}"));
+    let report = shrink(&folder, &format!("--seed {seed} --for 1ns"));
+    assert_eq!(report["shrunk"]["pinned_draws"], 1);
+
+    let text = folder.read(report["file"].as_str().unwrap());
+    assert!(text.contains("Pinned: 1 random draw."), "{text}");
+
+    let page = folder.read(&format!("results/bug/shrunk-{seed}/timeline.html"));
+    assert!(page.contains("From 1ms on, n1 draws fixed random numbers for its disk."));
+}
+
+/// Few other seeds fail, and most of the 340 faults only shift the timing.
+#[test]
+#[ignore = "slow"]
+fn rare_failure_loses_its_faults_and_single_operations() {
+    let folder = Folder::new("shrink-rare");
+    let text = "protocol = 'raft'\npreset = 'hunt'\nnodes = 5\nraft.voters = 3\n\
+        bugs = ['raft/joint-counts-union']";
+    folder.write("bug.toml", text);
+
+    let report = shrink(&folder, "--seed 0x208d");
+    let count = |run: &str, key: &str| report[run][key].as_u64().unwrap();
+    assert!(count("original", "faults") > 300, "{report:#}");
+    assert!(
+        count("shrunk", "faults") <= 10 && count("shrunk", "operations") <= 5,
+        "{report:#}"
+    );
+}
