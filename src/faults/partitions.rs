@@ -1,5 +1,7 @@
 //! Partitions: faults that block links between nodes.
 
+use std::fmt;
+
 use super::schedule::selects_no_link;
 use super::swarm::{ClusterRequirement, FaultGenerator, SettingsSampler};
 use super::{Action, COMMON, FaultKind, OPTIONAL_FOR, require_single_key};
@@ -41,6 +43,43 @@ pub enum PartitionShape {
     /// Each occurrence draws one of Jepsen's shapes. The interval to the next occurrence begins at
     /// the end of this one.
     Drawn,
+}
+
+/// Continues the word `partition`.
+impl fmt::Display for PartitionShape {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let name = |target: &Target| match target {
+            Target::Nodes(nodes) => format!("{nodes:?}"),
+            Target::Leader => "the leader".to_owned(),
+            Target::Follower => "a follower".to_owned(),
+            Target::Random | Target::Some(1) => "a random node".to_owned(),
+            Target::Some(count) => format!("{count} random nodes"),
+            Target::Minority => "a minority".to_owned(),
+            Target::Next => "the next node".to_owned(),
+            Target::All => "all nodes".to_owned(),
+            Target::Itself => "the node of the moment".to_owned(),
+            Target::Peer => "the peer of the moment".to_owned(),
+            Target::Place { .. } | Target::Role { .. } => target.to_string(),
+        };
+
+        match self {
+            PartitionShape::Groups(groups) => write!(f, "into the groups {groups:?}"),
+            PartitionShape::OneWay(from, to) => {
+                write!(f, "one way from {} to {}", name(from), name(to))
+            }
+            PartitionShape::Isolate(target) => write!(f, "isolates {}", name(target)),
+            PartitionShape::Between(one, other) => {
+                write!(f, "between {} and {}", name(one), name(other))
+            }
+            PartitionShape::Bridge(target) => write!(f, "into halves, bridged by {}", name(target)),
+            PartitionShape::Star(target) => write!(f, "into a star around {}", name(target)),
+            PartitionShape::Ring(target) => write!(f, "into a ring of {}", name(target)),
+            PartitionShape::Chain(nodes) => write!(f, "into the chain {nodes:?}"),
+            PartitionShape::Mesh(nodes) => write!(f, "into the mesh {nodes:?}"),
+            PartitionShape::Random(_) => f.write_str("of random links"),
+            PartitionShape::Drawn => f.write_str("of a random shape"),
+        }
+    }
 }
 
 impl PartitionShape {

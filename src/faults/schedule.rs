@@ -513,10 +513,7 @@ impl fmt::Display for Action {
         let kind = self.kind();
 
         match self {
-            Action::Partition(PartitionShape::Isolate(target)) if is_group(&target) => {
-                write!(f, "partition Isolate({target})")
-            }
-            Action::Partition(shape) => write!(f, "partition {shape:?}"),
+            Action::Partition(shape) => write!(f, "partition {shape}"),
             Action::Links { from, to, effect } => {
                 write!(f, "{kind} {} -> {}: {effect}", end(from), end(to))
             }

@@ -112,7 +112,7 @@ fn trace_lists_the_nodes_of_affected_links() {
     );
     assert_eq!(format!("{over}, for 100ms"), slow);
     assert!(
-        partition.starts_with("partition OneWay(Nodes([n"),
+        partition.starts_with("partition one way from [n"),
         "{partition}"
     );
 }
