@@ -14,7 +14,7 @@ pub use crate::check::{Effect, Model, ModelName};
 pub use crate::monitor::{Evidence, Monitor, Observations, Origin, Violations};
 pub use crate::process::{
     AbstractState, Boot, BootKind, Client, ClientContext, ClientTimer, Context, FinalState,
-    Lineage, OnCorruption, Payload, Process, ProcessStatus, RequestId,
+    Lineage, OnCorruption, Payload, Process, ProcessStatus, RequestId, StateDescription,
 };
 pub use crate::registry::{Protocol, Registry};
 pub use crate::run::{Outcome, Simulation, Watcher};

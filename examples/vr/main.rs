@@ -259,6 +259,13 @@ impl Process for Replica {
             .with_positions([self.log.len() as u64, self.commit as u64])
     }
 
+    fn describe_state(&self, state: &mut StateDescription) {
+        state.add_durable("view", self.view);
+        state.add_volatile("last normal view", self.last_normal);
+        state.add_volatile("commit number", self.commit);
+        state.add_log(1, &self.log);
+    }
+
     fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
         Some(self.registers.values(keys))
     }

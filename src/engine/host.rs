@@ -190,10 +190,19 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
     }
 
     fn write_record(&mut self, journal: JournalId, record: P::Record, barrier: bool) -> Ticket {
+        if self.core.reports_sends {
+            let records = std::slice::from_ref(&record);
+            self.observer
+                .on_write(self.core.now, self.node, journal, records, false);
+        }
         self.write_to_disk(journal, Write::Append(record), barrier)
     }
 
     fn compact_journal(&mut self, journal: JournalId, records: Vec<P::Record>) -> Ticket {
+        if self.core.reports_sends {
+            self.observer
+                .on_write(self.core.now, self.node, journal, &records, true);
+        }
         self.write_to_disk(journal, Write::Replace(records), true)
     }
 

@@ -1,11 +1,11 @@
 //! Reports the events of a run to traces, invariants and histories.
 
 use super::lost_messages::LossCause;
-use crate::base::{ClientId, LinkId, NodeId, SimDuration, SimTime};
+use crate::base::{ClientId, JournalId, LinkId, NodeId, SimDuration, SimTime};
 use crate::faults::{Action, MessageEffect};
 use crate::history;
 use crate::network::Loss;
-use crate::process::{ClientTimer, Process, RequestId};
+use crate::process::{Boot, ClientTimer, Process, RequestId};
 
 /// Receives the events of a run. An observer cannot influence the run.
 #[allow(unused_variables)]
@@ -43,6 +43,24 @@ pub trait Observer<P: Process> {
     /// In a run with a trace, called with each message, request or response that is lost.
     #[doc(hidden)]
     fn on_lost_message(&mut self, at: SimTime, message: &Happening<P>, cause: LossCause) {}
+
+    /// After [`World::report_sends`](super::World::report_sends), called when a node appends
+    /// `records` to a journal, or replaces the journal by them.
+    #[doc(hidden)]
+    fn on_write(
+        &mut self,
+        at: SimTime,
+        node: NodeId,
+        journal: JournalId,
+        records: &[P::Record],
+        replaces: bool,
+    ) {
+    }
+
+    /// After [`World::report_sends`](super::World::report_sends), called with the records that a
+    /// starting node finds on its disk.
+    #[doc(hidden)]
+    fn on_boot(&mut self, at: SimTime, node: NodeId, boot: &Boot<P::Record>) {}
 
     /// Called when a node reports an observation, such as a committed entry.
     fn on_observation(&mut self, at: SimTime, node: NodeId, observation: &P::Observation) {}

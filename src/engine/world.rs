@@ -613,6 +613,9 @@ impl<P: Process, C> World<P, C> {
         state.flags.writes_need_sync = has_slow_syncs || has_disk_fault;
         state.incarnation += 1;
         observer.on_happening(self.core.now, &Happening::Started { node, incarnation });
+        if self.core.reports_sends {
+            observer.on_boot(self.core.now, node, &boot);
+        }
 
         let config = select_config(&*self.config, &self.node_configs, node, self.core.now);
         let mut host = NodeOutputHandler {

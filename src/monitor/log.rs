@@ -315,7 +315,7 @@ impl Monitor<LogEvent> for LogMonitors {
     }
 
     fn summarize(&self, event: &LogEvent) -> ObservationSummary {
-        let summary = ObservationSummary::new(event);
+        let summary = ObservationSummary::new(event).with_log_event(*event);
         match *event {
             LogEvent::Role { role, term } => summary.with_role(role, format_args!("term {term}")),
             LogEvent::Applied { .. } => summary.with_applied_command(),

@@ -18,6 +18,7 @@
 
 mod cause;
 mod elections;
+mod hash_names;
 mod invariants;
 mod leaders;
 mod leases;
@@ -33,12 +34,14 @@ mod writers;
 pub(crate) use cause::CaughtPanic;
 pub use cause::{Cause, Evidence};
 pub use elections::{Election, ProtocolEvents};
+pub(crate) use hash_names::HashNames;
+pub use hash_names::name_hash;
 pub use invariants::{Invariants, Origin};
 pub(crate) use leaders::LeaderTracker;
 pub(crate) use leases::{EXCLUSIVE_LEASES, LeaseHolder, LeaseMonitor};
 pub use log::{LogEvent, LogMonitors, Role};
-pub(crate) use observations::ObservationMeaning;
 pub use observations::{ObservationId, ObservationSummary, Observations};
+pub(crate) use observations::{ObservationMeaning, StateEvent};
 pub use primary_secondary::{AcknowledgementMode, PrimarySecondaryEvent, PrimarySecondaryMonitors};
 pub(crate) use registers::WriteLog;
 pub use registers::{Incarnation, RegisterEvent, RegisterMonitors, Tag};

@@ -6,7 +6,7 @@
 use std::cell::Cell;
 use std::fmt;
 
-use super::Role;
+use super::{LogEvent, RegisterEvent, Role, SlotEvent};
 use crate::base::{Digest, NodeId};
 use crate::history::Value;
 
@@ -125,6 +125,20 @@ pub struct ObservationSummary {
     pub(crate) kind: u64,
     pub(crate) key: Option<Value>,
     pub(crate) meaning: ObservationMeaning,
+    pub(crate) event: Option<StateEvent>,
+    /// The group that `event` belongs to, in a cluster with several logs.
+    pub(crate) group: Option<u32>,
+}
+
+/// An event of a shipped monitor, from which a timeline reconstructs the state of the node.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum StateEvent {
+    Log(LogEvent),
+    Slot {
+        event: SlotEvent,
+        promises_by_slot: bool,
+    },
+    Register(RegisterEvent),
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -150,6 +164,8 @@ impl ObservationSummary {
             kind,
             key: None,
             meaning: ObservationMeaning::Other,
+            event: None,
+            group: None,
         }
     }
 
@@ -182,10 +198,32 @@ impl ObservationSummary {
         }
     }
 
-    pub(crate) fn in_group(mut self) -> Self {
+    /// The observation stands for `event`. The timeline then shows the log of the node, and an
+    /// explanation follows its entries. [`LogMonitors`](super::LogMonitors) calls this function.
+    #[must_use]
+    pub fn with_log_event(self, event: LogEvent) -> Self {
+        self.with_state_event(StateEvent::Log(event))
+    }
+
+    pub(super) fn with_state_event(self, event: StateEvent) -> Self {
+        ObservationSummary {
+            event: Some(event),
+            ..self
+        }
+    }
+
+    pub(crate) fn with_group(self, group: u32) -> Self {
+        ObservationSummary {
+            group: Some(group),
+            ..self
+        }
+    }
+
+    /// The node hosts members of several groups.
+    pub(crate) fn in_group(mut self, group: u32) -> Self {
         if let ObservationMeaning::Role(..) = self.meaning {
             self.meaning = ObservationMeaning::RoleInGroup;
         }
-        self
+        self.with_group(group)
     }
 }

@@ -5,7 +5,8 @@ use std::fmt;
 use std::sync::{Arc, Mutex};
 
 use super::{
-    Evidence, Monitor, ObservationId, ObservationSummary, Observations, Violations, ensure,
+    Evidence, Monitor, ObservationId, ObservationSummary, Observations, StateEvent, Violations,
+    ensure,
 };
 use crate::base::keys::CheckSpec;
 use crate::base::{HashTable, NodeId, SimTime};
@@ -333,7 +334,7 @@ impl Monitor<RegisterEvent> for RegisterMonitors {
 
     fn summarize(&self, event: &RegisterEvent) -> ObservationSummary {
         use RegisterEvent::{Answered, Blank, Holds, Started, Tagged, Whole};
-        let summary = ObservationSummary::new(event);
+        let summary = ObservationSummary::new(event).with_state_event(StateEvent::Register(*event));
         match *event {
             Holds { key, .. } | Tagged { key, .. } | Answered { key, .. } => {
                 summary.with_key(i64::from(key))

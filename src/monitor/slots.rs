@@ -5,7 +5,7 @@ use super::log::{Invariant, ObservedEvent};
 use super::state_machines::{ReplicaEquality, StateMachineSafety, entry_or_default};
 use super::{
     Evidence, LogEvent, Monitor, ObservationId, ObservationSummary, Observations, ProtocolEvents,
-    Role, Violations,
+    Role, StateEvent, Violations,
 };
 use crate::base::keys::CheckSpec;
 use crate::base::{Ballot, HashTable, NodeId, SimTime};
@@ -456,7 +456,11 @@ impl Monitor<SlotEvent> for SlotMonitors {
     }
 
     fn summarize(&self, event: &SlotEvent) -> ObservationSummary {
-        let summary = ObservationSummary::new(event);
+        let summary = ObservationSummary::new(event).with_state_event(StateEvent::Slot {
+            event: *event,
+            promises_by_slot: self.promises_by_slot,
+        });
+
         match *event {
             SlotEvent::Role { role, ballot } => {
                 summary.with_role(role, format_args!("ballot {ballot:?}"))

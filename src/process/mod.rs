@@ -14,6 +14,7 @@ mod client;
 mod connection;
 mod context;
 mod decisions;
+mod description;
 mod lineage;
 mod messages;
 mod quorum;
@@ -33,6 +34,7 @@ pub use connection::{Broken, Connection, Segment};
 pub use context::{Context, ProcessHost, Random, SendTiming};
 pub use decisions::RandomDrawId;
 pub(crate) use decisions::RandomDraws;
+pub use description::StateDescription;
 pub use lineage::{FinalState, Lineage};
 #[doc(hidden)]
 pub use messages::measure_fields;
@@ -183,6 +185,12 @@ pub trait Process: Sized {
             .with_terms([self.leads().unwrap_or(0)])
     }
 
+    /// Adds variables and a log to the state that timelines show and explanations follow. Only the
+    /// run that records a timeline calls this method, after each handler.
+    fn describe_state(&self, state: &mut StateDescription) {
+        let _ = state;
+    }
+
     /// Describes the node in the explanation of a cluster without progress. The text follows the name
     /// of the node, as in `waits for the start of view 3`.
     fn waits_for(&self) -> Option<String> {
@@ -221,6 +229,10 @@ impl<R> Boot<R> {
             incarnation,
             journals,
         }
+    }
+
+    pub(crate) fn journals(&self) -> &JournalRecords<R> {
+        &self.journals
     }
 
     /// Removes and returns the surviving records of `journal`, including damaged records.

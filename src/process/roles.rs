@@ -12,7 +12,7 @@ use std::convert::Infallible;
 use super::messages::JoinedKinds;
 use super::{
     AbstractState, Boot, Client, ClientContext, ClientHost, ClientTimer, Context, OutputWrapper,
-    Payload, Process, Quorum, RequestId, ResponseDestination,
+    Payload, Process, Quorum, RequestId, ResponseDestination, StateDescription,
 };
 use crate::base::{ClientId, DiskError, NodeId, SimDuration, SimTime, Ticket, name_nodes_of_role};
 use crate::history::{self, Value};
@@ -514,6 +514,13 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Proces
             |first| first.abstract_state(now),
             |second| second.abstract_state(now),
         )
+    }
+
+    fn describe_state(&self, state: &mut StateDescription) {
+        match &self.process {
+            Either::First(process) => process.describe_state(state),
+            Either::Second(process) => process.describe_state(state),
+        }
     }
 
     fn electorates(&self) -> Vec<Vec<NodeId>> {

@@ -1,8 +1,10 @@
 //! The commands and reads of a replicated log.
 
+use std::fmt::Debug;
 use std::hash::Hash;
 
 use crate::base::{ClientId, Digest};
+use crate::monitor::name_hash;
 use crate::process::{Context, Payload, Process, RequestId};
 use crate::replication::{KvCommand, LogResponse, StateMachine};
 
@@ -19,9 +21,9 @@ pub enum Command<Members, C = KvCommand> {
     Configure(Members),
 }
 
-impl<Members: Hash, C: Payload> Command<Members, C> {
+impl<Members: Hash + Debug, C: Payload> Command<Members, C> {
     pub fn digest(&self) -> u64 {
-        Digest::of(self)
+        name_hash(Digest::of(self), || format!("{self:?}"))
     }
 
     pub const fn configured_members(&self) -> Option<&Members> {

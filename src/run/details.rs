@@ -2,14 +2,16 @@
 //! for a sync.
 
 use std::fmt;
+use std::hash::Hash;
 
 use super::trace::{TraceLine, format_event};
-use crate::base::{Address, Digest, LinkId, NodeId, SimDuration, SimTime};
+use crate::base::{Address, Damaged, Digest, JournalId, LinkId, NodeId, SimDuration, SimTime};
 use crate::check::SelectedModel;
 use crate::engine::{Happening, LossCause, World};
 use crate::faults::{Action, MessageEffect};
+use crate::history::Value;
 use crate::monitor::ObservationSummary;
-use crate::process::{Client, Payload, Process, RequestId};
+use crate::process::{Client, Payload, Process, RequestId, StateDescription};
 use crate::scenario::Scenario;
 
 /// Texts are functions, because a watcher may keep only a part of a long run.
@@ -89,6 +91,72 @@ pub enum RunDetail<'a> {
         writes: u64,
         held_outputs: usize,
     },
+    /// The process of a node after the event, or `None` if the node is down.
+    Process {
+        node: NodeId,
+        process: Option<&'a dyn ProcessDetail>,
+    },
+    /// A node appends `records` to a journal, or replaces the journal by them.
+    Wrote {
+        node: NodeId,
+        journal: JournalId,
+        records: &'a [RecordDetail<'a>],
+        replaces: bool,
+    },
+    /// The records that a starting node finds on its disk.
+    Booted {
+        node: NodeId,
+        journals: &'a [(JournalId, Vec<RecordDetail<'a>>)],
+    },
+}
+
+/// The methods of [`Process`] that describe a node, without its type.
+#[doc(hidden)]
+pub trait ProcessDetail {
+    fn describe_status(&self) -> Option<String>;
+    fn list_values(&self, keys: u32) -> Option<Vec<Value>>;
+    fn add_state(&self, state: &mut StateDescription);
+}
+
+impl<P: Process> ProcessDetail for P {
+    fn describe_status(&self) -> Option<String> {
+        self.waits_for()
+    }
+
+    fn list_values(&self, keys: u32) -> Option<Vec<Value>> {
+        self.replica_values(keys)
+    }
+
+    fn add_state(&self, state: &mut StateDescription) {
+        self.describe_state(state);
+    }
+}
+
+#[doc(hidden)]
+#[derive(Clone, Copy)]
+pub struct RecordDetail<'a> {
+    pub hash: u64,
+    pub record: &'a dyn fmt::Debug,
+}
+
+impl<'a> RecordDetail<'a> {
+    pub(super) fn new(record: &'a (impl fmt::Debug + Hash)) -> Self {
+        RecordDetail {
+            hash: Digest::of(record),
+            record,
+        }
+    }
+
+    pub(super) fn of_stored(stored: &'a Result<impl Payload, Damaged>) -> Self {
+        match stored {
+            Ok(record) => RecordDetail::new(record),
+            Err(damaged) => RecordDetail {
+                // A plain `Damaged` would have the hash of a small number.
+                hash: Digest::of(("damaged", damaged)),
+                record: damaged,
+            },
+        }
+    }
 }
 
 #[doc(hidden)]
@@ -197,6 +265,9 @@ impl DetailReporter {
                 writes,
                 held_outputs,
             });
+
+            let process = world.process(node).map(|process| process as _);
+            report(RunDetail::Process { node, process });
         }
 
         if self.have_partitions_changed {

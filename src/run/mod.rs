@@ -47,7 +47,7 @@ pub use cause::Cause;
 #[doc(hidden)]
 pub use declare::{adjust_simulation, create_clients};
 #[doc(hidden)]
-pub use details::{MessageDetail, RunDetail};
+pub use details::{MessageDetail, ProcessDetail, RecordDetail, RunDetail};
 pub use fault_occurrences::{FaultOccurrence, NodeFault};
 pub(crate) use invariants::require_checks;
 pub(crate) use isolation::{explain_certainty, find_last_event};

@@ -2,19 +2,19 @@
 
 use std::fmt;
 
-use super::details::{DetailReporter, RunDetail, describe_message};
+use super::details::{DetailReporter, RecordDetail, RunDetail, describe_message};
 use super::fault_occurrences::FaultRecorder;
 use super::liveness::LivenessChecker;
 use super::node_roles::{NamedRole, NodeRoles};
 use super::states::StateRecorder;
 use super::trace::{TraceLine, Watcher, format_event};
-use crate::base::{LinkId, NodeId, Seed, SimDuration, SimTime};
+use crate::base::{JournalId, LinkId, NodeId, Seed, SimDuration, SimTime};
 use crate::check::{Online, ReportedOperation, SelectedModel};
 use crate::engine::{Happening, LossCause, Observer, World};
 use crate::faults::MessageEffect;
 use crate::history::{self, Recorder};
 use crate::monitor::{LeaderTracker, LeaseHolder, LeaseMonitor, Monitor};
-use crate::process::{Client, Process};
+use crate::process::{Boot, Client, Process};
 use crate::scenario::{CheckSettings, Scenario, sections};
 
 /// Limits the memory of the consistency check during a run to a few tens of megabytes.
@@ -403,6 +403,40 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
             at,
             RunDetail::MessageFault { link, kind, effect },
         );
+    }
+
+    #[cold]
+    fn on_write(
+        &mut self,
+        at: SimTime,
+        node: NodeId,
+        journal: JournalId,
+        records: &[P::Record],
+        replaces: bool,
+    ) {
+        let records: Vec<_> = records.iter().map(RecordDetail::new).collect();
+        let detail = RunDetail::Wrote {
+            node,
+            journal,
+            records: &records,
+            replaces,
+        };
+        self.watcher.on_detail(self.event, at, detail);
+    }
+
+    #[cold]
+    fn on_boot(&mut self, at: SimTime, node: NodeId, boot: &Boot<P::Record>) {
+        let mut journals = Vec::new();
+        for (journal, records) in boot.journals() {
+            let records = records.iter().map(RecordDetail::of_stored);
+            journals.push((*journal, records.collect()));
+        }
+
+        let detail = RunDetail::Booted {
+            node,
+            journals: &journals,
+        };
+        self.watcher.on_detail(self.event, at, detail);
     }
 
     fn on_observation(&mut self, at: SimTime, node: NodeId, observation: &P::Observation) {

@@ -1,10 +1,13 @@
 //! Shortens the `Debug` output of messages and observations for display.
 
 use crate::base::long_text::{MAX_LINE_CHARACTERS, fit_debug_text};
+use crate::monitor::HashNames;
 
 /// Numbers with this many digits are almost always hashes.
 const MIN_HASH_DIGITS: usize = 17;
 const KEPT_HASH_DIGITS: usize = 6;
+/// A shorter number can be an index or a term that equals a hash by chance.
+const MIN_NAMED_DIGITS: usize = 8;
 
 /// Shortens a text to its first word, without the wrappers of roles: `First(Vote { … })` becomes
 /// `Vote`.
@@ -40,6 +43,24 @@ pub(super) fn shorten_debug_text(text: &str) -> String {
     }
 
     fit_debug_text(short + rest, MAX_LINE_CHARACTERS)
+}
+
+/// Replaces each hash that has a name by this name.
+pub(super) fn replace_hashes(text: &str, names: &HashNames) -> String {
+    let mut replaced = String::with_capacity(text.len());
+    let mut rest = text;
+    while let Some(start) = rest.find(|c: char| c.is_ascii_digit()) {
+        let digits = rest[start..].bytes().take_while(u8::is_ascii_digit).count();
+        let number = &rest[start..start + digits];
+        let hash = number.parse().ok().filter(|_| digits >= MIN_NAMED_DIGITS);
+        let name = hash.and_then(|hash| names.find(hash));
+
+        replaced += &rest[..start];
+        replaced += name.as_deref().unwrap_or(number);
+        rest = &rest[start + digits..];
+    }
+
+    replaced + rest
 }
 
 /// A hand-written `Debug` or a value in a history can contain line breaks and terminal commands.

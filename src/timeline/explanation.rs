@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::debug_text::escape_control_characters;
 use super::operations::{HistoryViolation, Operations, PlacedOperation};
 use super::recording::{Delivery, FaultPeriod, Message, Recording, RolePeriod, Step};
+use super::topic::Topic;
 use crate::base::long_text::{fit_debug_text, shorten_message};
 use crate::base::{SimDuration, SimTime};
 use crate::history::{Completion, Value};
@@ -18,12 +19,16 @@ const MAX_NODES: usize = 9;
 const MAX_QUOTED_CHARACTERS: usize = 200;
 
 pub(super) struct Explanation<'a> {
-    recording: &'a Recording,
-    operations: &'a Operations,
+    pub(super) recording: &'a Recording,
+    pub(super) operations: &'a Operations,
     pub(super) sentences: Vec<Sentence>,
     /// Indices into [`Operations::list`].
     pub(super) contradicting: Vec<usize>,
+    /// The operations that have a sentence, in the order of the sentences.
+    pub(super) listed_operations: Vec<usize>,
     pub(super) messages: BTreeSet<usize>,
+    /// The steps that the sentences are about.
+    pub(super) steps: BTreeSet<usize>,
     /// The page gives each gap between these times a similar width.
     pub(super) times: BTreeSet<SimTime>,
     pub(super) failed_at: Option<SimTime>,
@@ -54,7 +59,9 @@ impl<'a> Explanation<'a> {
             operations,
             sentences,
             contradicting,
+            listed_operations: Vec::new(),
             messages,
+            steps: BTreeSet::new(),
             times,
             failed_at: None,
         };
@@ -108,6 +115,18 @@ impl<'a> Explanation<'a> {
             explanation.follow_lost_element(violation, recording, operations);
         }
 
+        let topic = match violating {
+            _ if operations.violation.is_some() => {
+                Topic::of_operations(recording, operations, &explanation.listed_operations)
+            }
+            Some(&(_, observation)) => Topic::of_clash(recording, operations, observation),
+            None if check.name == PANIC && check.at.is_some() => Topic::of_panic(recording),
+            None => None,
+        };
+        if explanation.failed_at <= Some(recording.period.end) {
+            explanation.explain_provenance(topic);
+        }
+
         explanation.list_faults();
         if recording.is_nondeterministic {
             let text = "The protocol is not deterministic, so these events come from a different \
@@ -116,6 +135,18 @@ impl<'a> Explanation<'a> {
         }
 
         explanation
+    }
+
+    /// Returns the time of the first step that a sentence is about.
+    pub(super) fn find_first_time(&self) -> Option<SimTime> {
+        let steps = self
+            .steps
+            .iter()
+            .map(|&step| self.recording.steps[step].time);
+        let operations = self.listed_operations.iter();
+        let calls = operations.map(|&index| self.operations.list[index].start);
+
+        steps.chain(calls).min()
     }
 
     pub(super) fn format_lines(&self) -> Vec<String> {
@@ -139,8 +170,14 @@ impl<'a> Explanation<'a> {
                 let PlacedOperation { start, end, .. } = self.operations.list[index];
                 self.times.extend([start, end.unwrap_or(start)]);
             }
-            Some(Subject::Message(index)) => self.highlight_message(index),
-            Some(Subject::Step(index)) => self.times.extend([recording.steps[index].time]),
+            Some(Subject::Message(index)) => {
+                self.highlight_message(index);
+                self.steps.extend(recording.find_step_at_node(index));
+            }
+            Some(Subject::Step(index)) => {
+                self.times.insert(recording.steps[index].time);
+                self.steps.insert(index);
+            }
             // Faults long before the first cause would take the room of the causes.
             Some(Subject::Fault(index)) => {
                 let period = &recording.faults[index].period;
@@ -313,6 +350,7 @@ impl<'a> Explanation<'a> {
             Subject::Operation(index),
         );
 
+        self.listed_operations.push(index);
         let requests = recording.list_requests(operation);
         if requests.len() > 1 {
             self.explain_requests(&requests, true);

@@ -166,7 +166,13 @@ impl FaultPeriodRecorder {
             .find(|fault| fault.text == text && now.since(fault.period.end) <= MAX_MERGED_GAP)
         {
             Some(earlier) => earlier.period.end = now,
-            None => self.begin(kind, now, Some(SimDuration::ZERO), &[], text),
+            None => self.periods.push(FaultPeriod {
+                kind,
+                period: now..now,
+                lanes: Vec::new(),
+                link: Some(link),
+                text,
+            }),
         }
     }
 
@@ -184,6 +190,7 @@ impl FaultPeriodRecorder {
             kind,
             period,
             lanes: nodes.iter().map(|node| node.index()).collect(),
+            link: None,
             text,
         });
     }

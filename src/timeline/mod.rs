@@ -6,6 +6,7 @@
 //! * [`Timeline::record`] records a run. If you have its outcome, [`Timeline::record_again`] saves
 //!   one run.
 //! * [`Timeline::explain_failure`] returns sentences, and [`Timeline::render_page`] a web page.
+//! * [`Timeline::find_cause_time`] says where a trace must begin to contain the cause.
 //! * [`Timeline::write_chrome_trace`] and [`Timeline::write_shiviz_log`] export the run to other
 //!   viewers.
 //!
@@ -31,9 +32,14 @@ mod explanation;
 mod fault_periods;
 mod operations;
 mod page;
+mod provenance;
 mod recorder;
 mod recording;
+mod restarts;
+mod sampler;
 mod shiviz;
+mod states;
+mod topic;
 mod workloads;
 
 use std::io::{self, Write};
@@ -43,6 +49,7 @@ use crate::base::{Seed, SimTime};
 use crate::check::transactions::Anomaly;
 use crate::check::{CheckInput, LevelViolation, Report, Verdict};
 use crate::history::{History, OutcomeCounts};
+use crate::monitor::CONVERGENCE;
 use crate::run::{LIVENESS, Outcome, Watcher, catch_panic};
 use crate::scenario::Scenario;
 use explanation::Explanation;
@@ -163,6 +170,16 @@ impl Timeline {
     /// or four spaces. The list is empty unless the run is invalid.
     pub fn explain_failure(&self, outcome: &Outcome) -> Vec<String> {
         Explanation::of_run(&self.recording, &self.operations, outcome).format_lines()
+    }
+
+    /// Returns the time of the earliest event in the explanation of the failure. A trace from this
+    /// time on contains the cause. The checks of liveness and convergence have no such event.
+    pub fn find_cause_time(&self, outcome: &Outcome) -> Option<SimTime> {
+        let check = outcome.violation()?.name;
+        if check == LIVENESS || check == CONVERGENCE.name {
+            return None;
+        }
+        Explanation::of_run(&self.recording, &self.operations, outcome).find_first_time()
     }
 
     /// Returns the content of `timeline.html`.

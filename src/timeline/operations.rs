@@ -46,6 +46,9 @@ pub(super) struct PlacedOperation {
     pub(super) key: Option<String>,
     /// The key before it was shortened for display.
     pub(super) key_value: Option<Value>,
+    /// The numbers that the operation wrote, expected or read.
+    pub(super) values: Vec<i64>,
+    pub(super) written: Option<i64>,
     /// For example, `process 3, line 18`.
     pub(super) origin: String,
     pub(super) call_step: Option<usize>,
@@ -360,6 +363,13 @@ fn place(
     };
     let positions = history.file_positions();
 
+    let (expected, new) = input.as_pair().unwrap_or((&Value::Nil, input));
+    let read_number = |value: &Value| match value {
+        Value::Int(number) => Some(*number),
+        _ => None,
+    };
+    let values = [expected, new, output].into_iter().filter_map(read_number);
+
     PlacedOperation {
         source,
         lane: 0,
@@ -370,6 +380,8 @@ fn place(
         label,
         call,
         key_value: key.clone(),
+        values: values.collect(),
+        written: read_number(new).filter(|_| !f.is_read()),
         key: key.as_ref().map(Value::to_short_text),
         origin: format!(
             "{}, {}",

@@ -4,14 +4,15 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
 use super::MAX_EVENTS;
-use super::debug_text::{shorten_debug_text, shorten_to_first_word};
+use super::debug_text::{replace_hashes, shorten_debug_text, shorten_to_first_word};
 use super::fault_periods::FaultPeriodRecorder;
 use super::recording::{
     Cause, Delivery, Message, Observation, Origin, Recording, RolePeriod, Step,
 };
+use super::sampler::StateSampler;
 use crate::base::{Address, ClientId, Digest, NodeId, Seed, SimTime};
 use crate::engine::LossCause;
-use crate::monitor::{ObservationId, ObservationMeaning, ObservationSummary, Role};
+use crate::monitor::{HashNames, ObservationId, ObservationMeaning, ObservationSummary, Role};
 use crate::run::{
     LIMITS, MessageDetail, NodeRoles, Outcome, PANIC, RunDetail, Watcher, catch_panic,
     describe_message_loss,
@@ -22,6 +23,7 @@ use crate::scenario::Scenario;
 /// memory.
 const MAX_MESSAGES: usize = 4 * MAX_EVENTS as usize;
 const MAX_OBSERVATIONS: usize = 8 * MAX_EVENTS as usize;
+const MAX_SAMPLES: usize = 8 * MAX_EVENTS as usize;
 
 /// The recording begins when both `first_event` and `period.start` are reached.
 pub(super) struct Window {
@@ -39,6 +41,8 @@ impl Window {
 pub(super) struct RunRecorder<'a> {
     recording: Recording,
     faults: FaultPeriodRecorder,
+    samples: StateSampler,
+    hash_names: HashNames,
     nodes: Vec<NodeRecord>,
     /// Maps the receiver, the sender, the arrival time and the index of a message to the hash of
     /// its payload.
@@ -84,6 +88,8 @@ impl<'a> RunRecorder<'a> {
         let mut recorder = RunRecorder {
             recording: Recording::default(),
             faults: FaultPeriodRecorder::default(),
+            samples: StateSampler::default(),
+            hash_names: HashNames::collect(),
             nodes: Vec::new(),
             in_transit: BTreeMap::new(),
             dropped: None,
@@ -106,6 +112,8 @@ impl<'a> RunRecorder<'a> {
         let RunRecorder {
             mut recording,
             faults,
+            samples,
+            hash_names,
             window,
             now,
             is_stopped,
@@ -140,6 +148,7 @@ impl<'a> RunRecorder<'a> {
         }
 
         recording.faults = faults.finish();
+        recording.states = samples.finish(&recording, &hash_names);
         recording
     }
 
@@ -162,10 +171,10 @@ impl<'a> RunRecorder<'a> {
     }
 
     fn find_lane(&mut self, place: Address) -> usize {
+        let lane = self.recording.find_lane(place);
         let Recording {
             nodes, lane_names, ..
         } = &mut self.recording;
-        let lane = place.index() + if place.as_node().is_some() { 0 } else { *nodes };
         while lane_names.len() <= lane {
             lane_names.push(ClientId((lane_names.len() - *nodes) as u32).to_string());
         }
@@ -369,7 +378,13 @@ impl<'a> RunRecorder<'a> {
         summary: ObservationSummary,
         violated: &[&'static str],
     ) {
-        let ObservationSummary { kind, key, meaning } = summary;
+        let ObservationSummary {
+            kind,
+            key,
+            meaning,
+            event,
+            group,
+        } = summary;
         let origin = self.find_origin_of_output(lane);
 
         if let ObservationMeaning::Role(role, term) = &meaning {
@@ -391,10 +406,12 @@ impl<'a> RunRecorder<'a> {
 
         observations.push(Observation {
             origin,
-            text: shorten_debug_text(text),
+            text: shorten_debug_text(&replace_hashes(text, &self.hash_names)),
             kind,
             key,
             meaning,
+            event,
+            group,
         });
     }
 
@@ -449,6 +466,12 @@ impl<'a> RunRecorder<'a> {
         }
     }
 
+    fn sample_state(&mut self, detail: RunDetail<'_>) {
+        let is_recording = self.is_recording();
+        let find_step = |node: NodeId| self.nodes[node.index()].last_step.filter(|_| is_recording);
+        self.samples.record(detail, &find_step);
+    }
+
     fn on_synced(&mut self, writes: u64) {
         let Some(step) = self.recording.steps.last_mut() else {
             return;
@@ -486,6 +509,7 @@ impl Watcher for RunRecorder<'_> {
         }
 
         self.faults.record(self.now, detail);
+        self.sample_state(detail);
         match detail {
             RunDetail::Setup { scenario, model } => {
                 self.nodes = vec![NodeRecord::default(); scenario.nodes as usize];
@@ -548,7 +572,8 @@ impl Watcher for RunRecorder<'_> {
             .first_recorded_event
             .is_some_and(|first| *last_event >= first + MAX_EVENTS)
             || messages.len() >= MAX_MESSAGES
-            || observations.len() >= MAX_OBSERVATIONS;
+            || observations.len() >= MAX_OBSERVATIONS
+            || self.samples.count() >= MAX_SAMPLES;
         self.is_stopped |= *is_truncated || *last_event > self.max_event || !(self.may_continue)();
 
         !self.is_stopped

@@ -4,10 +4,11 @@
 
 use std::ops::Range;
 
-use crate::base::{NodeId, SimTime};
+use super::states::{Group, States};
+use crate::base::{Address, LinkId, NodeId, SimTime};
 use crate::check::SelectedModel;
 use crate::history::Value;
-use crate::monitor::{ObservationMeaning, Role};
+use crate::monitor::{ObservationMeaning, Role, StateEvent};
 use crate::process::RequestId;
 use crate::run::NodeRoles;
 use crate::scenario::Scenario;
@@ -34,6 +35,7 @@ pub(super) struct Recording {
     pub(super) observations: Vec<Observation>,
     pub(super) roles: Vec<RolePeriod>,
     pub(super) faults: Vec<FaultPeriod>,
+    pub(super) states: States,
     /// For each violated invariant, the index of the observation that violated it.
     pub(super) violations: Vec<(&'static str, usize)>,
     /// The indices of the earlier observations that clash with the violation of the run.
@@ -104,6 +106,8 @@ pub(super) struct Observation {
     pub(super) kind: u64,
     pub(super) key: Option<Value>,
     pub(super) meaning: ObservationMeaning,
+    pub(super) event: Option<StateEvent>,
+    pub(super) group: Group,
 }
 
 pub(super) struct RolePeriod {
@@ -132,6 +136,8 @@ pub(super) struct FaultPeriod {
     /// An open period ends at [`SimTime::MAX`].
     pub(super) period: Range<SimTime>,
     pub(super) lanes: Vec<usize>,
+    /// The link of a fault that affects single messages.
+    pub(super) link: Option<LinkId>,
     pub(super) text: String,
 }
 
@@ -181,6 +187,23 @@ impl Recording {
             return None;
         };
         Some((message, &self.messages[message]))
+    }
+
+    /// Returns the step in which a node handled a message or request, or created a response.
+    pub(super) fn find_step_at_node(&self, message: usize) -> Option<usize> {
+        let message = &self.messages[message];
+        match message.delivery {
+            Delivery::Handled { step } if message.to < self.nodes => Some(step),
+            _ if message.from < self.nodes => message.origin.map(|origin| origin.created_in),
+            _ => None,
+        }
+    }
+
+    pub(super) fn find_lane(&self, place: Address) -> usize {
+        match place.as_node() {
+            Some(node) => node.index(),
+            None => self.nodes + place.index(),
+        }
     }
 
     pub(super) fn list_observations(&self, step: usize) -> &[Observation] {

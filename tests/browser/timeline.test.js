@@ -49,6 +49,28 @@ testPage("a click on an operation shows the messages that caused it", staleRead,
   await page.waitForSelector("#selection", { state: "hidden" });
 });
 
+const forgottenVote = createPage("run", "bugs/raft/vote-not-persisted");
+const readStateRows = (page, selector) => page.locator(`.state ${selector}`).evaluateAll((rows) => rows.map((row) => [...row.cells].map((cell) => cell.textContent)));
+
+testPage("a click on an event shows the state before and after it", forgottenVote, "", async (page) => {
+  await page.getByText("n2 restarted, and had vote").click();
+  await page.waitForSelector(".state");
+  const changed = await readStateRows(page, "tr.changed");
+  assert.deepEqual(changed.find(([name]) => name === "vote"), ["vote", "Some(n1)", "None"]);
+  assert.deepEqual((await readStateRows(page, "tbody tr")).find(([name]) => name === "term"), ["term", "3"]);
+  await page.getByRole("button", { name: /^log: show \d+ more$/ }).click();
+  assert.match((await readStateRows(page, "tbody tr")).find(([name]) => name === "entry 1")[1], /^Noop \(term \d\)$/);
+});
+
+testPage("the state of a node is text", forgottenVote, "", async (page) => {
+  const markup = "<img src=x onerror=alert(3)>";
+  await page.evaluate((markup) => stateBlocks.set(2, { parts: [["log", markup]], step: [0], part: [0], value: [markup] }), markup);
+  await page.getByText("n2 restarted, and had vote").click();
+  await page.waitForSelector(".state");
+  assert.deepEqual(await readStateRows(page, "tbody tr"), [[markup, markup]]);
+  assert.equal(await page.locator("img").count(), 0);
+});
+
 testPage("the mouse and the keyboard pan and zoom", staleRead, "#from=2&to=2.1", async (page) => {
   const changeBy = async (act) => {
     const [from, to] = await readPeriod(page);

@@ -323,6 +323,13 @@ impl Process for Node {
         )
     }
 
+    fn describe_state(&self, state: &mut StateDescription) {
+        let raft = &self.library.raft;
+        state.add_durable("term", raft.term);
+        state.add_durable("vote", from_library_id(raft.vote));
+        state.add_volatile("commit index", raft.raft_log.committed);
+    }
+
     fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
         Some(self.machine.values(keys))
     }
@@ -685,7 +692,15 @@ fn compute_digest(entry: &Entry) -> u64 {
         // leader.
         digest.write_u8(1);
     }
-    digest.value()
+    monitor::name_hash(digest.value(), || describe_command(entry))
+}
+
+fn describe_command(entry: &Entry) -> String {
+    match entry.get_entry_type() {
+        EntryType::EntryNormal if entry.data.is_empty() => "Noop".to_owned(),
+        EntryType::EntryNormal => format!("{:?}", command::decode(&entry.data)),
+        _ => "ConfChange".to_owned(),
+    }
 }
 
 fn observe_entries(entries: &[Entry], committed: u64, ctx: &mut Context<Node>) {

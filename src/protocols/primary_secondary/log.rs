@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::{Bug, DiskRecord, Epoch, RecordOf, Replica, Role};
 use crate::base::{Digest, JournalId};
-use crate::monitor::{LogEvent, PrimarySecondaryEvent};
+use crate::monitor::{LogEvent, PrimarySecondaryEvent, name_hash};
 use crate::process::{Boot, Context, OnCorruption, Payload};
 use crate::protocols::kv_log::count_extra_bytes;
 use crate::protocols::moments;
@@ -284,7 +284,9 @@ impl<M: StateMachine> Replica<M> {
                 let index = self.commit;
                 let term = entry.epoch.0;
                 let state = self.machine.digest();
-                let digest = Digest::of(&entry.command);
+                let digest = name_hash(Digest::of(&entry.command), || {
+                    format!("{:?}", entry.command)
+                });
                 ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Applied {
                     index,
                     term,
@@ -314,7 +316,9 @@ impl<M: StateMachine> Replica<M> {
 
         for (index, entry) in (first..).zip(self.log.entries_from_index(first, usize::MAX)) {
             let term = entry.epoch.0;
-            let digest = Digest::of(&entry.command);
+            let digest = name_hash(Digest::of(&entry.command), || {
+                format!("{:?}", entry.command)
+            });
             ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Appended {
                 index,
                 term,

@@ -13,6 +13,7 @@ use crate::history::Value;
 use crate::monitor::{self, LogEvent};
 use crate::process::{
     AbstractState, Boot, BootKind, Context, OnCorruption, Process, Quorum, RequestId,
+    StateDescription,
 };
 use crate::protocols::kv_log::Read;
 use crate::replication::quorum::majority_size;
@@ -336,6 +337,12 @@ impl<M: StateMachine> Process for Raft<M> {
             .with_flags((membership, activity))
             .with_terms([self.term.0, self.log.last_term().0, committed_term.0])
             .with_positions([self.log.last_index().0, changed_at.0])
+    }
+
+    fn describe_state(&self, state: &mut StateDescription) {
+        state.add_durable("term", self.term.0);
+        state.add_durable("vote", self.voted_for);
+        state.add_volatile("commit index", self.commit_index.0);
     }
 
     fn takes_part(&self) -> bool {

@@ -317,10 +317,12 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>
 
     fn summarize(&self, event: &Observation<M::Observation, G::Observation>) -> ObservationSummary {
         match event {
-            Observation::Replica(_, Either::First(event)) => self.map.summarize(event).in_group(),
-            Observation::Replica(id, Either::Second(event)) => {
-                self.groups[id.group.0 as usize].summarize(event).in_group()
+            Observation::Replica(id, Either::First(event)) => {
+                self.map.summarize(event).in_group(id.group.0)
             }
+            Observation::Replica(id, Either::Second(event)) => self.groups[id.group.0 as usize]
+                .summarize(event)
+                .in_group(id.group.0),
             Observation::Store(_, event @ StoreEvent::Wrote { key, .. }) => {
                 ObservationSummary::new(event).with_key(i64::from(*key))
             }

@@ -278,10 +278,14 @@ impl Monitor<Observation> for CommitMonitor {
     fn summarize(&self, observation: &Observation) -> ObservationSummary {
         match observation {
             Observation::Site(event) => ObservationSummary::new(event),
-            Observation::Group(event) => match &event.inner {
-                Either::First(event) => self.raft[0].summarize(event),
-                Either::Second(event) => self.multi_paxos[0].summarize(event),
-            },
+            Observation::Group(event) => {
+                let (position, _) = self.find_member(NodeId(event.first_node));
+                let summary = match &event.inner {
+                    Either::First(event) => self.raft[0].summarize(event),
+                    Either::Second(event) => self.multi_paxos[0].summarize(event),
+                };
+                summary.with_group(position as u32)
+            }
         }
     }
 

@@ -116,15 +116,9 @@ impl ZooKeeperMonitor {
         node: NodeId,
         transaction: &Transaction,
     ) -> Result<(), Evidence> {
-        let Position { zxid, index } = transaction.position();
-        let term = zxid.epoch().into();
-        let digest = transaction.digest;
-        let appended = LogEvent::Appended {
-            index,
-            term,
-            digest,
-        };
-        self.logs.observe(at, node, &appended);
+        let zxid = transaction.zxid;
+        let term = u64::from(zxid.epoch());
+        self.logs.observe(at, node, &convert_appended(transaction));
 
         match self.servers[node.index()].led_epoch {
             Some(epoch) if epoch != term => {
@@ -144,14 +138,9 @@ impl ZooKeeperMonitor {
         transaction: &Transaction,
         state: u64,
     ) -> Result<(), Evidence> {
-        let last @ Position { zxid, index } = transaction.position();
-        let applied = LogEvent::Applied {
-            index,
-            term: zxid.epoch().into(),
-            digest: transaction.digest,
-            state,
-        };
-        self.states.observe(at, node, &applied);
+        let last @ Position { zxid, .. } = transaction.position();
+        self.states
+            .observe(at, node, &convert_applied(transaction, state));
         self.history.extend_to(last);
 
         let before = std::mem::replace(&mut self.servers[node.index()].last_applied, zxid);
@@ -317,12 +306,15 @@ impl Monitor<Event> for ZooKeeperMonitor {
     fn summarize(&self, event: &Event) -> ObservationSummary {
         let summary = ObservationSummary::new(event);
         match event {
-            Event::Log(own @ LogEvent::Role { role, term }) => {
-                ObservationSummary::new(own).with_role(*role, format_args!("epoch {term}"))
-            }
-            Event::Log(own) => ObservationSummary::new(own),
+            Event::Log(own @ LogEvent::Role { role, term }) => ObservationSummary::new(own)
+                .with_log_event(*own)
+                .with_role(*role, format_args!("epoch {term}")),
+            Event::Log(own) => ObservationSummary::new(own).with_log_event(*own),
             Event::Worker(own) => ObservationSummary::new(own),
-            Event::Applied { .. } => summary.with_applied_command(),
+            Event::Appended(transaction) => summary.with_log_event(convert_appended(transaction)),
+            Event::Applied { transaction, state } => summary
+                .with_log_event(convert_applied(transaction, *state))
+                .with_applied_command(),
             _ => summary,
         }
     }
@@ -364,5 +356,22 @@ impl Monitor<Event> for ZooKeeperMonitor {
             split: None,
             ..election
         })
+    }
+}
+
+fn convert_appended(transaction: &Transaction) -> LogEvent {
+    LogEvent::Appended {
+        index: transaction.position().index,
+        term: transaction.zxid.epoch().into(),
+        digest: transaction.digest,
+    }
+}
+
+fn convert_applied(transaction: &Transaction, state: u64) -> LogEvent {
+    LogEvent::Applied {
+        index: transaction.position().index,
+        term: transaction.zxid.epoch().into(),
+        digest: transaction.digest,
+        state,
     }
 }

@@ -5,6 +5,7 @@ use std::hash::{Hash, Hasher};
 
 use super::{Error, Origin, Path, SessionId, Zxid};
 use crate::base::{Digest, SimDuration};
+use crate::monitor::name_hash;
 
 /// A change of the tree or of the sessions, which a leader has proposed.
 #[derive(Clone, PartialEq, Eq)]
@@ -87,7 +88,7 @@ impl Transaction {
         Transaction {
             zxid,
             session,
-            digest: Digest::of((zxid, session, &body)),
+            digest: name_hash(Digest::of((zxid, session, &body)), || format!("{body:?}")),
             body,
             origin,
             previous,

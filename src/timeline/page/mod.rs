@@ -3,7 +3,7 @@
 //! The page loads the positions of all events at once, and the texts only for the visible part.
 //! Texts of users appear only inside JSON, and the scripts never parse them as markup.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
@@ -12,15 +12,17 @@ use super::anomalies::convert_anomalies_to_json;
 use super::explanation::{Explanation, Sentence, Subject};
 use super::operations::Operations;
 use super::recording::{Cause, Delivery, Recording};
+use super::states::{Change, Part};
 use crate::base::SimTime;
 use crate::check::Verdict;
 
 /// The scripts share one scope, and each script uses only earlier ones.
-const SCRIPTS: [&str; 7] = [
+const SCRIPTS: [&str; 8] = [
     include_str!("data.js"),
     include_str!("view.js"),
     include_str!("drawing.js"),
     include_str!("cycles.js"),
+    include_str!("state.js"),
     include_str!("panel.js"),
     include_str!("search.js"),
     include_str!("controls.js"),
@@ -83,6 +85,10 @@ pub(super) fn render_page(
     add_texts("operation", operations.list.len(), &|index| {
         operations.list[index].origin.clone()
     });
+
+    for (lane, changes) in format_changes_of_nodes(recording).iter().enumerate() {
+        add_block(&format!("state-{lane}"), changes);
+    }
 
     let page = include_str!("page.html").replace("/* styles */", include_str!("page.css"));
     let (start, end) = page
@@ -294,6 +300,41 @@ fn add_operation_columns<'a>(columns: &mut ColumnWriter<'a>, operations: &'a Ope
     });
     columns.add_names("operationLabel", list, |operation| Some(&operation.label));
     columns.add_names("operationKey", list, |operation| operation.key.as_deref());
+}
+
+/// `state.js` describes the format.
+fn format_changes_of_nodes(recording: &Recording) -> Vec<String> {
+    let mut nodes: Vec<Vec<&Change>> = vec![Vec::new(); recording.nodes];
+    for change in &recording.states.changes {
+        nodes[change.lane].push(change);
+    }
+
+    let format = |changes: &Vec<&Change>| {
+        let parts: BTreeSet<Part> = changes.iter().map(|change| change.part).collect();
+        let parts: Vec<Part> = parts.into_iter().collect();
+        let describe = |part: &Part| (name_section(*part), part.format_name());
+        let find_place = |change: &&Change| parts.partition_point(|part| *part < change.part);
+
+        json!({
+            "parts": parts.iter().map(describe).collect::<Vec<_>>(),
+            "step": changes.iter().map(|change| change.step).collect::<Vec<_>>(),
+            "part": changes.iter().map(find_place).collect::<Vec<_>>(),
+            "value": changes.iter().map(|change| &change.value).collect::<Vec<_>>(),
+        })
+        .to_string()
+    };
+
+    nodes.iter().map(format).collect()
+}
+
+fn name_section(part: Part) -> &'static str {
+    match part {
+        Part::Status | Part::Durable(..) | Part::Volatile(..) => "state",
+        Part::Promise(..) => "promises",
+        Part::Key(_) | Part::Register(_) => "keys",
+        Part::Snapshot(_) | Part::Entry(..) => "log",
+        Part::Record(..) => "disk",
+    }
 }
 
 fn convert_roles_to_json(recording: &Recording) -> Value {

@@ -98,6 +98,7 @@ async function fillSelection() {
   const children = [];
   for (const [title, items] of groups.filter(([, items]) => items.length)) {
     children.push(createElement("h2", {}, title), ...(await Promise.all(items.map(describe))).flat());
+    if (title === "Selected") children.push(...(await describeState(item)));
   }
   // The user may have selected another item while the texts were unpacked.
   if (item !== view.selected) return;

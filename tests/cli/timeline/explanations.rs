@@ -126,7 +126,9 @@ fn two_leaders_are_explained_by_their_votes() {
             &second,
             "`RequestVote",
             vote,
-            "crash of n2",
+            "n2 received `RequestVote` from n1, and changed vote from",
+            "n2 restarted, and had vote `None` instead of `Some(n1)`.",
+            "Faults at this step: crash of n2.",
         ],
     );
 }
@@ -139,7 +141,12 @@ fn truncated_entry_is_explained_by_its_commit() {
         &[
             "at index 7",
             "1. n2 reported `Committed { index: 9,",
-            "2. n1 reported `Appended { index: 7,",
+            "2. n1 reported `Appended { index: 7, term: 1, digest: Kv(",
+            "History of entry 7:",
+            "n2 received `Propose` from c2, and stored `Kv(",
+            "n1 received `AppendEntries` from n2, and stored `Kv(",
+            "n1 received `AppendEntries` from n2, and truncated its log at entry 7",
+            "The message was `AppendEntries {",
         ],
     );
 }
@@ -154,6 +161,7 @@ fn repeated_write_is_shown_with_its_lost_response() {
             "4. `write 13`",
             "`Done(Written)`, which was lost",
             "n2 answered",
+            "to `13`, and so held this value a second time",
         ],
     );
 }

@@ -8,6 +8,7 @@ mod explanations;
 mod lost_messages;
 mod own_protocol;
 mod roles;
+mod states;
 mod traces;
 
 use atropos::registry::Registry;
@@ -51,8 +52,12 @@ fn list_sentences(page: &str) -> Vec<String> {
 }
 
 fn read_columns(page: &str) -> Value {
+    read_block(page, "columns")
+}
+
+fn read_block(page: &str, id: &str) -> Value {
     const ALPHABET: &str = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let digits: Vec<usize> = find_script(page, "columns")
+    let digits: Vec<usize> = find_script(page, id)
         .chars()
         .filter_map(|c| ALPHABET.find(c))
         .collect();

@@ -1,0 +1,667 @@
+//! Follows the entry or key of a failure through the nodes that held it.
+//!
+//! The messages before a violation rarely show its cause if the state was damaged earlier. The
+//! history of the subject does: where it was created, copied, dropped, overwritten or applied again.
+//! Each rule below reports steps with a rank, and the explanation keeps those with the highest ranks.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::explanation::{Explanation, Subject, format_time, quote};
+use super::operations::Operations;
+use super::recording::{Recording, Step};
+use super::states::{Change, Group, Part};
+use super::topic::{FollowedKey, Topic};
+use crate::monitor::{LogEvent, ObservationMeaning, Role, SlotEvent, StateEvent};
+
+const MAX_STEPS: usize = 10;
+/// Further damage is usually the same loss on other nodes.
+const MAX_DAMAGING_STEPS: usize = 2;
+const MAX_EFFECTS_OF_STEP: usize = 3;
+const MAX_FAULTS_OF_STEP: usize = 3;
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Rank {
+    /// Another node stores or applies what an earlier step has created.
+    Copy,
+    /// An election, a snapshot, or a copy on a node that takes part in the violation.
+    Context,
+    /// A value is created or committed.
+    Origin,
+    /// A value is dropped, overwritten or applied again. The explanation quotes the message and names
+    /// the faults.
+    Damage,
+}
+
+struct Finding {
+    rank: Rank,
+    /// Each effect continues a sentence about the node, as in `dropped entry 3`.
+    effects: Vec<String>,
+}
+
+pub(super) struct Provenance<'a> {
+    pub(super) recording: &'a Recording,
+    operations: &'a Operations,
+    /// The step of the failure.
+    pub(super) last_step: usize,
+    /// The lanes that the explanation of the violation mentions.
+    pub(super) involved: BTreeSet<usize>,
+    findings: BTreeMap<usize, Finding>,
+    damaging_steps: BTreeSet<usize>,
+}
+
+impl Explanation<'_> {
+    /// Without a topic, the history contains only restarts.
+    pub(super) fn explain_provenance(&mut self, topic: Option<Topic>) {
+        let recording = self.recording;
+        let count = recording
+            .steps
+            .partition_point(|step| Some(step.time) <= self.failed_at);
+        let Some(last_step) = count.checked_sub(1) else {
+            return;
+        };
+
+        let lanes = self.steps.iter().map(|&step| recording.steps[step].lane);
+        let mut provenance = Provenance {
+            recording,
+            operations: self.operations,
+            last_step,
+            involved: lanes.collect(),
+            findings: BTreeMap::new(),
+            damaging_steps: BTreeSet::new(),
+        };
+
+        let first_step = self.steps.first().copied().unwrap_or(0);
+        let has_restarts = provenance.follow_restarts(topic.as_ref(), first_step);
+        match &topic {
+            Some(Topic::Entry { lane, group, index }) => {
+                provenance.follow_entry(*lane, *group, *index);
+            }
+            Some(Topic::Key(key)) => provenance.follow_key(key),
+            Some(Topic::Node(lane)) => provenance.follow_node(*lane),
+            None => {}
+        }
+
+        let heading = match (
+            topic.map(|topic| topic.format_name(recording)),
+            has_restarts,
+        ) {
+            _ if provenance.findings.is_empty() => return,
+            (Some(name), true) => format!("History of {name}, and of state that a restart lost:"),
+            (Some(name), false) => format!("History of {name}:"),
+            (None, _) => "History of state that a restart lost:".to_owned(),
+        };
+        self.add(0, heading, None);
+        self.list_findings(provenance.findings);
+    }
+
+    fn list_findings(&mut self, findings: BTreeMap<usize, Finding>) {
+        let mut findings: Vec<_> = findings.into_iter().collect();
+        findings.sort_by_key(|(step, finding)| (finding.rank, *step));
+        let omitted = findings.len().saturating_sub(MAX_STEPS);
+        findings.drain(..omitted);
+        findings.sort_by_key(|(step, _)| *step);
+
+        for (step, finding) in findings {
+            let time = format_time(self.recording.steps[step].time);
+            let effects = finding.effects.join(", and ");
+            let node = self.recording.label_lane(self.recording.steps[step].lane);
+            let text = match self.describe_trigger(step) {
+                Some(trigger) => format!("At {time}, {node} {trigger}, and {effects}."),
+                None => format!("At {time}, {node} {effects}."),
+            };
+            self.add(1, text, Some(Subject::Step(step)));
+
+            if finding.rank == Rank::Damage {
+                self.quote_message_of_step(step);
+                self.list_faults_of_step(step);
+            }
+        }
+
+        match omitted {
+            0 => {}
+            1 => self.add(1, "1 less important step is omitted.".to_owned(), None),
+            _ => self.add(
+                1,
+                format!("{omitted} less important steps are omitted."),
+                None,
+            ),
+        }
+    }
+
+    fn describe_trigger(&self, step: usize) -> Option<String> {
+        let recording = self.recording;
+        if let Some((_, message)) = recording.find_received_message(step) {
+            let from = recording.label_lane(message.from);
+            return Some(format!("received `{}` from {from}", message.kind));
+        }
+
+        let step = &recording.steps[step];
+        Some(match step.kind {
+            "timer" => format!("handled the timer {}", quote(&step.text)),
+            "durable" => "handled the end of a sync".to_owned(),
+            "start" if step.is_restart => "restarted".to_owned(),
+            "start" => "started".to_owned(),
+            "admin" => format!("received the admin command {}", quote(&step.text)),
+            _ => return None,
+        })
+    }
+
+    fn quote_message_of_step(&mut self, step: usize) {
+        if let Some((index, message)) = self.recording.find_received_message(step) {
+            let sent = format_time(message.sent);
+            let text = format!("The message was {}, sent at {sent}.", quote(&message.text));
+            self.add(2, text, Some(Subject::Message(index)));
+        }
+    }
+
+    /// Names the faults of the node at the step, and those that affected its message on the way.
+    fn list_faults_of_step(&mut self, step: usize) {
+        let recording = self.recording;
+        let Step { time, lane, .. } = recording.steps[step];
+        let message = recording
+            .find_received_message(step)
+            .map(|(_, message)| message);
+        let (from, since) = match message {
+            Some(message) => (message.from, message.sent),
+            None if recording.steps[step].is_restart => {
+                let crash = recording.find_crash_before(step);
+                (
+                    lane,
+                    crash.map_or(time, |crash| recording.steps[crash].time),
+                )
+            }
+            None => (lane, time),
+        };
+
+        let mut faults = Vec::new();
+        for (index, fault) in recording.faults.iter().enumerate() {
+            let is_at_node = fault.lanes.contains(&lane) || fault.lanes.contains(&from);
+            let is_on_link = fault.link.is_some_and(|link| {
+                [link.from, link.to].map(|end| recording.find_lane(end)) == [from, lane]
+            });
+
+            if (is_at_node || is_on_link) && fault.period.start <= time && fault.period.end >= since
+            {
+                faults.push(index);
+            }
+        }
+
+        faults.drain(..faults.len().saturating_sub(MAX_FAULTS_OF_STEP));
+        if let Some(&last) = faults.last() {
+            let texts: Vec<&str> = faults
+                .iter()
+                .map(|&index| recording.faults[index].text.as_str())
+                .collect();
+            let text = format!("Faults at this step: {}.", texts.join("; "));
+            self.add(2, text, Some(Subject::Fault(last)));
+        }
+    }
+}
+
+impl<'a> Provenance<'a> {
+    pub(super) fn add(&mut self, step: usize, rank: Rank, effect: String) {
+        let finding = self.findings.entry(step).or_insert(Finding {
+            rank,
+            effects: Vec::new(),
+        });
+
+        finding.rank = finding.rank.max(rank);
+        if finding.effects.len() < MAX_EFFECTS_OF_STEP && !finding.effects.contains(&effect) {
+            finding.effects.push(effect);
+        }
+    }
+
+    pub(super) fn add_change(&mut self, change: &Change, rank: Rank) {
+        let name = change.part.format_name();
+        let old = self.recording.states.find_old_value(change).map(quote);
+        let new = change.value.as_deref().map(quote);
+        let is_restart = self.recording.steps[change.step].is_restart;
+
+        let effect = match (change.part, old, new) {
+            (Part::Record(..), Some(old), _) if is_restart => format!("had lost the record {old}"),
+            (Part::Record(..), _, Some(new)) => format!("wrote the record {new}"),
+            (_, Some(old), Some(new)) if is_restart => format!("had {name} {new} instead of {old}"),
+            (_, Some(old), None) if is_restart => format!("had lost {name}, {old}"),
+            (_, None, Some(new)) if is_restart => format!("recovered {name}, {new}"),
+            (Part::Snapshot(_), None, Some(new)) => format!("installed a {name} {new}"),
+            (Part::Snapshot(_), Some(old), Some(new)) => {
+                format!("replaced its {name} {old} by one {new}")
+            }
+            (Part::Entry(..), None, Some(new)) => format!("stored {new} as {name}"),
+            (Part::Entry(..), Some(old), Some(new)) => {
+                format!("overwrote {name}, {old}, with {new}")
+            }
+            (_, None, Some(new)) => format!("set {name} to {new}"),
+            (_, Some(old), Some(new)) => format!("changed {name} from {old} to {new}"),
+            (_, Some(old), None) => format!("dropped {name}, {old}"),
+            (_, None, None) => return,
+        };
+        self.add(change.step, rank, effect);
+    }
+
+    /// Only the first damaging steps get the highest rank.
+    fn rank_damage(&mut self, step: usize) -> Rank {
+        if self.damaging_steps.len() < MAX_DAMAGING_STEPS {
+            self.damaging_steps.insert(step);
+        }
+
+        if self.damaging_steps.contains(&step) {
+            Rank::Damage
+        } else {
+            Rank::Context
+        }
+    }
+
+    fn rank_copy(&self, lane: usize) -> Rank {
+        if self.involved.contains(&lane) {
+            Rank::Context
+        } else {
+            Rank::Copy
+        }
+    }
+
+    pub(super) fn list_changes(&self) -> &'a [Change] {
+        let changes = &self.recording.states.changes;
+        &changes[..changes.partition_point(|change| change.step <= self.last_step)]
+    }
+
+    /// `peer` is a node of the group whose log has the entry.
+    fn follow_entry(&mut self, peer: usize, group: Group, index: u64) {
+        let recording = self.recording;
+        let part = Part::Entry(group, index);
+        let is_of_entry = |change: &&Change| {
+            change.part == part
+                && !change.is_compacted
+                && recording.are_in_same_group([peer, change.lane])
+        };
+        let changes: Vec<&Change> = self.list_changes().iter().filter(is_of_entry).collect();
+        let Some(first_step) = changes.first().map(|change| change.step) else {
+            return;
+        };
+
+        // Within a step, an election precedes the changes of the entry, and a commit follows them.
+        self.follow_elections(first_step, peer, part);
+
+        let mut values = BTreeSet::new();
+        for change in changes {
+            let is_new = change.value.is_some() && values.insert(&change.value);
+            let rank = match change.previous {
+                Some(_) => self.rank_damage(change.step),
+                None => self.rank_copy(change.lane),
+            };
+            self.add_change(change, if is_new { rank.max(Rank::Origin) } else { rank });
+        }
+
+        self.follow_repeated_appends(peer, group, index);
+        self.follow_commits(peer, group, index);
+        self.follow_snapshots(first_step, group, index);
+        self.follow_disk_faults(first_step);
+    }
+
+    /// A node that truncates its log and appends the same entry again has no net change.
+    fn follow_repeated_appends(&mut self, peer: usize, group: Group, index: u64) {
+        let recording = self.recording;
+        let part = Part::Entry(group, index);
+
+        for observation in &recording.observations {
+            let step = observation.origin.created_in;
+            let Step {
+                lane, is_restart, ..
+            } = recording.steps[step];
+            let is_append = matches!(
+                observation.event,
+                Some(StateEvent::Log(LogEvent::Appended { index: own, .. })) if own == index
+            );
+            if !is_append || observation.group != group || is_restart || step > self.last_step {
+                continue;
+            }
+
+            // After a snapshot, a node reports the rest of its log again.
+            let is_cause = |change: &Change| [part, Part::Snapshot(group)].contains(&change.part);
+            let changes = recording.states.list_changes_of_step(step);
+            if recording.are_in_same_group([peer, lane]) && !changes.iter().any(is_cause) {
+                let name = part.format_name();
+                let rank = self.rank_damage(step);
+                self.add(
+                    step,
+                    rank,
+                    format!("truncated its log at {name}, and stored it again"),
+                );
+            }
+        }
+    }
+
+    /// A snapshot replaces entries and the state machine without a step for each entry.
+    fn follow_snapshots(&mut self, first_step: usize, group: Group, index: u64) {
+        let changes = self.list_changes();
+        let mut lanes = self.involved.clone();
+
+        for change in changes.iter().rev() {
+            if change.part != Part::Snapshot(group)
+                || change.step < first_step
+                || !self.involved.contains(&change.lane)
+            {
+                continue;
+            }
+
+            let covered = change
+                .previous
+                .is_some_and(|old| changes[old].version >= index);
+            let covers = change.version >= index;
+            let is_latest = lanes.remove(&change.lane);
+
+            if covered && !covers {
+                let rank = self.rank_damage(change.step);
+                self.add_change(change, rank);
+            } else if is_latest || (covers && !covered) {
+                self.add_change(change, Rank::Context);
+            }
+        }
+    }
+
+    /// A node reports nothing about a write that fails, so no change of its state shows the fault.
+    fn follow_disk_faults(&mut self, first_step: usize) {
+        let mut lanes = self.involved.clone();
+        for step in first_step..=self.last_step {
+            let Step { kind, lane, .. } = self.recording.steps[step];
+            if kind == "disk" && lanes.remove(&lane) {
+                self.add_disk_fault(step, Rank::Context);
+            }
+        }
+    }
+
+    pub(super) fn add_disk_fault(&mut self, fault: usize, rank: Rank) {
+        let steps = &self.recording.steps;
+        let effect = format!("had a disk fault: {}", steps[fault].text);
+
+        // The handler of a failed sync runs in the same event.
+        let is_handler = |next: &Step| next.event == steps[fault].event && next.kind == "durable";
+        let has_handler = steps.get(fault + 1).is_some_and(is_handler);
+        self.add(fault + usize::from(has_handler), rank, effect);
+    }
+
+    /// Reports the first commit of each value of the entry.
+    fn follow_commits(&mut self, peer: usize, group: Group, index: u64) {
+        let recording = self.recording;
+        let part = Part::Entry(group, index);
+        let mut leaderships = BTreeSet::new();
+        let mut values = BTreeSet::new();
+
+        for observation in &recording.observations {
+            let step = observation.origin.created_in;
+            let lane = recording.steps[step].lane;
+            let is_first_of_leader = match observation.event {
+                _ if step > self.last_step || observation.group != group => false,
+                Some(StateEvent::Log(LogEvent::Committed { index: last, term })) => {
+                    last >= index && leaderships.insert((lane, term))
+                }
+                Some(StateEvent::Slot {
+                    event: SlotEvent::Chosen { slot, .. },
+                    ..
+                }) => slot == index,
+                _ => false,
+            };
+
+            if is_first_of_leader
+                && recording.are_in_same_group([peer, lane])
+                && values.insert(recording.states.read_part(lane, step, part))
+            {
+                let effect = format!("committed {}", part.format_name());
+                self.add(step, Rank::Origin, effect);
+            }
+        }
+    }
+
+    /// An election decides which value of the entry survives.
+    fn follow_elections(&mut self, first_step: usize, peer: usize, part: Part) {
+        let recording = self.recording;
+        let mut previous = None;
+
+        for observation in &recording.observations {
+            let step = observation.origin.created_in;
+            let lane = recording.steps[step].lane;
+            let ObservationMeaning::Role(Role::Leader, term) = &observation.meaning else {
+                continue;
+            };
+            if !(first_step..=self.last_step).contains(&step)
+                || !recording.are_in_same_group([peer, lane])
+            {
+                continue;
+            }
+
+            // The step of the election can already store a new value.
+            let held = recording
+                .states
+                .read_part(lane, step.saturating_sub(1), part);
+            if previous.replace(held) == Some(held) && !self.involved.contains(&lane) {
+                continue;
+            }
+
+            let effect = match held {
+                Some(held) => format!("became leader in {term} with {}", quote(held)),
+                None => format!("became leader in {term} without {}", part.format_name()),
+            };
+
+            self.add(step, Rank::Context, effect);
+            self.follow_votes(step, part, held);
+        }
+    }
+
+    /// Reports the voters that held another value of the entry than the new leader.
+    fn follow_votes(&mut self, election: usize, part: Part, of_leader: Option<&str>) {
+        let recording = self.recording;
+        let chain = recording.find_causal_chain(election, self.operations);
+        let mut replies = recording.find_other_replies(&chain);
+        replies.push(election);
+
+        for step in replies {
+            let Some((_, reply)) = recording.find_received_message(step) else {
+                continue;
+            };
+            let Some(origin) = reply.origin else {
+                continue;
+            };
+
+            let held = recording
+                .states
+                .read_part(reply.from, origin.created_in, part);
+            if let Some(held) = held.filter(|held| Some(*held) != of_leader) {
+                let effect = format!("sent {} while it held {}", quote(&reply.text), quote(held));
+                self.add(origin.created_in, Rank::Context, effect);
+            }
+        }
+    }
+
+    /// An assertion can be about any part of the state, so the last change of each kind of part counts.
+    fn follow_node(&mut self, lane: usize) {
+        let mut kinds = BTreeSet::new();
+        for change in self.list_changes().iter().rev() {
+            let kind = match change.part {
+                _ if change.lane != lane || change.is_compacted => continue,
+                Part::Status | Part::Key(_) | Part::Record(..) => continue,
+                Part::Entry(group, _) => Part::Entry(group, 0),
+                Part::Promise(group, _) => Part::Promise(group, 0),
+                Part::Register(_) => Part::Register(0),
+                part => part,
+            };
+
+            if kinds.insert(kind) {
+                self.add_change(change, Rank::Context);
+            }
+        }
+
+        let is_start = |step: &Step| step.lane == lane && step.kind == "start";
+        let start = self.recording.steps.iter().rposition(is_start);
+        self.follow_disk_faults(start.unwrap_or(0));
+    }
+
+    fn follow_key(&mut self, key: &FollowedKey) {
+        let has_values = self.follow_values(key);
+        let has_copies = self.follow_writes(key, |part| matches!(part, Part::Entry(..)))
+            || self.follow_writes(key, |part| matches!(part, Part::Record(..)));
+
+        if !has_values {
+            self.follow_observations(key);
+            self.follow_starts(key.first_step);
+        }
+        if !has_values && !has_copies {
+            self.follow_messages(key);
+        }
+        self.follow_disk_faults(key.first_step);
+    }
+
+    /// Follows the value of the key in the nodes. Returns false if no node shows it.
+    fn follow_values(&mut self, key: &FollowedKey) -> bool {
+        let recording = self.recording;
+        let mut created = BTreeSet::new();
+        // The values that each node has held since its start.
+        let mut held: BTreeMap<usize, BTreeSet<&str>> = BTreeMap::new();
+        let mut repeated = BTreeSet::new();
+        let mut latest = BTreeMap::new();
+
+        for change in self.list_changes() {
+            if !key.is_stored_in(change.part) {
+                continue;
+            }
+
+            let is_restart = recording.steps[change.step].is_restart;
+            let held = held.entry(change.lane).or_default();
+            if is_restart {
+                held.clear();
+            }
+
+            let value = change.value.as_deref();
+            let is_new = value.is_some_and(|value| created.insert(value));
+            let is_repeated = value.is_some_and(|value| !held.insert(value));
+            latest.insert(change.lane, change);
+
+            let old = recording.states.find_old_value(change);
+            let is_followed = value.is_some_and(|value| key.follows_value(value));
+            let replaces_followed = old.is_some_and(|old| key.follows_value(old));
+            if !(is_followed || replaces_followed) || change.step < key.first_step {
+                continue;
+            }
+
+            if is_repeated && is_followed && repeated.insert(value) {
+                let rank = self.rank_damage(change.step);
+                self.add_change(change, rank);
+                self.add(
+                    change.step,
+                    rank,
+                    "so held this value a second time".to_owned(),
+                );
+            } else if is_new && is_followed {
+                self.add_change(change, Rank::Origin);
+            } else if is_restart && !is_followed {
+                self.add_change(change, self.rank_copy(change.lane));
+            } else {
+                self.add_change(change, Rank::Copy);
+            }
+        }
+
+        // The last change on a node explains its answer.
+        for change in latest.values() {
+            if self.involved.contains(&change.lane) && change.step >= key.first_step {
+                self.add_change(change, Rank::Context);
+            }
+        }
+
+        !latest.is_empty()
+    }
+
+    /// Follows the entries or records that contain a write. Returns false if there are none.
+    fn follow_writes(&mut self, key: &FollowedKey, selects: fn(Part) -> bool) -> bool {
+        let states = &self.recording.states;
+        let mut places = BTreeSet::new();
+        let mut writes = BTreeSet::new();
+
+        for change in self.list_changes() {
+            if !selects(change.part) || change.is_compacted {
+                continue;
+            }
+
+            // A rewrite of a journal moves records, and a restart reads them again.
+            let is_record = matches!(change.part, Part::Record(..));
+            if is_record && !states.is_append(self.recording, change) {
+                continue;
+            }
+
+            let old = states.find_old_value(change);
+            let dropped = old.and_then(|old| key.find_write_in(old));
+            let stored = change.value.as_ref().and_then(|new| key.find_write_in(new));
+
+            let rank = match stored {
+                _ if dropped.is_some() && dropped != stored => self.rank_damage(change.step),
+                None => continue,
+                Some(write) => {
+                    let is_new_place = !is_record && places.insert((write, change.part));
+                    if writes.insert(write) || is_new_place {
+                        Rank::Origin
+                    } else {
+                        Rank::Copy
+                    }
+                }
+            };
+            self.add_change(change, rank);
+        }
+
+        !writes.is_empty()
+    }
+
+    fn follow_observations(&mut self, key: &FollowedKey) {
+        for observation in &self.recording.observations {
+            let step = observation.origin.created_in;
+            let is_of_key = observation.key.is_some() && observation.key == key.key;
+
+            if is_of_key && (key.first_step..=self.last_step).contains(&step) {
+                let rank = self.rank_copy(self.recording.steps[step].lane);
+                self.add(step, rank, format!("reported {}", quote(&observation.text)));
+            }
+        }
+    }
+
+    /// A node that does not show its values may have lost them in any restart.
+    fn follow_starts(&mut self, first_step: usize) {
+        let recording = self.recording;
+        let mut lanes = self.involved.clone();
+
+        for step in (first_step..=self.last_step).rev() {
+            let Step {
+                lane, is_restart, ..
+            } = recording.steps[step];
+            if !is_restart || self.findings.contains_key(&step) || !lanes.remove(&lane) {
+                continue;
+            }
+
+            let is_record = |part| matches!(part, Part::Record(..));
+            let effect = match recording.states.read_parts(lane, step, is_record).len() {
+                1 => "had 1 record on its disk".to_owned(),
+                count => format!("had {count} records on its disk"),
+            };
+            self.add(step, Rank::Context, effect);
+        }
+    }
+
+    /// Without any state of the nodes, the messages show which nodes have learned of a write.
+    fn follow_messages(&mut self, key: &FollowedKey) {
+        let recording = self.recording;
+        let mut informed = BTreeSet::new();
+
+        for step in key.first_step..=self.last_step {
+            let Some((_, message)) = recording.find_received_message(step) else {
+                continue;
+            };
+
+            if let Some(write) = key.find_write_in(&message.text)
+                && message.to < recording.nodes
+            {
+                let effect = if informed.insert((message.to, write)) {
+                    format!("so learned of {}", quote(write))
+                } else {
+                    format!("so got {} again", quote(write))
+                };
+                self.add(step, self.rank_copy(message.to), effect);
+            }
+        }
+    }
+}

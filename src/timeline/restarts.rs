@@ -1,0 +1,169 @@
+//! Finds the restarts that lost state, such as a vote, a promise or an entry, and says why the disk
+//! did not have it.
+//!
+//! A crash may always lose what no other node or client has seen. So a loss counts only if the node
+//! has sent a message since it set the value.
+
+use super::explanation::quote;
+use super::provenance::{Provenance, Rank};
+use super::recording::Recording;
+use super::states::{Change, Part};
+use super::topic::Topic;
+
+const MAX_RESTARTS: usize = 2;
+const MAX_LOSSES_OF_RESTART: usize = 2;
+
+impl Recording {
+    pub(super) fn find_crash_before(&self, restart: usize) -> Option<usize> {
+        let lane = self.steps[restart].lane;
+        self.steps[..restart]
+            .iter()
+            .rposition(|step| step.lane == lane && step.kind == "crash")
+    }
+
+    /// Returns the step that created the last message which the node sent before its crash.
+    fn find_last_sending_step(&self, crash: usize) -> Option<usize> {
+        let lane = self.steps[crash].lane;
+        let count = self
+            .messages
+            .partition_point(|message| message.sent <= self.steps[crash].time);
+
+        let own = self.messages[..count].iter().rev();
+        own.filter(|message| message.from == lane)
+            .filter_map(|message| message.origin)
+            .find(|origin| origin.released_in < crash)
+            .map(|origin| origin.created_in)
+    }
+}
+
+impl<'a> Provenance<'a> {
+    /// Prefers the restarts that lost the topic or follow `first_step`, then those of involved
+    /// nodes, and then the latest. Returns false if no restart lost anything.
+    pub(super) fn follow_restarts(&mut self, topic: Option<&Topic>, first_step: usize) -> bool {
+        let recording = self.recording;
+        let concerns =
+            |change: &Change| topic.is_some_and(|topic| topic.concerns(recording, change));
+
+        let mut restarts = Vec::new();
+        for (restart, step) in recording.steps[..=self.last_step].iter().enumerate() {
+            if !step.is_restart {
+                continue;
+            }
+
+            let is_involved = self.involved.contains(&step.lane);
+            let mut losses = self.list_losses(restart);
+            losses.retain(|loss| {
+                let is_variable = matches!(loss.part, Part::Durable(..));
+                is_variable || concerns(loss) || (topic.is_none() && is_involved)
+            });
+
+            // A record is only the form in which the disk holds the other parts.
+            if losses
+                .iter()
+                .any(|loss| !matches!(loss.part, Part::Record(..)))
+            {
+                losses.retain(|loss| !matches!(loss.part, Part::Record(..)));
+            }
+
+            losses.sort_by_key(|loss| !concerns(loss));
+            losses.truncate(MAX_LOSSES_OF_RESTART);
+            if let Some(first) = losses.first() {
+                let is_related = concerns(first) || restart > first_step;
+                restarts.push(((is_related, concerns(first), is_involved), losses));
+            }
+        }
+
+        restarts.sort_by_key(|(priority, _)| *priority);
+
+        // In a run with many crashes, an earlier restart rarely matters if a later one lost state.
+        let related = restarts.iter().filter(|((is_related, ..), _)| *is_related);
+        let count = related.count().clamp(1, MAX_RESTARTS);
+
+        for (_, losses) in restarts.iter().rev().take(count) {
+            for loss in losses {
+                self.explain_loss(loss);
+            }
+        }
+
+        !restarts.is_empty()
+    }
+
+    fn list_losses(&self, restart: usize) -> Vec<&'a Change> {
+        let recording = self.recording;
+        let crash = recording.find_crash_before(restart);
+        let last_sent = crash.and_then(|crash| recording.find_last_sending_step(crash));
+
+        let is_loss = |change: &&Change| {
+            let Some(previous) = change
+                .previous
+                .map(|index| &recording.states.changes[index])
+            else {
+                return false;
+            };
+
+            let is_durable = !matches!(
+                change.part,
+                Part::Status | Part::Volatile(..) | Part::Key(_) | Part::Snapshot(_)
+            );
+            // A write can survive a crash that has discarded its observation.
+            let is_newer = change.version > previous.version;
+
+            is_durable && !is_newer && !change.is_compacted && Some(previous.step) <= last_sent
+        };
+
+        let changes = recording.states.list_changes_of_step(restart);
+        changes.iter().filter(is_loss).collect()
+    }
+
+    fn explain_loss(&mut self, loss: &Change) {
+        let recording = self.recording;
+        let states = &recording.states;
+        let Some(origin) = loss.previous.map(|index| &states.changes[index]) else {
+            return;
+        };
+
+        self.add_change(loss, Rank::Damage);
+        self.add_change(origin, Rank::Origin);
+        if recording.steps[origin.step].is_restart {
+            return;
+        }
+
+        let changes = states.list_changes_of_step(origin.step);
+        let mut records = changes
+            .iter()
+            .filter(|change| matches!(change.part, Part::Record(..)) && change.value.is_some());
+        match records.next() {
+            Some(record) if !matches!(origin.part, Part::Record(..)) => {
+                self.add_change(record, Rank::Origin);
+            }
+            Some(_) => {}
+            None => self.add(origin.step, Rank::Origin, "wrote no record".to_owned()),
+        }
+
+        self.follow_disk(origin.step, loss);
+    }
+
+    /// Reports the first disk fault and the first rewrite of a journal between `first_step` and the
+    /// loss.
+    fn follow_disk(&mut self, first_step: usize, loss: &Change) {
+        let recording = self.recording;
+        let is_between = |step: &usize| {
+            (first_step + 1..loss.step).contains(step) && recording.steps[*step].lane == loss.lane
+        };
+
+        let mut steps = (first_step..loss.step).filter(is_between);
+        if let Some(fault) = steps.find(|&step| recording.steps[step].kind == "disk") {
+            self.add_disk_fault(fault, Rank::Origin);
+        }
+
+        let mut rewrites = recording.states.rewrites.iter();
+        if let Some(&(step, journal)) = rewrites.find(|(step, _)| is_between(step)) {
+            let selects = |part| matches!(part, Part::Record(own, _) if own == journal);
+            let records = recording.states.read_parts(loss.lane, step, selects);
+            let records: Vec<&str> = records.into_values().collect();
+
+            let effect = format!("replaced its records by {}", quote(&records.join(", ")));
+            self.add(step, Rank::Origin, effect);
+        }
+    }
+}

@@ -1,0 +1,401 @@
+//! The state of each node over time, as a list of changes.
+//!
+//! The state has three sources, and a protocol needs none of them:
+//!
+//! * the events of the shipped monitors give log entries, promises, terms and registers,
+//! * the process gives its status, the values of keys, and what it adds in `describe_state`,
+//! * the engine gives the records that the node writes, and those that it reads at a start.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::ops::RangeInclusive;
+
+use super::debug_text::shorten_debug_text;
+use super::recording::Recording;
+use crate::base::JournalId;
+use crate::monitor::{HashNames, LogEvent, RegisterEvent, SlotEvent, StateEvent};
+
+const LAST_APPLIED: &str = "last applied";
+const LAST_COMMITTED: &str = "last committed as leader";
+
+/// A node can host a member of several groups, each with its own log.
+pub(super) type Group = Option<u32>;
+
+/// A part of the state of a node. The page lists the parts in this order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Part {
+    Status,
+    /// A variable that must survive a restart.
+    Durable(Group, &'static str),
+    Volatile(Group, &'static str),
+    /// The promise for one slot.
+    Promise(Group, u64),
+    /// The value of a key in the state machine.
+    Key(u32),
+    /// The durable tag and value of a key.
+    Register(u32),
+    Snapshot(Group),
+    Entry(Group, u64),
+    /// A position in a journal. The record may not be durable yet.
+    Record(JournalId, usize),
+}
+
+impl Part {
+    pub(super) fn format_name(self) -> String {
+        let (group, name) = match self {
+            Part::Status => (None, "status".to_owned()),
+            Part::Durable(group, name) | Part::Volatile(group, name) => (group, name.to_owned()),
+            Part::Promise(group, slot) => (group, format!("promise for slot {slot}")),
+            Part::Key(key) => (None, format!("key {key}")),
+            Part::Register(key) => (None, format!("register {key}")),
+            Part::Snapshot(group) => (group, "snapshot".to_owned()),
+            Part::Entry(group, index) => (group, format!("entry {index}")),
+            Part::Record(JournalId(0), position) => (None, format!("record {}", position + 1)),
+            Part::Record(JournalId(journal), position) => (
+                None,
+                format!("record {} of journal {journal}", position + 1),
+            ),
+        };
+
+        match group {
+            Some(group) => format!("{name} of group {group}"),
+            None => name,
+        }
+    }
+}
+
+/// The net effect of one step on one part.
+pub(super) struct Change {
+    pub(super) step: usize,
+    pub(super) lane: usize,
+    pub(super) part: Part,
+    /// `None` if the step has removed the part.
+    pub(super) value: Option<String>,
+    /// The term, ballot or tag of the value, the last index of a snapshot, or 0.
+    pub(super) version: u64,
+    /// The change that had set the earlier value.
+    pub(super) previous: Option<usize>,
+    /// True if a snapshot has replaced the removed entry, so that nothing is lost.
+    pub(super) is_compacted: bool,
+}
+
+/// A value that the recorder has read from the process or the disk after a step.
+pub(super) struct Sample {
+    pub(super) step: usize,
+    pub(super) part: Part,
+    pub(super) value: Option<String>,
+    pub(super) is_compacted: bool,
+}
+
+#[derive(Default)]
+pub(super) struct States {
+    /// In the order of the steps.
+    pub(super) changes: Vec<Change>,
+    /// The steps that replaced all records of a journal.
+    pub(super) rewrites: Vec<(usize, JournalId)>,
+}
+
+impl States {
+    /// An observation that waited for a sync changes the state in the step that created it.
+    pub(super) fn list_changes(
+        recording: &Recording,
+        mut samples: Vec<Sample>,
+        names: &HashNames,
+    ) -> Vec<Change> {
+        let mut events = Vec::new();
+        for observation in &recording.observations {
+            if let Some(event) = observation.event {
+                events.push((observation.origin.created_in, observation.group, event));
+            }
+        }
+        events.sort_by_key(|(step, ..)| *step);
+        samples.sort_by_key(|sample| sample.step);
+
+        let mut events = events.into_iter().peekable();
+        let mut samples = samples.into_iter().peekable();
+        let mut nodes = Vec::new();
+        nodes.resize_with(recording.nodes, NodeState::default);
+
+        let mut changes = Vec::new();
+        for (index, step) in recording.steps.iter().enumerate() {
+            let Some(node) = nodes.get_mut(step.lane) else {
+                continue;
+            };
+
+            while let Some((_, group, event)) = events.next_if(|(step, ..)| *step <= index) {
+                match event {
+                    StateEvent::Log(event) => node.on_log_event(group, event, names),
+                    StateEvent::Slot {
+                        event,
+                        promises_by_slot,
+                    } => node.on_slot_event(group, event, promises_by_slot, names),
+                    StateEvent::Register(event) => node.on_register_event(event, names),
+                }
+            }
+
+            while let Some(sample) = samples.next_if(|sample| sample.step <= index) {
+                if let (Part::Entry(group, entry), true) = (sample.part, sample.is_compacted) {
+                    let covered = node.snapshots.entry(group).or_default();
+                    *covered = entry.max(*covered);
+                }
+                node.updates
+                    .insert(sample.part, sample.value.map(|value| (value, 0)));
+            }
+
+            node.finish_step(index, step.lane, &mut changes);
+        }
+
+        changes
+    }
+
+    pub(super) fn list_changes_of_step(&self, step: usize) -> &[Change] {
+        let count_before = |step| self.changes.partition_point(|change| change.step < step);
+        &self.changes[count_before(step)..count_before(step + 1)]
+    }
+
+    pub(super) fn find_old_value(&self, change: &Change) -> Option<&str> {
+        self.changes[change.previous?].value.as_deref()
+    }
+
+    /// Returns false if a restart or the rewrite of a journal has changed the record.
+    pub(super) fn is_append(&self, recording: &Recording, change: &Change) -> bool {
+        let rewrite = self
+            .rewrites
+            .binary_search_by_key(&change.step, |(step, _)| *step);
+        rewrite.is_err() && !recording.steps[change.step].is_restart
+    }
+
+    /// Returns the selected parts of a node after `step`.
+    pub(super) fn read_parts(
+        &self,
+        lane: usize,
+        step: usize,
+        selects: impl Fn(Part) -> bool,
+    ) -> BTreeMap<Part, &str> {
+        let mut parts = BTreeMap::new();
+        for change in self.changes.iter().take_while(|change| change.step <= step) {
+            if change.lane != lane || !selects(change.part) {
+                continue;
+            }
+
+            match &change.value {
+                Some(value) => parts.insert(change.part, value.as_str()),
+                None => parts.remove(&change.part),
+            };
+        }
+
+        parts
+    }
+
+    /// Returns the last index of the snapshot of a node after `step`, or 0.
+    pub(super) fn read_snapshot_index(&self, lane: usize, step: usize, group: Group) -> u64 {
+        let is_snapshot = |change: &&Change| {
+            change.step <= step && change.lane == lane && change.part == Part::Snapshot(group)
+        };
+        let latest = self.changes.iter().rfind(is_snapshot);
+        latest.map_or(0, |change| change.version)
+    }
+
+    pub(super) fn read_part(&self, lane: usize, step: usize, part: Part) -> Option<&str> {
+        self.read_parts(lane, step, |other| other == part)
+            .remove(&part)
+    }
+}
+
+#[derive(Default)]
+struct NodeState {
+    /// Maps each existing part to the change that has set it.
+    parts: BTreeMap<Part, usize>,
+    /// The values that the current step has set, with their versions.
+    updates: BTreeMap<Part, Option<(String, u64)>>,
+    /// The parts that the current step has taken from `parts`.
+    removed: BTreeMap<Part, usize>,
+    /// For each group, the last index that a snapshot covers.
+    snapshots: BTreeMap<Group, u64>,
+}
+
+impl NodeState {
+    fn on_log_event(&mut self, group: Group, event: LogEvent, names: &HashNames) {
+        match event {
+            LogEvent::Recovered => self.on_recovery(group),
+            LogEvent::Role { term, .. } => {
+                self.set_with_version(Part::Durable(group, "term"), term, term);
+            }
+            LogEvent::Appended {
+                index,
+                term,
+                digest,
+            } => {
+                let command = describe_hash(digest, names);
+                self.remove_entries(group, index..=u64::MAX);
+                self.set_with_version(
+                    Part::Entry(group, index),
+                    format_args!("{command} (term {term})"),
+                    term,
+                );
+            }
+            LogEvent::Truncated { last_index } => {
+                self.remove_entries(group, last_index.saturating_add(1)..=u64::MAX);
+            }
+            LogEvent::Committed { index, .. } => {
+                self.set(Part::Volatile(group, LAST_COMMITTED), index);
+            }
+            LogEvent::Applied { index, .. } => self.set(Part::Volatile(group, LAST_APPLIED), index),
+            LogEvent::Restored { index, .. } => {
+                self.remove_entries(group, 0..=u64::MAX);
+                self.on_snapshot(group, index);
+            }
+            LogEvent::Follows { .. } | LogEvent::Configured { .. } => {}
+        }
+    }
+
+    fn on_slot_event(
+        &mut self,
+        group: Group,
+        event: SlotEvent,
+        promises_by_slot: bool,
+        names: &HashNames,
+    ) {
+        let select_promise = |slot| {
+            if promises_by_slot {
+                Part::Promise(group, slot)
+            } else {
+                Part::Durable(group, "promise")
+            }
+        };
+
+        match event {
+            SlotEvent::Recovered => {
+                self.on_recovery(group);
+                self.remove(select_promise(0)..=select_promise(u64::MAX));
+            }
+            SlotEvent::Promised { slot, ballot } => {
+                self.set_with_version(select_promise(slot), format_args!("{ballot:?}"), ballot.0);
+            }
+            SlotEvent::Accepted {
+                slot,
+                ballot,
+                value,
+            } => {
+                let command = describe_hash(value, names);
+                self.set_with_version(select_promise(slot), format_args!("{ballot:?}"), ballot.0);
+                self.set_with_version(
+                    Part::Entry(group, slot),
+                    format_args!("{command} (ballot {ballot:?})"),
+                    ballot.0,
+                );
+            }
+            SlotEvent::Applied { slot, .. } => self.set(Part::Volatile(group, LAST_APPLIED), slot),
+            SlotEvent::Restored { slot, .. } => {
+                self.remove_entries(group, 0..=slot);
+                self.on_snapshot(group, slot);
+            }
+            SlotEvent::Role { .. }
+            | SlotEvent::Chosen { .. }
+            | SlotEvent::Learned { .. }
+            | SlotEvent::Configured { .. } => {}
+        }
+    }
+
+    fn on_register_event(&mut self, event: RegisterEvent, names: &HashNames) {
+        match event {
+            RegisterEvent::Started => self.remove(Part::Register(0)..=Part::Register(u32::MAX)),
+            RegisterEvent::Holds { key, tag, value } => {
+                let value = describe_hash(value, names);
+                self.set_with_version(
+                    Part::Register(key),
+                    format_args!("{value} (tag {tag:?})"),
+                    tag.0,
+                );
+            }
+            _ => {}
+        }
+    }
+
+    fn on_recovery(&mut self, group: Group) {
+        self.snapshots.remove(&group);
+        self.remove_entries(group, 0..=u64::MAX);
+        self.updates.insert(Part::Snapshot(group), None);
+        self.updates
+            .insert(Part::Volatile(group, LAST_APPLIED), None);
+        self.updates
+            .insert(Part::Volatile(group, LAST_COMMITTED), None);
+    }
+
+    fn on_snapshot(&mut self, group: Group, index: u64) {
+        self.snapshots.insert(group, index);
+        let covered = format_args!("up to entry {index}");
+        self.set_with_version(Part::Snapshot(group), covered, index);
+        self.set(Part::Volatile(group, LAST_APPLIED), index);
+    }
+
+    fn set(&mut self, part: Part, value: impl Display) {
+        self.set_with_version(part, value, 0);
+    }
+
+    fn set_with_version(&mut self, part: Part, value: impl Display, version: u64) {
+        self.updates
+            .insert(part, Some((value.to_string(), version)));
+    }
+
+    fn remove_entries(&mut self, group: Group, indices: RangeInclusive<u64>) {
+        self.remove(Part::Entry(group, *indices.start())..=Part::Entry(group, *indices.end()));
+    }
+
+    fn remove(&mut self, parts: RangeInclusive<Part>) {
+        let updated = self.updates.range(parts.clone()).map(|(part, _)| *part);
+        for part in updated.collect::<Vec<_>>() {
+            self.updates.remove(&part);
+        }
+
+        let existing = self
+            .parts
+            .range(parts)
+            .map(|(part, change)| (*part, *change));
+        for (part, change) in existing.collect::<Vec<_>>() {
+            self.parts.remove(&part);
+            self.removed.insert(part, change);
+        }
+    }
+
+    /// A restart removes the whole log and reports it again, which is no change.
+    fn finish_step(&mut self, step: usize, lane: usize, changes: &mut Vec<Change>) {
+        for (part, change) in std::mem::take(&mut self.removed) {
+            self.parts.insert(part, change);
+            self.updates.entry(part).or_insert(None);
+        }
+
+        for (part, update) in std::mem::take(&mut self.updates) {
+            let (value, version) = update.unzip();
+            let previous = self.parts.get(&part).copied();
+            if previous.and_then(|previous| changes[previous].value.as_ref()) == value.as_ref() {
+                continue;
+            }
+
+            match value {
+                Some(_) => self.parts.insert(part, changes.len()),
+                None => self.parts.remove(&part),
+            };
+
+            let is_compacted = match (part, &value) {
+                (Part::Entry(group, index), None) => self.snapshots.get(&group) >= Some(&index),
+                _ => false,
+            };
+            changes.push(Change {
+                step,
+                lane,
+                part,
+                value,
+                version: version.unwrap_or(0),
+                previous,
+                is_compacted,
+            });
+        }
+    }
+}
+
+fn describe_hash(hash: u64, names: &HashNames) -> String {
+    names
+        .find(hash)
+        .unwrap_or_else(|| shorten_debug_text(&hash.to_string()))
+}

@@ -1,0 +1,305 @@
+//! Finds the entry or the key that a failure is about.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::operations::{Operations, PlacedOperation};
+use super::recording::{Observation, Recording};
+use super::states::{Change, Group, Part};
+use crate::history::Value;
+use crate::monitor::{LogEvent, SlotEvent, StateEvent};
+
+pub(super) enum Topic {
+    /// A position in the log of `lane` and its peers.
+    Entry {
+        lane: usize,
+        group: Group,
+        index: u64,
+    },
+    Key(FollowedKey),
+    /// The state of a node whose handler has panicked.
+    Node(usize),
+}
+
+pub(super) struct FollowedKey {
+    /// `None` if the operations have no key, or different keys.
+    pub(super) key: Option<Value>,
+    /// The values that the contradicting operations wrote or read. If there are none, all values
+    /// matter.
+    values: BTreeSet<String>,
+    /// The texts by which messages, entries and records contain the writes of these values, such as
+    /// `Write { key: 0, value: 7 }`.
+    writes: Vec<String>,
+    /// Earlier steps have nothing to do with the failure.
+    pub(super) first_step: usize,
+}
+
+impl Topic {
+    /// `violating` is the observation that has violated an invariant.
+    pub(super) fn of_clash(
+        recording: &Recording,
+        operations: &Operations,
+        violating: usize,
+    ) -> Option<Topic> {
+        let last = &recording.observations[violating];
+        let earlier = recording.clashes.iter().find(|&&clash| clash < violating);
+        let first = earlier.map_or(last, |&clash| &recording.observations[clash]);
+
+        if let Some(index) = find_entry(recording, first, last) {
+            return Some(Topic::Entry {
+                lane: recording.find_observer(last),
+                group: last.group.or(first.group),
+                index,
+            });
+        }
+
+        if let Some(key) = last.key.as_ref().or(first.key.as_ref()) {
+            let chain = recording.find_causal_chain(first.origin.created_in, operations);
+            return Some(Topic::Key(FollowedKey {
+                key: Some(key.clone()),
+                values: BTreeSet::new(),
+                writes: Vec::new(),
+                first_step: chain[0],
+            }));
+        }
+
+        // The observations of a protocol's own invariant may quote the requests of clients.
+        let is_quoted = |index: &usize| {
+            let write = find_text_of_write(recording, &operations.list[*index]);
+            write.is_some_and(|write| first.text.contains(write) || last.text.contains(write))
+        };
+        let quoted: Vec<usize> = (0..operations.list.len()).filter(is_quoted).collect();
+        Topic::of_operations(recording, operations, &quoted)
+    }
+
+    pub(super) fn of_panic(recording: &Recording) -> Option<Topic> {
+        let lane = recording.steps.last()?.lane;
+        (lane < recording.nodes).then_some(Topic::Node(lane))
+    }
+
+    /// `listed` has the indices of the operations that contradict each other.
+    pub(super) fn of_operations(
+        recording: &Recording,
+        operations: &Operations,
+        listed: &[usize],
+    ) -> Option<Topic> {
+        let listed: Vec<&PlacedOperation> = listed.iter().map(|&i| &operations.list[i]).collect();
+        let last = listed.last()?;
+        let key = last.key_value.clone();
+
+        let mut values = BTreeSet::new();
+        for operation in listed.iter().filter(|other| other.key_value == key) {
+            values.extend(operation.values.iter().copied());
+        }
+
+        // The write of a value that was only read is not among the contradicting operations.
+        let is_writer = |operation: &&PlacedOperation| {
+            operation.key_value == key
+                && Some(operation.start) <= last.end
+                && operation.written.is_some_and(|new| values.contains(&new))
+        };
+        let mut writers = BTreeMap::new();
+        for writer in operations.list.iter().filter(is_writer) {
+            writers.insert(writer.written, writer);
+        }
+
+        let all = listed.iter().chain(writers.values());
+        let first_step = all
+            .map(|operation| operation.call_step.unwrap_or(0))
+            .min()?;
+        let writes = writers
+            .values()
+            .filter_map(|writer| find_text_of_write(recording, writer));
+
+        Some(Topic::Key(FollowedKey {
+            writes: writes.map(str::to_owned).collect(),
+            key,
+            values: values.iter().map(i64::to_string).collect(),
+            first_step,
+        }))
+    }
+
+    pub(super) fn format_name(&self, recording: &Recording) -> String {
+        match self {
+            Topic::Entry { group, index, .. } => Part::Entry(*group, *index).format_name(),
+            Topic::Key(FollowedKey { key: Some(key), .. }) => {
+                format!("key {}", key.to_short_text())
+            }
+            Topic::Key(_) => "the written values".to_owned(),
+            Topic::Node(lane) => recording.label_lane(*lane),
+        }
+    }
+
+    /// Returns true if the value that `change` has replaced belongs to the topic.
+    pub(super) fn concerns(&self, recording: &Recording, change: &Change) -> bool {
+        match (self, change.part) {
+            (
+                Topic::Entry { lane, group, index },
+                Part::Entry(own, at) | Part::Promise(own, at),
+            ) => (own, at) == (*group, *index) && recording.are_in_same_group([*lane, change.lane]),
+            (Topic::Node(lane), _) => *lane == change.lane,
+            (Topic::Key(key), Part::Register(_)) => key.is_stored_in(change.part),
+            (Topic::Key(key), Part::Entry(..) | Part::Record(..)) => {
+                let old = recording.states.find_old_value(change);
+                old.is_some_and(|old| key.find_write_in(old).is_some())
+            }
+            _ => false,
+        }
+    }
+}
+
+impl FollowedKey {
+    pub(super) fn is_stored_in(&self, part: Part) -> bool {
+        match part {
+            Part::Key(key) | Part::Register(key) => self.key == Some(Value::Int(key.into())),
+            _ => false,
+        }
+    }
+
+    /// The text of a register continues with its tag.
+    pub(super) fn follows_value(&self, text: &str) -> bool {
+        let value = text.split(' ').next().unwrap_or(text);
+        self.values.is_empty() || self.values.contains(value)
+    }
+
+    pub(super) fn find_write_in(&self, text: &str) -> Option<&str> {
+        let mut writes = self.writes.iter().map(String::as_str);
+        writes.find(|write| text.contains(write))
+    }
+}
+
+/// Prefers the first entry in which the logs of the two observers differ, because later entries
+/// differ only as a result.
+fn find_entry(recording: &Recording, first: &Observation, last: &Observation) -> Option<u64> {
+    let named = [last, first].map(|observation| find_index(observation.event?));
+    let is_slot = matches!(last.event, Some(StateEvent::Slot { .. }));
+    let has_events = first.event.is_some() || last.event.is_some();
+    let max_named = named.into_iter().flatten().max();
+
+    // Slots are decided independently, and the logs of two leaders of a term can differ harmlessly.
+    if is_slot || (has_events && max_named.is_none()) {
+        return named[0].or(named[1]);
+    }
+
+    let group = last.group.or(first.group);
+    let [one, other] = [first, last].map(|observation| Log::read(recording, observation, group));
+
+    let differs = |index: &u64| match (one.entries.get(index), other.entries.get(index)) {
+        (Some(one), Some(other)) => one != other && max_named.is_none_or(|max| *index <= max),
+        (None, _) => one.end < *index && Some(*index) <= max_named,
+        (_, None) => other.end < *index && Some(*index) <= max_named,
+    };
+    let indices = one.entries.keys().chain(other.entries.keys()).copied();
+
+    indices.filter(differs).min().or(named[0]).or(named[1])
+}
+
+struct Log<'a> {
+    entries: BTreeMap<u64, &'a str>,
+    /// The last index of the entries or the snapshot.
+    end: u64,
+}
+
+impl<'a> Log<'a> {
+    /// Reads the log of the observer after the step of `observation`.
+    fn read(recording: &'a Recording, observation: &Observation, group: Group) -> Self {
+        let states = &recording.states;
+        let lane = recording.find_observer(observation);
+        let step = observation.origin.created_in;
+        let selects = |part| matches!(part, Part::Entry(own, _) if own == group);
+
+        let mut log = Log {
+            entries: BTreeMap::new(),
+            end: states.read_snapshot_index(lane, step, group),
+        };
+        for (part, value) in states.read_parts(lane, step, selects) {
+            if let Part::Entry(_, index) = part {
+                log.entries.insert(index, value);
+                log.end = log.end.max(index);
+            }
+        }
+
+        log
+    }
+}
+
+fn find_index(event: StateEvent) -> Option<u64> {
+    match event {
+        StateEvent::Log(event) => match event {
+            LogEvent::Appended { index, .. }
+            | LogEvent::Committed { index, .. }
+            | LogEvent::Applied { index, .. }
+            | LogEvent::Configured { index, .. }
+            | LogEvent::Restored { index, .. } => Some(index),
+            LogEvent::Truncated { last_index } => last_index.checked_add(1),
+            LogEvent::Recovered | LogEvent::Role { .. } | LogEvent::Follows { .. } => None,
+        },
+        StateEvent::Slot {
+            event,
+            promises_by_slot,
+        } => match event {
+            SlotEvent::Accepted { slot, .. }
+            | SlotEvent::Chosen { slot, .. }
+            | SlotEvent::Learned { slot, .. }
+            | SlotEvent::Applied { slot, .. }
+            | SlotEvent::Configured { slot }
+            | SlotEvent::Restored { slot, .. } => Some(slot),
+            SlotEvent::Promised { slot, .. } => promises_by_slot.then_some(slot),
+            SlotEvent::Recovered | SlotEvent::Role { .. } => None,
+        },
+        StateEvent::Register(_) => None,
+    }
+}
+
+/// Returns the part of the client's request that contains the written value. Protocols pass this
+/// part on unchanged, so its `Debug` output identifies the write in messages, entries and records.
+fn find_text_of_write<'a>(recording: &'a Recording, write: &PlacedOperation) -> Option<&'a str> {
+    let value = write.written?.to_string();
+    let count_before = |time| {
+        recording
+            .messages
+            .partition_point(|message| message.sent < time)
+    };
+
+    let first = count_before(write.start);
+    let end = write.end.map_or(recording.messages.len(), count_before);
+    let sent = recording.messages[first..end.max(first)].iter();
+    sent.rev()
+        .filter(|message| message.from == write.lane)
+        .find_map(|request| find_group_with_number(&request.text, &value))
+}
+
+/// Returns the innermost struct or tuple, with its name, around the last occurrence of `number`.
+fn find_group_with_number<'a>(text: &'a str, number: &str) -> Option<&'a str> {
+    let is_word = |c: char| c.is_alphanumeric() || c == '_';
+    let is_whole = |(at, _): &(usize, &str)| {
+        !text[..*at].ends_with(is_word) && !text[at + number.len()..].starts_with(is_word)
+    };
+    let (at, _) = text.rmatch_indices(number).find(is_whole)?;
+
+    let open = find_unmatched(text[..at].char_indices().rev(), ['{', '('], ['}', ')'])?;
+    let close = at + find_unmatched(text[at..].char_indices(), ['}', ')'], ['{', '('])?;
+    let name = text[..open].trim_end().trim_end_matches(is_word).len();
+
+    Some(&text[name..=close])
+}
+
+/// Returns the position of the first of `brackets` that no earlier one of `opposites` matches.
+fn find_unmatched(
+    characters: impl Iterator<Item = (usize, char)>,
+    brackets: [char; 2],
+    opposites: [char; 2],
+) -> Option<usize> {
+    let mut depth = 0_usize;
+    for (at, character) in characters {
+        if opposites.contains(&character) {
+            depth += 1;
+        } else if brackets.contains(&character) {
+            match depth.checked_sub(1) {
+                Some(outer) => depth = outer,
+                None => return Some(at),
+            }
+        }
+    }
+
+    None
+}
