@@ -2,6 +2,7 @@
 //!
 //! `tests/browser` tests the page in a browser.
 
+mod causes;
 mod chrome_flows;
 mod commands;
 mod explanations;
