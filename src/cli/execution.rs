@@ -18,10 +18,10 @@ use crate::report::{
 use crate::run::{LIVENESS, NodeRoles, Outcome, TraceLine};
 use crate::scenario::Scenario;
 use crate::sweep::{
-    EventDigestRecorder, Interrupt, Interrupted, RunDifference, RunFunction, Stopwatch,
+    EventDigestRecorder, Interrupt, Interrupted, Record, RunDifference, RunFunction, Stopwatch,
     has_exhausted_memory, has_panicked, run_guarded, run_twice_and_record_digests,
 };
-use crate::timeline::{PageNotes, Timeline};
+use crate::timeline::{MAX_EVENTS, PageNotes, Timeline};
 
 pub(super) struct FinishedRun {
     pub(super) outcome: Outcome,
@@ -30,9 +30,10 @@ pub(super) struct FinishedRun {
     pub(super) trail: Vec<u8>,
     pub(super) mismatch: Option<RunDifference>,
     pub(super) code: ExitCode,
-    /// [`FinishedRun::add_timeline`] sets the explanation of the failure and the content of
-    /// `timeline.html`.
+    /// [`FinishedRun::add_timeline`] sets the explanation of the failure, the time of its cause,
+    /// and the content of `timeline.html`.
     pub(super) explanation: Vec<String>,
+    pub(super) cause_time: Option<SimTime>,
     pub(super) page: Option<String>,
 }
 
@@ -117,6 +118,7 @@ impl FinishedRun {
             mismatch: None,
             code,
             explanation: Vec::new(),
+            cause_time: None,
             page: None,
         }
     }
@@ -132,6 +134,7 @@ impl FinishedRun {
             Timeline::record_again(session.runner, scenario, &self.outcome, &may_continue);
         if may_continue() {
             self.explanation = timeline.explain_failure(&self.outcome);
+            self.cause_time = timeline.find_cause_time(&self.outcome);
             self.page = Some(timeline.render_page(&self.outcome, &PageNotes::default()));
         }
 
@@ -206,7 +209,7 @@ impl FinishedRun {
             argument,
             set,
             self.outcome.forked_seed(),
-            first.map(|(at, _)| at),
+            first.map(|(at, _)| self.cause_time.map_or(at, |cause| cause.min(at))),
             out,
         );
 
@@ -311,6 +314,33 @@ impl FinishedRun {
             Some(replay_command),
         )
     }
+}
+
+/// Repeats and records a failed run of a sweep. Returns `None` if the run is too long for a
+/// timeline, or if it does not repeat.
+pub(super) fn find_cause_time(
+    scenario: &Scenario,
+    record: &Record,
+    session: &CommandContext,
+) -> Option<SimTime> {
+    let violation = record.violation_time?;
+    if record.counters.events > MAX_EVENTS {
+        return None;
+    }
+
+    let seed = record.forked_seed();
+    let scenario = scenario.with_forks(&seed);
+    let (runner, interrupt) = (session.runner, &session.interrupt);
+    let outcome = run_guarded(runner, &scenario, seed.seed, &mut (), interrupt).ok()?;
+    if outcome.digest.to_string() != record.digest {
+        return None;
+    }
+
+    let may_continue = || !interrupt.is_interrupted();
+    let timeline = Timeline::record_again(runner, &scenario, &outcome, &may_continue);
+    let cause = timeline.find_cause_time(&outcome)?;
+
+    Some(cause.min(violation))
 }
 
 const LIKELY_CAUSES_IN_PROGRAMS: &str = "\

@@ -202,13 +202,14 @@ pub(super) fn describe_expectation(expect: &ExpectedVerdict) -> String {
 }
 
 /// A whole trace can have 100,000 lines, so the replay starts shortly before the violation.
-const REPLAY_BEFORE_VIOLATION: SimTime = SimTime::from_ns(100_000_000);
+const REPLAY_BEFORE_CAUSE: SimTime = SimTime::from_ns(100_000_000);
 
+/// `first_event` is the time of the cause of the failure, or else of the violation.
 pub(super) fn format_replay_command(
     scenario: &str,
     set: &[String],
     seed: impl std::fmt::Display,
-    violation: Option<SimTime>,
+    first_event: Option<SimTime>,
     out: &Path,
 ) -> String {
     let mut command = format!(
@@ -221,11 +222,11 @@ pub(super) fn format_replay_command(
     }
     command += &format!(" --seed {seed}");
 
-    if let Some(violation) = violation
-        && violation > REPLAY_BEFORE_VIOLATION
+    if let Some(first_event) = first_event
+        && first_event > REPLAY_BEFORE_CAUSE
     {
         // `Display` rounds the time down, so the replay never starts too late.
-        command += &format!(" --from {}", violation.since(REPLAY_BEFORE_VIOLATION));
+        command += &format!(" --from {}", first_event.since(REPLAY_BEFORE_CAUSE));
     }
 
     if out != Path::new(results_folder::DEFAULT) {

@@ -691,7 +691,7 @@ fn replay_command_of_a_run_ends_at_the_impossible_operation() {
         .with(1);
     assert!(
         run.out
-            .ends_with(" --seed 0x0 --from 2.084s --until 2.185s\n"),
+            .ends_with(" --seed 0x0 --from 1.882s --until 2.185s\n"),
         "{}",
         run.out
     );

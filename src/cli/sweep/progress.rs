@@ -9,7 +9,7 @@ use super::table::SavedSweep;
 use super::{SweepPlan, SweepScenario, SweepTable};
 use crate::base::{DIGEST_SCHEME, ForkedSeed, SimTime};
 use crate::check::{Measure, Verdict};
-use crate::cli::execution::{FinishedRun, report_nondeterminism};
+use crate::cli::execution::{FinishedRun, find_cause_time, report_nondeterminism};
 use crate::cli::output::{
     describe_expectation, format_replay_command, format_shrink_command, format_verdict,
 };
@@ -75,6 +75,8 @@ pub(crate) struct ScenarioSweep<'a> {
     /// For each seed with a result folder from an earlier sweep: true if the seed passed in this
     /// sweep.
     earlier_folders: BTreeMap<ForkedSeed, bool>,
+    /// The time of the cause, for the first seed of each kind of failure.
+    cause_times: BTreeMap<ForkedSeed, SimTime>,
 }
 
 #[derive(Default)]
@@ -211,6 +213,7 @@ impl<'a> ScenarioSweep<'a> {
             added_regressions: 0,
             regressions_error: None,
             earlier_folders: earlier.collect(),
+            cause_times: BTreeMap::new(),
         }
     }
 
@@ -292,7 +295,7 @@ impl<'a> ScenarioSweep<'a> {
 
     /// The argument `execution` is `None` for a record that was read from a shard.
     pub(crate) fn print_run_result(
-        &self,
+        &mut self,
         record: &Record,
         execution: Option<&FinishedRun>,
         is_regression: bool,
@@ -308,6 +311,12 @@ impl<'a> ScenarioSweep<'a> {
 
         if similar != 1 && !session.verbose {
             return Ok(());
+        }
+
+        if similar == 1
+            && let Some(cause) = find_cause_time(&self.subject.scenario, record, session)
+        {
+            self.cause_times.insert(record.forked_seed(), cause);
         }
 
         let text = session.choose_output_stream();
@@ -383,7 +392,7 @@ impl<'a> ScenarioSweep<'a> {
             &self.subject.named,
             &options.set,
             seed,
-            violation,
+            self.cause_times.get(seed).copied().or(violation),
             &options.out,
         )
     }

@@ -6,6 +6,29 @@ use crate::folder::Folder;
 const PAGE: &str = "results/a/0x1/timeline.html";
 const VALID: &str = "protocol = 'abd'\nduration = '2s'\nseed = 1\n";
 
+/// The node forgot its term long before the violation.
+#[test]
+fn suggested_replay_begins_before_the_cause() {
+    let folder = Folder::new("replay-cause");
+    let scenario = include_str!("../../shrunk/raft-term-not-persisted.toml");
+    let (scenario, _) = scenario.split_once("[expect]").unwrap();
+    folder.write("a.toml", scenario);
+
+    for command in ["run a.toml", "sweep a.toml --seeds 0x505..0x506"] {
+        let out = folder.atropos(command).with(1).out;
+        let (_, rest) = out.split_once("\nreplay   atropos ").unwrap();
+        let replay = rest.lines().next().unwrap();
+        assert!(replay.contains(" --from "), "{out}");
+
+        let trace = folder.atropos(&format!("{replay} --kind message")).out;
+        let (trace, _) = trace.split_once("\n\n").unwrap();
+        assert!(
+            trace.contains("0.237200000s  message       n1 -> n4"),
+            "{trace}"
+        );
+    }
+}
+
 #[test]
 fn valid_run_has_a_page_only_on_request() {
     let folder = Folder::new("valid-page");
