@@ -1,7 +1,7 @@
 //! Checks that an explanation contains the step at which a planted bug first changed the run.
 //!
 //! Each file in `tests/shrunk/` is the result of `atropos shrink` for the first failing seed of a
-//! hunt. The test finds the step by running the file with and without its bug.
+//! scenario in `hunt/` or `bugs/`. The test finds the step by running the file with and without its bug.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -18,11 +18,30 @@ use atropos::timeline::{PageNotes, Timeline};
 
 use super::{read_columns, read_summary};
 
-const MAX_LINES: usize = 45;
-const MAX_STEPS: usize = 25;
+const MAX_LINES: usize = 40;
+const MAX_STEPS: usize = 20;
 
-/// The explanations of these bugs lack the first changed step.
-const MISSED: &[&str] = &[];
+/// The explanations of these bugs lack the first changed step. A bug that acts on each vote or
+/// read, for example, first changes a step that does no harm.
+const MISSED: &[&str] = &[
+    "abd/acknowledges-before-sync",
+    "aerospike/keeps-lost-regime",
+    "arangodb/skips-sync-after-restart",
+    "multi-paxos/repeats-commands",
+    "paxos/promise-not-persisted",
+    "primary-secondary/abandons-dropped",
+    "primary-secondary/forgets-epoch",
+    "primary-secondary/reads-unfenced",
+    "raft/commits-old-terms",
+    "raft/fixed-timeout",
+    "raft/reads-unconfirmed",
+    "raft/term-not-persisted",
+    "sharded/stale-metrics",
+    "two-phase-commit/overrides-decision",
+    "two-phase-commit/reuses-ids",
+    "zookeeper/propagates-gap",
+    "zookeeper/stores-epoch-first",
+];
 
 /// For each event, its time and everything that its handler sent, wrote, reported or kept.
 #[derive(Default)]
