@@ -336,7 +336,7 @@ pub(super) fn save_run_results(
 
     let mut outdated = vec![TRACE];
     outdated.extend(old_logs.iter().map(String::as_str));
-    if scenario.swarm.is_none() {
+    if !scenario.varies_by_seed() {
         outdated.push(SCENARIO);
     }
     if run.page.is_none() {
@@ -376,7 +376,7 @@ pub(super) fn write_run_files(
         write_operations_with_shards(&outcome.history, operations, &outcome.shards, file)
     })?;
 
-    if scenario.swarm.is_some() {
+    if scenario.varies_by_seed() {
         let text = to_toml(&create_scenario_for_seed(
             &scenario.with_forks(&outcome.forked_seed()),
             outcome.seed,

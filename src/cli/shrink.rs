@@ -33,10 +33,10 @@ const REPORT: &str = "shrink.json";
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
-  atropos shrink hunt/raft --set 'bugs=[\"raft/amnesia\"]' --seed 0x2a
+  atropos shrink deep/raft --set 'bugs=[\"raft/amnesia\"]' --seed 0x2a
   atropos shrink my-swarm.toml --seed 0x2a --for 30s")]
 pub(super) struct ShrinkArguments {
-    /// Scenario file, or the name of a shipped scenario such as hunt/raft
+    /// Scenario file, or the name of a shipped scenario such as deep/raft
     #[arg(value_name = "SCENARIO")]
     scenario: String,
     /// Failing seed, decimal or hexadecimal, or a seed with forks from a guided sweep [default:

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use super::counters::{Counters, increase_counter};
 use super::event::{CorruptedMessage, CriticalMomentNodes, Event, FaultEvent};
 use super::faults::{ActiveMessageFault, find_message_fault_effect};
+use super::held_messages::HeldMessages;
 use super::injections::InjectionLog;
 use super::node::{NodeState, SentMessageCounter};
 use super::observer::Observer;
@@ -12,6 +13,7 @@ use super::pins::{DrawPurpose, Pinner};
 use super::queue::{EventQueue, Slab};
 use super::timers::Timers;
 use super::world::WorldConfig;
+use crate::base::keys::Moment;
 use crate::base::keys::used_names::{NameRecorder, NameUse, collects_used_names};
 use crate::base::{
     Address, Digest, Draw, LinkId, NodeId, Probability, RandomStreamId, SimDuration, SimTime,
@@ -21,7 +23,7 @@ use crate::faults::{DamagedDisks, FaultTrigger, MessageEffect};
 use crate::network::{Arrival, Delivery, Loss, Network, SentMessage};
 use crate::process::{
     ClientTimer, DEFAULT_MESSAGE_KIND, DEFAULT_PAYLOAD_SIZE, Payload, Process, RandomDraws,
-    count_hashed_bytes,
+    SharedAnswers, count_hashed_bytes,
 };
 use crate::storage::DiskConfig;
 
@@ -48,10 +50,11 @@ pub(super) struct EngineState<P: Process> {
     pub(super) clients: Vec<ClientState>,
     /// True if sent messages can skip the code for faults.
     pub(super) can_send_on_fast_path: bool,
-    /// True if no link is blocked or stalled. If true, messages to idle nodes are delivered on the
-    /// fast path.
+    /// True if no link is blocked or stalled, and no fault holds messages. If true, messages to idle
+    /// nodes are delivered on the fast path.
     pub(super) all_links_open: bool,
     pub(super) message_faults: Vec<ActiveMessageFault>,
+    pub(super) held: HeldMessages,
     /// True if the observer needs each sent message. All messages then take the slow path.
     pub(super) reports_sends: bool,
     /// True if message faults or the observer need each sent message.
@@ -74,6 +77,8 @@ pub(super) struct EngineState<P: Process> {
     /// Set once a node has read its clock.
     pub(super) reads_clocks: Flag,
     pub(super) calm_share: Probability,
+    /// `None` if each client knows only its own answers.
+    pub(super) shared_answers: Option<SharedAnswers>,
     /// Messages on stalled links, in the order of arrival.
     pub(super) stalled_messages: Vec<Event<P>>,
     pub(super) disk: DiskConfig,
@@ -141,6 +146,26 @@ impl CriticalMomentFault {
         (self.count < condition.nth.unwrap_or(1)).then_some(&condition.moment)
     }
 
+    /// `node` has reached the moment. Returns the time of the fault, if this occurrence causes it.
+    fn choose_time(
+        &mut self,
+        now: SimTime,
+        node: NodeId,
+        decisions: &mut RandomDraws,
+    ) -> Option<SimTime> {
+        if now < self.trigger.condition.since {
+            return None;
+        }
+
+        let is_repetition = self.is_repetition(now, node);
+        let FaultTrigger { fault, condition } = &self.trigger;
+        let mut draws = decisions.random_stream(RandomStreamId::Nemesis(*fault));
+        let applies = !is_repetition && condition.nth.is_none_or(|nth| nth == self.count);
+
+        (applies && draws.chance(condition.chance))
+            .then(|| now + condition.after.sample(&mut draws))
+    }
+
     /// Counts the critical moment, unless the node has already reached it during
     /// [`MIN_MOMENT_INTERVAL`].
     fn is_repetition(&mut self, now: SimTime, node: NodeId) -> bool {
@@ -172,6 +197,7 @@ impl<P: Process> EngineState<P> {
             can_send_on_fast_path: false,
             all_links_open: false,
             message_faults: Vec::new(),
+            held: HeldMessages::default(),
             reports_sends: false,
             inspects_sends: false,
             reports_lost_contents: false,
@@ -192,6 +218,7 @@ impl<P: Process> EngineState<P> {
             clock_steps_end: SimTime::ZERO,
             reads_clocks: Flag::default(),
             calm_share: Probability::ALWAYS,
+            shared_answers: None,
             stalled_messages: Vec::new(),
             disk: world.disk.clone(),
             clock: world.clock,
@@ -246,35 +273,38 @@ impl<P: Process> EngineState<P> {
         moment: &str,
         nodes: CriticalMomentNodes,
     ) {
-        let mut triggers = std::mem::take(&mut self.moment_faults);
         self.latest_moment = nodes;
-
-        for state in &mut triggers {
-            if state.trigger.condition.moment != moment || self.now < state.trigger.condition.since
-            {
-                continue;
-            }
-
-            let is_repetition = state.is_repetition(self.now, nodes.node);
-            let FaultTrigger { fault, condition } = &state.trigger;
-            let mut draws = self
-                .decisions
-                .random_stream(RandomStreamId::Nemesis(*fault));
-            let applies = !is_repetition && condition.nth.is_none_or(|nth| nth == state.count);
-
-            if applies && draws.chance(condition.chance) {
-                let at = self.now + condition.after.sample(&mut draws);
-                self.schedule_event(
-                    at,
-                    Event::Fault(FaultEvent::AtMoment {
-                        fault: *fault,
-                        nodes,
-                    }),
-                );
+        for index in 0..self.moment_faults.len() {
+            if self.moment_faults[index].trigger.condition.moment == moment {
+                self.schedule_fault_at_moment(index, nodes);
             }
         }
+    }
 
-        self.moment_faults = triggers;
+    /// Schedules the fault after the fault `previous`, if it waits for the moment `previous-fault`.
+    pub(super) fn schedule_following_fault(&mut self, previous: u32, nodes: CriticalMomentNodes) {
+        let is_following = |state: &CriticalMomentFault| {
+            state.trigger.fault == previous + 1
+                && state.trigger.condition.moment == Moment::PREVIOUS_FAULT.name
+        };
+
+        if let Some(index) = self.moment_faults.iter().position(is_following) {
+            self.schedule_fault_at_moment(index, nodes);
+        }
+    }
+
+    fn schedule_fault_at_moment(&mut self, index: usize, nodes: CriticalMomentNodes) {
+        let state = &mut self.moment_faults[index];
+        if let Some(at) = state.choose_time(self.now, nodes.node, &mut self.decisions) {
+            let fault = state.trigger.fault;
+            self.schedule_event(at, Event::Fault(FaultEvent::AtMoment { fault, nodes }));
+        }
+    }
+
+    pub(super) fn has_fault_at_moment(&self, moment: &str) -> bool {
+        self.moment_faults
+            .iter()
+            .any(|state| state.trigger.condition.moment == moment)
     }
 
     #[inline]
@@ -290,15 +320,16 @@ impl<P: Process> EngineState<P> {
     pub(super) fn has_no_recent_faults(&self) -> bool {
         let is_running = |node: &NodeState<P>| node.is_up() && !node.is_paused(self.now);
         self.now.since(self.latest_fault) >= CALM_AFTER
-            && self.all_links_open
+            && self.network.partitions.is_empty()
             && self.network.link_faults.is_empty()
             && self.nodes.iter().all(is_running)
     }
 
     /// Call this function after each change of links, message faults or overridden random numbers.
     pub(super) fn update_link_fault_flags(&mut self) {
-        self.all_links_open =
-            self.network.partitions.is_empty() && !self.network.link_faults.has_stalled_link;
+        self.all_links_open = self.network.partitions.is_empty()
+            && !self.network.link_faults.has_stalled_link
+            && self.held.is_idle();
         self.inspects_sends = self.reports_sends
             || self.injections.is_some()
             || self.pinner.is_some()

@@ -82,6 +82,9 @@ pub(super) enum FaultEvent {
         link_fault: LinkFaultId,
         last: bool,
     },
+    EndHold {
+        occurrence: u64,
+    },
     EndClockFault {
         node: NodeId,
         number: u64,
@@ -139,6 +142,7 @@ impl FaultEvent {
             FaultEvent::EndLinkFault { link_fault, .. } => (16, link_fault.0),
             FaultEvent::ClockPoll { node } => (17, u64::from(node.0)),
             FaultEvent::EndClockFault { node, number } => (18, u64::from(node.0) << 32 | number),
+            FaultEvent::EndHold { occurrence } => (22, *occurrence),
             FaultEvent::ClearAll => (19, 0),
             FaultEvent::NextStep { sequence } => (20, u64::from(*sequence)),
             FaultEvent::AtMoment { fault, nodes } => {

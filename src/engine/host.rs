@@ -11,7 +11,9 @@ use crate::base::{
 };
 use crate::history;
 use crate::network::SentMessage;
-use crate::process::{ClientHost, ClientTimer, Process, ProcessHost, RequestId, SendTiming};
+use crate::process::{
+    ClientHost, ClientTimer, Process, ProcessHost, RequestId, SendTiming, SharedAnswers,
+};
 use crate::storage::Write;
 
 pub(super) struct NodeOutputHandler<'a, P: Process, O> {
@@ -387,6 +389,11 @@ impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O>
     fn find_pinned_start(&self) -> Option<SimTime> {
         let pinner = self.core.pinner.as_ref()?;
         pinner.find_next_start(self.client, self.core.now)
+    }
+
+    #[inline]
+    fn shared_answers(&mut self) -> Option<&mut SharedAnswers> {
+        self.core.shared_answers.as_mut()
     }
 
     fn record(&mut self, event: history::Event) {

@@ -22,6 +22,7 @@ mod counters;
 mod event;
 mod faults;
 mod final_state;
+mod held_messages;
 mod host;
 mod injections;
 mod inspection;

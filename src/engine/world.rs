@@ -20,9 +20,9 @@ use crate::base::{
     SimDuration, SimTime, prefetch_memory,
 };
 use crate::clocks::ClockConfig;
-use crate::faults::{Action, Fault, FaultTrigger, Healing};
+use crate::faults::{Action, Fault, FaultTrigger, Healing, NodeChange};
 use crate::network::{Loss, NetworkConfig};
-use crate::process::{Boot, BootKind, Client, NoClient, Process, RandomDrawId};
+use crate::process::{Boot, BootKind, Client, NoClient, Process, RandomDrawId, SharedAnswers};
 use crate::storage::{DiskConfig, SyncResult};
 
 /// Configures a [`World`]. Override fields of [`WorldConfig::new`], because later versions may add
@@ -155,6 +155,15 @@ impl<P: Process, C: Client<P>> World<P, C> {
             core.schedule_event(healing.at, Event::Fault(FaultEvent::ClearAll));
         }
 
+        let awaits_role = |fault: &Fault| matches!(&fault.action, Action::Hold(hold) if hold.release.change() == NodeChange::Role);
+        if world.faults.iter().any(awaits_role)
+            || core.has_fault_at_moment(Moment::ROLE_CHANGED.name)
+        {
+            for node in &mut core.nodes {
+                node.flags.is_role_watched = true;
+            }
+        }
+
         World {
             config: Arc::new(protocol),
             node_configs: Arc::new([]),
@@ -282,6 +291,10 @@ impl<P: Process, C: Client<P>> World<P, C> {
 
     pub(crate) fn reduce_workload_between_faults(&mut self, share: Probability) {
         self.core.calm_share = share;
+    }
+
+    pub(crate) fn share_answers_of_clients(&mut self, probe_chance: Probability) {
+        self.core.shared_answers = Some(SharedAnswers::new(probe_chance));
     }
 
     /// Replaces [`WorldConfig::service_time`] for one node, before the run begins.
@@ -423,7 +436,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
             process.on_message(from, message, &mut host);
         }
 
-        self.flush_disk_writes(to, observer);
+        self.finish_node_event(to, observer);
         true
     }
 
@@ -467,9 +480,21 @@ impl<P: Process, C: Client<P>> World<P, C> {
     }
 
     #[inline(always)]
-    fn execute_event<O: Observer<P>>(&mut self, event: Event<P>, sequence: u64, observer: &mut O) {
+    fn execute_event<O: Observer<P>>(
+        &mut self,
+        mut event: Event<P>,
+        sequence: u64,
+        observer: &mut O,
+    ) {
         if let Some(link) = event.find_network_link() {
             if !self.core.all_links_open {
+                if !self.core.held.is_idle() {
+                    match self.pass_hold_faults(event, link, sequence, observer) {
+                        Some(passed) => event = passed,
+                        None => return,
+                    }
+                }
+
                 if self.core.network.partitions.blocks_link(link) {
                     return self
                         .core
@@ -624,7 +649,8 @@ impl<P: Process, C> World<P, C> {
             node,
         };
         self.processes[node.index()] = Some(P::start(config, boot, &mut host));
-        self.flush_disk_writes(node, observer);
+        self.finish_node_event(node, observer);
+        self.notice_start(node, kind, observer);
     }
 
     #[inline(always)]
@@ -773,16 +799,21 @@ impl<P: Process, C> World<P, C> {
             }
         }
 
-        self.flush_disk_writes(node, observer);
+        self.finish_node_event(node, observer);
     }
 
+    /// Starts to sync the new writes of the node, and tells faults about a new role.
     #[inline(always)]
-    fn flush_disk_writes<O: Observer<P>>(&mut self, node: NodeId, observer: &mut O) {
+    fn finish_node_event<O: Observer<P>>(&mut self, node: NodeId, observer: &mut O) {
         let flags = self.core.nodes[node.index()].flags;
         if flags.has_unsynced_writes {
             self.core.start_disk_syncs(node);
         } else if flags.has_completed_writes {
             self.deliver_disk_write_results(node, u64::MAX, observer);
+        }
+
+        if flags.is_role_watched {
+            self.notice_new_role(node, observer);
         }
     }
 

@@ -94,14 +94,7 @@ pub(super) const KINDS: &[FaultKind] = &[
                 draw.set_random_integer(direction, 1_000, 400_000)
                     .set_random_fault_duration(50.0, 3_000.0);
             }),
-            FaultGenerator::new(33, ClusterRequirement::Nodes(1), |draw| {
-                // Leaders with slow clocks keep their leases for too long.
-                limit_clock_drift(draw);
-                draw.add_repeated_fault(200.0, 2_000.0)
-                    .set_target("target", Target::Leader);
-                draw.set_random_integer("slow", 100_000, 400_000)
-                    .set_random_fault_duration(300.0, 3_000.0);
-            }),
+            FaultGenerator::new(33, ClusterRequirement::Nodes(1), add_slow_leader_clocks),
         ],
         ..COMMON
     },
@@ -146,6 +139,15 @@ const DRIFT: KeyKind = KeyKind::Count {
     max: MAX_DRIFT_PPM,
     unit: "parts per million",
 };
+
+/// Leaders with slow clocks keep their leases for too long.
+pub(super) fn add_slow_leader_clocks(draw: &mut SettingsSampler<'_>) {
+    limit_clock_drift(draw);
+    draw.add_repeated_fault(200.0, 2_000.0)
+        .set_target("target", Target::Leader);
+    draw.set_random_integer("slow", 100_000, 400_000)
+        .set_random_fault_duration(300.0, 3_000.0);
+}
 
 /// Several drift faults on one clock add up. Leases tolerate only a limited drift.
 fn limit_clock_drift(draw: &mut SettingsSampler<'_>) {

@@ -1,8 +1,10 @@
 //! Faults that affect single messages.
 
 use super::swarm::{ClusterRequirement, FaultGenerator, SettingsSampler};
-use super::{Action, COMMON, FaultKind, ProbabilitySetting, TIME};
-use crate::base::keys::{Key, KeyKind, ScenarioItem, SettingValue, Settings, Target, keys};
+use super::{Action, COMMON, FaultKind, ProbabilitySetting, TIME, holds};
+use crate::base::keys::{
+    Key, KeyKind, KeyProblem, ScenarioItem, SettingValue, Settings, Target, keys,
+};
 use crate::base::{NodeId, SimDuration};
 use crate::concat_slices;
 
@@ -114,17 +116,12 @@ pub(super) const KINDS: &[FaultKind] = &[
     },
     FaultKind {
         name: "delay",
-        doc: "Delays selected messages by `by`.",
-        keys: concat_slices![SELECTION, &[BY]],
-        forms: &[&["by"]],
+        doc: "Delays selected messages by `by`, or until the change of a node that `release` names.",
+        keys: concat_slices![SELECTION, &[BY], holds::KEYS, &[holds::FOR]],
+        forms: &[&["by"], &["release"]],
         is_time_optional: true,
         matches: |action| matches!(find_message_effect(action), Some(MessageEffect::Delay(_))),
-        parse: Some(|table| {
-            Ok(create_message_fault(
-                MessageEffect::Delay(table.duration("by").unwrap_or_default()),
-                table,
-            ))
-        }),
+        parse: Some(parse_delay),
         counter: Some("messages_delayed"),
         generators: &[
             FaultGenerator::new(9, ClusterRequirement::Nodes(1), |draw| {
@@ -144,11 +141,15 @@ pub(super) const KINDS: &[FaultKind] = &[
     },
     FaultKind {
         name: "duplicate",
-        doc: "Delivers selected messages twice.",
-        keys: SELECTION,
+        doc: "Delivers selected messages twice. With `release`, the second copy waits for the change \
+              of a node.",
+        keys: concat_slices![SELECTION, holds::KEYS, &[holds::FOR]],
         is_time_optional: true,
         matches: |action| find_message_effect(action) == Some(MessageEffect::Duplicate),
-        parse: Some(|table| Ok(create_message_fault(MessageEffect::Duplicate, table))),
+        parse: Some(|table| {
+            let hold = holds::parse_hold(table, true)?;
+            Ok(hold.unwrap_or_else(|| create_message_fault(MessageEffect::Duplicate, table)))
+        }),
         counter: Some("messages_repeated"),
         probability: Some(ProbabilitySetting {
             section: "network",
@@ -246,6 +247,17 @@ const SELECTION: &[Key] = keys! {
 const POSITION: KeyKind = KeyKind::count(1..=u64::MAX, "messages");
 const BY: Key = Key::new("by", TIME, "Added latency of each affected message.");
 
+fn parse_delay(table: &Settings) -> Result<Action, KeyProblem> {
+    if let Some(hold) = holds::parse_hold(table, false)? {
+        return Ok(hold);
+    }
+
+    match table.duration("by") {
+        Some(by) => Ok(create_message_fault(MessageEffect::Delay(by), table)),
+        None => Err(KeyProblem::new("by", "`delay` needs `by` or `release`")),
+    }
+}
+
 fn create_message_fault(effect: MessageEffect, table: &Settings) -> Action {
     let from = table.target("from");
     let to = table.target("to");
@@ -280,6 +292,8 @@ fn find_message_effect(action: &Action) -> Option<MessageEffect> {
     match action {
         Action::Messages(MessageFault { effect, .. })
         | Action::TargetedMessages(TargetedMessageFault { effect, .. }) => Some(*effect),
+        Action::Hold(hold) if hold.holds_copy => Some(MessageEffect::Duplicate),
+        Action::Hold(_) => Some(MessageEffect::Delay(SimDuration::ZERO)),
         _ => None,
     }
 }

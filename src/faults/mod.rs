@@ -6,17 +6,23 @@
 //!
 //! A `FaultKind` declares each kind of fault, with its keys and counters.
 
+mod bursts;
 mod clocks;
 mod disks;
+mod holds;
 mod links;
 mod messages;
 mod moments;
 mod nodes;
 mod partitions;
 mod schedule;
+mod storms;
 pub mod swarm;
+mod themes;
 
 pub use disks::DamagedDisks;
+pub(crate) use holds::NodeChange;
+pub use holds::{HoldFault, Release};
 pub use messages::{MessageEffect, MessageFault, TargetedMessageFault};
 pub use moments::{FaultTrigger, MOMENT_CONDITION};
 pub use partitions::PartitionShape;
@@ -300,7 +306,8 @@ mod tests {
                     SettingValue::Nodes((0..5).map(NodeId).collect())
                 }
                 KeyKind::Nodes => SettingValue::Nodes(nodes),
-                KeyKind::Name(_) | KeyKind::Choice(_) => SettingValue::Text("any".to_owned()),
+                KeyKind::Choice(words) => SettingValue::Text(words[0].to_owned()),
+                KeyKind::Name(_) => SettingValue::Text("any".to_owned()),
                 KeyKind::Count { min, .. } => SettingValue::Count(min),
                 KeyKind::Probability => SettingValue::Probability(Probability::ALWAYS),
                 KeyKind::DurationOrLatency { .. } => {

@@ -185,13 +185,20 @@ fn add_combination(
         };
         draw.add_fault_table(kind)
             .set_toml_key("when", SettingValue::Moment(condition));
-        set_random_fault_parameters(draw, kind);
+
+        let target = choose_target_at_critical_moment(draw);
+        let other = choose_target_at_critical_moment(draw);
+        set_random_fault_parameters(draw, kind, target, other);
     }
 }
 
-fn set_random_fault_parameters(draw: &mut SettingsSampler<'_>, kind: &str) {
-    let target = choose_target_at_critical_moment(draw);
-    let mut other = choose_target_at_critical_moment(draw);
+/// The fault hits `target`. If it affects a link, `other` is the other end.
+pub(super) fn set_random_fault_parameters(
+    draw: &mut SettingsSampler<'_>,
+    kind: &str,
+    target: Target,
+    mut other: Target,
+) {
     if other == target {
         // A node has no link to itself.
         other = Target::Random;

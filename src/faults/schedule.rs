@@ -4,7 +4,8 @@ use std::fmt;
 
 use super::partitions::explain_ineffective_partition;
 use super::{
-    ClockChange, KINDS, MessageEffect, MessageFault, PartitionShape, TargetedMessageFault,
+    ClockChange, HoldFault, KINDS, MessageEffect, MessageFault, PartitionShape,
+    TargetedMessageFault,
 };
 use crate::base::keys::{KeyProblem, Settings, Target};
 use crate::base::{Draw, Latency, NodeId, Probability, SimDuration, SimTime};
@@ -117,6 +118,8 @@ pub enum Action {
     Messages(MessageFault),
     /// Like [`Action::Messages`], but selects the nodes with targets such as the leader.
     TargetedMessages(TargetedMessageFault),
+    /// Holds single messages until a node has changed, or until [`Fault::lasts`] has passed.
+    Hold(HoldFault),
     /// Sends an admin command of the protocol.
     Admin {
         /// The name of the command, followed by node ids if the command needs them.
@@ -265,6 +268,7 @@ impl Fault {
             Action::Links { effect, .. } => last + lasts? + effect.max_added_latency(),
             // A slow node may handle its last event after the end of the fault.
             Action::SlowNode { service_time, .. } => last + lasts? + *service_time,
+            Action::Hold(hold) => last + lasts? + hold.after.max_sample(),
             Action::Disk { ailment, .. } => end + ailment.max_effect_after_end(max_sync),
             Action::CrashLoop { times, up, .. } => last + (once + *up) * *times,
             Action::RollingRestart { up, .. } => last + (once + *up) * u64::from(nodes),
@@ -417,7 +421,7 @@ impl Action {
                 | PartitionShape::Ring(target),
             ) => Some(target),
             Action::Partition(_) | Action::Heal | Action::Links { .. } => None,
-            Action::Messages(_) | Action::TargetedMessages(_) => None,
+            Action::Messages(_) | Action::TargetedMessages(_) | Action::Hold(_) => None,
         }
     }
 
@@ -439,6 +443,7 @@ impl Action {
                 PartitionShape::OneWay(from, to) | PartitionShape::Between(from, to),
             ) => [list(from), list(to)].concat(),
             Action::Links { from, to, .. }
+            | Action::Hold(HoldFault { from, to, .. })
             | Action::TargetedMessages(TargetedMessageFault { from, to, .. }) => {
                 from.iter().chain(to).flat_map(list).collect()
             }
@@ -456,6 +461,7 @@ impl Action {
     ) {
         let (from, to) = match self {
             Action::Links { from, to, .. }
+            | Action::Hold(HoldFault { from, to, .. })
             | Action::TargetedMessages(TargetedMessageFault { from, to, .. }) => {
                 (from.as_mut(), to.as_mut())
             }
@@ -519,6 +525,15 @@ impl fmt::Display for Action {
             }
             Action::TargetedMessages(TargetedMessageFault { from, to, .. }) => {
                 write!(f, "{kind} {} -> {}", end(from), end(to))
+            }
+            Action::Hold(hold) => {
+                let change = hold.release.describe();
+                write!(
+                    f,
+                    "{kind} {} -> {} until {change}",
+                    end(&hold.from),
+                    end(&hold.to)
+                )
             }
             Action::Admin { command, .. } => write!(f, "admin {command}"),
             Action::Clock { change, .. } => write!(f, "{change}{group}"),

@@ -5,11 +5,13 @@
 //! generators.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
+use super::themes::Theme;
 use super::{FaultKind, KINDS, disks, is_clock_fault, links, messages, moments, nodes};
 use crate::base::keys::{
-    AdminCommand, KeyKind, REORDERED_MESSAGES, ScenarioItem, Section, SettingValue, Settings,
-    Target, Variation, VariedValue, settings,
+    AdminCommand, KeyKind, REORDERED_MESSAGES, SLOW_ROUND_TRIPS, ScenarioItem, Section,
+    SettingValue, Settings, Target, Variation, VariedValue, settings,
 };
 use crate::base::{
     Draw, Fork, Latency, NodeId, Probability, RandomStream, RandomStreamId, Seed, SimDuration,
@@ -41,6 +43,21 @@ settings! {
         /// Probability that a seed injects additional faults at critical moments, such as the
         /// election of a leader. By default, faults occur only at random times.
         pub moment_chance as moments: Probability = Probability::NEVER;
+        /// Probability that a seed injects bursts: two or three faults in quick succession, which
+        /// begin at a critical moment. Bursts include restarts without delay, and messages that
+        /// wait for a restart or a new role. Such a seed also has storms of frequent faults, but few
+        /// other faults, and ends its faults early. With a probability above 0, all seeds draw a
+        /// small number of clients. By default, there are no bursts.
+        pub burst_chance as bursts: Probability = Probability::NEVER;
+        /// Probability that a seed draws extreme settings: one key or many, and for built-in
+        /// protocols values such as a snapshot after every entry. By default, no seed does.
+        pub extreme_chance as extremes: Probability = Probability::NEVER;
+        /// With `max_nodes`, the smallest cluster that a seed can have. The default is 1.
+        pub min_nodes: Option<u32> = None, CLUSTER_SIZE;
+        /// Each seed draws the number of nodes between `min_nodes` and `max_nodes`, and three most
+        /// often. It draws no size that conflicts with other settings. The key has no effect if the
+        /// scenario sets `nodes`, or if the protocol has roles.
+        pub max_nodes: Option<u32> = None, CLUSTER_SIZE;
         /// If true, each seed also varies settings of the protocol. Each setting remains unchanged
         /// in about half of the seeds. The default is true.
         pub varies_protocol as settings: bool = const { true };
@@ -55,6 +72,16 @@ settings! {
         pub max_down: Option<u32> = None, KeyKind::Quota;
     }
     pub fn from_settings(settings: &Settings) -> Self;
+}
+
+const CLUSTER_SIZE: KeyKind = KeyKind::count(1..=16, "nodes");
+
+impl SwarmSettings {
+    /// The range is empty if all seeds have the same number of nodes.
+    pub(crate) fn list_cluster_sizes(&self) -> Range<u32> {
+        self.max_nodes
+            .map_or(0..0, |max| self.min_nodes.unwrap_or(1)..max + 1)
+    }
 }
 
 /// Draws the faults and settings of each seed.
@@ -148,6 +175,10 @@ const OMITTED_GROUPS: u32 = CLIENTS + 1;
 const MOMENTS: u32 = 1 << 18;
 const FORK: u32 = MOMENTS + 1;
 const ADDED_FAULTS: u32 = MOMENTS + 2;
+const BURST_PLAN: u32 = MOMENTS + 3;
+const BURSTS: u32 = MOMENTS + 4;
+const EXTREMES: u32 = MOMENTS + 5;
+pub(crate) const VARIANT_STREAM: u32 = MOMENTS + 6;
 
 #[doc(hidden)]
 pub fn list_random_fault_kinds() -> Vec<&'static FaultKind> {
@@ -184,7 +215,22 @@ fn list_fault_groups() -> [Vec<&'static str>; 3] {
     ]
 }
 
+/// How a seed with bursts differs from other seeds.
+struct BurstPlan {
+    theme: Theme,
+    /// Replaces [`Swarm::chance`]. Many other faults would keep a cluster from reaching the moments.
+    chance: Probability,
+    /// If false, the bursts are the only faults at critical moments.
+    has_single_faults: bool,
+    /// The faults last for this share of the usual time. Short runs test more combinations.
+    time_share: f64,
+}
+
 struct SelectedFaultsAndSettings {
+    /// The probability with which the seed uses each fault generator.
+    chance: Probability,
+    /// The kinds of fault in bursts, which may include kinds in `excluded`.
+    in_bursts: Vec<&'static str>,
     /// Randomly selected kinds of fault, which may include kinds in `excluded`.
     kinds: Vec<&'static str>,
     /// The kinds of fault that the seed has because of its settings.
@@ -225,7 +271,55 @@ impl Swarm {
     /// Returns true if `seed` injects additional faults at critical moments of the protocol.
     pub fn selects_faults_at_moments(&self, seed: Seed) -> bool {
         let mut stream = RandomStream::new(seed, RandomStreamId::Swarm(MOMENTS));
-        stream.chance(self.settings.moment_chance) && !self.moments.is_empty()
+        stream.chance(self.settings.moment_chance)
+            && !self.moments.is_empty()
+            && self
+                .plan_bursts(seed)
+                .is_none_or(|plan| plan.has_single_faults)
+    }
+
+    /// Returns true if `seed` injects bursts of faults.
+    pub fn selects_bursts(&self, seed: Seed) -> bool {
+        self.plan_bursts(seed).is_some()
+    }
+
+    fn plan_bursts(&self, seed: Seed) -> Option<BurstPlan> {
+        if self.settings.burst_chance.is_zero() {
+            return None;
+        }
+
+        let mut stream = RandomStream::new(seed, RandomStreamId::Swarm(BURST_PLAN));
+        if !stream.chance(self.settings.burst_chance) {
+            return None;
+        }
+
+        let usable = self.list_usable_fault_generators();
+        let is_allowed = |name: &str| usable.iter().any(|(kind, _)| kind.name == name);
+        let theme = Theme::choose(&mut stream, is_allowed)?;
+
+        let factor = [0.0, 0.0, 0.0, 0.3][stream.below(4) as usize];
+        Some(BurstPlan {
+            theme,
+            chance: Probability::new(self.chance.as_f64() * factor)?,
+            has_single_faults: stream.below(8) == 0,
+            time_share: libm::pow(0.25, stream.random_fraction()),
+        })
+    }
+
+    /// Returns the time at which the faults of `seed` end, if that is usually the time `healing`.
+    pub(crate) fn find_end_of_faults(&self, seed: Seed, healing: SimTime) -> SimTime {
+        match self.plan_bursts(seed) {
+            Some(plan) => {
+                let ms = libm::ceil(healing.as_ns() as f64 * plan.time_share / 1e6);
+                healing.min(SimTime::ZERO + SimDuration::from_ms(ms as u64))
+            }
+            None => healing,
+        }
+    }
+
+    fn selects_extremes(&self, seed: Seed) -> bool {
+        let chance = self.settings.extreme_chance;
+        !chance.is_zero() && RandomStream::new(seed, RandomStreamId::Swarm(EXTREMES)).chance(chance)
     }
 
     pub(super) fn list_random_commands(&self) -> Vec<&'static AdminCommand> {
@@ -280,21 +374,28 @@ impl Swarm {
         added: Vec<&'static str>,
     ) -> SelectedFaultsAndSettings {
         let stream = |number| RandomStream::new(seed, RandomStreamId::Swarm(number));
-        let mut generators = self.list_usable_fault_generators();
-        generators.retain(|(kind, one)| {
-            added.contains(&kind.name) || stream(one.stream).chance(self.chance)
-        });
+        let (chance, in_bursts) = match self.plan_bursts(seed) {
+            Some(plan) => (plan.chance, plan.theme.kinds),
+            None => (self.chance, Vec::new()),
+        };
 
-        let kinds: Vec<&str> = generators.iter().map(|(kind, _)| kind.name).collect();
+        let mut generators = self.list_usable_fault_generators();
+        generators
+            .retain(|(kind, one)| added.contains(&kind.name) || stream(one.stream).chance(chance));
+
+        let mut kinds: Vec<&str> = generators.iter().map(|(kind, _)| kind.name).collect();
+        kinds.extend(&in_bursts);
         let mut excluded = Vec::new();
         let mut settings = Vec::new();
         let mut group_stream = stream(OMITTED_GROUPS);
         for group in list_fault_groups() {
             if group_stream.below(3) == 0 && self.settings.kinds.is_none() {
-                excluded.extend(group.into_iter().filter(|kind| !added.contains(kind)));
+                let is_wanted = |kind: &&str| added.contains(kind) || in_bursts.contains(kind);
+                excluded.extend(group.into_iter().filter(|kind| !is_wanted(kind)));
             }
         }
 
+        let has_extremes = self.selects_extremes(seed);
         for (number, variation) in self.variations.iter().enumerate() {
             let mut stream = stream(SETTINGS + number as u32);
             let has_any = |of: &[&str]| of.iter().any(|kind| kinds.contains(kind));
@@ -302,20 +403,29 @@ impl Swarm {
             // Half of the seeds keep the usual value of a setting, unless a fault requires another
             // value.
             let count = variation.values.len();
+            let is_extreme = |value: &VariedValue| matches!(value, VariedValue::Extreme(_));
             let choices = if has_any(variation.requiring_faults) {
                 count
+            } else if variation.values.iter().all(is_extreme) {
+                // Extreme values reveal more bugs together.
+                count + 1
             } else {
                 2 * count
             };
             let value = stream.below(choices as u64) as usize;
 
-            if value < count && !has_any(variation.excluded_faults) {
+            let is_allowed = |value: &VariedValue| has_extremes || !is_extreme(value);
+            if variation.values.get(value).is_some_and(is_allowed)
+                && !has_any(variation.excluded_faults)
+            {
                 settings.push((variation, value));
                 excluded.extend(variation.unless);
             }
         }
 
         SelectedFaultsAndSettings {
+            chance,
+            in_bursts,
             kinds,
             added,
             excluded,
@@ -338,7 +448,12 @@ impl Swarm {
             .select_section(|drawn| &mut drawn.disk)
             .set_random_latency("sync", baseline.sync, 0.2, 20.0);
 
-        let is_fifo = sampler.flip_coin() || selection.excluded.contains(&REORDERED_MESSAGES);
+        // A held message can arrive after newer messages only if the links are not FIFO.
+        let holds_messages = ["delay", "duplicate"]
+            .iter()
+            .any(|kind| selection.in_bursts.contains(kind));
+        let is_fifo = (sampler.flip_coin() && !holds_messages)
+            || selection.excluded.contains(&REORDERED_MESSAGES);
         sampler
             .select_section(|drawn| &mut drawn.network)
             .set_toml_key("fifo", SettingValue::Bool(is_fifo));
@@ -346,6 +461,21 @@ impl Swarm {
         if self.settings.varies_clients {
             let mut sampler = SettingsSampler::new(stream(CLIENTS), self, &mut drawn);
             generate_client_settings(&mut sampler, baseline);
+            if !self.settings.burst_chance.is_zero() {
+                generate_light_workload(&mut sampler, baseline);
+            }
+
+            // With one key, all operations conflict. With many, no later write hides a lost one.
+            if self.selects_extremes(seed) {
+                let keys = sampler.choose(&[1, 1, 3, 50]);
+                sampler.set_toml_key("keys", SettingValue::Count(keys));
+            }
+        }
+
+        if selection.excluded.contains(&SLOW_ROUND_TRIPS) {
+            drawn.network.remove_setting("latency");
+            drawn.disk.remove_setting("sync");
+            drawn.clients.remove_setting("retry");
         }
 
         for &(variation, value) in &selection.settings {
@@ -356,7 +486,7 @@ impl Swarm {
         for (kind, generator) in self.list_usable_fault_generators() {
             let mut sampler = SettingsSampler::new(stream(generator.stream), self, &mut drawn);
             let is_selected =
-                sampler.stream.chance(self.chance) || selection.added.contains(&kind.name);
+                sampler.stream.chance(selection.chance) || selection.added.contains(&kind.name);
             sampler.strength = sampler.sample_log_uniform(0.1, 1.0) * self.settings.strength;
             sampler.kind = kind.name;
             if is_selected && !selection.excluded.contains(&kind.name) {
@@ -365,10 +495,17 @@ impl Swarm {
         }
 
         let mut sampler = SettingsSampler::new(stream(MOMENTS), self, &mut drawn);
-        if sampler.stream.chance(self.settings.moment_chance) {
+        if sampler.stream.chance(self.settings.moment_chance)
+            && self.selects_faults_at_moments(seed)
+        {
             moments::add_faults_at_critical_moments(&mut sampler, |kind| {
                 self.can_add_fault(&selection, kind)
             });
+        }
+
+        if let Some(plan) = self.plan_bursts(seed) {
+            let mut sampler = SettingsSampler::new(stream(BURSTS), self, &mut drawn);
+            plan.theme.add_faults(&mut sampler, &selection.excluded);
         }
 
         drawn
@@ -624,12 +761,31 @@ fn generate_client_settings(draw: &mut SettingsSampler<'_>, baseline: &ScenarioS
     }
 }
 
+/// Operations cause most events of a run, and most bugs need only a few of them.
+fn generate_light_workload(draw: &mut SettingsSampler<'_>, baseline: &ScenarioSettings<'_>) {
+    let count = draw
+        .choose(&[2, 2, 3, 3, 5])
+        .min(u64::from(baseline.clients));
+    let readers = draw.random_below(count.max(1));
+    draw.set_toml_key("count", SettingValue::Count(count))
+        .set_toml_key("readers", SettingValue::Count(readers * 3 / 4));
+
+    // With few clients and very few writes, a run would wait long for a write after its faults.
+    draw.set_random_integer("reads", 1, 16);
+
+    let think = draw.sample_duration(20.0, 150.0);
+    if baseline.think {
+        draw.set_exponential_latency("think", think);
+    }
+}
+
 pub(super) struct SettingsSampler<'a> {
     stream: RandomStream,
     /// A weak fault has a low probability or occurs at long intervals.
     strength: f64,
     pub(super) swarm: &'a Swarm,
-    kind: &'static str,
+    /// The kind of fault that `add_repeated_fault` adds.
+    pub(super) kind: &'static str,
     drawn: &'a mut GeneratedSettings,
     /// Returns the scenario section that receives the random values. The default is `[network]`.
     table: fn(&mut GeneratedSettings) -> &mut Settings,
@@ -658,6 +814,19 @@ impl<'a> SettingsSampler<'a> {
                 .expect("a fault was added")
         };
         self
+    }
+
+    pub(super) fn count_fault_tables(&self) -> usize {
+        self.drawn.faults.len()
+    }
+
+    /// Removes the tables from the index `first` on.
+    pub(super) fn take_fault_tables(&mut self, first: usize) -> Vec<(&'static str, Settings)> {
+        self.drawn.faults.split_off(first)
+    }
+
+    pub(super) fn add_fault_tables(&mut self, tables: Vec<(&'static str, Settings)>) {
+        self.drawn.faults.extend(tables);
     }
 
     /// Draws a mean interval between `low` and `high` milliseconds, and divides it by the fault
@@ -744,7 +913,11 @@ impl<'a> SettingsSampler<'a> {
     }
 
     /// In a Poisson process, the intervals between events have an exponential distribution.
-    fn set_exponential_latency(&mut self, key: &'static str, mean: SimDuration) -> &mut Self {
+    pub(super) fn set_exponential_latency(
+        &mut self,
+        key: &'static str,
+        mean: SimDuration,
+    ) -> &mut Self {
         let latency = Latency::Exponential {
             min: SimDuration::ZERO,
             mean: mean.max(SimDuration::from_ns(1)),
@@ -781,6 +954,10 @@ impl<'a> SettingsSampler<'a> {
 
     pub(super) fn random_below(&mut self, bound: u64) -> u64 {
         self.stream.below(bound)
+    }
+
+    pub(super) fn choose<T: Clone>(&mut self, choices: &[T]) -> T {
+        choices[self.random_below(choices.len() as u64) as usize].clone()
     }
 
     pub(super) fn flip_coin(&mut self) -> bool {

@@ -67,6 +67,10 @@ impl AbstractState {
         }
     }
 
+    pub(crate) fn role_and_term(&self) -> (u64, u64) {
+        (self.role, self.terms[0])
+    }
+
     /// Hashes four views of two nodes. Each view contains both roles and the order of the current
     /// terms, and:
     ///

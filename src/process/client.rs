@@ -1,6 +1,6 @@
 //! Defines the interface of clients.
 
-use super::Process;
+use super::{Process, SharedAnswers};
 use crate::base::{ClientId, Draw, NodeId, RandomSource, SimDuration, SimTime};
 use crate::history;
 
@@ -112,6 +112,12 @@ pub trait ClientHost<P: Process> {
     /// Returns the time at which the client should start its next operation, if the scenario has
     /// `[[pinned_operations]]`. At this time, the client must call `skips_operation`.
     fn find_pinned_start(&self) -> Option<SimTime> {
+        None
+    }
+
+    /// Returns the answers of all clients, if they share them (`clients.probes`).
+    #[doc(hidden)]
+    fn shared_answers(&mut self) -> Option<&mut SharedAnswers> {
         None
     }
 }

@@ -21,6 +21,7 @@ mod quorum;
 mod recovery;
 mod roles;
 mod scope;
+mod shared_answers;
 mod status;
 pub mod testing;
 
@@ -44,6 +45,8 @@ pub use recovery::{OnCorruption, RecoveredJournal};
 pub(crate) use roles::describe_in_cluster;
 pub use roles::{Call, Either, FirstRoleClient, RoleConfig, TwoRoles};
 pub use scope::{OutputWrapper, ResponseDestination};
+#[doc(hidden)]
+pub use shared_answers::SharedAnswers;
 pub use status::ProcessStatus;
 
 use crate::base::{ClientId, NodeId, SimTime};

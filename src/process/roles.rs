@@ -12,7 +12,7 @@ use std::convert::Infallible;
 use super::messages::JoinedKinds;
 use super::{
     AbstractState, Boot, Client, ClientContext, ClientHost, ClientTimer, Context, OutputWrapper,
-    Payload, Process, Quorum, RequestId, ResponseDestination, StateDescription,
+    Payload, Process, Quorum, RequestId, ResponseDestination, SharedAnswers, StateDescription,
 };
 use crate::base::{ClientId, DiskError, NodeId, SimDuration, SimTime, Ticket, name_nodes_of_role};
 use crate::history::{self, Value};
@@ -673,6 +673,10 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Client
 
     fn find_pinned_start(&self) -> Option<SimTime> {
         self.0.find_pinned_start()
+    }
+
+    fn shared_answers(&mut self) -> Option<&mut SharedAnswers> {
+        self.0.shared_answers()
     }
 
     fn record(&mut self, event: history::Event) {

@@ -13,6 +13,7 @@ pub mod aerospike;
 pub mod arangodb;
 #[cfg(feature = "two-phase-commit")]
 mod commit_groups;
+mod extremes;
 pub mod kv_log;
 pub mod kv_service;
 mod member_commands;

@@ -132,7 +132,7 @@ impl Reference {
             Topic::Moment(moment) => {
                 let names = self.list_matching_protocols(|spec| {
                     spec.list_moments()
-                        .chain([&Moment::FORK])
+                        .chain(Moment::BUILTIN)
                         .any(|own| own == *moment)
                 });
                 let what = "a critical moment, at which faults can occur";

@@ -122,7 +122,7 @@ impl Reference {
             .protocols
             .iter()
             .flat_map(ProtocolSpec::list_moments)
-            .chain([&Moment::FORK]);
+            .chain(Moment::BUILTIN);
         moments
             .filter(|moment| seen.insert((moment.name, moment.doc)))
             .collect()

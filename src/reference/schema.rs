@@ -13,7 +13,9 @@ use crate::base::SimDuration;
 use crate::base::keys::{AdminCommand, Key, KeyKind, ScenarioItem, Target};
 use crate::faults::{FaultKind, MOMENT_CONDITION, SECTION as FAULTS, list_schedulable_fault_kinds};
 use crate::network::topology::SECTION as TOPOLOGY;
-use crate::scenario::sections::{CONTESTANT, EXPECT, MAX_NODES, SHARED, VERDICTS};
+use crate::scenario::sections::{
+    CONTESTANT, EXPECT, MAX_NODES, SHARED, SHARED_BY_VARIANTS, VARIANT, VERDICTS,
+};
 use crate::scenario::{
     DURATION_UNITS, MAX_LATENCY, MAX_LATENCY_SHAPE, ProtocolSpec, RequiredEvent, ScenarioSection,
     SectionRepetition, convert_toml_to_json, is_name_protocol_specific, list_valid_names,
@@ -74,15 +76,24 @@ impl Reference {
         match entry.section.name {
             name if name == FAULTS.name => self.create_fault_schema(),
             name if name == EXPECT.name => self.create_expectation_schema(),
-            // A `[[contestant]]` table can contain all keys and sections of a scenario except
-            // `SHARED`.
             name if name == CONTESTANT.name => {
-                let mut properties = self.create_key_schemas(entry.section.keys);
-                properties.extend(SHARED.map(|key| (key.to_owned(), Value::Bool(false))));
-                json!({ "type": "object", "properties": properties })
+                self.create_override_schema(CONTESTANT.keys, &SHARED)
+            }
+            name if name == VARIANT.name => {
+                self.create_override_schema(VARIANT.keys, &SHARED_BY_VARIANTS)
             }
             _ => create_strict_table_schema(&self.create_key_schemas(entry.section.keys)),
         }
+    }
+
+    /// The table can contain `keys`, and all keys and sections of a scenario except `shared`.
+    fn create_override_schema(&self, keys: &[Key], shared: &[&str]) -> Value {
+        let mut properties = self.create_key_schemas(keys);
+        for key in shared {
+            properties.insert((*key).to_owned(), Value::Bool(false));
+        }
+
+        json!({ "type": "object", "properties": properties })
     }
 
     /// In `[expect]`, the key `check` requires an expected verdict, such as `verdict = "invalid"`.

@@ -196,6 +196,13 @@ fn format_run_heading(scenario: &Scenario, outcome: &Outcome, results: &RunResul
             .map(|description| escape_for_terminal(description) + "\n"),
     );
 
+    if let Some(name) = scenario.variants.selected_name() {
+        text += &format!(
+            "variant selected by this seed: {}\n",
+            escape_for_terminal(name)
+        );
+    }
+
     if let Some(swarm) = &scenario.swarm {
         let mut kinds = swarm.select_fault_kinds(outcome.seed);
         let mut seen = BTreeSet::new();
@@ -205,6 +212,7 @@ fn format_run_heading(scenario: &Scenario, outcome: &Outcome, results: &RunResul
                 .selects_faults_at_moments(outcome.seed)
                 .then_some("faults at critical moments"),
         );
+        kinds.extend(swarm.selects_bursts(outcome.seed).then_some("bursts"));
 
         let kinds = if kinds.is_empty() {
             "none".to_owned()

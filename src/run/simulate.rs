@@ -27,7 +27,9 @@ use crate::engine::{NodeConfig, World, WorldConfig};
 use crate::monitor::{LeaderTracker, Monitor};
 use crate::process::{Client, FinalState, Lineage, NoClient, Process};
 use crate::scenario::{NodeSettings, Scenario};
-use crate::workload::{CalmWorkload, SECTION as CLIENTS, TransactionClient, TransactionService};
+use crate::workload::{
+    CalmWorkload, ProbeSettings, SECTION as CLIENTS, TransactionClient, TransactionService,
+};
 
 /// Runs a scenario with the nodes, clients, invariants and model of a protocol.
 ///
@@ -566,9 +568,14 @@ impl<P: Process> ClusterSetup<P> {
         let mut world = World::new(world_config, self.config, clients);
         world.node_configs = self.node_configs.into();
         world.set_max_down(scenario.max_down);
-        world.reduce_workload_between_faults(
-            CalmWorkload::from_settings(&scenario.section_settings(&CLIENTS)).calm_share,
-        );
+
+        let workload = scenario.section_settings(&CLIENTS);
+        world.reduce_workload_between_faults(CalmWorkload::from_settings(&workload).calm_share);
+
+        let probe_chance = ProbeSettings::from_settings(&workload).probe_chance;
+        if !probe_chance.is_zero() && scenario.clients.open.is_none() {
+            world.share_answers_of_clients(probe_chance);
+        }
 
         for (node, time) in self.service_times {
             assert!(

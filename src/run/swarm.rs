@@ -9,7 +9,7 @@ use crate::clocks::ClockConfig;
 use crate::faults::swarm::{GeneratedSettings, ScenarioSettings, Swarm};
 use crate::faults::{Fault, FaultTrigger};
 use crate::network::{LINK_SECTION, NetworkConfig};
-use crate::scenario::{Liveness, Scenario, SectionSettings};
+use crate::scenario::{Liveness, Scenario, SectionSettings, Variants};
 use crate::storage::DiskConfig;
 use crate::workload::WorkloadConfig;
 use crate::{clocks, network, storage, workload};
@@ -17,6 +17,16 @@ use crate::{clocks, network, storage, workload};
 /// Returns a scenario without swarm testing. With `seed`, the original scenario and the returned
 /// scenario produce the same run.
 pub fn unfold(scenario: &Scenario, seed: Seed) -> Cow<'_, Scenario> {
+    if scenario.variants.is_empty() {
+        return unfold_variant(scenario, seed);
+    }
+
+    let mut unfolded = unfold_variant(&scenario.select_variant(seed), seed).into_owned();
+    unfolded.variants = Variants::default();
+    Cow::Owned(unfolded)
+}
+
+fn unfold_variant(scenario: &Scenario, seed: Seed) -> Cow<'_, Scenario> {
     let is_preset = scenario.liveness.has_preset_limit;
     let mut unfolded = match &scenario.swarm {
         Some(swarm) => draw_random_settings(scenario, swarm, seed),
@@ -52,10 +62,9 @@ fn draw_random_settings(scenario: &Scenario, swarm: &Swarm, seed: Seed) -> Scena
             .is_ok_and(|one| one.find_setting_conflict().is_none())
     };
     let mut drawn = swarm.generate_settings_without_conflicts(seed, &baseline, is_valid);
-    let healing = scenario
-        .liveness
-        .healing
-        .map_or(SimTime::MAX, |healing| healing.at);
+    let early_end = find_early_end_of_faults(scenario, swarm, seed);
+    let usual_end = scenario.liveness.healing.map(|healing| healing.at);
+    let healing = early_end.or(usual_end).unwrap_or(SimTime::MAX);
     let faults_end = swarm.add_faults_of_forks(
         seed,
         scenario.forks_of_seed(seed),
@@ -82,14 +91,29 @@ fn draw_random_settings(scenario: &Scenario, swarm: &Swarm, seed: Seed) -> Scena
         .fold(faults_end, |all, one| {
             Some(all?.max(one? + SimDuration::from_ns(1)))
         });
-    if let Some(at) = all_faults_end {
+    for at in [early_end, all_faults_end].into_iter().flatten() {
         end_faults_early(&mut unfolded, at);
     }
 
     unfolded
 }
 
-/// A forked run explores only the time shortly after its last fork.
+/// A seed with bursts ends its faults early, but not before the faults that the file schedules once.
+fn find_early_end_of_faults(scenario: &Scenario, swarm: &Swarm, seed: Seed) -> Option<SimTime> {
+    let usual = scenario.liveness.healing?.at;
+    let mut end = swarm.find_end_of_faults(seed, usual);
+    for fault in &scenario.faults {
+        if let Some(first) = fault.when.first {
+            let last =
+                fault.find_time_of_last_effect(scenario.nodes, scenario.disk.sync.max_sample());
+            end = end.max(last.unwrap_or(first) + SimDuration::from_ns(1));
+        }
+    }
+
+    (end < usual).then_some(end)
+}
+
+/// Forked runs and runs with bursts explore only a short time.
 fn end_faults_early(scenario: &mut Scenario, at: SimTime) {
     let Some(healing) = &mut scenario.liveness.healing else {
         return;
@@ -145,6 +169,11 @@ fn apply_random_settings(
         faults,
     } = drawn;
     fit_clients_to_transactions(scenario, &mut clients);
+
+    // A workload of Maelstrom decides how many clients each node has.
+    if scenario.maelstrom().is_some() {
+        clients.remove_setting("count");
+    }
 
     let mut unfolded = Scenario {
         swarm: None,

@@ -80,7 +80,7 @@ impl Reader<'_> {
         while index < count {
             let mut name = None;
             let (scenario, found, unused) =
-                self.decode_files(&mut sources, source.name.clone(), |root, problems| {
+                self.decode_files(&mut sources, &source.name, |root, problems| {
                     let (mut all, names) =
                         select_compared_scenarios(root, selection, start, problems);
                     if let ContestantSelection::Named(name) = selection {

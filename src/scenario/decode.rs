@@ -942,7 +942,11 @@ pub(crate) fn list_valid_names_with_docs(
                     names.push((moment.name, moment.doc));
                 }
             }
-            names.push((Moment::FORK.name, Moment::FORK.doc));
+            names.extend(
+                Moment::BUILTIN
+                    .iter()
+                    .map(|moment| (moment.name, moment.doc)),
+            );
         }
         ScenarioItem::Observation => {
             for observation in OBSERVATIONS.iter() {

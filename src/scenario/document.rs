@@ -10,7 +10,8 @@ use super::diagnostics::{find_name_within_two_edits, quote_input, suggest_valid_
 use super::protocol::list_tables_for_all_links;
 use super::topology::DecodedTopology;
 use super::{
-    Diagnostic, Limits, Scenario, ScenarioSection, SettingsValidator, ValidationContext, sections,
+    Diagnostic, Limits, Scenario, ScenarioSection, SettingsValidator, ValidationContext, Variants,
+    sections,
 };
 use crate::base::keys::{KeyProblem, Section, SettingValue, Settings};
 use crate::base::{ForkedSeed, SimDuration};
@@ -122,6 +123,7 @@ impl<'p> Decoder<'p> {
             triggers,
             pins,
             swarm,
+            variants: Variants::default(),
             max_down: self.find_max_down(own.as_ref()),
             liveness,
             protocol_settings: own?.settings.mark_as_protocol_section(),

@@ -8,8 +8,8 @@ use super::decode::{DecodedTable, Decoder, Span, Value};
 use super::diagnostics::{point_to_related_key, quote_input};
 use super::{Diagnostic, NodeSettings, sections};
 use crate::base::keys::{
-    AdminArguments, AdminCommand, AdminRequest, MomentCondition, ScenarioItem, SettingValue,
-    Settings, Target, format_exact_duration,
+    AdminArguments, AdminCommand, AdminRequest, KeyProblem, Moment, MomentCondition, ScenarioItem,
+    SettingValue, Settings, Target, format_exact_duration,
 };
 use crate::base::{Latency, Probability, SimTime};
 use crate::faults::swarm::{
@@ -30,7 +30,7 @@ impl Decoder<'_> {
         let mut faults = Vec::new();
         let mut triggers = Vec::new();
         let mut tables = Vec::new();
-        for (header, table) in self.list_section_tables(&SECTION) {
+        for (index, (header, table)) in self.list_section_tables(&SECTION).into_iter().enumerate() {
             let Some((fault, decoded)) = self.decode_fault(header, table) else {
                 continue;
             };
@@ -41,6 +41,10 @@ impl Decoder<'_> {
             }
 
             self.reject_fault_after_run_end(&fault, &decoded);
+            if index == 0 {
+                self.reject_wait_for_previous_fault(&decoded);
+            }
+
             let mut settings = decoded.settings.clone();
             settings.insert_setting("kind", SettingValue::Text(fault.action.kind().to_owned()));
             self.add_section_settings("[[faults]]", settings);
@@ -205,6 +209,14 @@ impl Decoder<'_> {
             chance,
             since,
         })
+    }
+
+    fn reject_wait_for_previous_fault(&mut self, first: &DecodedTable) {
+        let when = first.settings.moment("when");
+        if when.is_some_and(|when| when.moment == Moment::PREVIOUS_FAULT.name) {
+            let label = "the first fault has no previous fault";
+            self.add_error(first.value_span("when"), "this fault never occurs", label);
+        }
     }
 
     fn reject_fault_after_run_end(&mut self, fault: &Fault, decoded: &DecodedTable) {
@@ -412,6 +424,15 @@ impl Decoder<'_> {
 
         let protocol = self.protocol?;
         let settings = SwarmSettings::from_settings(&table.settings);
+        if settings.min_nodes.is_some() && settings.list_cluster_sizes().is_empty() {
+            let message = match settings.max_nodes {
+                Some(_) => "`min_nodes` must not exceed `max_nodes`",
+                None => "`min_nodes` needs `max_nodes`",
+            };
+            let problem = KeyProblem::new("min_nodes", message).conflicting_with("max_nodes");
+            self.report_conflict(&problem, &[&table]);
+        }
+
         let selected = &settings.kinds;
         let default = selected.as_ref().and_then(|_| Probability::new(0.5));
         let chance = settings

@@ -17,6 +17,7 @@
 // 3. `overrides` and `contestants` apply `--set` options and `[[contestant]]` tables.
 // 4. `document` decodes all sections.
 // 5. `warnings` finds the settings that cannot have an effect.
+// 6. `variants` repeats the last two steps for each `[[variant]]` table and cluster size.
 
 mod checks;
 mod contestants;
@@ -45,6 +46,7 @@ mod syntax;
 mod tests;
 mod topology;
 mod transactions;
+mod variants;
 mod warnings;
 
 use std::borrow::Cow;
@@ -77,6 +79,8 @@ pub use protocol::{
 pub use reader::{FileOpener, Opened, Reader, Source, read};
 pub use sections::{Limits, ScenarioSection, SectionRepetition, list_sections};
 pub use syntax::convert_toml_to_json;
+#[doc(hidden)]
+pub use variants::Variants;
 
 use crate::base::keys::used_names::{NameUse, record_used_name};
 use crate::base::keys::{Section, SettingValue, Settings};
@@ -147,6 +151,9 @@ pub struct Scenario {
     pub pins: Arc<Pins>,
     /// The settings of swarm testing, or `None` if all seeds have the same fault schedule.
     pub swarm: Option<Swarm>,
+    /// With variants, the other fields describe a run only after [`Scenario::select_variant`].
+    #[doc(hidden)]
+    pub variants: Variants,
     /// Random faults leave at most this number of nodes crashed or recovering at the same time. The
     /// value comes from `[swarm]`, or else from the protocol's
     /// [`Key::max_down`](crate::base::keys::Key::max_down).
@@ -213,15 +220,18 @@ impl Scenario {
         self.bugs.iter().any(|bug| bug == name)
     }
 
-    /// Returns a scenario in which the run with the seed `seed.seed` has the forks of `seed`.
+    /// Returns a scenario in which the run with the seed `seed.seed` has the forks of `seed`. If
+    /// the scenario has variants, the result has the settings of this run's variant.
     pub fn with_forks(&self, seed: &ForkedSeed) -> Cow<'_, Scenario> {
+        let variant = self.select_variant(seed.seed);
         if self.forks_of_seed(seed.seed) == seed.forks {
-            return Cow::Borrowed(self);
+            return variant;
         }
+
         Cow::Owned(Scenario {
             seed: seed.seed,
             forks: seed.forks.clone(),
-            ..self.clone()
+            ..variant.into_owned()
         })
     }
 
@@ -269,6 +279,10 @@ impl Scenario {
     }
 
     fn hash_settings(&self, matrix: Option<&Topology>) -> Digest {
+        if let Some(of_variants) = self.variants.fingerprint {
+            return of_variants;
+        }
+
         let mut digest = Digest::new();
         for table in self
             .tables

@@ -13,11 +13,11 @@ pub struct Preset {
     pub text: &'static str,
 }
 
-pub(super) const NAMES: [&str; 6] = ["calm", "lan", "wan", "flaky", "hell", "hunt"];
+pub(super) const NAMES: [&str; 7] = ["calm", "lan", "wan", "flaky", "hell", "hunt", "deep"];
 
 /// The presets are ordered by the severity of their faults.
 #[doc(hidden)]
-pub const PRESETS: [Preset; 6] = [
+pub const PRESETS: [Preset; 7] = [
     Preset {
         name: "calm",
         doc: "Constant latency of 1 ms, syncs of 0.5 ms, and no faults.",
@@ -114,6 +114,33 @@ count = 6
 calm_share = 0.2
 think = { exponential = { min = "0s", mean = "60ms" } }
 timeout = "1s"
+"#,
+    },
+    Preset {
+        name: "deep",
+        doc: "The preset for finding bugs. To the faults of `hunt`, it adds bursts of faults, \
+              messages that outlive a restart or an election, clusters of two to six nodes, \
+              extreme settings, and clients that look for stale answers.",
+        text: r#"
+duration = "20s"
+[swarm]
+chance = 0.3
+strength = 1.0
+moments = 0.9
+bursts = 0.85
+extremes = 0.5
+min_nodes = 2
+max_nodes = 6
+[liveness]
+within = "6s"
+core = 0.5
+stop_at_recovery = true
+[clients]
+calm_share = 0.2
+probes = 0.2
+timeout = "1s"
+[check]
+leases = true
 "#,
     },
 ];

@@ -5,10 +5,13 @@ use std::collections::BTreeSet;
 use toml::de::DeTable;
 
 use super::decode::Decoder;
-use super::sources::{EXTENDS, ScenarioFiles};
+use super::sources::{EXTENDS, ScenarioFiles, SourceFile};
 use super::syntax::{SyntaxErrors, merge_tables};
+use super::variants::{add_variants, take_variant_tables};
 use super::warnings::Warnings;
-use super::{Diagnostic, Diagnostics, ProtocolSpec, Scenario, contestants, overrides, presets};
+use super::{
+    Diagnostic, Diagnostics, ProtocolSpec, Scenario, contestants, overrides, presets, sections,
+};
 
 /// The content of a scenario file. The reader does not access the file system.
 #[derive(Clone, Debug)]
@@ -79,7 +82,7 @@ impl<'a> Reader<'a> {
         let mut sources = self.load_files(&source)?;
         let mut contestants_at = None;
         let (scenario, problems, warnings) =
-            self.decode_files(&mut sources, source.name, |root, _| {
+            self.decode_files(&mut sources, &source.name, |root, _| {
                 contestants_at = root
                     .remove_entry(contestants::KEY)
                     .map(|(key, _)| key.span());
@@ -116,7 +119,7 @@ impl<'a> Reader<'a> {
     pub(super) fn decode_files(
         &self,
         sources: &mut ScenarioFiles,
-        name: String,
+        name: &str,
         select: impl FnOnce(
             &mut DeTable<'_>,
             &mut Vec<Diagnostic>,
@@ -152,12 +155,42 @@ impl<'a> Reader<'a> {
         }
 
         root.remove(contestants::KEY);
-        let mut decoder = Decoder::new(&root, self, sources);
-        decoder.contestants = names;
-        decoder.contestant = contestant;
-        decoder.problems = problems;
+        let variants = take_variant_tables(&mut root, &mut problems);
+        let decode = |root: &DeTable<'_>, problems| {
+            let mut decoder = Decoder::new(root, self, sources);
+            decoder.contestants.clone_from(&names);
+            decoder.contestant.clone_from(&contestant);
+            decoder.problems = problems;
+            self.decode(decoder, name)
+        };
 
-        let mut scenario = decoder.decode_scenario(name);
+        let mut decoded = decode(&root, problems);
+        if decoded.is_valid() {
+            decoded = add_variants(decoded, &root, variants, |mut variant| {
+                // `--set` values also override the values of a variant.
+                for file in set_values {
+                    let _ = overrides::apply_override(file, &mut variant, files_end);
+                }
+
+                variant.remove(contestants::KEY);
+                variant.remove(sections::VARIANT.name);
+                decode(&variant, Vec::new())
+            });
+        }
+
+        // If a base file is unreadable, the missing keys may be in that file.
+        if let Some(error) = sources.chain_error.as_deref() {
+            decoded.missing.clear();
+            decoded.problems.push(error.clone());
+        }
+
+        let problems = syntax.merge_syntax_and_decoder_errors(decoded.problems, decoded.missing);
+        sources.files.extend(decoded.attachments);
+        (decoded.scenario, problems, decoded.warnings)
+    }
+
+    fn decode(&self, mut decoder: Decoder<'_>, name: &str) -> Decoded {
+        let mut scenario = decoder.decode_scenario(name.to_owned());
         if let Some(scenario) = &mut scenario {
             scenario.overrides = self.overrides.to_vec();
         }
@@ -168,16 +201,27 @@ impl<'a> Reader<'a> {
             _ => Warnings::default(),
         };
 
-        // If a base file is unreadable, the missing keys may be in that file.
-        let mut missing = decoder.missing;
-        if let Some(error) = sources.chain_error.as_deref() {
-            missing.clear();
-            decoder.problems.push(error.clone());
+        Decoded {
+            scenario,
+            problems: decoder.problems,
+            missing: decoder.missing,
+            warnings,
+            attachments: decoder.attachments,
         }
+    }
+}
 
-        let problems = syntax.merge_syntax_and_decoder_errors(decoder.problems, missing);
-        let attachments = decoder.attachments;
-        sources.files.extend(attachments);
-        (scenario, problems, warnings)
+/// The result of a [`Decoder`].
+pub(super) struct Decoded {
+    pub(super) scenario: Option<Scenario>,
+    problems: Vec<Diagnostic>,
+    missing: Vec<Diagnostic>,
+    pub(super) warnings: Warnings,
+    attachments: Vec<SourceFile>,
+}
+
+impl Decoded {
+    pub(super) fn is_valid(&self) -> bool {
+        self.scenario.is_some() && self.problems.is_empty() && self.missing.is_empty()
     }
 }

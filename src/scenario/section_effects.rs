@@ -197,10 +197,29 @@ fn declare_effects_of_swarm(effects: &mut Effects<'_>, protocol: &ProtocolSpec) 
         "swarm.strength",
         "swarm.kinds",
         "swarm.moments",
+        "swarm.bursts",
+        "swarm.extremes",
+        "swarm.min_nodes",
+        "swarm.max_nodes",
         "swarm.settings",
         "swarm.clients",
     ];
     effects.require(has_swarm, is_off, keys);
+
+    let scenario = effects.scenario();
+    let has_fixed_size = scenario
+        .section_settings(&sections::TOP)
+        .is_set_by_scenario("nodes");
+    effects.require(
+        scenario.role_keys.is_empty(),
+        "the roles of the protocol determine the number of nodes: use `[[variant]]`",
+        ["swarm.min_nodes", "swarm.max_nodes"],
+    );
+    effects.require(
+        !has_fixed_size,
+        "the scenario sets `nodes`",
+        ["swarm.min_nodes", "swarm.max_nodes"],
+    );
     effects.require(has_swarm || !has_moments, is_off, ["moments"]);
 
     let mut own_keys = protocol.section.keys.iter();

@@ -141,6 +141,36 @@ pub const CONTESTANT: Section = Section {
     },
 };
 
+/// Keys and sections that all variants share, so that one sweep can report on all of them.
+pub(crate) const SHARED_BY_VARIANTS: [&str; 10] = [
+    "description",
+    "extends",
+    "preset",
+    "protocol",
+    "seed",
+    "bugs",
+    EXPECT.name,
+    COMPARE.name,
+    CONTESTANT.name,
+    VARIANT.name,
+];
+
+pub(super) const MAX_VARIANT_WEIGHT: u64 = 1_000;
+
+pub(crate) const VARIANT: Section = Section {
+    name: "variant",
+    doc: "Each seed runs one of the `[[variant]]` tables, so that one sweep covers several modes or \
+          layouts of a system. A variant contains only its differences from the rest of the file, \
+          such as `nodes` or the table `[variant.raft]`. Its lists replace those of the file. All \
+          variants share `protocol`, `preset`, `bugs`, `seed` and `[expect]`.",
+    keys: keys! {
+        /// Name of the variant in the report of a run.
+        name = None, KeyKind::Text;
+        /// Share of the seeds that run this variant, relative to the weights of the other variants.
+        weight = 1, KeyKind::count(1..=MAX_VARIANT_WEIGHT, "shares");
+    },
+};
+
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct ScenarioSection {
@@ -204,6 +234,7 @@ pub fn list_sections(protocols: &[ProtocolSpec]) -> Vec<ScenarioSection> {
         many(NODE_SETTINGS),
         many(faults::SECTION),
         once(SWARM),
+        many(VARIANT),
         once(LIVENESS),
         once(CHECK),
         expect,

@@ -36,6 +36,14 @@ impl Warnings {
         self.by_offset.entry(span.start).or_insert(warning);
     }
 
+    /// Adds the warnings of a variant. A setting has an effect if it has one in any variant.
+    pub(super) fn merge(&mut self, variant: Warnings) {
+        self.effective.extend(variant.effective);
+        self.by_offset.extend(variant.by_offset);
+        self.by_offset
+            .retain(|offset, _| !self.effective.contains(offset));
+    }
+
     /// Contestants share the settings at the top of their file, and one contestant can be enough to
     /// need them.
     pub(super) fn locate(

@@ -6,7 +6,7 @@ use super::draft::{Draft, FAULTS};
 use crate::base::keys::{SettingValue, Settings, Target};
 use crate::base::{Address, NodeId, SimDuration, SimTime};
 use crate::engine::{InjectedFault, InjectionLog, Loss, RoutedMessage};
-use crate::faults::{Action, PartitionShape, TargetedMessageFault};
+use crate::faults::{Action, HoldFault, PartitionShape, TargetedMessageFault};
 
 /// Each message takes time for each active message fault. With more faults than this, a draft keeps
 /// its random choices.
@@ -158,6 +158,7 @@ fn create_fault_tables(template: &Settings, fault: &InjectedFault) -> Vec<Settin
 
     match &fault.action {
         Action::Links { from, to, .. }
+        | Action::Hold(HoldFault { from, to, .. })
         | Action::TargetedMessages(TargetedMessageFault { from, to, .. }) => {
             if let Some(from) = from {
                 set_target(&mut table, "from", from);

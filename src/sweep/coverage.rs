@@ -22,6 +22,25 @@ impl FaultCoverage {
 
     /// A scenario can schedule faults, set their probabilities, or use swarm testing.
     pub fn list_injected_faults(scenario: &Scenario) -> Vec<FaultCoverage> {
+        if scenario.variants.is_empty() {
+            return Self::list_faults_of_variant(scenario);
+        }
+
+        let mut all = Vec::new();
+        for fault in scenario
+            .variants
+            .list_scenarios()
+            .flat_map(Self::list_faults_of_variant)
+        {
+            if !all.contains(&fault) {
+                all.push(fault);
+            }
+        }
+
+        all
+    }
+
+    fn list_faults_of_variant(scenario: &Scenario) -> Vec<FaultCoverage> {
         let mut all = Vec::new();
         let mut add = |kind, counter: Option<&'static str>| {
             let Some(counter) = counter else { return };

@@ -122,6 +122,7 @@ impl FaultPeriodRecorder {
             | Partition(_)
             | Messages(_)
             | TargetedMessages(_)
+            | Hold(_)
             | Heal => return,
             Clock {
                 change: ClockChange::Ahead(_) | ClockChange::Back(_),

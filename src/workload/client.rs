@@ -12,6 +12,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use super::probes::{Answered, Probe, ProbeDraws, share_answer};
 use super::{Answer, Ask, Generator, Operation, OperationSchedule, Reply, Service, WorkloadConfig};
 use crate::balancing::{BalancedRequest, Balancer};
 use crate::base::{Draw, NodeId, SimDuration, SimTime};
@@ -28,6 +29,8 @@ pub struct ServiceClient<S> {
     /// After the workload, client `c` of `n` reads the keys `c`, `c + n`, `c + 2n`, …
     next_read_back: u32,
     is_reading_back: bool,
+    /// The probe that replaces the next operation.
+    probe: Option<Probe>,
     router: RequestRouter,
     lanes: Vec<Lane>,
     /// The client reuses the most recent session first, because nodes may end older sessions.
@@ -169,6 +172,7 @@ impl<S> ServiceClient<S> {
             started_operations: 0,
             next_read_back: client,
             is_reading_back: false,
+            probe: None,
             router: RequestRouter::for_client(config, client, nodes),
             lanes: Vec::new(),
             free_lanes: Vec::new(),
@@ -210,7 +214,12 @@ impl<S> ServiceClient<S> {
         S: Service<P>,
     {
         let now = ctx.now();
-        let Some(drawn) = self.choose_operation(ctx) else {
+        let probe = self.probe.take();
+        let drawn = match probe {
+            Some(probe) => Some(self.generator.create_probe(probe)),
+            None => self.choose_operation(ctx),
+        };
+        let Some(drawn) = drawn else {
             return;
         };
 
@@ -244,6 +253,7 @@ impl<S> ServiceClient<S> {
         };
 
         let lane = &mut self.lanes[index as usize];
+        lane.probed = probe.map(|probe| probe.node);
         ctx.record(invoke(lane.process));
         lane.start(
             operation,
@@ -257,7 +267,14 @@ impl<S> ServiceClient<S> {
     /// After the workload, clients read all keys to find lost writes.
     fn choose_operation<P: Process>(&mut self, ctx: &mut ClientContext<P>) -> Option<Operation> {
         if ctx.now() < self.schedule.end() {
-            return Some(self.generator.next(&mut ctx.workload()));
+            let mut operation = self.generator.next(&mut ctx.workload());
+            if let Operation::Cas { key, old, .. } = &mut operation
+                && let Some(shared) = ctx.shared_answers()
+            {
+                *old = shared.values.get(key).copied().unwrap_or(*old);
+            }
+
+            return Some(operation);
         }
         if self.free_lanes.len() < self.lanes.len() {
             return None; // The client chooses the next read when the last pending operation ends.
@@ -340,6 +357,16 @@ impl<S> ServiceClient<S> {
             }
             if self.setup.config.open.is_none() {
                 self.generator.record_answer(operation, answer);
+
+                let from = self.lanes[index].route.node;
+                self.plan_probe(
+                    Answered {
+                        operation,
+                        answer,
+                        from,
+                    },
+                    ctx,
+                );
             }
         } else {
             let number = self.allocate_process_number();
@@ -368,11 +395,29 @@ impl<S> ServiceClient<S> {
         }
 
         self.free_lanes.push(index as u32);
-        if self.setup.config.open.is_none() {
+        if self.probe.is_some() {
+            self.start_operation(ctx);
+        } else if self.setup.config.open.is_none() {
             self.schedule_next_operation(ctx);
         } else if ctx.now() >= self.schedule.end() {
             self.start_operation(ctx);
         }
+    }
+
+    fn plan_probe<P: Process>(&mut self, answered: Answered, ctx: &mut ClientContext<P>) {
+        if ctx.shared_answers().is_none() || ctx.now() >= self.schedule.end() {
+            return;
+        }
+
+        let draws = ProbeDraws::new(&mut ctx.random());
+        let nodes = self.setup.nodes;
+        let probe = ctx
+            .shared_answers()
+            .and_then(|shared| share_answer(shared, answered, nodes, &draws));
+
+        // Probes that follow each other would leave the client no pause.
+        let was_probe = self.lanes.iter().any(|lane| lane.probed.is_some());
+        self.probe = probe.filter(|_| !was_probe && self.setup.config.mix.reads > 0);
     }
 }
 
@@ -410,6 +455,8 @@ struct Lane {
     /// The client counts redirects, because two nodes may redirect requests to each other.
     redirects: u32,
     has_sent: bool,
+    /// The node that gets the first request, if the operation is a probe.
+    probed: Option<NodeId>,
     /// The first request of the operation, while the load balancer counts it as outstanding.
     balanced: Option<BalancedRequest>,
 }
@@ -443,7 +490,10 @@ impl Lane {
         self.request = RequestId::from_lane_and_number(self.index, request_number);
         self.route = router.start(setup.service.can_any_node_serve(operation), ctx.now());
 
-        if let Some((balancer, nodes)) = router.balancer.as_deref_mut()
+        if let Some(node) = self.probed {
+            self.route.first = node;
+            self.route.node = node;
+        } else if let Some((balancer, nodes)) = router.balancer.as_deref_mut()
             && self.route.any_node
         {
             let request = balancer.start_request(

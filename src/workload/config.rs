@@ -19,6 +19,7 @@ pub const SECTION: Section = Section {
     keys: concat_slices![
         WorkloadConfig::KEYS,
         CalmWorkload::KEYS,
+        ProbeSettings::KEYS,
         ClientBalancing::KEYS
     ],
 };
@@ -120,6 +121,19 @@ settings! {
 
     /// Reads `[clients]`.
     pub fn from_settings(settings: &Settings) -> Self;
+}
+
+settings! {
+    /// Makes clients look for stale answers.
+    pub(crate) struct ProbeSettings {
+        /// Probability that a client, directly after a write, reads or compares and sets the same key
+        /// at the former leader or at another node. After the first write at a new leader, it always
+        /// asks the former one. With a probability above 0, a compare-and-set expects the latest
+        /// value that any client has seen. Clients with `rate` or transactions send no probes. The
+        /// default is 0.
+        pub(crate) probe_chance as probes: Probability = Probability::NEVER;
+    }
+    pub(crate) fn from_settings(settings: &Settings) -> Self;
 }
 
 settings! {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::probes::Probe;
 use super::{Answer, Mix, Operation, WorkloadConfig};
 use crate::base::{Draw, HashTable};
 
@@ -78,6 +79,19 @@ impl Generator {
                 key,
                 value: self.value,
             },
+        }
+    }
+
+    /// Returns the operation of `probe`. A client without compare-and-sets in its mix reads.
+    pub(super) fn create_probe(&mut self, probe: Probe) -> Operation {
+        let key = probe.key;
+        match probe.expected.filter(|_| self.mix.cas > 0) {
+            Some(old) => {
+                self.value += self.stride;
+                let new = self.value;
+                Operation::Cas { key, old, new }
+            }
+            None => Operation::Read { key },
         }
     }
 

@@ -11,11 +11,13 @@ mod client;
 mod config;
 mod generator;
 mod maelstrom;
+mod probes;
 mod service;
 mod transactions;
 
 pub use arrivals::{ArrivalPattern, OpenLoop, OperationSchedule, Rate};
 pub use client::ServiceClient;
+pub(crate) use config::ProbeSettings;
 pub use config::{Ask, CalmWorkload, Mix, SECTION, WorkloadConfig};
 pub use generator::Generator;
 pub(crate) use maelstrom::{

@@ -14,6 +14,7 @@ mod example_protocols;
 mod fault_independence;
 mod fault_traces;
 mod guarantees;
+mod held_messages;
 mod links;
 mod message_fast_path;
 mod moments;
@@ -27,5 +28,6 @@ mod send_to_each;
 mod slow_node_queue;
 mod swarm;
 mod topology;
+mod variants;
 
 use support::shipped;

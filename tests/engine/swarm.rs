@@ -15,7 +15,7 @@ use atropos::sweep::has_panicked;
 
 use crate::jobs;
 
-fn try_read(text: &str) -> Result<Scenario, Diagnostics> {
+pub(crate) fn try_read(text: &str) -> Result<Scenario, Diagnostics> {
     let source = Source {
         path: "test.toml",
         name: "test".to_owned(),
@@ -24,7 +24,7 @@ fn try_read(text: &str) -> Result<Scenario, Diagnostics> {
     read(source, &registry::specs())
 }
 
-fn scenario(text: &str) -> Scenario {
+pub(crate) fn scenario(text: &str) -> Scenario {
     try_read(text).unwrap_or_else(|found| panic!("{}\n{text}", found.render(false)))
 }
 
@@ -39,7 +39,7 @@ fn every_preset_parses_and_runs() {
         ));
         assert_eq!(
             scenario.swarm.is_some(),
-            ["flaky", "hell", "hunt"].contains(&preset.name)
+            ["flaky", "hell", "hunt", "deep"].contains(&preset.name)
         );
 
         for seed in 0..3 {
@@ -51,8 +51,11 @@ fn every_preset_parses_and_runs() {
                 preset.name,
                 outcome.checks
             );
+
+            // Most runs of `deep` end their faults after a few seconds.
+            let min_operations = if preset.name == "deep" { 10 } else { 300 };
             assert!(
-                outcome.operations.ok > 300,
+                outcome.operations.ok > min_operations,
                 "{} {seed}: {:?}",
                 preset.name,
                 outcome.operations

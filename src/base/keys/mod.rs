@@ -166,6 +166,10 @@ impl Variation {
 /// The entry of [`Variation::unless`] for links that can reorder messages.
 pub const REORDERED_MESSAGES: &str = "overtaking";
 
+/// The entry of [`Variation::unless`] for a value that limits the throughput. With a random latency
+/// or retry interval, clients could send more requests than the cluster can ever handle.
+pub const SLOW_ROUND_TRIPS: &str = "slow-round-trips";
+
 /// A value that swarm testing can give to the key of a [`Variation`].
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum VariedValue {
@@ -182,6 +186,9 @@ pub enum VariedValue {
     /// A value that reveals bugs mainly together with certain kinds of fault. In seeds with faults
     /// at critical moments, swarm testing adds each of these kinds with the probability 1/2.
     WithFaults(&'static VariedValue, &'static [&'static str]),
+    /// A value such as a snapshot after every entry, which only the seeds of `[swarm] extremes`
+    /// use. In other seeds, it stands for the usual value.
+    Extreme(&'static VariedValue),
 }
 
 impl VariedValue {
@@ -198,7 +205,7 @@ impl VariedValue {
             VariedValue::Count(count) => SettingValue::Count(count),
             VariedValue::Word(word) => SettingValue::Text(word.to_owned()),
             VariedValue::Duration(duration) => SettingValue::Duration(duration),
-            VariedValue::WithFaults(value, _) => {
+            VariedValue::WithFaults(value, _) | VariedValue::Extreme(value) => {
                 return value.store_value_in_settings(key, settings);
             }
             VariedValue::With(value, others) => {

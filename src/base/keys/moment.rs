@@ -21,6 +21,32 @@ impl Moment {
         name: "fork",
         doc: "A run of a guided sweep changes its seed. The targets `itself` and `peer` are those of the latest critical moment.",
     };
+
+    /// Every protocol has this moment.
+    pub const NODE_STARTED: Moment = Moment {
+        name: "node-started",
+        doc: "A node has started or restarted.",
+    };
+
+    /// Every protocol has this moment.
+    pub const ROLE_CHANGED: Moment = Moment {
+        name: "role-changed",
+        doc: "The role or the current term in the abstract state of a node has changed. By default, these are the leadership of a node, its term as a leader, and whether it takes part.",
+    };
+
+    /// Every protocol has this moment.
+    pub const PREVIOUS_FAULT: Moment = Moment {
+        name: "previous-fault",
+        doc: "The fault in the previous `[[faults]]` table has occurred. The targets `itself` and `peer` are those of its moment. If it has no moment, `itself` is the first node that it selected.",
+    };
+
+    /// The moments that the simulator reports for every protocol.
+    pub const BUILTIN: &[Moment] = &[
+        Moment::NODE_STARTED,
+        Moment::ROLE_CHANGED,
+        Moment::PREVIOUS_FAULT,
+        Moment::FORK,
+    ];
 }
 
 /// The value of the key `when`, such as `{ moment = "elected", nth = 2, after = "1ms" }`.

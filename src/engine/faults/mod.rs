@@ -2,6 +2,7 @@
 
 mod links;
 mod max_down;
+mod node_changes;
 mod nodes;
 
 use std::hash::Hash;
@@ -29,6 +30,8 @@ pub(super) struct FaultSchedule<P: Process> {
     sequences: Vec<CrashSequence>,
     /// The nodes for the targets `itself` and `peer`.
     moment: Option<CriticalMomentNodes>,
+    /// The latest role and term of each node, if a fault waits for their change.
+    roles: Vec<Option<(u64, u64)>>,
     healing: Option<Healing>,
     /// True once all faults have ended. No fault begins afterwards.
     is_over: bool,
@@ -58,6 +61,7 @@ impl<P: Process> FaultSchedule<P> {
             faults: config.faults,
             sequences: Vec::new(),
             moment: None,
+            roles: vec![None; config.nodes as usize],
             healing: config.healing,
             is_over: false,
             stay_crashed: Vec::new(),
@@ -111,6 +115,7 @@ impl<P: Process, C> World<P, C> {
             FaultEvent::EndLinkFault { link_fault, last } => {
                 self.end_link_fault(link_fault, last, observer);
             }
+            FaultEvent::EndHold { occurrence } => self.end_hold_faults(Some(occurrence), observer),
             FaultEvent::EndClockFault { node, number } => {
                 self.end_clock_fault(node, number, observer);
             }
@@ -174,6 +179,7 @@ impl<P: Process, C> World<P, C> {
         }
 
         action.resolve_link_endpoints(|word, _| self.select_fault_targets(word, fault));
+        self.continue_burst(fault, &action, &targets);
         targets.hash(&mut self.core.digest);
         observer.on_happening(
             self.core.now,
@@ -237,6 +243,7 @@ impl<P: Process, C> World<P, C> {
             Action::TargetedMessages(messages) => {
                 self.inject_message_fault(fault, messages.clone());
             }
+            Action::Hold(hold) => self.inject_hold_fault(fault, hold, lasts),
             Action::CrashLoop { .. } | Action::RollingRestart { .. } => {
                 self.schedule.sequences.push(CrashSequence {
                     fault,
@@ -253,6 +260,24 @@ impl<P: Process, C> World<P, C> {
         }
 
         self.core.update_link_fault_flags();
+    }
+
+    /// Reports the moment `previous-fault` to the next fault of the schedule.
+    fn continue_burst(&mut self, fault: u32, action: &Action, targets: &[NodeId]) {
+        if !self.core.reports_moments {
+            return;
+        }
+
+        // A fault without a node of its own, such as `heal`, stands for the first node.
+        let nodes = self.schedule.moment.unwrap_or_else(|| {
+            let selected = [targets, &action.list_node_ids()].concat();
+            CriticalMomentNodes {
+                node: selected.first().copied().unwrap_or_default(),
+                peer: None,
+            }
+        });
+
+        self.core.schedule_following_fault(fault, nodes);
     }
 
     /// Call this function before the fault takes effect.
@@ -478,7 +503,7 @@ impl<P: Process, C> World<P, C> {
             self.core.network.partitions.begin_partition(shape, true);
         }
 
-        self.clear_faults_of_links_and_random_faults();
+        self.clear_faults_of_links_and_random_faults(observer);
         for node in healthy {
             self.recover_node(node, observer);
         }
@@ -527,7 +552,7 @@ impl<P: Process, C> World<P, C> {
             self.core.network.partitions.heal_partition(partition);
         }
 
-        self.clear_faults_of_links_and_random_faults();
+        self.clear_faults_of_links_and_random_faults(observer);
 
         restarting.retain(|node| !self.schedule.stay_crashed.contains(node));
         let recovering = self.view().filter_nodes(&|node| {
@@ -555,12 +580,13 @@ impl<P: Process, C> World<P, C> {
         actions
     }
 
-    fn clear_faults_of_links_and_random_faults(&mut self) {
+    fn clear_faults_of_links_and_random_faults(&mut self, observer: &mut impl Observer<P>) {
         self.core.network.link_faults = Default::default();
         self.core.network.clear_random_faults();
         self.core.message_faults = Vec::new();
         self.core.disk.clear_random_faults();
         self.core.update_link_fault_flags();
+        self.end_hold_faults(None, observer);
         self.release_stalled_messages();
         self.deliver_pending_fifo_messages();
     }
@@ -669,7 +695,9 @@ impl<P: Process, C> World<P, C> {
 
             if link.is_some_and(|link| self.core.network.is_fifo_link(link)) {
                 time = self.core.now;
+                let old = sequence;
                 sequence = self.core.queue.take_sequence_number();
+                self.core.held.renumber(old, sequence);
             }
 
             self.core.queue.push(time, sequence, slot);

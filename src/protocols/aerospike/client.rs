@@ -16,7 +16,7 @@ use super::rollback::Rollbacks;
 use super::router::{Completion, Router};
 use crate::base::{ClientId, NodeId, SimDuration, SimTime, mix_bits};
 use crate::history::{Event, Kind};
-use crate::process::{Client, ClientContext, ClientHost, ClientTimer, RequestId};
+use crate::process::{Client, ClientContext, ClientHost, ClientTimer, RequestId, SharedAnswers};
 use crate::workload::{Operation, Reply, Service, ServiceClient, WorkloadConfig};
 
 pub(super) const TEND: ClientTimer = ClientTimer(0);
@@ -248,5 +248,9 @@ impl ClientHost<Aerospike> for RoutingContext<'_, '_> {
 
     fn find_pinned_start(&self) -> Option<SimTime> {
         self.ctx.find_pinned_start()
+    }
+
+    fn shared_answers(&mut self) -> Option<&mut SharedAnswers> {
+        self.ctx.shared_answers()
     }
 }

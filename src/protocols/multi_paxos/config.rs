@@ -7,6 +7,7 @@ use crate::base::keys::{
 };
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
+use crate::protocols::extremes::{NONE_OR_ONE, ONE_TO_THREE, vary_window};
 use crate::protocols::planted_bugs::planted_bugs;
 use crate::protocols::{moments, ms, setting_problems};
 use crate::replication::{NodeSet, PaxosPhase, QuorumSystem};
@@ -216,6 +217,9 @@ pub const VARIATIONS: &[Variation] = &[
     Variation::new("snapshot_keep", &[Count(0), Count(10)]),
     Variation::new("snapshot_chunk", &[Count(100), Count(2_000)]),
     Variation::new("max_sessions", &[Count(20)]),
+    Variation::new("snapshot_after", ONE_TO_THREE),
+    Variation::new("snapshot_keep", NONE_OR_ONE),
+    vary_window("alpha"),
 ];
 
 /// A lease matters only if the leader loses its followers without noticing.

@@ -9,6 +9,7 @@ use crate::base::keys::{
 use crate::base::{NodeId, SimDuration};
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
+use crate::protocols::extremes::{NONE_OR_ONE, ONE_TO_THREE, vary_window};
 use crate::protocols::planted_bugs::planted_bugs;
 use crate::protocols::setting_problems::{check_heartbeat_interval, check_run_duration};
 use crate::protocols::{moments, ms};
@@ -691,6 +692,10 @@ pub const VARIATIONS: &[Variation] = &[
         unless: &["reorder", REORDERED_MESSAGES],
         ..Variation::new("max_entries", FEW_ENTRIES)
     },
+    Variation::new("snapshot_after", ONE_TO_THREE),
+    Variation::new("log_keep", NONE_OR_ONE),
+    vary_window("max_in_flight"),
+    vary_window("max_entries"),
 ];
 
 const FORMS: &[VariedValue] = &[

@@ -7,6 +7,7 @@ use crate::base::keys::{
 };
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
+use crate::protocols::extremes::{NONE_OR_ONE, ONE_TO_THREE, vary_window};
 use crate::protocols::planted_bugs::planted_bugs;
 use crate::protocols::{moments, ms, setting_problems};
 use crate::replication::NodeSet;
@@ -233,6 +234,10 @@ pub const VARIATIONS: &[Variation] = &[
         unless: &["reorder", REORDERED_MESSAGES],
         ..Variation::new("max_entries", FEW_ENTRIES)
     },
+    Variation::new("snapshot_after", ONE_TO_THREE),
+    Variation::new("snapshot_keep", NONE_OR_ONE),
+    vary_window("max_in_flight"),
+    vary_window("max_entries"),
 ];
 
 /// A lease matters only if the leader loses its followers without noticing, or transfers its

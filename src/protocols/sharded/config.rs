@@ -11,6 +11,7 @@ use crate::base::keys::{
 use crate::base::{Latency, SimDuration};
 use crate::concat_slices;
 use crate::placement::PlacementMethod;
+use crate::protocols::extremes::ONE_TO_THREE;
 use crate::protocols::planted_bugs::planted_bugs;
 use crate::protocols::{moments, ms, setting_problems};
 
@@ -337,6 +338,7 @@ pub(super) const VARIATIONS: &[Variation] = &[
             With(&Word("follower"), &[("balance", Word("peak-ewma"))]),
         ],
     ),
+    Variation::new("snapshot_after", ONE_TO_THREE),
 ];
 
 pub(super) const FROZEN: Moment = Moment {

@@ -7,6 +7,7 @@ use crate::base::SimDuration;
 use crate::base::keys::VariedValue::{Count, Flag, Word};
 use crate::base::keys::{Key, KeyKind, KeyProblem, Moment, Section, Variation, choices, settings};
 use crate::concat_slices;
+use crate::protocols::extremes::ONE_TO_THREE;
 use crate::protocols::planted_bugs::planted_bugs;
 use crate::protocols::{moments, ms, setting_problems};
 use crate::workload::TransactionConfig;
@@ -242,6 +243,7 @@ pub(super) const VARIATIONS: &[Variation] = &[
     Variation::new("flush_interval", &[ms(5), ms(500)]),
     Variation::new("remembered_outcomes", &[Count(0), Count(2)]),
     Variation::new("snapshot_after", &[Count(5), Count(20), Count(100)]),
+    Variation::new("snapshot_after", ONE_TO_THREE),
 ];
 
 pub(super) const EXECUTED: Moment = Moment {

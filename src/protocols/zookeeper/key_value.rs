@@ -17,6 +17,7 @@ use crate::base::{ClientId, HashTable, NodeId, SimDuration, SimTime};
 use crate::history;
 use crate::process::{
     Boot, Client, ClientContext, ClientHost, ClientTimer, Context, Process, RequestId, Segment,
+    SharedAnswers,
 };
 use crate::workload::{Answer, DirectService, Operation, Reply, ServiceClient, WorkloadConfig};
 
@@ -386,6 +387,10 @@ impl ClientHost<Registers> for WorkloadHost<'_, '_> {
 
     fn find_pinned_start(&self) -> Option<SimTime> {
         self.ctx.find_pinned_start()
+    }
+
+    fn shared_answers(&mut self) -> Option<&mut SharedAnswers> {
+        self.ctx.shared_answers()
     }
 
     fn record(&mut self, event: history::Event) {

@@ -2,8 +2,8 @@
 
 use super::{MistakeKind, ProtocolMistake, explain_how_to_declare, quote_names, suggest_name_or};
 use crate::base::keys::{
-    Key, KeyKind, REORDERED_MESSAGES, ScenarioItem, SettingValue, Variation, VariedValue,
-    format_exact_duration,
+    Key, KeyKind, REORDERED_MESSAGES, SLOW_ROUND_TRIPS, ScenarioItem, SettingValue, Variation,
+    VariedValue, format_exact_duration,
 };
 use crate::faults::KINDS as FAULT_KINDS;
 use crate::run::{CHECKS, Protocol};
@@ -153,7 +153,7 @@ impl DeclarationChecker<'_> {
 
         let place = format!("the variation of `{key}`");
         let mut unless = variation.unless.to_vec();
-        unless.retain(|name| *name != REORDERED_MESSAGES);
+        unless.retain(|name| ![REORDERED_MESSAGES, SLOW_ROUND_TRIPS].contains(name));
 
         self.check_fault_names(&place, &unless);
         self.check_fault_names(&place, variation.requiring_faults);
@@ -174,6 +174,7 @@ impl DeclarationChecker<'_> {
                 self.check_fault_names(&format!("the variation of `{key}`"), faults);
                 return;
             }
+            VariedValue::Extreme(value) => return self.check_varied_value(key, value),
             VariedValue::Flag(flag) => flag.to_string(),
             VariedValue::Count(count) => count.to_string(),
             VariedValue::Word(word) => format!("\"{word}\""),

@@ -1,0 +1,183 @@
+//! Notices restarts and new roles of nodes, for the faults that wait for them.
+
+use crate::base::keys::Moment;
+use crate::base::{LinkId, NodeId, SimDuration};
+use crate::engine::event::{CriticalMomentNodes, Event, FaultEvent};
+use crate::engine::held_messages::{Admission, Arriving, LateMessage};
+use crate::engine::observer::{Happening, Observer};
+use crate::engine::world::World;
+use crate::faults::{HoldFault, MessageEffect, NodeChange};
+use crate::process::{BootKind, Process};
+
+impl<P: Process, C> World<P, C> {
+    pub(super) fn inject_hold_fault(
+        &mut self,
+        fault: u32,
+        hold: &HoldFault,
+        lasts: Option<SimDuration>,
+    ) {
+        if let Some(ends) = self.select_link_endpoints(fault, [&hold.from, &hold.to]) {
+            let occurrence = self.core.held.begin_fault(fault, ends, hold.clone());
+            self.core
+                .schedule_fault_event(lasts, FaultEvent::EndHold { occurrence });
+        }
+    }
+
+    /// With `None`, all hold faults end.
+    pub(super) fn end_hold_faults(
+        &mut self,
+        occurrence: Option<u64>,
+        observer: &mut impl Observer<P>,
+    ) {
+        let core = &mut self.core;
+        core.held.end_faults(core.now, occurrence, &mut core.queue);
+        self.report_released_messages(observer);
+    }
+
+    /// Returns the message if it arrives now.
+    #[cold]
+    #[inline(never)]
+    pub(in crate::engine) fn pass_hold_faults(
+        &mut self,
+        event: Event<P>,
+        link: LinkId,
+        sequence: u64,
+        observer: &mut impl Observer<P>,
+    ) -> Option<Event<P>> {
+        // The receiver drops a corrupted message anyway.
+        if matches!(event, Event::Fault(_)) {
+            return Some(event);
+        }
+
+        let core = &mut self.core;
+        let message = Arriving {
+            at: core.now,
+            link,
+            kind: event.kind(),
+            is_fifo: core.network.is_fifo_link(link),
+        };
+
+        let passed = match core.held.admit(message, sequence, &mut core.queue) {
+            Admission::Deliver => Some(event),
+            Admission::Wait => {
+                let slot = core.events.insert(event);
+                core.held
+                    .delay_behind_earlier(slot, message, &mut core.queue);
+                None
+            }
+            Admission::Hold(hold) => {
+                let mut on_time = None;
+                if hold.fault.holds_copy {
+                    core.counters.messages_repeated += 1;
+                    on_time = event.copy_message(None);
+                } else {
+                    core.counters.messages_delayed += 1;
+                }
+
+                core.held.hold(core.events.insert(event), message, hold);
+                on_time
+            }
+        };
+
+        self.report_released_messages(observer);
+        passed
+    }
+
+    /// Call this function after the node has handled its start.
+    #[cold]
+    #[inline(never)]
+    pub(in crate::engine) fn notice_start(
+        &mut self,
+        node: NodeId,
+        kind: BootKind,
+        observer: &mut impl Observer<P>,
+    ) {
+        if kind != BootKind::First {
+            self.release_held_messages(node, NodeChange::Restart, observer);
+        }
+        if kind == BootKind::Replacement {
+            self.release_held_messages(node, NodeChange::NewDisk, observer);
+        }
+
+        self.report_builtin_moment(&Moment::NODE_STARTED, node, observer);
+    }
+
+    /// Call this function after the node has handled an event.
+    #[inline(never)]
+    pub(in crate::engine) fn notice_new_role(
+        &mut self,
+        node: NodeId,
+        observer: &mut impl Observer<P>,
+    ) {
+        let role = self.abstract_state(node).map(|state| state.role_and_term());
+        let previous = std::mem::replace(&mut self.schedule.roles[node.index()], role);
+
+        if previous.is_some() && previous != role {
+            self.release_held_messages(node, NodeChange::Role, observer);
+            self.report_builtin_moment(&Moment::ROLE_CHANGED, node, observer);
+        }
+    }
+
+    fn release_held_messages(
+        &mut self,
+        node: NodeId,
+        change: NodeChange,
+        observer: &mut impl Observer<P>,
+    ) {
+        let core = &mut self.core;
+        core.held.on_node_change(
+            core.now,
+            (node, change),
+            &mut core.decisions,
+            &mut core.queue,
+        );
+        self.report_released_messages(observer);
+    }
+
+    fn report_released_messages(&mut self, observer: &mut impl Observer<P>) {
+        let core = &mut self.core;
+        for late in std::mem::take(&mut core.held.unreported) {
+            let LateMessage {
+                first,
+                arrival,
+                is_copy,
+            } = late;
+            core.latest_delayed_arrival = core.latest_delayed_arrival.max(arrival);
+            if !core.reports_sends {
+                continue;
+            }
+
+            if is_copy {
+                observer.on_message_fault(
+                    core.now,
+                    first.link,
+                    first.kind,
+                    MessageEffect::Duplicate,
+                );
+            }
+
+            let delay = MessageEffect::Delay(arrival.since(first.at));
+            observer.on_message_fault(core.now, first.link, first.kind, delay);
+        }
+
+        core.update_link_fault_flags();
+    }
+
+    /// Observers learn only of the built-in moments that a fault waits for.
+    fn report_builtin_moment(
+        &mut self,
+        moment: &'static Moment,
+        node: NodeId,
+        observer: &mut impl Observer<P>,
+    ) {
+        let name = moment.name;
+        if !self.core.has_fault_at_moment(name) {
+            return;
+        }
+
+        let peer = None;
+        observer.on_happening(self.core.now, &Happening::Moment { node, peer, name });
+        self.core
+            .schedule_faults_of_critical_moment(name, CriticalMomentNodes { node, peer });
+    }
+}

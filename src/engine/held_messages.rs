@@ -1,0 +1,318 @@
+//! Decides which arriving messages a [`HoldFault`] holds, and when they go on.
+//!
+//! The content of a held message stays in the slab of events, so this code is the same for all
+//! protocols.
+
+use std::collections::BTreeSet;
+
+use super::queue::EventQueue;
+use crate::base::{Address, LinkId, NodeId, RandomStreamId, SimTime};
+use crate::faults::{HoldFault, NodeChange};
+use crate::process::RandomDraws;
+
+#[derive(Clone, Default, Debug)]
+pub(super) struct HeldMessages {
+    /// The faults that can hold further messages.
+    active: Vec<ActiveHold>,
+    /// In the order of their first arrival.
+    held: Vec<HeldMessage>,
+    /// The sequence numbers of the released messages in the event queue. No fault holds them again.
+    released: BTreeSet<u64>,
+    /// The FIFO links with a held or released message.
+    blocked_links: Vec<LinkId>,
+    /// The number of occurrences of all hold faults so far.
+    occurrences: u64,
+    /// The messages that a fault has released since the last report, with their first arrival.
+    pub(super) unreported: Vec<LateMessage>,
+}
+
+#[derive(Clone, Debug)]
+struct ActiveHold {
+    /// Index of the fault in the schedule.
+    entry: u32,
+    occurrence: u64,
+    /// The senders and the receivers. An empty list selects all nodes and clients.
+    ends: [Vec<NodeId>; 2],
+    fault: HoldFault,
+    match_count: u64,
+}
+
+#[derive(Clone, Debug)]
+struct HeldMessage {
+    slot: u32,
+    message: Arriving,
+    wait: Wait,
+    /// `None` for a message that only waits for its turn.
+    hold: Option<Hold>,
+}
+
+/// A message at the end of its link.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Arriving {
+    pub(super) at: SimTime,
+    pub(super) link: LinkId,
+    pub(super) kind: &'static str,
+    pub(super) is_fifo: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Hold {
+    entry: u32,
+    occurrence: u64,
+    /// The sender or the receiver, whose change releases the message.
+    node: NodeId,
+    pub(super) fault: HoldFault,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Wait {
+    Change,
+    /// The message waits for the next message of its kind on its link.
+    Successor,
+    /// The message waits for an earlier message on its FIFO link.
+    Predecessor,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LateMessage {
+    pub(super) first: Arriving,
+    pub(super) arrival: SimTime,
+    pub(super) is_copy: bool,
+}
+
+/// What happens to an arriving message.
+pub(super) enum Admission {
+    Deliver,
+    /// The caller must pass the message to [`HeldMessages::delay_behind_earlier`].
+    Wait,
+    /// The caller must pass the message or its copy to [`HeldMessages::hold`].
+    Hold(Hold),
+}
+
+impl HeldMessages {
+    /// Returns true if arriving messages need no inspection.
+    pub(super) fn is_idle(&self) -> bool {
+        self.active.is_empty() && self.held.is_empty() && self.released.is_empty()
+    }
+
+    /// Returns the number of the occurrence. A repeated fault replaces its previous occurrence,
+    /// whose messages stay held.
+    pub(super) fn begin_fault(
+        &mut self,
+        entry: u32,
+        ends: [Vec<NodeId>; 2],
+        fault: HoldFault,
+    ) -> u64 {
+        self.occurrences += 1;
+        self.active.retain(|active| active.entry != entry);
+        self.active.push(ActiveHold {
+            entry,
+            occurrence: self.occurrences,
+            ends,
+            fault,
+            match_count: 0,
+        });
+
+        self.occurrences
+    }
+
+    /// `sequence` is the number of the message's event in the queue.
+    pub(super) fn admit(
+        &mut self,
+        message: Arriving,
+        sequence: u64,
+        queue: &mut EventQueue,
+    ) -> Admission {
+        if self.released.remove(&sequence) {
+            self.continue_fifo_link(message, queue);
+            return Admission::Deliver;
+        }
+
+        if self.blocked_links.contains(&message.link) {
+            return Admission::Wait;
+        }
+
+        let overtaking = self.held.iter().position(|held| {
+            held.wait == Wait::Successor
+                && held.message.link == message.link
+                && held.message.kind == message.kind
+        });
+        if let Some(index) = overtaking {
+            let held = self.held.remove(index);
+            self.release(&held, message.at, queue);
+            return Admission::Wait;
+        }
+
+        match self.find_hold(message) {
+            Some(hold) => Admission::Hold(hold),
+            None => Admission::Deliver,
+        }
+    }
+
+    /// All matching faults count the message, and the first one that affects it holds it.
+    fn find_hold(&mut self, message: Arriving) -> Option<Hold> {
+        let LinkId { from, to } = message.link;
+        let is_end = |nodes: &[NodeId], end: Address| {
+            nodes.is_empty() || end.as_node().is_some_and(|node| nodes.contains(&node))
+        };
+
+        let mut hold = None;
+        self.active.retain_mut(|active| {
+            let fault = &active.fault;
+            let is_selected = is_end(&active.ends[0], from)
+                && is_end(&active.ends[1], to)
+                && fault
+                    .message
+                    .as_ref()
+                    .is_none_or(|kind| kind == message.kind);
+
+            // Clients never change, so nothing would release a message that waits for one.
+            let end = if fault.release.is_of_sender() {
+                from
+            } else {
+                to
+            };
+            let Some(node) = end.as_node().filter(|_| is_selected) else {
+                return true;
+            };
+
+            active.match_count += 1;
+            if active.match_count >= fault.nth && hold.is_none() {
+                hold = Some(Hold {
+                    entry: active.entry,
+                    occurrence: active.occurrence,
+                    node,
+                    fault: fault.clone(),
+                });
+            }
+
+            active.match_count < fault.nth.saturating_add(fault.count - 1)
+        });
+
+        hold
+    }
+
+    pub(super) fn hold(&mut self, slot: u32, message: Arriving, hold: Hold) {
+        if message.is_fifo {
+            self.blocked_links.push(message.link);
+        }
+
+        self.held.push(HeldMessage {
+            slot,
+            message,
+            wait: Wait::Change,
+            hold: Some(hold),
+        });
+    }
+
+    /// The earlier message is held on the same FIFO link, or has just overtaken this one.
+    pub(super) fn delay_behind_earlier(
+        &mut self,
+        slot: u32,
+        message: Arriving,
+        queue: &mut EventQueue,
+    ) {
+        let held = HeldMessage {
+            slot,
+            message,
+            wait: Wait::Predecessor,
+            hold: None,
+        };
+
+        if message.is_fifo {
+            self.held.push(held);
+        } else {
+            self.release(&held, message.at, queue);
+        }
+    }
+
+    /// Call this function when the released `message` arrives.
+    fn continue_fifo_link(&mut self, message: Arriving, queue: &mut EventQueue) {
+        if !message.is_fifo {
+            return;
+        }
+
+        let is_next = |held: &HeldMessage| held.message.link == message.link;
+        match self.held.iter().position(is_next) {
+            Some(index) => {
+                let next = self.held.remove(index);
+                self.release(&next, message.at, queue);
+            }
+            None => self.blocked_links.retain(|link| *link != message.link),
+        }
+    }
+
+    pub(super) fn on_node_change(
+        &mut self,
+        now: SimTime,
+        (node, change): (NodeId, NodeChange),
+        decisions: &mut RandomDraws,
+        queue: &mut EventQueue,
+    ) {
+        // The node's later messages, such as those of its recovery, must not wait for another change.
+        self.active.retain(|active| {
+            let release = active.fault.release;
+            let named = &active.ends[usize::from(!release.is_of_sender())];
+            release.change() != change || named[..] != [node]
+        });
+
+        for mut held in std::mem::take(&mut self.held) {
+            let is_awaited = |hold: &&Hold| {
+                held.wait == Wait::Change
+                    && hold.node == node
+                    && hold.fault.release.change() == change
+            };
+
+            match held.hold.as_ref().filter(is_awaited) {
+                None => self.held.push(held),
+                Some(hold) if hold.fault.overtakes && !held.message.is_fifo => {
+                    held.wait = Wait::Successor;
+                    self.held.push(held);
+                }
+                Some(hold) => {
+                    let mut draws = decisions.random_stream(RandomStreamId::Nemesis(hold.entry));
+                    self.release(&held, now + hold.fault.after.sample(&mut draws), queue);
+                }
+            }
+        }
+    }
+
+    /// Ends one occurrence of a fault, or with `None` all faults, and releases their messages.
+    pub(super) fn end_faults(
+        &mut self,
+        now: SimTime,
+        occurrence: Option<u64>,
+        queue: &mut EventQueue,
+    ) {
+        let is_ending = |number: u64| occurrence.is_none_or(|ending| ending == number);
+        self.active.retain(|active| !is_ending(active.occurrence));
+
+        for held in std::mem::take(&mut self.held) {
+            match &held.hold {
+                Some(hold) if is_ending(hold.occurrence) => self.release(&held, now, queue),
+                _ => self.held.push(held),
+            }
+        }
+    }
+
+    /// Call this function if the queue gives a pending event a new sequence number.
+    pub(super) fn renumber(&mut self, old: u64, new: u64) {
+        if self.released.remove(&old) {
+            self.released.insert(new);
+        }
+    }
+
+    fn release(&mut self, held: &HeldMessage, arrival: SimTime, queue: &mut EventQueue) {
+        let sequence = queue.take_sequence_number();
+        queue.push(arrival, sequence, held.slot);
+        self.released.insert(sequence);
+
+        if let Some(hold) = &held.hold {
+            self.unreported.push(LateMessage {
+                first: held.message,
+                arrival,
+                is_copy: hold.fault.holds_copy,
+            });
+        }
+    }
+}

@@ -1,0 +1,332 @@
+//! Draws bursts: a few faults in quick succession, which begin at one moment.
+//!
+//! A quorum hides a single fault, so most rare bugs need a second fault at the right time. Each
+//! later fault of a burst waits for the moment `previous-fault`, so a burst occurs whole or not at
+//! all. A seed has only one kind of burst, and repeats it often.
+
+use super::holds::{NodeChange, Release};
+use super::moments::set_random_fault_parameters;
+use super::swarm::SettingsSampler;
+use super::themes::choose_item;
+use crate::base::keys::{Moment, MomentCondition, SettingValue, Target};
+use crate::base::{Draw, Latency, Probability, SimDuration};
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Pattern {
+    /// A node restarts, and the others still trust what it has forgotten.
+    Restart,
+    /// The cluster splits in a new way, so that a majority and a minority decide separately.
+    Split,
+    /// Messages outlive a fault of the given kind.
+    LateMessages(&'static str),
+    /// Faults of any kind reach the cases that the other patterns miss.
+    Any,
+}
+
+const HOLDS: [&str; 2] = ["delay", "duplicate"];
+
+const ANY_KINDS: [&str; 10] = [
+    "crash",
+    "partition",
+    "admin",
+    "delay",
+    "duplicate",
+    "replace",
+    "stall_disk",
+    "pause",
+    "drop",
+    "slow_link",
+];
+
+impl Pattern {
+    /// `is_allowed` takes a kind of fault.
+    pub(super) fn is_possible(self, is_allowed: impl Fn(&str) -> bool) -> bool {
+        match self {
+            Pattern::Restart => is_allowed("crash"),
+            Pattern::Split => is_allowed("partition"),
+            Pattern::LateMessages(cause) => is_allowed(cause) && HOLDS.into_iter().any(is_allowed),
+            Pattern::Any => ANY_KINDS.into_iter().any(is_allowed),
+        }
+    }
+
+    /// Returns the kinds of fault in the bursts of one seed. The pattern must be possible.
+    pub(super) fn choose_kinds(
+        self,
+        draws: &mut impl Draw,
+        is_allowed: impl Fn(&str) -> bool,
+    ) -> Vec<&'static str> {
+        let mut choose = |kinds: &[&'static str]| {
+            let mut allowed = kinds.to_vec();
+            allowed.retain(|kind| is_allowed(kind));
+            choose_item(draws, &allowed)
+        };
+
+        // A repeated kind is more likely, and `partition` adds nothing to a split.
+        let kinds = match self {
+            Pattern::Restart => vec![Some("crash")],
+            Pattern::Split => vec![
+                Some("partition"),
+                choose(&["crash", "crash", "admin", "admin", "partition"]),
+            ],
+            Pattern::LateMessages(cause) => {
+                vec![Some(cause), choose(&["delay", "delay", "duplicate"])]
+            }
+            Pattern::Any => vec![choose(&ANY_KINDS), choose(&ANY_KINDS), choose(&ANY_KINDS)],
+        };
+
+        kinds.into_iter().flatten().collect()
+    }
+}
+
+/// Adds the same burst at several moments. The burst consists of `kinds`.
+pub(super) fn add_bursts(draw: &mut SettingsSampler<'_>, pattern: Pattern, kinds: &[&'static str]) {
+    if !pattern.is_possible(|kind| kinds.contains(&kind)) {
+        return;
+    }
+
+    let first = draw.count_fault_tables();
+    let mut burst = Burst {
+        draw,
+        kinds,
+        length: 0,
+    };
+
+    match pattern {
+        Pattern::Restart => burst.add_restart(),
+        Pattern::Split => burst.add_split(),
+        Pattern::LateMessages(cause) => burst.add_late_messages(cause),
+        Pattern::Any => burst.add_any_faults(),
+    }
+
+    // The fault that holds messages must begin before they arrive.
+    let after = match pattern {
+        Pattern::LateMessages(_) => Latency::ZERO,
+        _ => choose_gap(draw, 6, 10.0),
+    };
+
+    let tables = draw.take_fault_tables(first);
+    for start in choose_starts(draw, &after) {
+        let mut copy = tables.clone();
+        copy[0]
+            .1
+            .insert_setting("when", SettingValue::Moment(start));
+        draw.add_fault_tables(copy);
+    }
+}
+
+/// Returns the values of `when` for the copies of a burst.
+fn choose_starts(draw: &mut SettingsSampler<'_>, after: &Latency) -> Vec<MomentCondition> {
+    let own = draw.swarm.moments.clone();
+    let mut chances = Vec::new();
+    let count = own.len().max(1) as u64;
+    let single = draw.random_below(count).min(draw.random_below(2 * count)) as usize;
+    let is_single = draw.flip_coin();
+    let chance = draw.sample_log_uniform(0.5, 1.3);
+
+    for (index, &moment) in own.iter().enumerate() {
+        // A protocol lists its most important moments first. The last ones tend to be frequent, and a
+        // fault at each of them would stop all progress.
+        let is_important = index < own.len().div_ceil(2);
+        let is_chosen = match is_single {
+            true => index == single,
+            false => draw.random_below(10) < if is_important { 4 } else { 2 },
+        };
+
+        if is_chosen && is_important {
+            chances.push((moment, chance));
+        } else if is_chosen {
+            chances.push((moment, chance * draw.sample_log_uniform(0.1, 1.0)));
+        }
+    }
+
+    // With a restart in the burst, each start of a node causes the next burst.
+    if draw.random_below(7) == 0 {
+        chances.push((Moment::NODE_STARTED.name, chance.min(0.9)));
+    }
+    if chances.is_empty() || draw.random_below(12) == 0 {
+        chances.push((Moment::ROLE_CHANGED.name, chance / 2.0));
+    }
+
+    let create_start = |(moment, chance)| MomentCondition {
+        chance: Probability::new(chance).unwrap_or(Probability::ALWAYS),
+        after: after.clone(),
+        ..MomentCondition::new(moment)
+    };
+
+    chances.into_iter().map(create_start).collect()
+}
+
+/// Adds the tables of a burst. The first table has no time yet.
+struct Burst<'a, 'b> {
+    draw: &'a mut SettingsSampler<'b>,
+    kinds: &'a [&'static str],
+    length: usize,
+}
+
+impl<'b> Burst<'_, 'b> {
+    /// The fault occurs `after` the previous fault of the burst.
+    fn add_fault(&mut self, kind: &'static str, after: Latency) -> &mut SettingsSampler<'b> {
+        self.draw.add_fault_table(kind);
+        self.length += 1;
+        if self.length == 1 {
+            return self.draw;
+        }
+
+        let condition = MomentCondition {
+            after,
+            ..MomentCondition::new(Moment::PREVIOUS_FAULT.name)
+        };
+        self.draw
+            .set_toml_key("when", SettingValue::Moment(condition))
+    }
+
+    fn choose_node(&mut self) -> Target {
+        use Target::{Follower, Itself, Leader, Peer, Random};
+        self.draw.choose(&[
+            Itself, Itself, Itself, Itself, Itself, Follower, Follower, Peer, Leader, Random,
+        ])
+    }
+
+    fn add_restart(&mut self) {
+        let node = self.choose_node();
+        set_restart(self.add_fault("crash", Latency::ZERO), node, 500.0);
+    }
+
+    fn add_split(&mut self) {
+        // An old leader returns just when the cluster splits again.
+        if self.draw.random_below(10) < 6 {
+            self.add_fault("heal", Latency::ZERO);
+        }
+
+        let half = Target::Some(self.draw.swarm.nodes / 2);
+        let minority = Target::Some((self.draw.swarm.nodes.max(3) - 1) / 2);
+        let node = self.choose_node();
+        let side = self.draw.choose(&[half, minority, Target::Itself, node]);
+        self.add_fault("partition", Latency::ZERO)
+            .set_target("isolate", side)
+            .set_random_fault_duration(200.0, 1_200.0);
+
+        if self.kinds.contains(&"crash") {
+            let node = self
+                .draw
+                .choose(&[Target::Itself, Target::Random, Target::Follower]);
+            set_restart(self.add_fault("crash", Latency::ZERO), node, 50.0);
+        }
+
+        if self.kinds.contains(&"admin") && self.draw.random_below(3) > 0 {
+            self.add_commands();
+        }
+    }
+
+    /// A node on each side of the split may lead, so both sides can execute a command.
+    fn add_commands(&mut self) {
+        for _ in 0..2 {
+            let draw = self.add_fault("admin", Latency::ZERO);
+            set_random_fault_parameters(draw, "admin", Target::Itself, Target::Random);
+        }
+    }
+
+    /// Holds messages of a node, and then causes the change that releases them.
+    fn add_late_messages(&mut self, cause: &'static str) {
+        let hold = match self.kinds.contains(&"delay") {
+            true => "delay",
+            false => "duplicate",
+        };
+        let change = match cause {
+            "replace" => NodeChange::NewDisk,
+            _ => NodeChange::Restart,
+        };
+
+        let node = match self.draw.random_below(8) {
+            0 => Target::Peer,
+            _ => Target::Itself,
+        };
+        set_hold(self.add_fault(hold, Latency::ZERO), node.clone(), change);
+
+        // The first fault needs some time to catch messages. A node can go on for long with copies.
+        let (shortest, longest) = if hold == "delay" {
+            (2.0, 20.0)
+        } else {
+            (10.0, 200.0)
+        };
+        let gap = create_exponential(self.draw.sample_duration(shortest, longest));
+        set_restart(self.add_fault(cause, gap), node, 50.0);
+    }
+
+    fn add_any_faults(&mut self) {
+        for _ in 0..self.draw.choose(&[2, 3]) {
+            self.add_any_fault();
+        }
+    }
+
+    fn add_any_fault(&mut self) {
+        let mut kinds = self.kinds.to_vec();
+        kinds.retain(|kind| ANY_KINDS.contains(kind));
+
+        let kind = self.draw.choose(&kinds);
+        let [node, other] = [self.choose_node(), self.choose_node()];
+        let gap = choose_gap(self.draw, 5, 300.0);
+
+        let draw = self.add_fault(kind, gap);
+        match kind {
+            "crash" | "replace" => set_restart(draw, node, 1_000.0),
+            "delay" | "duplicate" => {
+                let change = draw.choose(&[NodeChange::Restart, NodeChange::Role]);
+                set_hold(draw, node, change);
+            }
+            _ => set_random_fault_parameters(draw, kind, node, other),
+        }
+    }
+}
+
+/// Returns a delay with the probability `tenths` / 10, and otherwise zero. Its mean is at most
+/// `max_ms` milliseconds.
+fn choose_gap(draw: &mut SettingsSampler<'_>, tenths: u64, max_ms: f64) -> Latency {
+    if draw.random_below(10) < tenths {
+        create_exponential(draw.sample_duration(1.0, max_ms))
+    } else {
+        Latency::ZERO
+    }
+}
+
+fn create_exponential(mean: SimDuration) -> Latency {
+    let min = SimDuration::ZERO;
+    Latency::Exponential { min, mean }
+}
+
+/// Most restarts have no delay. The others take at most `max_ms` milliseconds on average.
+pub(super) fn set_restart(draw: &mut SettingsSampler<'_>, target: Target, max_ms: f64) {
+    draw.set_target("target", target);
+    if draw.random_below(10) < 7 {
+        let instant = SimDuration::from_us(1);
+        draw.set_toml_key("for", SettingValue::Latency(instant.into()));
+    } else {
+        draw.set_random_fault_duration(1.0, max_ms);
+    }
+}
+
+/// Holds the messages from or to `node` until a `change`.
+pub(super) fn set_hold(draw: &mut SettingsSampler<'_>, node: Target, change: NodeChange) {
+    let is_sender = draw.random_below(10) < 7;
+    let awaits_other_end = change == NodeChange::Role && draw.flip_coin();
+    let release = Release::new(change, is_sender != awaits_other_end);
+    draw.set_target(if is_sender { "from" } else { "to" }, node)
+        .set_toml_key("release", SettingValue::Text(release.name().to_owned()))
+        .set_random_integer("count", 8, 60)
+        .set_random_fault_duration(150.0, 1_000.0);
+
+    let kinds = draw.swarm.message_kinds;
+    if !kinds.is_empty() && draw.random_below(8) == 0 {
+        let kind = draw.choose(kinds);
+        draw.set_toml_key("message", SettingValue::Text(kind.to_owned()));
+    }
+
+    // A restarted receiver asks its questions again, so an old response can take the place of a new one.
+    let overtaking_tenths = if is_sender { 1 } else { 6 };
+    if draw.random_below(10) < overtaking_tenths {
+        draw.set_toml_key("overtakes", SettingValue::Bool(true));
+    } else if draw.random_below(8) > 0 {
+        let mean = draw.sample_duration(40.0, 300.0);
+        draw.set_exponential_latency("after", mean);
+    }
+}

@@ -1,0 +1,145 @@
+//! Draws storms: one kind of fault, several times a second, for as long as faults last.
+//!
+//! Storms change the leader often and give each node its own view of the cluster. Nodes then reach
+//! many critical moments, and a burst at such a moment is more likely to reveal a bug.
+
+use super::bursts::{set_hold, set_restart};
+use super::clocks::add_slow_leader_clocks;
+use super::holds::NodeChange;
+use super::swarm::SettingsSampler;
+use crate::base::keys::{SettingValue, Target};
+
+/// Each active fault of links slows down the simulation of all messages.
+const MAX_STALLED_LINKS: u32 = 10;
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Storm {
+    StalledLinks,
+    BlockedLinks,
+    IsolatedLeaders,
+    CrashedLeaders,
+    Restarts,
+    NewDisks,
+    Commands,
+    StalledDisks,
+    HeldCopies,
+    SlowClocks,
+}
+
+impl Storm {
+    /// Returns the kind of fault that the storm repeats.
+    pub(super) fn kind(self) -> &'static str {
+        match self {
+            Storm::StalledLinks => "clog",
+            Storm::BlockedLinks | Storm::IsolatedLeaders => "partition",
+            Storm::CrashedLeaders | Storm::Restarts => "crash",
+            Storm::NewDisks => "replace",
+            Storm::Commands => "admin",
+            Storm::StalledDisks => "stall_disk",
+            Storm::HeldCopies => "duplicate",
+            Storm::SlowClocks => "drift_clock",
+        }
+    }
+}
+
+pub(super) fn add_storm(draw: &mut SettingsSampler<'_>, storm: Storm) {
+    draw.kind = storm.kind();
+    match storm {
+        Storm::StalledLinks => add_stalled_links(draw),
+        Storm::BlockedLinks => add_blocked_links(draw),
+        Storm::IsolatedLeaders => add_isolated_leaders(draw),
+        Storm::CrashedLeaders => add_crashed_leaders(draw),
+        Storm::Restarts | Storm::NewDisks => add_restarts(draw),
+        Storm::Commands => add_commands(draw),
+        Storm::StalledDisks => add_stalled_disks(draw),
+        Storm::HeldCopies => add_held_copies(draw),
+        Storm::SlowClocks => add_slow_leader_clocks(draw),
+    }
+}
+
+fn add_isolated_leaders(draw: &mut SettingsSampler<'_>) {
+    add_frequent_fault(draw, 300.0, 800.0);
+    draw.set_target("isolate", Target::Leader)
+        .set_random_fault_duration(200.0, 600.0);
+}
+
+fn add_crashed_leaders(draw: &mut SettingsSampler<'_>) {
+    add_frequent_fault(draw, 100.0, 800.0);
+    set_restart(draw, Target::Leader, 500.0);
+}
+
+fn add_held_copies(draw: &mut SettingsSampler<'_>) {
+    add_frequent_fault(draw, 60.0, 200.0);
+    let change = draw.choose(&[NodeChange::Role, NodeChange::Role, NodeChange::Restart]);
+    set_hold(draw, Target::Random, change);
+}
+
+/// If each link stalls now and then for about an election timeout, the messages of different links
+/// arrive in almost any order.
+///
+/// A repeated `clog` fault ends its previous occurrence, so each stalled link needs its own fault.
+fn add_stalled_links(draw: &mut SettingsSampler<'_>) {
+    let links = draw.swarm.nodes * (draw.swarm.nodes - 1);
+    let interval = draw.sample_log_uniform(120.0, 400.0);
+    let duration = interval * draw.sample_log_uniform(0.6, 2.0);
+
+    for _ in 0..links.min(MAX_STALLED_LINKS) {
+        add_frequent_fault(draw, interval, interval);
+        draw.set_target("from", Target::Random)
+            .set_target("to", Target::Random)
+            .set_random_fault_duration(duration, duration);
+    }
+}
+
+fn add_blocked_links(draw: &mut SettingsSampler<'_>) {
+    let one_end = draw.choose(&[Target::Random, Target::Leader, Target::Leader]);
+    add_frequent_fault(draw, 200.0, 600.0);
+    draw.set_toml_key(
+        "between",
+        SettingValue::TargetPair([one_end, Target::Random]),
+    )
+    .set_random_fault_duration(200.0, 600.0);
+}
+
+fn add_restarts(draw: &mut SettingsSampler<'_>) {
+    add_frequent_fault(draw, 50.0, 250.0);
+    let target = draw.choose(&[Target::Random, Target::Follower]);
+    set_restart(draw, target, 100.0);
+}
+
+fn add_stalled_disks(draw: &mut SettingsSampler<'_>) {
+    add_frequent_fault(draw, 100.0, 600.0);
+    let target = draw.choose(&[Target::Random, Target::Leader]);
+    draw.set_target("target", target)
+        .set_random_fault_duration(20.0, 300.0);
+}
+
+fn add_commands(draw: &mut SettingsSampler<'_>) {
+    let commands = draw.swarm.list_random_commands();
+    let certain = draw.choose(&commands).name;
+
+    for command in commands {
+        if command.name != certain && draw.random_below(3) > 0 {
+            continue;
+        }
+
+        // Most commands have an effect only on a leader, which may have a successor already.
+        let name = SettingValue::Text(command.name.to_owned());
+        let target = draw.choose(&[Target::Leader, Target::Random]);
+        let longest = if target == Target::Leader {
+            800.0
+        } else {
+            300.0
+        };
+        add_frequent_fault(draw, longest / 6.0, longest);
+        draw.set_toml_key("command", name)
+            .set_target("target", target);
+    }
+}
+
+/// The mean interval is between `low` and `high` milliseconds.
+fn add_frequent_fault(draw: &mut SettingsSampler<'_>, low: f64, high: f64) {
+    let interval = draw.sample_duration(low, high);
+    draw.add_fault_table(draw.kind)
+        .set_exponential_latency("every", interval);
+}

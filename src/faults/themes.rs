@@ -1,0 +1,118 @@
+//! A seed with bursts has a theme: a few storms and bursts that work well together.
+//!
+//! If a seed drew each kind of fault on its own, it would rarely have exactly the two or three that
+//! a bug needs, and further faults would hide the bug.
+
+use super::bursts::{self, Pattern};
+use super::storms::{self, Storm};
+use super::swarm::SettingsSampler;
+use crate::base::Draw;
+
+use Pattern::{Any, LateMessages, Restart, Split};
+use Storm::{
+    BlockedLinks, Commands, CrashedLeaders, HeldCopies, IsolatedLeaders, NewDisks, Restarts,
+    SlowClocks, StalledDisks, StalledLinks,
+};
+
+/// A seed draws one storm from each list. It ignores the storms that the scenario does not allow.
+type StormChoices = &'static [&'static [Storm]];
+
+/// Each of these storms changes the leader often.
+const FAILOVERS: &[Storm] = &[IsolatedLeaders, IsolatedLeaders, Commands, StalledLinks];
+
+/// The weight, the storms and the bursts of each theme.
+const THEMES: [(usize, StormChoices, Option<Pattern>); 15] = [
+    (3, &[&[StalledLinks]], Some(Restart)),
+    (2, &[&[StalledLinks], &[Restarts]], None),
+    (1, &[&[StalledLinks], &[NewDisks]], None),
+    (2, &[&[StalledLinks], &[Commands]], None),
+    (1, &[&[Commands], &[Restarts]], None),
+    (1, &[&[BlockedLinks]], Some(Restart)),
+    (1, &[&[BlockedLinks], &[Restarts]], None),
+    (
+        4,
+        &[&[IsolatedLeaders, IsolatedLeaders, CrashedLeaders]],
+        Some(Split),
+    ),
+    (3, &[&[Commands]], Some(Split)),
+    (
+        7,
+        &[&[Commands, Commands, IsolatedLeaders]],
+        Some(LateMessages("crash")),
+    ),
+    (2, &[&[IsolatedLeaders]], Some(LateMessages("replace"))),
+    (
+        2,
+        &[&[HeldCopies], &[Commands], &[IsolatedLeaders, Restarts]],
+        None,
+    ),
+    (2, &[&[StalledDisks], FAILOVERS], Some(Restart)),
+    (1, &[&[SlowClocks], &[IsolatedLeaders, BlockedLinks]], None),
+    (4, &[FAILOVERS], Some(Any)),
+];
+
+#[derive(Clone, Debug)]
+pub(super) struct Theme {
+    storms: Vec<Storm>,
+    pattern: Option<Pattern>,
+    /// The kinds of fault that the seed can have.
+    pub(super) kinds: Vec<&'static str>,
+}
+
+impl Theme {
+    /// Returns `None` if the scenario allows no theme. `is_allowed` takes a kind of fault.
+    pub(super) fn choose(draws: &mut impl Draw, is_allowed: impl Fn(&str) -> bool) -> Option<Self> {
+        let has_storm = |choices: &&[Storm]| choices.iter().any(|storm| is_allowed(storm.kind()));
+        let mut possible = Vec::new();
+        for (weight, storms, pattern) in THEMES {
+            // Bursts can do without storms, because the start of a run has moments too.
+            let is_possible = match pattern {
+                Some(pattern) => pattern.is_possible(&is_allowed),
+                None => storms.iter().all(has_storm),
+            };
+
+            if is_possible {
+                possible.extend(std::iter::repeat_n((storms, pattern), weight));
+            }
+        }
+
+        let (choices, pattern) = choose_item(draws, &possible)?;
+        let mut storms = Vec::new();
+        for choices in choices {
+            let mut allowed = choices.to_vec();
+            allowed.retain(|storm| is_allowed(storm.kind()));
+            storms.extend(choose_item(draws, &allowed));
+        }
+
+        let mut kinds = pattern.map_or(Vec::new(), |pattern| {
+            pattern.choose_kinds(draws, &is_allowed)
+        });
+        kinds.extend(storms.iter().map(|storm| storm.kind()));
+
+        Some(Theme {
+            storms,
+            pattern,
+            kinds,
+        })
+    }
+
+    /// The random settings of the seed can exclude some `kinds` of the theme.
+    pub(super) fn add_faults(&self, draw: &mut SettingsSampler<'_>, excluded: &[&str]) {
+        let mut kinds = self.kinds.clone();
+        kinds.retain(|kind| !excluded.contains(kind));
+
+        if let Some(pattern) = self.pattern {
+            bursts::add_bursts(draw, pattern, &kinds);
+        }
+
+        for storm in &self.storms {
+            if kinds.contains(&storm.kind()) {
+                storms::add_storm(draw, *storm);
+            }
+        }
+    }
+}
+
+pub(super) fn choose_item<T: Copy>(draws: &mut impl Draw, items: &[T]) -> Option<T> {
+    (!items.is_empty()).then(|| items[draws.below(items.len() as u64) as usize])
+}
