@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use super::pins::Pinner;
 use super::queue::EventQueue;
 use crate::base::{Address, LinkId, NodeId, RandomStreamId, SimTime};
 use crate::faults::{HoldFault, NodeChange};
@@ -114,6 +115,12 @@ impl HeldMessages {
         });
 
         self.occurrences
+    }
+
+    /// Returns `None` unless the fault `entry` still catches messages.
+    pub(super) fn count_matches(&self, entry: u32) -> Option<u64> {
+        let active = self.active.iter().find(|active| active.entry == entry)?;
+        Some(active.match_count)
     }
 
     /// `sequence` is the number of the message's event in the queue.
@@ -247,6 +254,7 @@ impl HeldMessages {
         now: SimTime,
         (node, change): (NodeId, NodeChange),
         decisions: &mut RandomDraws,
+        mut pinner: Option<&mut Pinner>,
         queue: &mut EventQueue,
     ) {
         // The node's later messages, such as those of its recovery, must not wait for another change.
@@ -271,7 +279,13 @@ impl HeldMessages {
                 }
                 Some(hold) => {
                     let mut draws = decisions.random_stream(RandomStreamId::Nemesis(hold.entry));
-                    self.release(&held, now + hold.fault.after.sample(&mut draws), queue);
+                    let mut after = hold.fault.after.sample(&mut draws);
+                    if let Some(pinner) = &mut pinner {
+                        let Arriving { link, kind, .. } = held.message;
+                        after = pinner.pin_release(link, kind, now, after);
+                    }
+
+                    self.release(&held, now + after, queue);
                 }
             }
         }

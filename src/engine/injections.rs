@@ -65,6 +65,8 @@ pub(crate) struct InjectedFault {
     pub(crate) lasts: Option<SimDuration>,
     /// For a partition, `blocked[i]` lists the nodes that node `i` cannot reach.
     pub(crate) blocked: Vec<Vec<NodeId>>,
+    /// If the next occurrence ended this fault of single messages, the number of its matches.
+    pub(crate) matches_until_replaced: Option<u64>,
 }
 
 /// What the network did with a message, before any `drop`, `delay` or `duplicate` fault.

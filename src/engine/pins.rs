@@ -44,6 +44,8 @@ pub(crate) struct Pin {
 pub(crate) enum PinSubject {
     /// The messages of one kind on one link.
     Deliveries(LinkId, Cow<'static, str>),
+    /// The same messages, when a change of a node releases them from a fault that holds them.
+    Releases(LinkId, Cow<'static, str>),
     Draws(Address, DrawPurpose),
 }
 
@@ -331,6 +333,32 @@ impl Pinner {
             arrival.at = now + latency;
             state.add_value(&subject, latency.as_ns(), own.as_ns(), self.log.as_mut());
         }
+    }
+
+    /// Returns the time from the release of a held message to its arrival. The fault has drawn `own`.
+    #[cold]
+    pub(super) fn pin_release(
+        &mut self,
+        link: LinkId,
+        kind: &'static str,
+        now: SimTime,
+        own: SimDuration,
+    ) -> SimDuration {
+        let subject = PinSubject::Releases(link, kind.into());
+        let state = self.subjects.entry(subject.clone()).or_default();
+        state.advance_to(now);
+
+        let pinned = match &self.model {
+            Some(model) => model
+                .find_nearest(&subject, now, state.values.len())
+                .filter(|nearest| state.follow(nearest))
+                .map(|nearest| nearest.value),
+            None => state.take_due_pin(),
+        };
+
+        let value = pinned.unwrap_or(own.as_ns());
+        state.add_value(&subject, value, own.as_ns(), self.log.as_mut());
+        SimDuration::from_ns(value)
     }
 }
 

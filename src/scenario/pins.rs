@@ -49,6 +49,9 @@ pub(crate) const PINNED_DELIVERIES: Section = Section {
         /// Time until the message arrives. It replaces the latency of the network, and the delays
         /// that faults add.
         latency = None, TIME;
+        /// If true, the table applies to a message that a fault with `release` has held. `at` and
+        /// `latency` then refer to its release, not to its sending. The default is false.
+        held = None, KeyKind::Bool;
     },
 };
 
@@ -98,7 +101,7 @@ impl Decoder<'_> {
         for table in self.decode_pin_tables(&PINNED_OPERATIONS, &["description", "seed"]) {
             pins.operations.extend(self.read_operation(&table, clients));
         }
-        for table in self.decode_pin_tables(&PINNED_DELIVERIES, &[]) {
+        for table in self.decode_pin_tables(&PINNED_DELIVERIES, &["held"]) {
             pins.values.extend(self.read_delivery(&table, clients));
         }
         for table in self.decode_pin_tables(&PINNED_DRAWS, &[]) {
@@ -144,10 +147,15 @@ impl Decoder<'_> {
     fn read_delivery(&mut self, table: &DecodedTable, clients: u32) -> Option<Pin> {
         let from = self.read_address(table, "from", self.nodes, clients);
         let to = self.read_address(table, "to", self.nodes, clients);
-        let kind = table.settings.text("message")?;
+        let link = LinkId::new(from?, to?);
+        let kind = table.settings.text("message")?.into();
+        let subject = match table.settings.bool("held") {
+            Some(true) => PinSubject::Releases(link, kind),
+            _ => PinSubject::Deliveries(link, kind),
+        };
 
         Some(Pin {
-            subject: PinSubject::Deliveries(LinkId::new(from?, to?), kind.into()),
+            subject,
             at: SimTime::ZERO + table.settings.duration("at")?,
             value: table.settings.duration("latency")?.as_ns(),
         })

@@ -86,6 +86,16 @@ pub(super) fn describe_pins(draft: &Draft) -> Vec<String> {
         let value = |key| format_key(&table.settings, key).unwrap_or_default();
 
         match table.header.as_str() {
+            PINNED_DELIVERIES if table.settings.bool("held") == Some(true) => {
+                sentences.push(format!(
+                    "The first held {} message from {} to {} that is released after {} takes {}.",
+                    value("message"),
+                    value("from"),
+                    value("to"),
+                    value("at"),
+                    value("latency"),
+                ));
+            }
             PINNED_DELIVERIES => sentences.push(format!(
                 "The first {} message from {} to {} after {} takes {}.",
                 value("message"),

@@ -273,6 +273,16 @@ pub(super) fn list_large_edits(case: &Case) -> Vec<Edit> {
 
 /// Lists the edits that remove single keys, or simplify their values.
 pub(super) fn list_small_edits(case: &Case) -> Vec<Edit> {
+    const OPTIONAL_FAULT_KEYS: [&str; 7] = [
+        "for",
+        "count",
+        "nth",
+        "until",
+        "max_down",
+        "after",
+        "overtakes",
+    ];
+
     let mut edits = Vec::new();
     for (table, SectionSettings { header, settings }) in case.draft.tables.iter().enumerate() {
         if is_pinned(header) {
@@ -288,7 +298,7 @@ pub(super) fn list_small_edits(case: &Case) -> Vec<Edit> {
             let is_removable = match header.as_str() {
                 TOP => false,
                 // Without a key such as `to` or `message`, a fault would affect more messages.
-                FAULTS => ["for", "count", "nth", "until", "max_down"].contains(&key),
+                FAULTS => OPTIONAL_FAULT_KEYS.contains(&key),
                 _ => key != "stop_at_violation",
             };
 
@@ -651,7 +661,7 @@ fn perturb_fault(fault: &mut Settings, draws: &mut RandomStream) {
         let perturbed = match (key, value) {
             ("at", SettingValue::Duration(at)) => SettingValue::Duration(scale(*at, 30)),
             ("by", SettingValue::Duration(by)) => SettingValue::Duration(scale(*by, 95)),
-            ("for", SettingValue::Latency(Latency::Constant(lasts))) => {
+            ("for" | "after", SettingValue::Latency(Latency::Constant(lasts))) => {
                 SettingValue::Latency(scale(*lasts, 95).into())
             }
             _ => continue,

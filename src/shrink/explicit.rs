@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::draft::{Draft, FAULTS};
+use super::edits::round_down;
 use crate::base::keys::{SettingValue, Settings, Target};
 use crate::base::{Address, NodeId, SimDuration, SimTime};
 use crate::engine::{InjectedFault, InjectionLog, Loss, RoutedMessage};
@@ -122,7 +123,7 @@ pub(super) fn remove_rejected_faults(mut draft: Draft, is_valid: impl Fn(&Draft)
 pub(super) fn identify_fault(fault: &Settings) -> String {
     let mut text = String::new();
     for (key, value) in fault.iter() {
-        if !["at", "for", "by", "nth", "count"].contains(&key) {
+        if !["at", "for", "by", "after", "nth", "count"].contains(&key) {
             text += &format!("{key} = {value}\n");
         }
     }
@@ -141,6 +142,20 @@ fn create_fault_tables(template: &Settings, fault: &InjectedFault) -> Vec<Settin
     table.insert_setting("at", SettingValue::Duration(fault.at.since(SimTime::ZERO)));
     if let Some(lasts) = fault.lasts {
         table.insert_setting("for", SettingValue::Latency(lasts.into()));
+    }
+
+    if let Some(matches) = fault.matches_until_replaced {
+        let skipped = table.count("nth").unwrap_or(1) - 1;
+        if matches <= skipped {
+            return Vec::new();
+        }
+        table.insert_setting("count", SettingValue::Count(matches - skipped));
+    }
+
+    // A pin keeps the time of a held message if the failure depends on it.
+    if let Some(after) = table.latency("after") {
+        let usual = round_down(after.median(), 2);
+        table.insert_setting("after", SettingValue::Latency(usual.into()));
     }
 
     let targets = Target::Nodes(fault.targets.clone());

@@ -170,7 +170,7 @@ fn remove_unneeded_values(
     }
 
     let find_purpose = |index: &usize| match recorded[*index].subject {
-        PinSubject::Deliveries(..) => None,
+        PinSubject::Deliveries(..) | PinSubject::Releases(..) => None,
         PinSubject::Draws(_, purpose) => Some(purpose),
     };
 
@@ -218,7 +218,11 @@ fn add_pin(draft: &mut Draft, pin: &Pin) {
     table.insert_setting("at", SettingValue::Duration(pin.at.since(SimTime::ZERO)));
 
     match &pin.subject {
-        PinSubject::Deliveries(link, kind) => {
+        PinSubject::Deliveries(link, kind) | PinSubject::Releases(link, kind) => {
+            if matches!(pin.subject, PinSubject::Releases(..)) {
+                table.insert_setting("held", SettingValue::Bool(true));
+            }
+
             let latency = SimDuration::from_ns(pin.value);
             table.insert_setting("message", SettingValue::Text(kind.to_string()));
             table.insert_setting("from", name_address(link.from));

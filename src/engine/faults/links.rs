@@ -201,6 +201,13 @@ pub(crate) struct ActiveMessageFault {
     match_count: u64,
 }
 
+impl ActiveMessageFault {
+    /// Returns `None` unless this is an occurrence of the fault `entry`.
+    pub(super) fn count_matches(&self, entry: u32) -> Option<u64> {
+        (self.entry == entry).then_some(self.match_count)
+    }
+}
+
 /// Returns the effect of the first fault that affects the message. All matching faults count the
 /// message.
 pub(crate) fn find_message_fault_effect(

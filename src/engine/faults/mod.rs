@@ -295,6 +295,14 @@ impl<P: Process, C> World<P, C> {
             log.exceeds_disk_limit |= self.limit_damaged_disks(targets.to_vec()) != targets;
         }
 
+        let mut message_faults = self.core.message_faults.iter();
+        let matches = message_faults.find_map(|active| active.count_matches(index));
+        if let Some(matches) = matches.or(self.core.held.count_matches(index))
+            && let Some(previous) = log.faults.iter_mut().rfind(|fault| fault.index == index)
+        {
+            previous.matches_until_replaced = Some(matches);
+        }
+
         let list_blocked = |shape: &Shape| {
             let receivers = |from| {
                 self.view()
@@ -318,6 +326,7 @@ impl<P: Process, C> World<P, C> {
             targets,
             lasts,
             blocked,
+            matches_until_replaced: None,
         });
         self.core.injections = Some(log);
     }

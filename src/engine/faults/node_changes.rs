@@ -129,6 +129,7 @@ impl<P: Process, C> World<P, C> {
             core.now,
             (node, change),
             &mut core.decisions,
+            core.pinner.as_deref_mut(),
             &mut core.queue,
         );
         self.report_released_messages(observer);
