@@ -15,9 +15,11 @@ pub struct InjectionLog {
     pub(crate) timing: TimingLog,
     /// True if a fault with fixed targets damaged more disks than the protocol tolerates.
     pub(crate) exceeds_disk_limit: bool,
-    /// True if a node has read its clock. Every run records this field and the next one.
+    /// True if a node has read its clock. Every run records this field and the following ones.
     pub(crate) reads_clocks: bool,
     pub(crate) exceeded_max_down: Option<ExceededMaxDown>,
+    /// No counter of the run includes these events.
+    pub(crate) events_of_extra_time: u64,
 }
 
 impl InjectionLog {

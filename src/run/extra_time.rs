@@ -107,6 +107,9 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
     ) {
         let end = outcome.ended;
         let result = catch_panic_in_sweep(|| self.execute(end, has_recovered, watcher));
+        outcome.injections.events_of_extra_time =
+            self.world.counters().events - outcome.counters.events;
+
         let verdict = match result {
             Ok(Some(verdict)) => verdict,
             Ok(None) => self.report_violations(None, outcome),

@@ -149,7 +149,9 @@ fn can_afford(search: &Search<'_>, case: &Case, runs: u64) -> bool {
 /// A run that does not fail continues until its duration.
 fn estimate_events(case: &Case) -> u64 {
     let growth = case.scenario.duration.as_ns() / case.ended.as_ns().max(1);
-    case.size.events.saturating_mul(growth).max(1)
+    let events = case.size.events.saturating_mul(growth).max(1);
+
+    events.saturating_add(case.events_of_extra_time)
 }
 
 fn has_time(search: &Search<'_>) -> bool {

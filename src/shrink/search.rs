@@ -35,6 +35,7 @@ pub(super) struct Case {
     pub(super) digest: Digest,
     pub(super) ended: SimTime,
     pub(super) size: RunSize,
+    pub(super) events_of_extra_time: u64,
     pub(super) has_syncs: bool,
     pub(super) random_faults: Vec<RandomFault>,
     pub(super) ineffective: IneffectiveFaults,
@@ -99,6 +100,7 @@ impl Case {
             digest: outcome.digest,
             ended: outcome.ended,
             size,
+            events_of_extra_time: outcome.injections.events_of_extra_time,
             has_syncs: outcome.counters.syncs > 0,
             random_faults: list_random_faults(draft, &outcome.counters),
             ineffective: IneffectiveFaults::new(outcome),
@@ -377,7 +379,7 @@ impl<'a> Search<'a> {
 
             let events = outcome.counters.events;
             trial.runs += 1;
-            trial.work += estimate_work(scenario, events);
+            trial.work += estimate_work(scenario, events) + outcome.injections.events_of_extra_time;
 
             let is_complete = events < max_events;
             if !is_complete || !self.has_same_reason(&outcome) {
