@@ -36,6 +36,9 @@ struct ActiveHold {
     ends: [Vec<NodeId>; 2],
     fault: HoldFault,
     match_count: u64,
+    /// After the change of the only node that the fault names: the sequence number of the change.
+    /// Messages with lower numbers were in transit then.
+    changed_at: Option<u64>,
 }
 
 #[derive(Clone, Debug)]
@@ -62,6 +65,8 @@ pub(super) struct Hold {
     occurrence: u64,
     /// The sender or the receiver, whose change releases the message.
     node: NodeId,
+    /// True if the node has changed while the message was in transit.
+    is_released: bool,
     pub(super) fault: HoldFault,
 }
 
@@ -79,6 +84,13 @@ pub(super) struct LateMessage {
     pub(super) first: Arriving,
     pub(super) arrival: SimTime,
     pub(super) is_copy: bool,
+}
+
+/// The parts of the engine that choose and store the arrival time of a released message.
+pub(super) struct ReleaseTiming<'a> {
+    pub(super) decisions: &'a mut RandomDraws,
+    pub(super) pinner: Option<&'a mut Pinner>,
+    pub(super) queue: &'a mut EventQueue,
 }
 
 /// What happens to an arriving message.
@@ -112,6 +124,7 @@ impl HeldMessages {
             ends,
             fault,
             match_count: 0,
+            changed_at: None,
         });
 
         self.occurrences
@@ -150,14 +163,14 @@ impl HeldMessages {
             return Admission::Wait;
         }
 
-        match self.find_hold(message) {
+        match self.find_hold(message, sequence) {
             Some(hold) => Admission::Hold(hold),
             None => Admission::Deliver,
         }
     }
 
     /// All matching faults count the message, and the first one that affects it holds it.
-    fn find_hold(&mut self, message: Arriving) -> Option<Hold> {
+    fn find_hold(&mut self, message: Arriving, sequence: u64) -> Option<Hold> {
         let LinkId { from, to } = message.link;
         let is_end = |nodes: &[NodeId], end: Address| {
             nodes.is_empty() || end.as_node().is_some_and(|node| nodes.contains(&node))
@@ -168,6 +181,7 @@ impl HeldMessages {
             let fault = &active.fault;
             let is_selected = is_end(&active.ends[0], from)
                 && is_end(&active.ends[1], to)
+                && active.changed_at.is_none_or(|change| sequence < change)
                 && fault
                     .message
                     .as_ref()
@@ -189,6 +203,7 @@ impl HeldMessages {
                     entry: active.entry,
                     occurrence: active.occurrence,
                     node,
+                    is_released: active.changed_at.is_some(),
                     fault: fault.clone(),
                 });
             }
@@ -199,17 +214,30 @@ impl HeldMessages {
         hold
     }
 
-    pub(super) fn hold(&mut self, slot: u32, message: Arriving, hold: Hold) {
+    pub(super) fn hold(
+        &mut self,
+        slot: u32,
+        message: Arriving,
+        hold: Hold,
+        timing: &mut ReleaseTiming<'_>,
+    ) {
         if message.is_fifo {
             self.blocked_links.push(message.link);
         }
 
-        self.held.push(HeldMessage {
+        let is_released = hold.is_released;
+        let held = HeldMessage {
             slot,
             message,
             wait: Wait::Change,
             hold: Some(hold),
-        });
+        };
+
+        if is_released {
+            self.continue_after_change(held, message.at, timing);
+        } else {
+            self.held.push(held);
+        }
     }
 
     /// The earlier message is held on the same FIFO link, or has just overtaken this one.
@@ -252,43 +280,53 @@ impl HeldMessages {
     pub(super) fn on_node_change(
         &mut self,
         now: SimTime,
-        (node, change): (NodeId, NodeChange),
-        decisions: &mut RandomDraws,
-        mut pinner: Option<&mut Pinner>,
-        queue: &mut EventQueue,
+        node: NodeId,
+        change: NodeChange,
+        timing: &mut ReleaseTiming<'_>,
     ) {
+        let sequence = timing.queue.take_sequence_number();
+
         // The node's later messages, such as those of its recovery, must not wait for another change.
-        self.active.retain(|active| {
+        for active in &mut self.active {
             let release = active.fault.release;
             let named = &active.ends[usize::from(!release.is_of_sender())];
-            release.change() != change || named[..] != [node]
-        });
-
-        for mut held in std::mem::take(&mut self.held) {
-            let is_awaited = |hold: &&Hold| {
-                held.wait == Wait::Change
-                    && hold.node == node
-                    && hold.fault.release.change() == change
-            };
-
-            match held.hold.as_ref().filter(is_awaited) {
-                None => self.held.push(held),
-                Some(hold) if hold.fault.overtakes && !held.message.is_fifo => {
-                    held.wait = Wait::Successor;
-                    self.held.push(held);
-                }
-                Some(hold) => {
-                    let mut draws = decisions.random_stream(RandomStreamId::Nemesis(hold.entry));
-                    let mut after = hold.fault.after.sample(&mut draws);
-                    if let Some(pinner) = &mut pinner {
-                        let Arriving { link, kind, .. } = held.message;
-                        after = pinner.pin_release(link, kind, now, after);
-                    }
-
-                    self.release(&held, now + after, queue);
-                }
+            if release.change() == change && named[..] == [node] && active.changed_at.is_none() {
+                active.changed_at = Some(sequence);
             }
         }
+
+        let is_awaited = |hold: &Hold| hold.node == node && hold.fault.release.change() == change;
+        for held in std::mem::take(&mut self.held) {
+            if held.wait == Wait::Change && held.hold.as_ref().is_some_and(is_awaited) {
+                self.continue_after_change(held, now, timing);
+            } else {
+                self.held.push(held);
+            }
+        }
+    }
+
+    fn continue_after_change(
+        &mut self,
+        mut held: HeldMessage,
+        now: SimTime,
+        timing: &mut ReleaseTiming<'_>,
+    ) {
+        let Hold { entry, fault, .. } = held.hold.as_ref().expect("a fault holds the message");
+        if fault.overtakes && !held.message.is_fifo {
+            held.wait = Wait::Successor;
+            return self.held.push(held);
+        }
+
+        let mut draws = timing
+            .decisions
+            .random_stream(RandomStreamId::Nemesis(*entry));
+        let mut after = fault.after.sample(&mut draws);
+        if let Some(pinner) = &mut timing.pinner {
+            let Arriving { link, kind, .. } = held.message;
+            after = pinner.pin_release(link, kind, now, after);
+        }
+
+        self.release(&held, now + after, timing.queue);
     }
 
     /// Ends one occurrence of a fault, or with `None` all faults, and releases their messages.

@@ -638,6 +638,7 @@ impl<P: Process, C> World<P, C> {
         state.flags.writes_need_sync = has_slow_syncs || has_disk_fault;
         state.incarnation += 1;
         observer.on_happening(self.core.now, &Happening::Started { node, incarnation });
+        self.notice_start(node, kind, observer);
         if self.core.reports_sends {
             observer.on_boot(self.core.now, node, &boot);
         }
@@ -650,7 +651,6 @@ impl<P: Process, C> World<P, C> {
         };
         self.processes[node.index()] = Some(P::start(config, boot, &mut host));
         self.finish_node_event(node, observer);
-        self.notice_start(node, kind, observer);
     }
 
     #[inline(always)]

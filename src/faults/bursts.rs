@@ -66,7 +66,15 @@ impl Pattern {
             Pattern::Restart => vec![Some("crash")],
             Pattern::Split => vec![
                 Some("partition"),
-                choose(&["crash", "crash", "admin", "admin", "partition"]),
+                choose(&[
+                    "crash",
+                    "crash",
+                    "crash",
+                    "admin",
+                    "admin",
+                    "admin",
+                    "partition",
+                ]),
             ],
             Pattern::LateMessages(cause) => {
                 vec![Some(cause), choose(&["delay", "delay", "duplicate"])]
@@ -121,7 +129,7 @@ fn choose_starts(draw: &mut SettingsSampler<'_>, after: &Latency) -> Vec<MomentC
     let count = own.len().max(1) as u64;
     let single = draw.random_below(count).min(draw.random_below(2 * count)) as usize;
     let is_single = draw.flip_coin();
-    let chance = draw.sample_log_uniform(0.5, 1.3);
+    let chance = draw.sample_log_uniform(0.55, 1.5);
 
     for (index, &moment) in own.iter().enumerate() {
         // A protocol lists its most important moments first. The last ones tend to be frequent, and a
@@ -194,17 +202,24 @@ impl<'b> Burst<'_, 'b> {
 
     fn add_split(&mut self) {
         // An old leader returns just when the cluster splits again.
-        if self.draw.random_below(10) < 6 {
+        if self.draw.random_below(3) > 0 {
             self.add_fault("heal", Latency::ZERO);
         }
 
         let half = Target::Some(self.draw.swarm.nodes / 2);
         let minority = Target::Some((self.draw.swarm.nodes.max(3) - 1) / 2);
         let node = self.choose_node();
-        let side = self.draw.choose(&[half, minority, Target::Itself, node]);
+        let side = self.draw.choose(&[
+            half.clone(),
+            half,
+            minority,
+            Target::Itself,
+            Target::Itself,
+            node,
+        ]);
         self.add_fault("partition", Latency::ZERO)
             .set_target("isolate", side)
-            .set_random_fault_duration(200.0, 1_200.0);
+            .set_random_fault_duration(300.0, 1_200.0);
 
         if self.kinds.contains(&"crash") {
             let node = self
@@ -213,16 +228,23 @@ impl<'b> Burst<'_, 'b> {
             set_restart(self.add_fault("crash", Latency::ZERO), node, 50.0);
         }
 
-        if self.kinds.contains(&"admin") && self.draw.random_below(3) > 0 {
+        if self.kinds.contains(&"admin") && self.draw.random_below(4) > 0 {
             self.add_commands();
         }
     }
 
-    /// A node on each side of the split may lead, so both sides can execute a command.
+    /// A node on each side of the split may lead, so the two sides can choose different members.
     fn add_commands(&mut self) {
+        let mut commands = self.draw.swarm.list_random_commands();
+        if commands.iter().any(|command| command.changes_members) && self.draw.random_below(4) > 0 {
+            commands.retain(|command| command.changes_members);
+        }
+
         for _ in 0..2 {
-            let draw = self.add_fault("admin", Latency::ZERO);
-            set_random_fault_parameters(draw, "admin", Target::Itself, Target::Random);
+            let name = self.draw.choose(&commands).name.to_owned();
+            self.add_fault("admin", Latency::ZERO)
+                .set_toml_key("command", SettingValue::Text(name))
+                .set_target("target", Target::Itself);
         }
     }
 
@@ -241,7 +263,11 @@ impl<'b> Burst<'_, 'b> {
             0 => Target::Peer,
             _ => Target::Itself,
         };
+        let first = self.draw.count_fault_tables();
         set_hold(self.add_fault(hold, Latency::ZERO), node.clone(), change);
+        if self.draw.random_below(3) > 0 {
+            self.let_leader_hear_last(first);
+        }
 
         // The first fault needs some time to catch messages. A node can go on for long with copies.
         let (shortest, longest) = if hold == "delay" {
@@ -251,6 +277,27 @@ impl<'b> Burst<'_, 'b> {
         };
         let gap = create_exponential(self.draw.sample_duration(shortest, longest));
         set_restart(self.add_fault(cause, gap), node, 50.0);
+    }
+
+    /// The last table, at the index `hold`, holds messages. If they come from one node, a second fault
+    /// keeps those to the leader much longer. The other nodes can then act without the leader.
+    fn let_leader_hear_last(&mut self, hold: usize) {
+        let tables = self.draw.take_fault_tables(hold);
+        let (kind, to_all) = tables[0].clone();
+        self.draw.add_fault_tables(tables);
+        if !to_all.has_key("from") || to_all.has_key("overtakes") {
+            return;
+        }
+
+        let mean = self.draw.sample_duration(800.0, 2_000.0);
+        self.draw
+            .set_target("to", Target::Leader)
+            .set_exponential_latency("after", mean);
+
+        let draw = self.add_fault(kind, Latency::ZERO);
+        for (key, value) in to_all.iter() {
+            draw.set_toml_key(key, value.clone());
+        }
     }
 
     fn add_any_faults(&mut self) {
@@ -312,8 +359,8 @@ pub(super) fn set_hold(draw: &mut SettingsSampler<'_>, node: Target, change: Nod
     let release = Release::new(change, is_sender != awaits_other_end);
     draw.set_target(if is_sender { "from" } else { "to" }, node)
         .set_toml_key("release", SettingValue::Text(release.name().to_owned()))
-        .set_random_integer("count", 8, 60)
-        .set_random_fault_duration(150.0, 1_000.0);
+        .set_random_integer("count", 15, 60)
+        .set_random_fault_duration(200.0, 1_000.0);
 
     let kinds = draw.swarm.message_kinds;
     if !kinds.is_empty() && draw.random_below(8) == 0 {
@@ -326,7 +373,7 @@ pub(super) fn set_hold(draw: &mut SettingsSampler<'_>, node: Target, change: Nod
     if draw.random_below(10) < overtaking_tenths {
         draw.set_toml_key("overtakes", SettingValue::Bool(true));
     } else if draw.random_below(8) > 0 {
-        let mean = draw.sample_duration(40.0, 300.0);
+        let mean = draw.sample_duration(30.0, 200.0);
         draw.set_exponential_latency("after", mean);
     }
 }

@@ -17,12 +17,14 @@ pub(super) enum Storm {
     StalledLinks,
     BlockedLinks,
     IsolatedLeaders,
+    IsolatedNodes,
     CrashedLeaders,
     Restarts,
     NewDisks,
     Commands,
     StalledDisks,
     HeldCopies,
+    LateKinds,
     SlowClocks,
 }
 
@@ -31,12 +33,13 @@ impl Storm {
     pub(super) fn kind(self) -> &'static str {
         match self {
             Storm::StalledLinks => "clog",
-            Storm::BlockedLinks | Storm::IsolatedLeaders => "partition",
+            Storm::BlockedLinks | Storm::IsolatedLeaders | Storm::IsolatedNodes => "partition",
             Storm::CrashedLeaders | Storm::Restarts => "crash",
             Storm::NewDisks => "replace",
             Storm::Commands => "admin",
             Storm::StalledDisks => "stall_disk",
             Storm::HeldCopies => "duplicate",
+            Storm::LateKinds => "delay",
             Storm::SlowClocks => "drift_clock",
         }
     }
@@ -48,6 +51,8 @@ pub(super) fn add_storm(draw: &mut SettingsSampler<'_>, storm: Storm) {
         Storm::StalledLinks => add_stalled_links(draw),
         Storm::BlockedLinks => add_blocked_links(draw),
         Storm::IsolatedLeaders => add_isolated_leaders(draw),
+        Storm::IsolatedNodes => add_isolated_nodes(draw),
+        Storm::LateKinds => add_late_kinds(draw),
         Storm::CrashedLeaders => add_crashed_leaders(draw),
         Storm::Restarts | Storm::NewDisks => add_restarts(draw),
         Storm::Commands => add_commands(draw),
@@ -61,6 +66,27 @@ fn add_isolated_leaders(draw: &mut SettingsSampler<'_>) {
     add_frequent_fault(draw, 300.0, 800.0);
     draw.set_target("isolate", Target::Leader)
         .set_random_fault_duration(200.0, 600.0);
+}
+
+fn add_isolated_nodes(draw: &mut SettingsSampler<'_>) {
+    add_frequent_fault(draw, 200.0, 1_000.0);
+    draw.set_target("isolate", Target::Random)
+        .set_random_fault_duration(300.0, 1_500.0);
+}
+
+/// Most messages are heartbeats and their responses. A fault for each kind reaches the rare ones.
+fn add_late_kinds(draw: &mut SettingsSampler<'_>) {
+    let all = draw.swarm.message_kinds;
+    for _ in 0..all.len().div_ceil(3).max(1) {
+        add_frequent_fault(draw, 200.0, 1_000.0);
+        draw.set_random_integer("count", 1, 3)
+            .set_random_duration("by", 200.0, 2_000.0);
+
+        if !all.is_empty() {
+            let kind = draw.choose(all);
+            draw.set_toml_key("message", SettingValue::Text(kind.to_owned()));
+        }
+    }
 }
 
 fn add_crashed_leaders(draw: &mut SettingsSampler<'_>) {
@@ -103,7 +129,7 @@ fn add_blocked_links(draw: &mut SettingsSampler<'_>) {
 
 fn add_restarts(draw: &mut SettingsSampler<'_>) {
     add_frequent_fault(draw, 50.0, 250.0);
-    let target = draw.choose(&[Target::Random, Target::Follower]);
+    let target = draw.choose(&[Target::Random, Target::Follower, Target::Follower]);
     set_restart(draw, target, 100.0);
 }
 

@@ -222,6 +222,8 @@ struct BurstPlan {
     chance: Probability,
     /// If false, the bursts are the only faults at critical moments.
     has_single_faults: bool,
+    /// If true, the seed does not vary the latency of messages and syncs.
+    keeps_latencies: bool,
     /// The faults last for this share of the usual time. Short runs test more combinations.
     time_share: f64,
 }
@@ -302,6 +304,7 @@ impl Swarm {
             theme,
             chance: Probability::new(self.chance.as_f64() * factor)?,
             has_single_faults: stream.below(8) == 0,
+            keeps_latencies: stream.below(3) == 0,
             time_share: libm::pow(0.25, stream.random_fraction()),
         })
     }
@@ -472,9 +475,14 @@ impl Swarm {
             }
         }
 
-        if selection.excluded.contains(&SLOW_ROUND_TRIPS) {
+        // With a high latency, a storm leaves a cluster too little time to elect leaders and to commit.
+        let needs_fast_cluster = selection.excluded.contains(&SLOW_ROUND_TRIPS);
+        let plan = self.plan_bursts(seed);
+        if needs_fast_cluster || plan.as_ref().is_some_and(|plan| plan.keeps_latencies) {
             drawn.network.remove_setting("latency");
             drawn.disk.remove_setting("sync");
+        }
+        if needs_fast_cluster {
             drawn.clients.remove_setting("retry");
         }
 
@@ -503,7 +511,7 @@ impl Swarm {
             });
         }
 
-        if let Some(plan) = self.plan_bursts(seed) {
+        if let Some(plan) = plan {
             let mut sampler = SettingsSampler::new(stream(BURSTS), self, &mut drawn);
             plan.theme.add_faults(&mut sampler, &selection.excluded);
         }

@@ -10,25 +10,25 @@ use crate::base::Draw;
 
 use Pattern::{Any, LateMessages, Restart, Split};
 use Storm::{
-    BlockedLinks, Commands, CrashedLeaders, HeldCopies, IsolatedLeaders, NewDisks, Restarts,
-    SlowClocks, StalledDisks, StalledLinks,
+    BlockedLinks, Commands, CrashedLeaders, HeldCopies, IsolatedLeaders, IsolatedNodes, LateKinds,
+    NewDisks, Restarts, SlowClocks, StalledDisks, StalledLinks,
 };
 
-/// A seed draws one storm from each list. It ignores the storms that the scenario does not allow.
+/// A seed draws one storm from each list.
 type StormChoices = &'static [&'static [Storm]];
 
 /// Each of these storms changes the leader often.
 const FAILOVERS: &[Storm] = &[IsolatedLeaders, IsolatedLeaders, Commands, StalledLinks];
 
 /// The weight, the storms and the bursts of each theme.
-const THEMES: [(usize, StormChoices, Option<Pattern>); 15] = [
+const THEMES: [(usize, StormChoices, Option<Pattern>); 17] = [
     (3, &[&[StalledLinks]], Some(Restart)),
     (2, &[&[StalledLinks], &[Restarts]], None),
     (1, &[&[StalledLinks], &[NewDisks]], None),
     (2, &[&[StalledLinks], &[Commands]], None),
-    (1, &[&[Commands], &[Restarts]], None),
-    (1, &[&[BlockedLinks]], Some(Restart)),
-    (1, &[&[BlockedLinks], &[Restarts]], None),
+    (2, &[&[Commands], &[Restarts]], None),
+    (2, &[&[BlockedLinks]], Some(Restart)),
+    (2, &[&[BlockedLinks], &[Restarts]], None),
     (
         4,
         &[&[IsolatedLeaders, IsolatedLeaders, CrashedLeaders]],
@@ -40,15 +40,25 @@ const THEMES: [(usize, StormChoices, Option<Pattern>); 15] = [
         &[&[Commands, Commands, IsolatedLeaders]],
         Some(LateMessages("crash")),
     ),
-    (2, &[&[IsolatedLeaders]], Some(LateMessages("replace"))),
+    (2, &[], Some(LateMessages("replace"))),
     (
         2,
         &[&[HeldCopies], &[Commands], &[IsolatedLeaders, Restarts]],
         None,
     ),
+    (
+        2,
+        &[&[LateKinds], &[Commands, Restarts, IsolatedLeaders]],
+        None,
+    ),
+    (
+        1,
+        &[&[IsolatedNodes], &[Restarts, Commands, IsolatedLeaders]],
+        None,
+    ),
     (2, &[&[StalledDisks], FAILOVERS], Some(Restart)),
     (1, &[&[SlowClocks], &[IsolatedLeaders, BlockedLinks]], None),
-    (4, &[FAILOVERS], Some(Any)),
+    (3, &[FAILOVERS], Some(Any)),
 ];
 
 #[derive(Clone, Debug)]
@@ -63,19 +73,27 @@ impl Theme {
     /// Returns `None` if the scenario allows no theme. `is_allowed` takes a kind of fault.
     pub(super) fn choose(draws: &mut impl Draw, is_allowed: impl Fn(&str) -> bool) -> Option<Self> {
         let has_storm = |choices: &&[Storm]| choices.iter().any(|storm| is_allowed(storm.kind()));
-        let mut possible = Vec::new();
+        let mut complete = Vec::new();
+        let mut without_storms = Vec::new();
         for (weight, storms, pattern) in THEMES {
-            // Bursts can do without storms, because the start of a run has moments too.
-            let is_possible = match pattern {
-                Some(pattern) => pattern.is_possible(&is_allowed),
-                None => storms.iter().all(has_storm),
-            };
+            if !pattern.is_none_or(|pattern| pattern.is_possible(&is_allowed)) {
+                continue;
+            }
 
-            if is_possible {
-                possible.extend(std::iter::repeat_n((storms, pattern), weight));
+            let copies = std::iter::repeat_n((storms, pattern), weight);
+            if storms.iter().all(has_storm) {
+                complete.extend(copies);
+            } else if pattern.is_some() {
+                without_storms.extend(copies);
             }
         }
 
+        // Bursts can do without storms, because the start of a run has moments too.
+        let possible = if complete.is_empty() {
+            without_storms
+        } else {
+            complete
+        };
         let (choices, pattern) = choose_item(draws, &possible)?;
         let mut storms = Vec::new();
         for choices in choices {

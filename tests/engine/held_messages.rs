@@ -187,6 +187,22 @@ fn fault_catches_a_message_in_transit_to_a_crashed_node() {
 }
 
 #[test]
+fn message_in_transit_during_the_restart_is_late_and_the_next_one_is_not() {
+    let mut hold = HoldFault::new(Release::SenderRestart);
+    hold.from = Some(select(SENDER));
+    hold.count = 10;
+    hold.after = MS(15).into();
+
+    let crash = Action::Crash(select(SENDER));
+    let instant = Fault::new(When::once(SimTime::from_ns(10_500_000)), crash)
+        .with_duration(SimDuration::from_us(1));
+    assert_eq!(
+        list_messages(hold, instant)[..3],
+        [(20, 21), (10, 26), (30, 31)]
+    );
+}
+
+#[test]
 fn fifo_link_keeps_its_order_behind_a_held_message() {
     let hold = Action::Hold(HoldFault::new(Release::ReceiverRestart));
     let mut config = create_config(vec![create_fault(0, hold), restart(RECEIVER)]);

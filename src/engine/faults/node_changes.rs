@@ -2,8 +2,9 @@
 
 use crate::base::keys::Moment;
 use crate::base::{LinkId, NodeId, SimDuration};
+use crate::engine::core::EngineState;
 use crate::engine::event::{CriticalMomentNodes, Event, FaultEvent};
-use crate::engine::held_messages::{Admission, Arriving, LateMessage};
+use crate::engine::held_messages::{Admission, Arriving, HeldMessages, LateMessage, ReleaseTiming};
 use crate::engine::observer::{Happening, Observer};
 use crate::engine::world::World;
 use crate::faults::{HoldFault, MessageEffect, NodeChange};
@@ -74,7 +75,9 @@ impl<P: Process, C> World<P, C> {
                     core.counters.messages_delayed += 1;
                 }
 
-                core.held.hold(core.events.insert(event), message, hold);
+                let slot = core.events.insert(event);
+                let (held, mut timing) = core.borrow_held_messages();
+                held.hold(slot, message, hold, &mut timing);
                 on_time
             }
         };
@@ -83,7 +86,7 @@ impl<P: Process, C> World<P, C> {
         passed
     }
 
-    /// Call this function after the node has handled its start.
+    /// Call this function before the node handles its start, and sends new messages.
     #[cold]
     #[inline(never)]
     pub(in crate::engine) fn notice_start(
@@ -124,14 +127,9 @@ impl<P: Process, C> World<P, C> {
         change: NodeChange,
         observer: &mut impl Observer<P>,
     ) {
-        let core = &mut self.core;
-        core.held.on_node_change(
-            core.now,
-            (node, change),
-            &mut core.decisions,
-            core.pinner.as_deref_mut(),
-            &mut core.queue,
-        );
+        let now = self.core.now;
+        let (held, mut timing) = self.core.borrow_held_messages();
+        held.on_node_change(now, node, change, &mut timing);
         self.report_released_messages(observer);
     }
 
@@ -180,5 +178,17 @@ impl<P: Process, C> World<P, C> {
         observer.on_happening(self.core.now, &Happening::Moment { node, peer, name });
         self.core
             .schedule_faults_of_critical_moment(name, CriticalMomentNodes { node, peer });
+    }
+}
+
+impl<P: Process> EngineState<P> {
+    fn borrow_held_messages(&mut self) -> (&mut HeldMessages, ReleaseTiming<'_>) {
+        let timing = ReleaseTiming {
+            decisions: &mut self.decisions,
+            pinner: self.pinner.as_deref_mut(),
+            queue: &mut self.queue,
+        };
+
+        (&mut self.held, timing)
     }
 }
