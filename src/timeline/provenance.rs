@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::explanation::{Explanation, Subject, format_time, quote};
 use super::operations::Operations;
 use super::recording::{Recording, Step};
-use super::states::{Change, Group, Part};
+use super::states::{Change, EntryHolders, Group, Part};
 use super::topic::{FollowedKey, Topic};
 use crate::monitor::{LogEvent, ObservationMeaning, Role, SlotEvent, StateEvent};
 
@@ -280,7 +280,8 @@ impl<'a> Provenance<'a> {
         };
 
         // Within a step, an election precedes the changes of the entry, and a commit follows them.
-        self.follow_elections(first_step, peer, part);
+        let holders = EntryHolders::new(&recording.states, group, index);
+        self.follow_elections(first_step, peer, &holders);
 
         let mut values = BTreeSet::new();
         for change in changes {
@@ -293,7 +294,7 @@ impl<'a> Provenance<'a> {
         }
 
         self.follow_repeated_appends(peer, group, index);
-        self.follow_commits(peer, group, index);
+        self.follow_commits(peer, group, index, &holders);
         self.follow_snapshots(first_step, group, index);
         self.follow_disk_faults(first_step);
     }
@@ -381,9 +382,8 @@ impl<'a> Provenance<'a> {
     }
 
     /// Reports the first commit of each value of the entry.
-    fn follow_commits(&mut self, peer: usize, group: Group, index: u64) {
+    fn follow_commits(&mut self, peer: usize, group: Group, index: u64, holders: &EntryHolders) {
         let recording = self.recording;
-        let part = Part::Entry(group, index);
         let mut leaderships = BTreeSet::new();
         let mut values = BTreeSet::new();
 
@@ -404,16 +404,17 @@ impl<'a> Provenance<'a> {
 
             if is_first_of_leader
                 && recording.are_in_same_group([peer, lane])
-                && values.insert(recording.states.read_part(lane, step, part))
+                && (values.is_empty() || !holders.is_in_snapshot(lane, step))
+                && values.insert(holders.read_entry(lane, step))
             {
-                let effect = format!("committed {}", part.format_name());
+                let effect = format!("committed {}", holders.part.format_name());
                 self.add(step, Rank::Origin, effect);
             }
         }
     }
 
     /// An election decides which value of the entry survives.
-    fn follow_elections(&mut self, first_step: usize, peer: usize, part: Part) {
+    fn follow_elections(&mut self, first_step: usize, peer: usize, holders: &EntryHolders) {
         let recording = self.recording;
         let mut previous = None;
 
@@ -430,25 +431,31 @@ impl<'a> Provenance<'a> {
             }
 
             // The step of the election can already store a new value.
-            let held = recording
-                .states
-                .read_part(lane, step.saturating_sub(1), part);
+            let before = step.saturating_sub(1);
+            if holders.is_in_snapshot(lane, before) {
+                continue;
+            }
+
+            let held = holders.read_entry(lane, before);
             if previous.replace(held) == Some(held) && !self.involved.contains(&lane) {
                 continue;
             }
 
             let effect = match held {
                 Some(held) => format!("became leader in {term} with {}", quote(held)),
-                None => format!("became leader in {term} without {}", part.format_name()),
+                None => format!(
+                    "became leader in {term} without {}",
+                    holders.part.format_name()
+                ),
             };
 
             self.add(step, Rank::Context, effect);
-            self.follow_votes(step, part, held);
+            self.follow_votes(step, holders, held);
         }
     }
 
     /// Reports the voters that held another value of the entry than the new leader.
-    fn follow_votes(&mut self, election: usize, part: Part, of_leader: Option<&str>) {
+    fn follow_votes(&mut self, election: usize, holders: &EntryHolders, of_leader: Option<&str>) {
         let recording = self.recording;
         let chain = recording.find_causal_chain(election, self.operations);
         let mut replies = recording.find_other_replies(&chain);
@@ -462,9 +469,7 @@ impl<'a> Provenance<'a> {
                 continue;
             };
 
-            let held = recording
-                .states
-                .read_part(reply.from, origin.created_in, part);
+            let held = holders.read_entry(reply.from, origin.created_in);
             if let Some(held) = held.filter(|held| Some(*held) != of_leader) {
                 let effect = format!("sent {} while it held {}", quote(&reply.text), quote(held));
                 self.add(origin.created_in, Rank::Context, effect);

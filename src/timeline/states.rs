@@ -195,11 +195,51 @@ impl States {
         let latest = self.changes.iter().rfind(is_snapshot);
         latest.map_or(0, |change| change.version)
     }
+}
 
-    pub(super) fn read_part(&self, lane: usize, step: usize, part: Part) -> Option<&str> {
-        self.read_parts(lane, step, |other| other == part)
-            .remove(&part)
+/// Says which nodes held an entry at a step, without a search through all changes.
+pub(super) struct EntryHolders<'a> {
+    pub(super) part: Part,
+    index: u64,
+    entries: Vec<&'a Change>,
+    snapshots: Vec<&'a Change>,
+}
+
+impl<'a> EntryHolders<'a> {
+    pub(super) fn new(states: &'a States, group: Group, index: u64) -> Self {
+        let list = |part| {
+            states
+                .changes
+                .iter()
+                .filter(move |change| change.part == part)
+        };
+        let part = Part::Entry(group, index);
+
+        EntryHolders {
+            part,
+            index,
+            entries: list(part).collect(),
+            snapshots: list(Part::Snapshot(group)).collect(),
+        }
     }
+
+    /// Returns the entry in the log of a node after `step`.
+    pub(super) fn read_entry(&self, lane: usize, step: usize) -> Option<&'a str> {
+        find_latest(&self.entries, lane, step)?.value.as_deref()
+    }
+
+    pub(super) fn is_in_snapshot(&self, lane: usize, step: usize) -> bool {
+        find_latest(&self.snapshots, lane, step)
+            .is_some_and(|snapshot| snapshot.value.is_some() && snapshot.version >= self.index)
+    }
+}
+
+fn find_latest<'a>(changes: &[&'a Change], lane: usize, step: usize) -> Option<&'a Change> {
+    let count = changes.partition_point(|change| change.step <= step);
+    changes[..count]
+        .iter()
+        .copied()
+        .rfind(|change| change.lane == lane)
 }
 
 #[derive(Default)]
