@@ -8,8 +8,9 @@ use super::operations::{HistoryViolation, Operations, PlacedOperation};
 use super::recording::{Delivery, FaultPeriod, Message, Recording, RolePeriod, Step};
 use super::topic::Topic;
 use crate::base::long_text::{fit_debug_text, shorten_message};
-use crate::base::{SimDuration, SimTime};
+use crate::base::{NodeId, SimDuration, SimTime};
 use crate::history::{Completion, Value};
+use crate::monitor::{EXCLUSIVE_LEASES, ObservationMeaning, Role};
 use crate::run::{CheckResult, LIVENESS, Outcome, PANIC};
 
 const MAX_OPERATIONS: usize = 6;
@@ -107,6 +108,10 @@ impl<'a> Explanation<'a> {
                     );
                 }
                 None if check.name == PANIC => explanation.explain_panic(check),
+                None if check.name == EXCLUSIVE_LEASES.name && check.at <= Some(outcome.ended) => {
+                    let nodes = outcome.cause().map_or(&[][..], |cause| &cause.nodes);
+                    explanation.explain_leases(check, nodes);
+                }
                 None => explanation.explain_final_state(check),
             }
         }
@@ -602,6 +607,61 @@ impl<'a> Explanation<'a> {
             );
             self.explain_chain(observation.origin.created_in);
         }
+    }
+
+    /// Nodes report no leases, so no observation violates the check. The last step of one of the two
+    /// `nodes` does.
+    fn explain_leases(&mut self, check: &CheckResult, nodes: &[NodeId]) {
+        let recording = self.recording;
+        self.add_claim(check);
+
+        let is_of_nodes = |step: &Step| nodes.iter().any(|node| node.index() == step.lane);
+        let Some(last) = recording.steps.iter().rposition(is_of_nodes) else {
+            return;
+        };
+        let lane = recording.steps[last].lane;
+
+        let describe = |step: usize| {
+            let Step { time, lane, .. } = recording.steps[step];
+            let role = recording
+                .find_role(lane, time)
+                .map_or(String::new(), |role| format!(" as {}", describe_role(role)));
+            format!("{role} at {}", format_time(time))
+        };
+
+        // Only a message from another node can renew a lease.
+        let is_contact =
+            |step: &Step| is_of_nodes(step) && step.lane != lane && step.kind == "message";
+        if let Some(step) = recording.steps.iter().rposition(is_contact) {
+            let node = recording.label_lane(recording.steps[step].lane);
+            let text = format!(
+                "{node} last received a message from a node{}.",
+                describe(step)
+            );
+            self.add_numbered(text, Subject::Step(step));
+            self.explain_chain(step);
+        }
+
+        let node = recording.label_lane(lane);
+        let text = format!(
+            "{node} handled an event{}. This step violates the invariant.",
+            describe(last)
+        );
+        self.add_numbered(text, Subject::Step(last));
+
+        // The voters of the election should have waited for the end of the lease.
+        let chain = recording.find_causal_chain(last, self.operations);
+        let election = recording.observations.iter().rfind(|observation| {
+            matches!(
+                observation.meaning,
+                ObservationMeaning::Role(Role::Leader, _)
+            ) && recording.find_observer(observation) == lane
+        });
+        let election = election.map(|observation| observation.origin.created_in);
+        if let Some(election) = election.filter(|election| !chain.contains(election)) {
+            self.explain_chain(election);
+        }
+        self.explain_chain(last);
     }
 
     fn explain_panic(&mut self, check: &CheckResult) {
