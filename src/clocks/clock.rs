@@ -51,6 +51,9 @@ pub(crate) struct Clock {
     active_faults: Vec<(u64, ClockChange)>,
     latest_number: u64,
     has_lost_time: bool,
+    has_stepped_ahead: bool,
+    /// The highest reading from which the clock was set back after a forward step.
+    reading_before_back: SimTime,
     /// Maximum deviation of the clock from the true rate, in parts per million.
     max_drift: Option<u64>,
 }
@@ -105,8 +108,14 @@ impl Clock {
         self.has_lost_time |= matches!(change, ClockChange::Back(_) | ClockChange::Stop);
 
         match change {
-            ClockChange::Ahead(by) => self.reading += by,
+            ClockChange::Ahead(by) => {
+                self.reading += by;
+                self.has_stepped_ahead = true;
+            }
             ClockChange::Back(by) => {
+                if self.has_stepped_ahead {
+                    self.reading_before_back = self.reading_before_back.max(self.reading);
+                }
                 self.reading = SimTime::ZERO + (self.reading.since(SimTime::ZERO) - by);
             }
             ClockChange::Drift(_) | ClockChange::Stop => {
@@ -130,16 +139,18 @@ impl Clock {
     /// Returns true if [`clear_clock_faults`](Clock::clear_clock_faults) would change the clock.
     pub(crate) fn needs_correction(&self, now: SimTime) -> bool {
         !self.active_faults.is_empty()
-            || (self.has_lost_time && self.calculate_clock_reading(now) < now)
+            || (self.has_lost_time
+                && self.calculate_clock_reading(now) < now.max(self.reading_before_back))
     }
 
     /// If a clock has stopped or was set back, the clock jumps to the true time. Errors caused by
     /// drift or by a forward step remain, because a correction could break leases or delay timers.
+    /// If a clock was set back after a forward step, it regains that time, so no timer stays late.
     pub(crate) fn clear_clock_faults(&mut self, now: SimTime) {
         self.save_clock_reading(now);
         self.active_faults.clear();
         if std::mem::take(&mut self.has_lost_time) {
-            self.reading = self.reading.max(now);
+            self.reading = self.reading.max(now).max(self.reading_before_back);
         }
     }
 

@@ -657,3 +657,25 @@ fn swarm_sends_only_the_random_commands() {
     let error = with_argument.unwrap_err().render(false);
     assert!(error.contains("without arguments"), "{error}");
 }
+
+/// The clock is still ahead of the true time, but its pending timers would be 15 s late.
+#[test]
+fn end_of_faults_corrects_a_clock_that_was_set_ahead_and_then_back() {
+    let stepped = scenario(
+        r#"
+        protocol = "raft"
+        nodes = 3
+        duration = "10s"
+        liveness = { after = "3s", within = "4s" }
+        faults = [
+            { kind = "step_clock", target = "all", at = "1s", ahead = "30s" },
+            { kind = "crash", target = "all", at = "1.5s", for = "10ms" },
+            { kind = "step_clock", target = "all", at = "1.52s", back = "15s" },
+        ]
+        "#,
+    );
+
+    let outcome = registry::run(&stepped, Seed(0), &mut ());
+    assert_eq!(outcome.verdict, Verdict::Valid, "{:?}", outcome.checks);
+    assert!(outcome.was_liveness_checked());
+}
