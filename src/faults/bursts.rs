@@ -106,30 +106,63 @@ pub(super) fn add_bursts(draw: &mut SettingsSampler<'_>, pattern: Pattern, kinds
         Pattern::Any => burst.add_any_faults(),
     }
 
-    // The fault that holds messages must begin before they arrive.
-    let after = match pattern {
-        Pattern::LateMessages(_) => Latency::ZERO,
-        _ => choose_gap(draw, 6, 10.0),
+    // The fault that holds messages must begin before they arrive. A late message often matters only
+    // if the next node does the same.
+    let (after, min_chance) = match pattern {
+        Pattern::LateMessages(_) => (Latency::ZERO, 0.8),
+        _ => (choose_gap(draw, 6, 10.0), 0.55),
     };
+    let chance = draw.sample_log_uniform(min_chance, 1.5);
 
     let tables = draw.take_fault_tables(first);
-    for start in choose_starts(draw, &after) {
+    let commands = match pattern {
+        Pattern::Split if kinds.contains(&"admin") => choose_commands(draw),
+        _ => Vec::new(),
+    };
+
+    for start in choose_starts(draw, chance, &after) {
         let mut copy = tables.clone();
         copy[0]
             .1
-            .insert_setting("when", SettingValue::Moment(start));
+            .insert_setting("when", SettingValue::Moment(start.clone()));
         draw.add_fault_tables(copy);
+
+        // Each command has a chance of its own, so that two leaders choose different members.
+        let when = MomentCondition {
+            chance: Probability::new(start.chance.as_f64() * 0.6).unwrap_or(start.chance),
+            ..start
+        };
+        for name in &commands {
+            draw.add_fault_table("admin")
+                .set_toml_key("when", SettingValue::Moment(when.clone()))
+                .set_toml_key("command", SettingValue::Text((*name).to_owned()))
+                .set_target("target", Target::Itself);
+        }
     }
 }
 
+/// Returns commands that change the members. A node on each side of a split may execute them.
+fn choose_commands(draw: &mut SettingsSampler<'_>) -> Vec<&'static str> {
+    let mut commands = draw.swarm.list_random_commands();
+    commands.retain(|command| command.changes_members);
+    if commands.is_empty() || draw.random_below(4) == 0 {
+        return Vec::new();
+    }
+
+    (0..3).map(|_| draw.choose(&commands).name).collect()
+}
+
 /// Returns the values of `when` for the copies of a burst.
-fn choose_starts(draw: &mut SettingsSampler<'_>, after: &Latency) -> Vec<MomentCondition> {
+fn choose_starts(
+    draw: &mut SettingsSampler<'_>,
+    chance: f64,
+    after: &Latency,
+) -> Vec<MomentCondition> {
     let own = draw.swarm.moments.clone();
     let mut chances = Vec::new();
     let count = own.len().max(1) as u64;
     let single = draw.random_below(count).min(draw.random_below(2 * count)) as usize;
-    let is_single = draw.flip_coin();
-    let chance = draw.sample_log_uniform(0.55, 1.5);
+    let is_single = draw.random_below(3) > 0;
 
     for (index, &moment) in own.iter().enumerate() {
         // A protocol lists its most important moments first. The last ones tend to be frequent, and a
@@ -148,7 +181,7 @@ fn choose_starts(draw: &mut SettingsSampler<'_>, after: &Latency) -> Vec<MomentC
     }
 
     // With a restart in the burst, each start of a node causes the next burst.
-    if draw.random_below(7) == 0 {
+    if draw.random_below(8) == 0 {
         chances.push((Moment::NODE_STARTED.name, chance.min(0.9)));
     }
     if chances.is_empty() || draw.random_below(12) == 0 {
@@ -227,25 +260,6 @@ impl<'b> Burst<'_, 'b> {
                 .choose(&[Target::Itself, Target::Random, Target::Follower]);
             set_restart(self.add_fault("crash", Latency::ZERO), node, 50.0);
         }
-
-        if self.kinds.contains(&"admin") && self.draw.random_below(4) > 0 {
-            self.add_commands();
-        }
-    }
-
-    /// A node on each side of the split may lead, so the two sides can choose different members.
-    fn add_commands(&mut self) {
-        let mut commands = self.draw.swarm.list_random_commands();
-        if commands.iter().any(|command| command.changes_members) && self.draw.random_below(4) > 0 {
-            commands.retain(|command| command.changes_members);
-        }
-
-        for _ in 0..2 {
-            let name = self.draw.choose(&commands).name.to_owned();
-            self.add_fault("admin", Latency::ZERO)
-                .set_toml_key("command", SettingValue::Text(name))
-                .set_target("target", Target::Itself);
-        }
     }
 
     /// Holds messages of a node, and then causes the change that releases them.
@@ -265,7 +279,7 @@ impl<'b> Burst<'_, 'b> {
         };
         let first = self.draw.count_fault_tables();
         set_hold(self.add_fault(hold, Latency::ZERO), node.clone(), change);
-        if self.draw.random_below(3) > 0 {
+        if self.draw.random_below(4) > 0 {
             self.let_leader_hear_last(first);
         }
 
@@ -344,7 +358,7 @@ fn create_exponential(mean: SimDuration) -> Latency {
 /// Most restarts have no delay. The others take at most `max_ms` milliseconds on average.
 pub(super) fn set_restart(draw: &mut SettingsSampler<'_>, target: Target, max_ms: f64) {
     draw.set_target("target", target);
-    if draw.random_below(10) < 7 {
+    if draw.random_below(10) < 8 {
         let instant = SimDuration::from_us(1);
         draw.set_toml_key("for", SettingValue::Latency(instant.into()));
     } else {
@@ -354,7 +368,7 @@ pub(super) fn set_restart(draw: &mut SettingsSampler<'_>, target: Target, max_ms
 
 /// Holds the messages from or to `node` until a `change`.
 pub(super) fn set_hold(draw: &mut SettingsSampler<'_>, node: Target, change: NodeChange) {
-    let is_sender = draw.random_below(10) < 7;
+    let is_sender = draw.random_below(4) > 0;
     let awaits_other_end = change == NodeChange::Role && draw.flip_coin();
     let release = Release::new(change, is_sender != awaits_other_end);
     draw.set_target(if is_sender { "from" } else { "to" }, node)
@@ -362,17 +376,11 @@ pub(super) fn set_hold(draw: &mut SettingsSampler<'_>, node: Target, change: Nod
         .set_random_integer("count", 15, 60)
         .set_random_fault_duration(200.0, 1_000.0);
 
-    let kinds = draw.swarm.message_kinds;
-    if !kinds.is_empty() && draw.random_below(8) == 0 {
-        let kind = draw.choose(kinds);
-        draw.set_toml_key("message", SettingValue::Text(kind.to_owned()));
-    }
-
     // A restarted receiver asks its questions again, so an old response can take the place of a new one.
     let overtaking_tenths = if is_sender { 1 } else { 6 };
     if draw.random_below(10) < overtaking_tenths {
         draw.set_toml_key("overtakes", SettingValue::Bool(true));
-    } else if draw.random_below(8) > 0 {
+    } else if draw.random_below(16) > 0 {
         let mean = draw.sample_duration(30.0, 200.0);
         draw.set_exponential_latency("after", mean);
     }

@@ -149,17 +149,12 @@ fn add_commands(draw: &mut SettingsSampler<'_>) {
             continue;
         }
 
-        // Most commands have an effect only on a leader, which may have a successor already.
-        let name = SettingValue::Text(command.name.to_owned());
-        let target = draw.choose(&[Target::Leader, Target::Random]);
-        let longest = if target == Target::Leader {
-            800.0
-        } else {
-            300.0
-        };
-        add_frequent_fault(draw, longest / 6.0, longest);
-        draw.set_toml_key("command", name)
-            .set_target("target", target);
+        // Some commands have an effect only on a leader, and others only on a follower.
+        for (target, interval) in [(Target::Leader, 400.0), (Target::Random, 200.0)] {
+            add_frequent_fault(draw, interval / 2.0, interval * 3.0);
+            draw.set_toml_key("command", SettingValue::Text(command.name.to_owned()))
+                .set_target("target", target);
+        }
     }
 }
 

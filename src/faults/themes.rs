@@ -31,12 +31,17 @@ const THEMES: [(usize, StormChoices, Option<Pattern>); 17] = [
     (2, &[&[BlockedLinks], &[Restarts]], None),
     (
         4,
-        &[&[IsolatedLeaders, IsolatedLeaders, CrashedLeaders]],
+        &[&[
+            IsolatedLeaders,
+            IsolatedLeaders,
+            CrashedLeaders,
+            StalledLinks,
+        ]],
         Some(Split),
     ),
     (3, &[&[Commands]], Some(Split)),
     (
-        7,
+        9,
         &[&[Commands, Commands, IsolatedLeaders]],
         Some(LateMessages("crash")),
     ),

@@ -180,8 +180,8 @@ pub trait Process: Sized {
         true
     }
 
-    /// Describes the node for `atropos sweep --guided`. `now` is the time on the clock of the node.
-    /// By default, only leadership and its term count.
+    /// Describes the node for faults that wait for a new role or term, and for
+    /// `atropos sweep --guided`. `now` is the time on the clock of the node. By default, only leadership and its term count.
     fn abstract_state(&self, now: SimTime) -> AbstractState {
         let _ = now;
         AbstractState::new((self.leads().is_some(), self.takes_part()))

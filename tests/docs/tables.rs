@@ -122,13 +122,16 @@ fn reference_page_lists_and_summarizes_its_files() {
 
 #[test]
 fn readme_counts_the_bugs_that_random_faults_find() {
-    let mut planted = 0;
-    let mut found = 0;
+    let table = BugTable::read_file("deep.csv");
+    let mut bugs = Vec::new();
     for spec in list_protocols_with_bugs() {
-        planted += spec.bugs.len();
-        found += BugTable::read(spec.name).count_found_bugs();
+        bugs.extend(spec.bugs.iter().map(|bug| bug.name));
     }
+    assert_eq!(table.cells("bug").collect::<Vec<_>>(), bugs);
 
+    let planted = bugs.len();
+    let medians = table.cells("median_cpu_seconds");
+    let found = medians.filter(|median| *median != "missed").count();
     let claim = format!("{found} of {planted} planted bugs");
     assert!(
         read_file("README.md").contains(&claim),
@@ -144,7 +147,11 @@ struct BugTable {
 
 impl BugTable {
     fn read(protocol: &str) -> BugTable {
-        let text = read_file(&format!("results/reference/{protocol}-bugs.csv"));
+        BugTable::read_file(&format!("{protocol}-bugs.csv"))
+    }
+
+    fn read_file(name: &str) -> BugTable {
+        let text = read_file(&format!("results/reference/{name}"));
         let split = |line: &str| line.split(',').map(str::to_owned).collect::<Vec<_>>();
         let mut lines = text.lines().map(split);
 

@@ -69,7 +69,7 @@ fn assert_passes(name: &str, outcome: &Outcome) {
 
     // A hunt has few operations outside its faults, and its faults can prevent nearly all of them.
     assert!(
-        outcome.operations.ok > 100 || name.starts_with("hunt/"),
+        outcome.operations.ok > 100 || is_in(&["hunt/", "deep/"], name),
         "{name} seed {seed}: {:?}",
         outcome.operations
     );

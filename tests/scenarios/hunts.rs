@@ -9,6 +9,7 @@ use atropos::base::keys::BugSwitch;
 use atropos::protocols::{
     aerospike, arangodb, primary_secondary, raft, sharded, two_phase_commit, zookeeper,
 };
+use atropos::registry;
 use atropos::scenario::Scenario;
 
 use crate::shipped;
@@ -72,7 +73,7 @@ fn find_replacement(bug: &str) -> Option<Scenario> {
 
 /// Repeats the first unguided hunt of the committed table for each bug, and the rows `sound`.
 fn hunt_every_bug(protocol: &BugHunt) {
-    parallel::map(protocol.bugs, &|bug| {
+    parallel::map(&protocol.list_hunted_bugs(), &|bug| {
         let scenario = find_replacement(bug.name)
             .unwrap_or_else(|| scenario_with_bug(&protocol.scenario_name(bug.name), bug.name));
         assert_bug_is_found(&scenario, FIRST_SEED, MAX_SEEDS);
@@ -177,6 +178,39 @@ fn hunt_fails_on_a_false_alarm() {
     assert_bug_is_found(&scenario, scenario.seed.0, 1);
 }
 
+/// `benches/deep.py` measures the time, which this test does not limit.
+#[test]
+#[ignore = "takes five minutes"]
+fn deep_search_finds_every_bug() {
+    let bugs: Vec<BugSwitch> = registry::specs()
+        .iter()
+        .flat_map(|spec| spec.bugs)
+        .copied()
+        .collect();
+    parallel::map(&bugs, &|bug| {
+        let (protocol, _) = bug.name.split_once('/').unwrap();
+        let scenario = scenario_with_bug(&format!("deep/{protocol}"), bug.name);
+        assert_bug_is_found(&scenario, FIRST_SEED, 200_000);
+    });
+}
+
+#[test]
+#[ignore = "takes four minutes"]
+fn deep_search_raises_no_false_alarm() {
+    let mut names = shipped::names();
+    names.retain(|name| name.starts_with("deep/"));
+    parallel::map(&names, &|name| {
+        let scenario = shipped::scenario(name, &[]);
+        for seed in (0..5_000).map(Seed) {
+            assert_eq!(
+                run(&scenario, seed).violation(),
+                None,
+                "{name}, seed {seed}"
+            );
+        }
+    });
+}
+
 /// The committed tables have a row for each bug, and `MISSED_BY_HUNTS` agrees with them.
 #[test]
 fn bugs_that_no_hunt_found_are_listed() {
@@ -192,16 +226,16 @@ fn bugs_that_no_hunt_found_are_listed() {
         TWO_PHASE_COMMIT,
         ZOOKEEPER,
     ] {
-        all.push((protocol.table_path(), protocol.bugs, "found"));
+        all.push((protocol.table_path(), protocol.list_hunted_bugs(), "found"));
     }
     all.push((
         tables::aerospike::BUG_TABLE.to_owned(),
-        aerospike::BUGS,
+        aerospike::BUGS.to_vec(),
         "hunt_failures",
     ));
     all.push((
         tables::arangodb::BUG_TABLE.to_owned(),
-        arangodb::BUGS,
+        arangodb::BUGS.to_vec(),
         "hunt_failures",
     ));
 

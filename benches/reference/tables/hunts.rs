@@ -117,13 +117,24 @@ pub(crate) const SPECIAL_SCENARIOS: [(&str, &str); 20] = [
     ("zookeeper/truncates-snapshot", "zookeeper-syncs"),
 ];
 
+/// The hunts miss these bugs. `results/reference/deep.csv` has the searches that find them.
+pub(crate) const NOT_HUNTED: [&str; 7] = [
+    "abd/counts-replaced-disks",
+    "multi-paxos/forgets-granted-lease",
+    "primary-secondary/counts-old-incarnations",
+    "primary-secondary/reads-during-handover",
+    "raft/forgets-granted-lease",
+    "raft/restarts-read-ids",
+    "raft/snapshot-drops-vote",
+];
+
 const HEADER: &str = "bug,hunts,found,median_seeds,most_seeds,median_wall_seconds,caught_by,\
     scenario,median_cpu_seconds,guided_hunts,guided_found,guided_median_seeds,guided_most_seeds,\
     guided_median_cpu_seconds\n";
 
 impl BugHunt {
     pub(crate) fn update(&self, mode: Mode) -> Result<(), String> {
-        let bug_rows = parallel::map(self.bugs, &|bug| {
+        let bug_rows = parallel::map(&self.list_hunted_bugs(), &|bug| {
             let row = row(self, bug.name);
             print!("{row}");
             row
@@ -136,6 +147,12 @@ impl BugHunt {
             Mode::Compare => with_times_of(committed, &table),
             Mode::Write => table.clone(),
         })
+    }
+
+    pub(crate) fn list_hunted_bugs(&self) -> Vec<BugSwitch> {
+        let mut bugs = self.bugs.to_vec();
+        bugs.retain(|bug| !NOT_HUNTED.contains(&bug.name));
+        bugs
     }
 
     pub(crate) fn table_path(&self) -> String {

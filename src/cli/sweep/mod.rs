@@ -36,7 +36,7 @@ use crate::sweep::{
 Examples:
   atropos sweep raft/storm --seeds 0..1000
   atropos sweep scenarios/raft --for 10m
-  atropos sweep hunt/raft --guided --for 10m
+  atropos sweep deep/raft --for 10m
   atropos sweep raft/storm --seeds 0..100000 --shard 3/7
   atropos merge results")]
 pub(super) struct SweepArguments {
@@ -49,7 +49,8 @@ pub(super) struct SweepArguments {
     /// Stop after this much real time, such as 10m
     #[arg(long = "for", value_name = "TIME", value_parser = parse_simulated_time)]
     time: Option<SimTime>,
-    /// Search for rare bugs: continue earlier runs from rare protocol states with new seeds
+    /// Continue earlier runs from rare protocol states with new seeds. On average, this finds bugs
+    /// no sooner
     #[arg(long)]
     guided: bool,
     /// Run shard K of N, counted from 0; `atropos merge` combines the results
