@@ -19,7 +19,6 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parent.parent
 COLUMNS = [
     "bug",
     "searches",
@@ -44,8 +43,8 @@ class Search:
     check: str | None
 
 
-def list_bugs() -> list[str]:
-    schema = json.loads((ROOT / "docs/scenario.schema.json").read_text())
+def list_bugs(binary: str) -> list[str]:
+    schema = json.loads(subprocess.check_output([binary, "schema"]))
     return list(schema["properties"]["bugs"]["items"]["enum"])
 
 
@@ -120,10 +119,11 @@ def main() -> None:
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
     options = parser.parse_intermixed_args()
 
+    planted = list_bugs(options.binary)
     bugs = []
     for name in options.bugs or [""]:
         is_prefix = name == "" or name.endswith("/")
-        bugs += [bug for bug in list_bugs() if bug.startswith(name)] if is_prefix else [name]
+        bugs += [bug for bug in planted if bug.startswith(name)] if is_prefix else [name]
 
     table = csv.writer(sys.stdout, lineterminator="\n")
     table.writerow(COLUMNS)

@@ -4,6 +4,7 @@
 //! protocols.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use super::pins::Pinner;
 use super::queue::EventQueue;
@@ -34,7 +35,7 @@ struct ActiveHold {
     occurrence: u64,
     /// The senders and the receivers. An empty list selects all nodes and clients.
     ends: [Vec<NodeId>; 2],
-    fault: HoldFault,
+    fault: Arc<HoldFault>,
     match_count: u64,
     /// After the change of the only node that the fault names: the sequence number of the change.
     /// Messages with lower numbers were in transit then.
@@ -67,7 +68,7 @@ pub(super) struct Hold {
     node: NodeId,
     /// True if the node has changed while the message was in transit.
     is_released: bool,
-    pub(super) fault: HoldFault,
+    pub(super) fault: Arc<HoldFault>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -122,7 +123,7 @@ impl HeldMessages {
             entry,
             occurrence: self.occurrences,
             ends,
-            fault,
+            fault: Arc::new(fault),
             match_count: 0,
             changed_at: None,
         });
@@ -204,7 +205,7 @@ impl HeldMessages {
                     occurrence: active.occurrence,
                     node,
                     is_released: active.changed_at.is_some(),
-                    fault: fault.clone(),
+                    fault: Arc::clone(fault),
                 });
             }
 

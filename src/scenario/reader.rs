@@ -78,6 +78,10 @@ impl<'a> Reader<'a> {
     /// # Errors
     /// Returns all errors of the scenario. An invalid value is reported only once, even if it
     /// conflicts with other values.
+    #[expect(
+        clippy::needless_pass_by_value,
+        reason = "programs rely on the signature"
+    )]
     pub fn read(&self, source: Source<'_>) -> Result<Scenario, Diagnostics> {
         let mut sources = self.load_files(&source)?;
         let mut contestants_at = None;

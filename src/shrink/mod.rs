@@ -46,7 +46,7 @@ pub(crate) const MAX_WORK: u64 = 60_000_000;
 const MAX_READABLE_FAULTS: u64 = 20;
 /// With so few faults, the search tries new seeds before it pins the timing.
 const MAX_UNPINNED_FAULTS: u64 = 8;
-/// With more faults left, the search starts again from other seeds.
+/// With more faults and pins left, the search starts again from other seeds.
 const MAX_FAULTS_OF_SIMPLE_RUN: u64 = 7;
 
 pub(crate) struct Environment<'a> {
@@ -213,7 +213,7 @@ fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Case {
     let mut has_converged = shrink_run(search, &mut best, share(90));
 
     // Another seed may reach the same failure on a shorter path.
-    while best.size.faults > MAX_FAULTS_OF_SIMPLE_RUN
+    while best.size.faults + best.size.count_pins() > MAX_FAULTS_OF_SIMPLE_RUN
         && !has_explicit_faults(&random.draft)
         && !search.must_stop(share(75))
         && let Some(mut other) = search.find_other_failure(&random, share(75))

@@ -312,7 +312,7 @@ fn pins_replace_the_workload_timeouts_and_latencies() {
         );
     }
 
-    folder.write("pins.toml", &format!("{PINS}{deliveries}"));
+    folder.write("pins.toml", format!("{PINS}{deliveries}"));
     let slow = run_pinned(&folder, "--seed 1");
     let latency = |run: &Value| run["latency_ms"]["max"].as_f64().unwrap();
     assert!(latency(&first) < 50.0 && latency(&slow) > 90.0, "{slow}");
@@ -331,7 +331,7 @@ fn invalid_pins_are_errors() {
         (", seed = 3", "", "`seed` is missing"),
         ("seed = 3", "seed = '3+4@1s'", "without forks"),
     ] {
-        folder.write("pins.toml", &PINS.replace(old, new));
+        folder.write("pins.toml", PINS.replace(old, new));
         let errors = folder.atropos("run pins.toml").with(2).err;
         assert!(errors.contains(error), "{errors}");
     }

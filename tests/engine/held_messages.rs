@@ -75,7 +75,7 @@ impl Observer<Node> for Events {
     fn on_happening(&mut self, now: SimTime, happening: &Happening<Node>) {
         match happening {
             Happening::Message { message, .. } => {
-                self.messages.push((**message, convert_to_ms(now)))
+                self.messages.push((**message, convert_to_ms(now)));
             }
             Happening::Crashed { node, .. } => self.crashes.push((convert_to_ms(now), *node)),
             _ => {}
