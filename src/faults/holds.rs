@@ -127,7 +127,10 @@ impl Release {
     }
 }
 
-const RELEASE: &str = "release";
+pub(super) const RELEASE: &str = "release";
+
+/// The keys that need `release`.
+pub(super) const DEPENDENT_KEYS: [&str; 3] = ["after", "overtakes", "for"];
 
 pub(super) const KEYS: &[Key] = keys! {
     /// Holds each affected message, or its duplicate, until its receiver or its sender has
@@ -155,7 +158,7 @@ pub(super) const FOR: Key = Key::new(
 pub(super) fn parse_hold(table: &Settings, holds_copy: bool) -> Result<Option<Action>, KeyProblem> {
     let release = table.text(RELEASE);
     let Some(release) = release.as_deref().and_then(Release::from_name) else {
-        let mut keys = ["after", "overtakes", "for"].into_iter();
+        let mut keys = DEPENDENT_KEYS.into_iter();
         return match keys.find(|key| table.has_key(key)) {
             Some(key) => Err(KeyProblem::new(key, format!("`{key}` needs `{RELEASE}`"))),
             None => Ok(None),

@@ -69,6 +69,14 @@ pub struct FaultKind {
     generators: &'static [FaultGenerator],
 }
 
+impl FaultKind {
+    /// Returns true if `key` is `release`, or is valid only together with it.
+    pub(crate) fn is_key_of_hold(&self, key: &str) -> bool {
+        let can_hold = self.keys.iter().any(|own| own.name == holds::RELEASE);
+        can_hold && (key == holds::RELEASE || holds::DEPENDENT_KEYS.contains(&key))
+    }
+}
+
 /// The scenario section that contains the probability of a fault, and the counter of its effects.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug)]

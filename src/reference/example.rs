@@ -2,7 +2,7 @@
 
 use super::{Reference, Topic, join_key_path};
 use crate::base::SimDuration;
-use crate::base::keys::{Key, KeyKind, ScenarioItem, Section};
+use crate::base::keys::{Key, KeyKind, Moment, ScenarioItem, Section};
 use crate::check::ConsistencyPromise;
 use crate::check::transactions::IsolationLevel;
 use crate::faults::{FaultKind, SECTION, list_schedulable_fault_kinds};
@@ -58,6 +58,9 @@ fn find_example_value(key: &str) -> Option<&'static str> {
         "program.interpreter" => "\"python3\"",
         "program.availability" => "0.99",
         "contestant.name" => "\"today\"",
+        "swarm.min_nodes" => "3",
+        "swarm.max_nodes" => "5",
+        "variant.name" => "\"three nodes\"",
         "liveness.after" => "\"30s\"",
         "liveness.core" => "0.5",
         "pinned_operations.description" => "\"write of key 0\"",
@@ -231,6 +234,13 @@ impl Reference {
                 let lines = format!("command = \"{}\"\ntarget = \"{target}\"\n", command.name);
                 command.needs.to_owned() + &fault("admin", lines)
             }
+            Topic::Moment(moment) if **moment == Moment::PREVIOUS_FAULT => {
+                let first = fault("pause", "target = \"random\"\nfor = \"1s\"\n".to_owned());
+                format!(
+                    "{first}\n{}for = \"1s\"\n",
+                    crash_when("itself", moment.name)
+                )
+            }
             Topic::Moment(moment) => crash_when("itself", moment.name) + "for = \"1s\"\n",
             Topic::Observation(seen) => format!("[[expect]]\nsometimes = \"{}\"\n", seen.name),
             Topic::Model(_) | Topic::OutputNames(_) | Topic::Counter(_) => return None,
@@ -278,6 +288,7 @@ impl Reference {
                 // `bandwidth`.
                 let required = match key.name {
                     "buffer" => "bandwidth",
+                    "min_nodes" => "max_nodes",
                     "read_back" => "until",
                     "balance_decay" => "balance",
                     "max_queue" => "request_time",
@@ -380,6 +391,10 @@ impl Reference {
             .find(|form| form.contains(&key))
             .or(kind.forms.first());
         let mut names = form.map_or(Vec::new(), |form| form.to_vec());
+        if kind.is_key_of_hold(key) {
+            names = vec!["release"];
+        }
+
         let message = kind
             .keys
             .iter()

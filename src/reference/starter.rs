@@ -294,9 +294,13 @@ impl Reference {
             .collect();
 
         let section = join_key_path(FAULTS.name, kind.name);
+        let mut alternatives = String::new();
         for key in kind.keys {
-            if !form.contains(&key.name) && !others.contains(&key.name) {
-                let example = self.format_example_line(&section, key);
+            let example = self.format_example_line(&section, key);
+            if kind.is_key_of_hold(key.name) {
+                alternatives += &format_toml_comment(key.doc);
+                alternatives += &format_toml_comment(&example);
+            } else if !form.contains(&key.name) && !others.contains(&key.name) {
                 lines.push(format_key_default(key, &example));
             }
         }
@@ -322,6 +326,7 @@ impl Reference {
             text += &format!("{}{line}\n", if is_enabled { "" } else { "#" });
         }
 
+        text += &alternatives;
         if !others.is_empty() {
             text += &format_toml_comment(&format!("Alternative keys: {}", others.join(", ")));
         }

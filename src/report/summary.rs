@@ -624,7 +624,10 @@ mod tests {
         let specs = registry::specs();
         let (first, others) = specs.split_first().unwrap();
         for entry in crate::scenario::list_sections(std::slice::from_ref(first)) {
-            check(TEXT, &entry.section);
+            // A run prints the settings of its variant, and no `[[variant]]` table.
+            if entry.section.name != crate::scenario::sections::VARIANT.name {
+                check(TEXT, &entry.section);
+            }
         }
 
         // A program needs a file.
