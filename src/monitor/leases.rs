@@ -7,6 +7,8 @@
 //!
 //! A new leader can commit writes before it has a lease of its own, and the old lease is then just
 //! as wrong. Such a leader reports a lease that has ended, and the monitor compares the terms.
+//! After a change of members, an isolated former leader of Multi-Paxos can have the higher ballot. So
+//! the new leader must also have begun to report later.
 //!
 //! A paused node keeps its lease, because it could resume and answer a read at any time. A crashed
 //! node has no lease. The monitor does not run in the extra time after a run.
@@ -38,6 +40,8 @@ pub(crate) struct LeaseMonitor {
     /// The leases after the current event, including those that have ended. Each ends at a time on
     /// the clock of its node.
     leases: Vec<(NodeId, SimTime)>,
+    /// The nodes of `leases`, in the order in which they began to report a lease.
+    seniority: Vec<NodeId>,
     violations: Violations,
 }
 
@@ -46,6 +50,7 @@ impl LeaseMonitor {
         LeaseMonitor {
             role_starts: role_starts.to_vec(),
             leases: Vec::new(),
+            seniority: Vec::new(),
             violations: Violations::default(),
         }
     }
@@ -60,6 +65,7 @@ impl LeaseMonitor {
     ) {
         self.leases.clear();
         self.leases.extend(leases);
+        self.update_seniority();
 
         if !self.leases.is_empty() && self.violations.names.is_empty() {
             self.violations.add_check(EXCLUSIVE_LEASES);
@@ -70,6 +76,23 @@ impl LeaseMonitor {
             let result = self.check_overlap(inspect);
             self.violations.record(at, EXCLUSIVE_LEASES, result);
         }
+    }
+
+    #[inline]
+    fn update_seniority(&mut self) {
+        self.seniority
+            .retain(|known| self.leases.iter().any(|(node, _)| node == known));
+
+        for (node, _) in &self.leases {
+            if !self.seniority.contains(node) {
+                self.seniority.push(*node);
+            }
+        }
+    }
+
+    fn has_begun_later(&self, node: NodeId, other: NodeId) -> bool {
+        let rank = |node| self.seniority.iter().position(|known| *known == node);
+        rank(node) > rank(other)
     }
 
     fn check_overlap(&self, inspect: &dyn Fn(NodeId) -> LeaseHolder) -> Result<(), Evidence> {
@@ -98,6 +121,7 @@ impl LeaseMonitor {
 
                 if let Some((term, other_term)) = holder.term.zip(rival.term)
                     && term < other_term
+                    && self.has_begun_later(other, node)
                 {
                     let message = format!(
                         "{other} serves clients as a later leader, but {node} can answer reads \

@@ -194,3 +194,18 @@ fn check_changes_no_run_of_a_correct_protocol() {
     let without_leases = run_shipped("faults/calm", &["check.leases=true"]);
     assert!(!is_listed(&without_leases));
 }
+
+/// The isolated n0 leads with the ballot 5.0, while n4 leads later members with the ballot 4.4.
+#[test]
+fn former_leader_with_a_higher_ballot_is_no_later_leader() {
+    let scenario = shipped::scenario("deep/multi-paxos", &[]);
+    let outcome = registry::run(&scenario, Seed(0x1a178978b), &mut ());
+
+    assert!(
+        outcome
+            .checks
+            .iter()
+            .any(|check| check.name == EXCLUSIVE_LEASES)
+    );
+    assert_eq!(outcome.violation(), None);
+}
