@@ -3,7 +3,7 @@
 //! regenerates these files.
 
 use atropos::base::Seed;
-use atropos::base::keys::{Key, Section, Target, VariedValue};
+use atropos::base::keys::{Key, Moment, Section, Target, VariedValue};
 use atropos::check::{ModelName, Verdict};
 use atropos::engine::{COUNTERS, CounterSpec};
 use atropos::faults::list_schedulable_fault_kinds;
@@ -302,9 +302,9 @@ fn every_example_is_a_valid_scenario() {
             | Topic::Message(other, _)
             | Topic::Command(other, _) => other.name == spec.name,
             Topic::Check(check) => list_protocol_checks(spec).any(|own| own.name == check.name),
-            // The engine reports the moment `fork` for every protocol.
+            // The engine reports the built-in moments for every protocol.
             Topic::Moment(moment) => {
-                moment.name == "fork" || spec.list_moments().any(|own| own == moment)
+                Moment::BUILTIN.contains(moment) || spec.list_moments().any(|own| own == moment)
             }
             Topic::Section(entry) | Topic::Key(entry, _) => {
                 entry.section.name == spec.name
