@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::ObservationId;
+use super::{ObservationId, Subject};
 use crate::base::NodeId;
 
 /// Why a check found a violation. Rewording the message of the violation does not change its cause.
@@ -19,6 +19,10 @@ pub struct Cause {
     /// a timeline has them.
     pub clashes: Vec<ObservationId>,
     pub(crate) panic: Option<CaughtPanic>,
+    /// The first key in which the replicas differ at the end of the run.
+    pub(crate) key: Option<u32>,
+    /// The result of [`Monitor::find_stuck_subject`](super::Monitor::find_stuck_subject).
+    pub(crate) subject: Option<Subject>,
 }
 
 impl Cause {
@@ -30,6 +34,8 @@ impl Cause {
             nodes: Vec::new(),
             clashes: Vec::new(),
             panic: None,
+            key: None,
+            subject: None,
         }
     }
 
@@ -44,6 +50,17 @@ impl Cause {
     #[must_use]
     pub fn with_nodes(self, nodes: Vec<NodeId>) -> Self {
         Cause { nodes, ..self }
+    }
+
+    pub(crate) fn with_key(self, key: u32) -> Self {
+        Cause {
+            key: Some(key),
+            ..self
+        }
+    }
+
+    pub(crate) fn with_subject(self, subject: Option<Subject>) -> Self {
+        Cause { subject, ..self }
     }
 
     /// Two failures are the same failure if this name is equal. It has no comma, quote or line

@@ -51,6 +51,10 @@ impl HashNames {
         HashNames(())
     }
 
+    pub(crate) fn add(&self, hash: u64, describe: &dyn Fn() -> String) {
+        add_name(hash, describe);
+    }
+
     pub(crate) fn find(&self, hash: u64) -> Option<String> {
         NAMES.with_borrow(|names| names.get(&hash).cloned())
     }

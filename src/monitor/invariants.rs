@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::{Evidence, Monitor, ObservationId, Violations};
+use super::{Evidence, Monitor, ObservationId, Subject, Violations};
 use crate::base::keys::CheckSpec;
 use crate::base::{NodeId, SimTime};
 
@@ -78,6 +78,14 @@ impl Origin {
         Evidence::from(message.into())
             .with_nodes([earlier.node, self.node])
             .with_clash(earlier.id)
+    }
+
+    /// Says that this observation is about a [`Subject`], such as the `job` with this `id`. If the
+    /// observation violates an invariant, the explanation shows the history of the subject.
+    pub fn name_subject(self, kind: &'static str, id: impl fmt::Debug) {
+        if self.id.is_some() {
+            Subject::new(kind, id).add_to_named();
+        }
     }
 }
 

@@ -29,6 +29,7 @@ mod registers;
 mod roles;
 mod slots;
 mod state_machines;
+mod subjects;
 mod writers;
 
 pub(crate) use cause::CaughtPanic;
@@ -48,6 +49,7 @@ pub use registers::{Incarnation, RegisterEvent, RegisterMonitors, Tag};
 pub use roles::RoleMonitors;
 pub use slots::{SlotEvent, SlotMonitors};
 pub use state_machines::CONVERGENCE;
+pub use subjects::Subject;
 pub(crate) use writers::TWO_WRITERS;
 
 use crate::base::keys::CheckSpec;
@@ -141,6 +143,12 @@ pub trait Monitor<O> {
     /// By the end of a run, each node must apply all entries that any node applied before the time
     /// `since`.
     fn convergence(&self, _since: SimTime, _nodes: &[NodeId]) -> Option<Result<(), String>> {
+        None
+    }
+
+    /// If [`Self::convergence`] has failed, names the transaction or other subject that is stuck.
+    /// The explanation then shows its history. By default, it compares the logs of the nodes.
+    fn find_stuck_subject(&self, _since: SimTime) -> Option<Subject> {
         None
     }
 

@@ -6,7 +6,7 @@
 use std::cell::Cell;
 use std::fmt;
 
-use super::{LogEvent, RegisterEvent, Role, SlotEvent};
+use super::{LogEvent, RegisterEvent, Role, SlotEvent, Subject};
 use crate::base::{Digest, NodeId};
 use crate::history::Value;
 
@@ -37,6 +37,9 @@ impl ObservationId {
                 CURRENT.set(None);
             }
         }
+
+        // An invariant that has panicked may have left its subjects.
+        Subject::take_named();
 
         let _reset = Reset;
         CURRENT.set(Some(self));
@@ -124,6 +127,7 @@ pub struct ObservationSummary {
     /// An explanation quotes the latest observations of different kinds.
     pub(crate) kind: u64,
     pub(crate) key: Option<Value>,
+    pub(crate) subjects: Vec<Subject>,
     pub(crate) meaning: ObservationMeaning,
     pub(crate) event: Option<StateEvent>,
     /// The group that `event` belongs to, in a cluster with several logs.
@@ -163,6 +167,7 @@ impl ObservationSummary {
         ObservationSummary {
             kind,
             key: None,
+            subjects: Vec::new(),
             meaning: ObservationMeaning::Other,
             event: None,
             group: None,
@@ -176,6 +181,14 @@ impl ObservationSummary {
             key: Some(key.into()),
             ..self
         }
+    }
+
+    /// The observation is about `subject`. If it has several subjects, an explanation follows the
+    /// first one that the clashing observation has too.
+    #[must_use]
+    pub fn with_subject(mut self, subject: Subject) -> Self {
+        self.subjects.push(subject);
+        self
     }
 
     /// The node has taken `role`, which the timeline draws as a band. `term` is a label such as

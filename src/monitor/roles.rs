@@ -2,7 +2,7 @@
 
 use std::cell::OnceCell;
 
-use super::{Election, Monitor, ObservationSummary, ProtocolEvents, Violations};
+use super::{Election, Monitor, ObservationSummary, ProtocolEvents, Subject, Violations};
 use crate::base::{NodeId, SimTime, name_nodes_of_role};
 use crate::process::Either;
 
@@ -96,6 +96,11 @@ impl<E, F, A: Monitor<E>, B: Monitor<F>> Monitor<Either<E, F>> for RoleMonitors<
             Either::First(event) => self.first.summarize(event),
             Either::Second(event) => self.second.summarize(event),
         }
+    }
+
+    fn find_stuck_subject(&self, since: SimTime) -> Option<Subject> {
+        let first = self.first.find_stuck_subject(since);
+        first.or_else(|| self.second.find_stuck_subject(since))
     }
 
     fn convergence(&self, since: SimTime, nodes: &[NodeId]) -> Option<Result<(), String>> {

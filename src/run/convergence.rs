@@ -80,8 +80,9 @@ impl Convergence {
             "replicas-differ-without-leader"
         };
         let nodes = values.iter().map(|(node, _)| *node).collect();
-        let cause =
-            Cause::new(ConsistencyPromise::Convergence.find_check_name(), kind).with_nodes(nodes);
+        let cause = Cause::new(ConsistencyPromise::Convergence.find_check_name(), kind)
+            .with_nodes(nodes)
+            .with_key(*key as u32);
 
         Convergence {
             verdict: (Verdict::Invalid, Some(difference), None),

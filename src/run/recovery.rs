@@ -9,7 +9,7 @@ use super::outcome::{CheckResult, LIVENESS, NOT_JUDGED};
 use crate::base::{ClientId, NodeId, SimDuration, SimTime};
 use crate::check::Verdict;
 use crate::engine::ClusterView;
-use crate::monitor::{CONVERGENCE, Monitor};
+use crate::monitor::{CONVERGENCE, Monitor, Subject};
 use crate::scenario::Scenario;
 
 /// The longest time that a node needed to handle its waiting requests.
@@ -34,6 +34,7 @@ pub(super) struct Cluster<'a> {
     /// True if a node has led during the run.
     pub(super) had_leader: bool,
     convergence: Box<ConvergenceCheck<'a>>,
+    find_stuck_subject: Box<dyn Fn(SimTime) -> Option<Subject> + 'a>,
     pub(super) quorum: usize,
     backlog: Backlog,
 }
@@ -51,6 +52,7 @@ impl<'a> Cluster<'a> {
             world,
             had_leader: monitor.leader_terms() > 0,
             convergence: Box::new(|since, nodes| monitor.convergence(since, nodes)),
+            find_stuck_subject: Box::new(|since| monitor.find_stuck_subject(since)),
             quorum,
             backlog,
         }
@@ -155,9 +157,10 @@ impl<'a> Cluster<'a> {
             detail: Some(detail),
             at: None,
         });
-        results
-            .causes
-            .push(Cause::new(name, kind).with_nodes(connected));
+
+        let subject = (self.find_stuck_subject)(since).filter(|_| !connected.is_empty());
+        let cause = Cause::new(name, kind).with_nodes(connected);
+        results.causes.push(cause.with_subject(subject));
     }
 
     /// A client with a short timeout gives up before it asks a second node.

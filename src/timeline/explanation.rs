@@ -9,8 +9,9 @@ use super::recording::{Delivery, FaultPeriod, Message, Recording, RolePeriod, St
 use super::topic::Topic;
 use crate::base::long_text::{fit_debug_text, shorten_message};
 use crate::base::{NodeId, SimDuration, SimTime};
+use crate::check::ConsistencyPromise;
 use crate::history::{Completion, Value};
-use crate::monitor::{EXCLUSIVE_LEASES, ObservationMeaning, Role};
+use crate::monitor::{CONVERGENCE, EXCLUSIVE_LEASES, ObservationMeaning, Role};
 use crate::run::{CheckResult, LIVENESS, Outcome, PANIC};
 
 const MAX_OPERATIONS: usize = 6;
@@ -28,8 +29,12 @@ pub(super) struct Explanation<'a> {
     /// The operations that have a sentence, in the order of the sentences.
     pub(super) listed_operations: Vec<usize>,
     pub(super) messages: BTreeSet<usize>,
-    /// The steps that the sentences are about.
+    /// The steps that the sentences are about, except those that only describe the final state.
     pub(super) steps: BTreeSet<usize>,
+    /// The cause begins at this time, unless a step or an operation is earlier.
+    cause_start: Option<SimTime>,
+    /// False if the sentences show only the failure, or if the recording lacks a part of the run.
+    is_cause_known: bool,
     /// The page gives each gap between these times a similar width.
     pub(super) times: BTreeSet<SimTime>,
     pub(super) failed_at: Option<SimTime>,
@@ -63,6 +68,8 @@ impl<'a> Explanation<'a> {
             listed_operations: Vec::new(),
             messages,
             steps: BTreeSet::new(),
+            cause_start: None,
+            is_cause_known: false,
             times,
             failed_at: None,
         };
@@ -126,13 +133,31 @@ impl<'a> Explanation<'a> {
             }
             Some(&(_, observation)) => Topic::of_clash(recording, operations, observation),
             None if check.name == PANIC && check.at.is_some() => Topic::of_panic(recording),
-            None => None,
+            None if recording.is_truncated => None,
+            None => explanation.explain_missing_recovery(check, outcome),
         };
-        if explanation.failed_at <= Some(recording.period.end) {
-            explanation.explain_provenance(topic);
+
+        // An observation that contradicts no other one shows only where the violation surfaced.
+        let is_lone_observation = violating.is_some() && recording.clashes.is_empty();
+        let has_trail = topic.is_some() || !is_lone_observation;
+        let has_failure = explanation.failed_at <= Some(recording.period.end);
+        let has_start = recording.period.start == SimTime::ZERO;
+        explanation.is_cause_known =
+            has_trail && has_failure && has_start && !recording.is_nondeterministic;
+
+        if has_failure {
+            let reporter = violating.map(|&(_, observation)| {
+                recording.find_observer(&recording.observations[observation])
+            });
+            explanation.explain_provenance(topic, reporter);
         }
 
         explanation.list_faults();
+        if !has_start {
+            let start = format_time(recording.period.start);
+            let text = format!("The timeline begins at {start}, and the cause may be earlier.");
+            explanation.add(0, text, None);
+        }
         if recording.is_nondeterministic {
             let text = "The protocol is not deterministic, so these events come from a different \
                  run of the seed.";
@@ -142,8 +167,49 @@ impl<'a> Explanation<'a> {
         explanation
     }
 
-    /// Returns the time of the first step that a sentence is about.
-    pub(super) fn find_first_time(&self) -> Option<SimTime> {
+    /// Says since when the cluster has stalled, or its replicas have differed.
+    fn explain_missing_recovery(
+        &mut self,
+        check: &CheckResult,
+        outcome: &Outcome,
+    ) -> Option<Topic> {
+        let convergence = [
+            CONVERGENCE.name,
+            ConsistencyPromise::Convergence.find_check_name(),
+        ];
+
+        if check.name == LIVENESS {
+            self.explain_stall(&outcome.history, check.at.unwrap_or(outcome.ended))
+        } else if convergence.contains(&check.name) {
+            self.explain_divergence(outcome.cause()?)
+        } else {
+            None
+        }
+    }
+
+    /// The cause is at `time`, or in a fault before it: one that is still active, or else the last.
+    pub(super) fn begin_cause_at(&mut self, time: SimTime) {
+        let faults = &self.recording.faults;
+        let begun = &faults[..faults.partition_point(|fault| fault.period.start <= time)];
+        let active = begun.iter().position(|fault| fault.period.end >= time);
+
+        self.cause_start = Some(time);
+        if let Some(index) = active.or(begun.len().checked_sub(1)) {
+            let FaultPeriod { period, text, .. } = &faults[index];
+            let start = format_time(period.start);
+
+            self.cause_start = Some(period.start);
+            let text = format!("A fault had begun at {start}: {text}.");
+            self.add(1, text, Some(Subject::Fault(index)));
+        }
+    }
+
+    /// Returns the time of the first step that a sentence gives as a cause.
+    pub(super) fn find_cause_time(&self) -> Option<SimTime> {
+        if !self.is_cause_known {
+            return None;
+        }
+
         let steps = self
             .steps
             .iter()
@@ -151,7 +217,7 @@ impl<'a> Explanation<'a> {
         let operations = self.listed_operations.iter();
         let calls = operations.map(|&index| self.operations.list[index].start);
 
-        steps.chain(calls).min()
+        steps.chain(calls).chain(self.cause_start).min()
     }
 
     pub(super) fn format_lines(&self) -> Vec<String> {
@@ -698,8 +764,8 @@ impl<'a> Explanation<'a> {
         self.explain_chain(last);
     }
 
-    /// Checks such as liveness and convergence fail because of missing events, so no step is the
-    /// cause.
+    /// Checks such as liveness and convergence fail because of missing events, so no step violates
+    /// them.
     fn explain_final_state(&mut self, check: &CheckResult) {
         let recording = self.recording;
         let operations = &self.operations.list;
@@ -731,6 +797,9 @@ impl<'a> Explanation<'a> {
         for lane in 0..recording.nodes.min(MAX_NODES) {
             self.explain_final_state_of_node(lane, since);
         }
+
+        // These steps show the effect of the failure, so its history must not begin with them.
+        self.steps.clear();
     }
 
     fn explain_final_state_of_node(&mut self, lane: usize, since: SimTime) {
@@ -861,7 +930,7 @@ fn describe_local_step(recording: &Recording, step: usize) -> String {
     }
 }
 
-fn describe_role(period: &RolePeriod) -> String {
+pub(super) fn describe_role(period: &RolePeriod) -> String {
     let role = period.name_role();
     if period.term.is_empty() {
         role.to_owned()

@@ -28,6 +28,7 @@ mod anomalies;
 mod causes;
 mod chrome;
 mod debug_text;
+mod divergence;
 mod explanation;
 mod fault_periods;
 mod operations;
@@ -38,8 +39,11 @@ mod recording;
 mod restarts;
 mod sampler;
 mod shiviz;
+mod stalls;
 mod states;
+mod subjects;
 mod topic;
+mod unnamed_hashes;
 mod workloads;
 
 use std::io::{self, Write};
@@ -49,7 +53,6 @@ use crate::base::{Seed, SimTime};
 use crate::check::transactions::Anomaly;
 use crate::check::{CheckInput, LevelViolation, Report, Verdict};
 use crate::history::{History, OutcomeCounts};
-use crate::monitor::CONVERGENCE;
 use crate::run::{LIVENESS, Outcome, Watcher, catch_panic};
 use crate::scenario::Scenario;
 use explanation::Explanation;
@@ -172,14 +175,11 @@ impl Timeline {
         Explanation::of_run(&self.recording, &self.operations, outcome).format_lines()
     }
 
-    /// Returns the time of the earliest event in the explanation of the failure. A trace from this
-    /// time on contains the cause. The checks of liveness and convergence have no such event.
+    /// Returns the time of the earliest event that the explanation gives as a cause of the failure.
+    /// If the result is `None`, the cause is not known, and only the whole trace is sure to contain
+    /// it.
     pub fn find_cause_time(&self, outcome: &Outcome) -> Option<SimTime> {
-        let check = outcome.violation()?.name;
-        if check == LIVENESS || check == CONVERGENCE.name {
-            return None;
-        }
-        Explanation::of_run(&self.recording, &self.operations, outcome).find_first_time()
+        Explanation::of_run(&self.recording, &self.operations, outcome).find_cause_time()
     }
 
     /// Returns the content of `timeline.html`.

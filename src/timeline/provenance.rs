@@ -1,4 +1,4 @@
-//! Follows the entry or key of a failure through the nodes that held it.
+//! Follows the entry, key or other subject of a failure through the nodes that held it.
 //!
 //! The messages before a violation rarely show its cause if the state was damaged earlier. The
 //! history of the subject does: where it was created, copied, dropped, overwritten or applied again.
@@ -50,8 +50,9 @@ pub(super) struct Provenance<'a> {
 }
 
 impl Explanation<'_> {
-    /// Without a topic, the history contains only restarts.
-    pub(super) fn explain_provenance(&mut self, topic: Option<Topic>) {
+    /// Without a topic, the history contains the restarts that lost state, or else the state of the
+    /// node `reporter`.
+    pub(super) fn explain_provenance(&mut self, mut topic: Option<Topic>, reporter: Option<usize>) {
         let recording = self.recording;
         let count = recording
             .steps
@@ -70,14 +71,27 @@ impl Explanation<'_> {
             damaging_steps: BTreeSet::new(),
         };
 
+        if let Some(Topic::Stall(_)) = topic {
+            provenance.involved.extend(0..recording.nodes);
+        }
+
         let first_step = self.steps.first().copied().unwrap_or(0);
         let has_restarts = provenance.follow_restarts(topic.as_ref(), first_step);
+        if topic.is_none() && !has_restarts {
+            topic = reporter.map(Topic::Node);
+        }
+
         match &topic {
             Some(Topic::Entry { lane, group, index }) => {
                 provenance.follow_entry(*lane, *group, *index);
             }
             Some(Topic::Key(key)) => provenance.follow_key(key),
+            Some(Topic::DivergentKey { key, lanes, step }) => {
+                provenance.follow_divergent_key(*key, lanes, *step);
+            }
+            Some(Topic::Subject(subject)) => provenance.follow_subject(subject),
             Some(Topic::Node(lane)) => provenance.follow_node(*lane),
+            Some(Topic::Stall(since)) => provenance.follow_stall(*since),
             None => {}
         }
 
@@ -240,7 +254,7 @@ impl<'a> Provenance<'a> {
     }
 
     /// Only the first damaging steps get the highest rank.
-    fn rank_damage(&mut self, step: usize) -> Rank {
+    pub(super) fn rank_damage(&mut self, step: usize) -> Rank {
         if self.damaging_steps.len() < MAX_DAMAGING_STEPS {
             self.damaging_steps.insert(step);
         }
@@ -252,7 +266,7 @@ impl<'a> Provenance<'a> {
         }
     }
 
-    fn rank_copy(&self, lane: usize) -> Rank {
+    pub(super) fn rank_copy(&self, lane: usize) -> Rank {
         if self.involved.contains(&lane) {
             Rank::Context
         } else {
@@ -295,6 +309,7 @@ impl<'a> Provenance<'a> {
 
         self.follow_repeated_appends(peer, group, index);
         self.follow_commits(peer, group, index, &holders);
+        self.follow_skips(peer, group, index);
         self.follow_snapshots(first_step, group, index);
         self.follow_disk_faults(first_step);
     }
@@ -332,6 +347,45 @@ impl<'a> Provenance<'a> {
         }
     }
 
+    /// Reports the step at which the node `lane` went past the entry without applying it, and the
+    /// step that had left its state machine before the entry.
+    fn follow_skips(&mut self, lane: usize, group: Group, index: u64) {
+        let recording = self.recording;
+        let name = Part::Entry(group, index).format_name();
+        let mut previous = None;
+
+        for observation in &recording.observations {
+            let step = observation.origin.created_in;
+            let is_own = recording.steps[step].lane == lane && observation.group == group;
+            let Some(event) = observation
+                .event
+                .filter(|_| is_own && step <= self.last_step)
+            else {
+                continue;
+            };
+            let Some(applied) = event.find_applied_index() else {
+                continue;
+            };
+
+            if let Some((before, earlier)) = previous.replace((applied, step))
+                && before < index
+                && event.skips_entry(index)
+            {
+                let rank = if recording.steps[earlier].is_restart {
+                    self.rank_damage(earlier)
+                } else {
+                    Rank::Context
+                };
+                self.add(earlier, rank, format!("left {name} unapplied"));
+                self.add(
+                    step,
+                    Rank::Origin,
+                    format!("applied entry {applied} without {name}"),
+                );
+            }
+        }
+    }
+
     /// A snapshot replaces entries and the state machine without a step for each entry.
     fn follow_snapshots(&mut self, first_step: usize, group: Group, index: u64) {
         let changes = self.list_changes();
@@ -361,7 +415,7 @@ impl<'a> Provenance<'a> {
     }
 
     /// A node reports nothing about a write that fails, so no change of its state shows the fault.
-    fn follow_disk_faults(&mut self, first_step: usize) {
+    pub(super) fn follow_disk_faults(&mut self, first_step: usize) {
         let mut lanes = self.involved.clone();
         for step in first_step..=self.last_step {
             let Step { kind, lane, .. } = self.recording.steps[step];
@@ -626,7 +680,7 @@ impl<'a> Provenance<'a> {
     }
 
     /// A node that does not show its values may have lost them in any restart.
-    fn follow_starts(&mut self, first_step: usize) {
+    pub(super) fn follow_starts(&mut self, first_step: usize) {
         let recording = self.recording;
         let mut lanes = self.involved.clone();
 
@@ -638,13 +692,19 @@ impl<'a> Provenance<'a> {
                 continue;
             }
 
-            let is_record = |part| matches!(part, Part::Record(..));
-            let effect = match recording.states.read_parts(lane, step, is_record).len() {
-                1 => "had 1 record on its disk".to_owned(),
-                count => format!("had {count} records on its disk"),
-            };
-            self.add(step, Rank::Context, effect);
+            self.add_start(step, Rank::Context);
         }
+    }
+
+    pub(super) fn add_start(&mut self, step: usize, rank: Rank) {
+        let Recording { steps, states, .. } = self.recording;
+        let is_record = |part| matches!(part, Part::Record(..));
+
+        let effect = match states.read_parts(steps[step].lane, step, is_record).len() {
+            1 => "had 1 record on its disk".to_owned(),
+            count => format!("had {count} records on its disk"),
+        };
+        self.add(step, rank, effect);
     }
 
     /// Without any state of the nodes, the messages show which nodes have learned of a write.

@@ -10,9 +10,12 @@ use super::recording::{
     Cause, Delivery, Message, Observation, Origin, Recording, RolePeriod, Step,
 };
 use super::sampler::StateSampler;
+use super::unnamed_hashes::name_hashes_by_requests;
 use crate::base::{Address, ClientId, Digest, NodeId, Seed, SimTime};
 use crate::engine::LossCause;
-use crate::monitor::{HashNames, ObservationId, ObservationMeaning, ObservationSummary, Role};
+use crate::monitor::{
+    HashNames, ObservationId, ObservationMeaning, ObservationSummary, Role, Subject,
+};
 use crate::run::{
     LIMITS, MessageDetail, NodeRoles, Outcome, PANIC, RunDetail, Watcher, catch_panic,
     describe_message_loss,
@@ -147,6 +150,7 @@ impl<'a> RunRecorder<'a> {
             recording.period.start = recording.period.end;
         }
 
+        name_hashes_by_requests(&mut recording, &hash_names);
         recording.faults = faults.finish();
         recording.states = samples.finish(&recording, &hash_names);
         recording
@@ -381,10 +385,12 @@ impl<'a> RunRecorder<'a> {
         let ObservationSummary {
             kind,
             key,
+            mut subjects,
             meaning,
             event,
             group,
         } = summary;
+        subjects.extend(Subject::take_named());
         let origin = self.find_origin_of_output(lane);
 
         if let ObservationMeaning::Role(role, term) = &meaning {
@@ -409,6 +415,7 @@ impl<'a> RunRecorder<'a> {
             text: shorten_debug_text(&replace_hashes(text, &self.hash_names)),
             kind,
             key,
+            subjects,
             meaning,
             event,
             group,
@@ -434,6 +441,7 @@ impl<'a> RunRecorder<'a> {
             roles.push(RolePeriod {
                 lane,
                 period: self.now..SimTime::MAX,
+                first_step: self.nodes[lane].last_step,
                 role,
                 term,
             });

@@ -8,7 +8,7 @@ use super::states::{Group, States};
 use crate::base::{Address, LinkId, NodeId, SimTime};
 use crate::check::SelectedModel;
 use crate::history::Value;
-use crate::monitor::{ObservationMeaning, Role, StateEvent};
+use crate::monitor::{ObservationMeaning, Role, StateEvent, Subject};
 use crate::process::RequestId;
 use crate::run::NodeRoles;
 use crate::scenario::Scenario;
@@ -105,6 +105,7 @@ pub(super) struct Observation {
     pub(super) text: String,
     pub(super) kind: u64,
     pub(super) key: Option<Value>,
+    pub(super) subjects: Vec<Subject>,
     pub(super) meaning: ObservationMeaning,
     pub(super) event: Option<StateEvent>,
     pub(super) group: Group,
@@ -114,6 +115,8 @@ pub(super) struct RolePeriod {
     pub(super) lane: usize,
     /// An open period ends at [`SimTime::MAX`].
     pub(super) period: Range<SimTime>,
+    /// `None` if the node took the role before the recording began.
+    pub(super) first_step: Option<usize>,
     pub(super) role: Role,
     /// For example, `term 3` or `ballot 2.1`.
     pub(super) term: String,

@@ -54,7 +54,9 @@ impl<'a> Provenance<'a> {
             let mut losses = self.list_losses(restart);
             losses.retain(|loss| {
                 let is_variable = matches!(loss.part, Part::Durable(..));
-                is_variable || concerns(loss) || (topic.is_none() && is_involved)
+                is_variable
+                    || concerns(loss)
+                    || (is_involved && !topic.is_some_and(Topic::knows_its_state))
             });
 
             // A record is only the form in which the disk holds the other parts.

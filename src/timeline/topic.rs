@@ -1,12 +1,13 @@
-//! Finds the entry or the key that a failure is about.
+//! Finds the entry, key or other subject that a failure is about.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::operations::{Operations, PlacedOperation};
 use super::recording::{Observation, Recording};
 use super::states::{Change, Group, Part};
+use crate::base::SimTime;
 use crate::history::Value;
-use crate::monitor::{LogEvent, SlotEvent, StateEvent};
+use crate::monitor::{LogEvent, SlotEvent, StateEvent, Subject};
 
 pub(super) enum Topic {
     /// A position in the log of `lane` and its peers.
@@ -16,8 +17,17 @@ pub(super) enum Topic {
         index: u64,
     },
     Key(FollowedKey),
+    /// The replicas on `lanes` have held different values of the key from `step` on.
+    DivergentKey {
+        key: u32,
+        lanes: Vec<usize>,
+        step: usize,
+    },
+    Subject(Subject),
     /// The state of a node whose handler has panicked.
     Node(usize),
+    /// The cluster, from the time of its last progress on.
+    Stall(SimTime),
 }
 
 pub(super) struct FollowedKey {
@@ -44,6 +54,13 @@ impl Topic {
         let earlier = recording.clashes.iter().find(|&&clash| clash < violating);
         let first = earlier.map_or(last, |&clash| &recording.observations[clash]);
 
+        // Without this rule, a harmless difference between the two logs would be the topic.
+        let names_state = |other: &Observation| other.event.is_some() || other.key.is_some();
+        let subject = find_subject(first, last).cloned().map(Topic::Subject);
+        if subject.is_some() && !names_state(first) && !names_state(last) {
+            return subject;
+        }
+
         if let Some(index) = find_entry(recording, first, last) {
             return Some(Topic::Entry {
                 lane: recording.find_observer(last),
@@ -60,6 +77,10 @@ impl Topic {
                 writes: Vec::new(),
                 first_step: chain[0],
             }));
+        }
+
+        if subject.is_some() {
+            return subject;
         }
 
         // The observations of a protocol's own invariant may quote the requests of clients.
@@ -125,8 +146,16 @@ impl Topic {
                 format!("key {}", key.to_short_text())
             }
             Topic::Key(_) => "the written values".to_owned(),
+            Topic::DivergentKey { key, .. } => Part::Key(*key).format_name(),
+            Topic::Subject(subject) => subject.to_string(),
             Topic::Node(lane) => recording.label_lane(*lane),
+            Topic::Stall(_) => "the stall".to_owned(),
         }
+    }
+
+    /// Returns true if `concerns` recognizes all entries and records of the topic.
+    pub(super) fn knows_its_state(&self) -> bool {
+        matches!(self, Topic::Entry { .. } | Topic::Key(_) | Topic::Node(_))
     }
 
     /// Returns true if the value that `change` has replaced belongs to the topic.
@@ -137,6 +166,9 @@ impl Topic {
                 Part::Entry(own, at) | Part::Promise(own, at),
             ) => (own, at) == (*group, *index) && recording.are_in_same_group([*lane, change.lane]),
             (Topic::Node(lane), _) => *lane == change.lane,
+            (Topic::Subject(subject), _) => change.previous.is_some_and(|previous| {
+                recording.has_reported(recording.states.changes[previous].step, subject)
+            }),
             (Topic::Key(key), Part::Register(_)) => key.is_stored_in(change.part),
             (Topic::Key(key), Part::Entry(..) | Part::Record(..)) => {
                 let old = recording.states.find_old_value(change);
@@ -167,9 +199,22 @@ impl FollowedKey {
     }
 }
 
+/// Prefers a subject of both observations, and then one of the violating observation.
+fn find_subject<'a>(first: &'a Observation, last: &'a Observation) -> Option<&'a Subject> {
+    let shared = last
+        .subjects
+        .iter()
+        .find(|subject| first.subjects.contains(subject));
+    shared.or(last.subjects.first()).or(first.subjects.first())
+}
+
 /// Prefers the first entry in which the logs of the two observers differ, because later entries
 /// differ only as a result.
 fn find_entry(recording: &Recording, first: &Observation, last: &Observation) -> Option<u64> {
+    if let Some(skipped) = find_skipped_entry(recording, first, last) {
+        return Some(skipped);
+    }
+
     let named = [last, first].map(|observation| find_index(observation.event?));
     let is_slot = matches!(last.event, Some(StateEvent::Slot { .. }));
     let has_events = first.event.is_some() || last.event.is_some();
@@ -191,6 +236,50 @@ fn find_entry(recording: &Recording, first: &Observation, last: &Observation) ->
     let indices = one.entries.keys().chain(other.entries.keys()).copied();
 
     indices.filter(differs).min().or(named[0]).or(named[1])
+}
+
+/// If a node has applied an entry too early, the entry itself is sound. The first one that it has
+/// skipped is not.
+fn find_skipped_entry(
+    recording: &Recording,
+    first: &Observation,
+    last: &Observation,
+) -> Option<u64> {
+    let is_same_node = recording.find_observer(first) == recording.find_observer(last);
+    let next = first.event?.find_applied_index()?.checked_add(1)?;
+
+    (is_same_node && last.event?.skips_entry(next)).then_some(next)
+}
+
+impl StateEvent {
+    /// Returns the last index in the state machine after the event, if the event changes it.
+    pub(super) fn find_applied_index(self) -> Option<u64> {
+        match self {
+            StateEvent::Log(LogEvent::Recovered)
+            | StateEvent::Slot {
+                event: SlotEvent::Recovered,
+                ..
+            } => Some(0),
+            StateEvent::Log(LogEvent::Applied { .. } | LogEvent::Restored { .. })
+            | StateEvent::Slot {
+                event: SlotEvent::Applied { .. } | SlotEvent::Restored { .. },
+                ..
+            } => find_index(self),
+            _ => None,
+        }
+    }
+
+    /// Returns true if the event applies an entry after `next`, the first one that is not applied.
+    pub(super) fn skips_entry(self, next: u64) -> bool {
+        match self {
+            StateEvent::Log(LogEvent::Applied { index, .. }) => index > next,
+            StateEvent::Slot {
+                event: SlotEvent::Applied { slot, .. },
+                ..
+            } => slot > next,
+            _ => false,
+        }
+    }
 }
 
 struct Log<'a> {

@@ -17,7 +17,7 @@ use super::store::{AgencyState, Current, Entry, Health, Mode, Plan, ServerRecord
 use crate::base::keys::CheckSpec;
 use crate::base::{NodeId, SimTime};
 use crate::monitor::{
-    Evidence, Monitor, ObservationId, ObservationSummary, Observations, Violations,
+    Evidence, Monitor, ObservationId, ObservationSummary, Observations, Subject, Violations,
 };
 
 /// `clock` is the time on the clock of the reporting node.
@@ -134,6 +134,45 @@ pub(crate) enum Event {
         role: Role,
     },
     Counted(&'static str, u64),
+}
+
+impl Event {
+    fn list_subjects(&self) -> Vec<Subject> {
+        match self {
+            Event::LearnedTerm { shard, .. }
+            | Event::Loaded { shard, .. }
+            | Event::TookOver { shard, .. }
+            | Event::Accepted { shard, .. }
+            | Event::ServedRead { shard, .. }
+            | Event::Dropped { shard, .. }
+            | Event::Follows { shard, .. }
+            | Event::Synchronised { shard }
+            | Event::Refused { shard, .. } => vec![Subject::new("shard", shard)],
+            Event::FirstHeartbeat { server } | Event::Judged { server, .. } => {
+                vec![Subject::new("server", server)]
+            }
+            Event::Logged { .. } | Event::CaughtUp { .. } => {
+                vec![Subject::without_id("the logs of the primaries")]
+            }
+            Event::Transacted { transaction, .. } => {
+                let updates = transaction.updates.iter();
+                let mut subjects: Vec<Subject> = updates.filter_map(name_subject).collect();
+                subjects.push(Subject::without_id("the Agency"));
+                subjects
+            }
+            _ => Vec::new(),
+        }
+    }
+}
+
+fn name_subject(entry: &Entry) -> Option<Subject> {
+    match entry {
+        Entry::Plan(shard, _) | Entry::Current(shard, _) => Some(Subject::new("shard", shard)),
+        Entry::Server(server, _) | Entry::Health(server, _) | Entry::RebootId(server, _) => {
+            Some(Subject::new("server", server))
+        }
+        Entry::Target(_) | Entry::Command(..) => None,
+    }
 }
 
 const ONE_LEADER: CheckSpec = CheckSpec {
@@ -381,7 +420,10 @@ impl Monitor<Event> for ClusterMonitor {
             Event::Stored { key, .. } | Event::Acknowledged { key, .. } => {
                 summary.with_key(i64::from(key))
             }
-            _ => summary,
+            _ => event
+                .list_subjects()
+                .into_iter()
+                .fold(summary, ObservationSummary::with_subject),
         }
     }
 

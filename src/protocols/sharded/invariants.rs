@@ -232,21 +232,25 @@ impl ShardInvariants {
             }
         }
 
-        for shard in self.map.shards.iter() {
-            let Some(Move { id, .. }) = shard.moving else {
-                continue;
-            };
-
+        if let Some((range, id)) = self.find_stuck_move(since, pause) {
             let latest = self.progress[&id];
-            if latest + pause < since {
-                let range = shard.range;
-                return Err(format!(
-                    "move {id:?} of the keys {range:?} has made no progress since {latest}"
-                ));
-            }
+            return Err(format!(
+                "move {id:?} of the keys {range:?} has made no progress since {latest}"
+            ));
         }
 
         Ok(())
+    }
+
+    pub(super) fn find_stuck_move(
+        &self,
+        since: SimTime,
+        pause: SimDuration,
+    ) -> Option<(KeyRange, MoveId)> {
+        self.map.shards.iter().find_map(|shard| {
+            let Move { id, .. } = shard.moving?;
+            (self.progress[&id] + pause < since).then_some((shard.range, id))
+        })
     }
 
     /// Returns the end and the group of the served range that contains `key`.

@@ -16,7 +16,7 @@ use super::{Config, GroupId, GroupProtocol, Layout, ReplicaId, ShardMap, ShardSt
 use crate::base::keys::CheckSpec;
 use crate::base::{GroupNames, NodeId, SimTime, name_nodes_of_group};
 use crate::monitor::{
-    Evidence, Monitor, ObservationId, ObservationSummary, ProtocolEvents, Violations,
+    Evidence, Monitor, ObservationId, ObservationSummary, ProtocolEvents, Subject, Violations,
 };
 use crate::placement::Server;
 use crate::process::Either;
@@ -326,12 +326,35 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>
             Observation::Store(_, event @ StoreEvent::Wrote { key, .. }) => {
                 ObservationSummary::new(event).with_key(i64::from(*key))
             }
+            Observation::Store(_, event @ StoreEvent::Stepped { id, .. }) => {
+                ObservationSummary::new(event).with_subject(Subject::new("move", id))
+            }
+            Observation::Map(map) => {
+                let mut summary = ObservationSummary::new(event);
+                for moving in map.shards.iter().filter_map(|shard| shard.moving) {
+                    summary = summary.with_subject(Subject::new("move", moving.id));
+                }
+                summary.with_subject(Subject::without_id("the shard map"))
+            }
             _ => ObservationSummary::new(event),
         }
     }
 
     fn convergence(&self, since: SimTime, _: &[NodeId]) -> Option<Result<(), String>> {
         Some(self.shards.check_progress(since, self.config.cleanup_delay))
+    }
+
+    fn find_stuck_subject(&self, since: SimTime) -> Option<Subject> {
+        // Without a stuck move, the map has rolled several moves back.
+        Some(
+            match self
+                .shards
+                .find_stuck_move(since, self.config.cleanup_delay)
+            {
+                Some((_, id)) => Subject::new("move", id),
+                None => Subject::without_id("the shard map"),
+            },
+        )
     }
 
     fn leader_terms(&self) -> u64 {

@@ -235,3 +235,24 @@ pub(super) enum Event {
     /// A coordinator needs no further vote or acknowledgement.
     Forgot(TxnId),
 }
+
+impl Event {
+    pub(super) fn list_transactions(&self) -> Vec<TxnId> {
+        match self {
+            Event::CoordinatorStarted { open, .. } => open.clone(),
+            Event::ParticipantStarted { prepared, .. } => {
+                prepared.iter().map(|(txn, ..)| *txn).collect()
+            }
+            Event::Forced(_) => Vec::new(),
+            Event::Locked { txn, .. }
+            | Event::VotesRequested { txn, .. }
+            | Event::VotedYes { txn, .. }
+            | Event::VotedReadOnly { txn, .. }
+            | Event::DecidedCommit(txn)
+            | Event::DecidedAbort(txn, _)
+            | Event::Announced(txn, _)
+            | Event::Finished { txn, .. }
+            | Event::Forgot(txn) => vec![*txn],
+        }
+    }
+}

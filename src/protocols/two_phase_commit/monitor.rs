@@ -13,7 +13,7 @@ use super::node::Observation;
 use crate::base::{NodeId, SimTime, name_nodes_of_role};
 use crate::monitor::{
     LogEvent, LogMonitors, Monitor, ObservationSummary, ProtocolEvents, SlotEvent, SlotMonitors,
-    Violations,
+    Subject, Violations,
 };
 use crate::process::Either;
 
@@ -196,6 +196,30 @@ impl CommitMonitor {
         }
     }
 
+    /// Returns a transaction that has been unfinished since before `since`, and says what it lacks.
+    fn find_stuck_transaction(&self, since: SimTime) -> Option<(TxnId, String)> {
+        let mut prepared = self.blocking.list_branches();
+        if let Some((txn, branch, at)) = prepared.find(|(_, _, at)| *at < since) {
+            let site = branch.site();
+            let problem =
+                format!("{site:?} voted yes for {txn:?} at {at}, and still waits for the outcome");
+            return Some((txn, problem));
+        }
+
+        if let Some((branch, (txn, at))) = self.unvoted.iter().find(|(_, (_, at))| *at < since) {
+            let site = branch.site();
+            let problem = format!(
+                "{site:?} executed {txn:?} at {at}, and still holds its locks without a vote"
+            );
+            return Some((*txn, problem));
+        }
+
+        let (txn, at) = self.open.iter().find(|(_, at)| **at < since)?;
+        let site = txn.site();
+        let problem = format!("{site:?} has had {txn:?} open since {at}, and cannot forget it");
+        Some((*txn, problem))
+    }
+
     /// Returns the position of the node's site, and the node's id in its group.
     fn find_member(&self, node: NodeId) -> (usize, NodeId) {
         let position = self.layout.find_position(self.layout.find_site(node));
@@ -211,6 +235,10 @@ impl CommitMonitor {
         raft.chain(self.multi_paxos.iter().map(of_multi_paxos))
             .sum()
     }
+}
+
+fn name_transaction(txn: TxnId) -> Subject {
+    Subject::new("transaction", txn)
 }
 
 fn observe_in_group<O>(
@@ -277,7 +305,13 @@ impl Monitor<Observation> for CommitMonitor {
 
     fn summarize(&self, observation: &Observation) -> ObservationSummary {
         match observation {
-            Observation::Site(event) => ObservationSummary::new(event),
+            Observation::Site(event) => {
+                let mut summary = ObservationSummary::new(event);
+                for txn in event.list_transactions() {
+                    summary = summary.with_subject(name_transaction(txn));
+                }
+                summary
+            }
             Observation::Group(event) => {
                 let (position, _) = self.find_member(NodeId(event.first_node));
                 let summary = match &event.inner {
@@ -292,29 +326,13 @@ impl Monitor<Observation> for CommitMonitor {
     /// Clients also get responses if all transactions on a key abort, so `liveness` would not find
     /// a lock that is never released.
     fn convergence(&self, since: SimTime, _: &[NodeId]) -> Option<Result<(), String>> {
-        let mut prepared = self.blocking.list_branches();
-        if let Some((txn, branch, at)) = prepared.find(|(_, _, at)| *at < since) {
-            let site = branch.site();
-            return Some(Err(format!(
-                "{site:?} voted yes for {txn:?} at {at}, and still waits for the outcome"
-            )));
-        }
+        let stuck = self.find_stuck_transaction(since);
+        Some(stuck.map_or(Ok(()), |(_, problem)| Err(problem)))
+    }
 
-        if let Some((branch, (txn, at))) = self.unvoted.iter().find(|(_, (_, at))| *at < since) {
-            let site = branch.site();
-            return Some(Err(format!(
-                "{site:?} executed {txn:?} at {at}, and still holds its locks without a vote"
-            )));
-        }
-
-        if let Some((txn, at)) = self.open.iter().find(|(_, at)| **at < since) {
-            let site = txn.site();
-            return Some(Err(format!(
-                "{site:?} has had {txn:?} open since {at}, and cannot forget it"
-            )));
-        }
-
-        Some(Ok(()))
+    fn find_stuck_subject(&self, since: SimTime) -> Option<Subject> {
+        let (txn, _) = self.find_stuck_transaction(since)?;
+        Some(name_transaction(txn))
     }
 
     fn leader_terms(&self) -> u64 {

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use super::{Path, Position, SessionId, Transaction, WorkerEvent};
+use super::{Body, Call, Change, Path, Position, Response, SessionId, Transaction, WorkerEvent};
 use crate::base::NodeId;
-use crate::monitor::LogEvent;
+use crate::monitor::{LogEvent, Subject};
 
 /// An observation of a node. A `state` is a hash of the tree and the sessions.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -38,6 +38,38 @@ pub enum Event {
     UnexpectedPacket,
     /// An observation of a node with the role `workers`.
     Worker(WorkerEvent),
+}
+
+impl Event {
+    pub(super) fn list_subjects(&self) -> Vec<Subject> {
+        let name_znode = |path: &Path| Subject::new("znode", path);
+        let lock = Subject::without_id("the lock");
+
+        match self {
+            Event::Applied { transaction, .. } => match &transaction.body {
+                Body::Changes(changes) => {
+                    let paths = changes.iter().map(Change::path);
+                    paths.map(name_znode).collect()
+                }
+                Body::CloseSession(paths) => paths.iter().map(name_znode).collect(),
+                Body::OpenSession(_) | Body::Refused(_) => Vec::new(),
+            },
+            Event::Ephemerals { znodes, .. } => {
+                znodes.iter().map(|(_, path)| name_znode(path)).collect()
+            }
+            Event::ProposedEpoch { .. } | Event::Synchronised(_) | Event::Serving { .. } => {
+                vec![Subject::without_id("the epochs")]
+            }
+            Event::Worker(WorkerEvent::Received { call, response }) => match (call, response) {
+                (_, Response::WatchFired(fired)) => vec![name_znode(&fired.path)],
+                (Some(Call::Read { path, .. }), _) => vec![name_znode(path)],
+                _ => Vec::new(),
+            },
+            Event::Worker(WorkerEvent::Holds(path)) => vec![lock, name_znode(path)],
+            Event::Worker(_) => vec![lock],
+            Event::Log(_) | Event::Appended(_) | Event::UnexpectedPacket => Vec::new(),
+        }
+    }
 }
 
 /// How a learner takes over the history of its leader.

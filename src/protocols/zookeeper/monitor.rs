@@ -305,7 +305,7 @@ impl Monitor<Event> for ZooKeeperMonitor {
 
     fn summarize(&self, event: &Event) -> ObservationSummary {
         let summary = ObservationSummary::new(event);
-        match event {
+        let summary = match event {
             Event::Log(own @ LogEvent::Role { role, term }) => ObservationSummary::new(own)
                 .with_log_event(*own)
                 .with_role(*role, format_args!("epoch {term}")),
@@ -316,7 +316,10 @@ impl Monitor<Event> for ZooKeeperMonitor {
                 .with_log_event(convert_applied(transaction, *state))
                 .with_applied_command(),
             _ => summary,
-        }
+        };
+
+        let subjects = event.list_subjects().into_iter();
+        subjects.fold(summary, ObservationSummary::with_subject)
     }
 
     fn leader_terms(&self) -> u64 {

@@ -161,9 +161,10 @@ fn explanation_contains_the_first_step_that_a_bug_changed() {
             list_explained_events(&timeline.render_page(&outcome, &PageNotes::default()));
 
         let (event, at) = find_first_changed_event(&scenario);
+        let cause = timeline.find_cause_time(&outcome);
         let is_explained = explained.contains(&event);
         println!(
-            "{bug}: event {event} at {at} is {}; {lines} lines, {} of {} events",
+            "{bug}: event {event} at {at} is {}; {lines} lines, {} of {} events; cause at {cause:?}",
             if is_explained { "explained" } else { "missing" },
             explained.len(),
             outcome.counters.events
@@ -173,7 +174,6 @@ fn explanation_contains_the_first_step_that_a_bug_changed() {
             too_long.push(bug.clone());
         }
         if is_explained {
-            let cause = timeline.find_cause_time(&outcome);
             assert!(cause.is_none_or(|cause| cause <= at), "{bug}: {cause:?}");
         } else {
             missed.push(bug);

@@ -20,7 +20,7 @@ fn explain(folder: &Folder, scenario: &str) -> String {
 }
 
 #[track_caller]
-fn assert_contains_in_order(text: &str, parts: &[&str]) {
+pub(super) fn assert_contains_in_order(text: &str, parts: &[&str]) {
     parts.iter().fold(text, |rest, part| {
         rest.split_once(part)
             .unwrap_or_else(|| panic!("{part}:\n{text}"))

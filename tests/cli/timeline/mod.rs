@@ -6,6 +6,7 @@ mod causes;
 mod chrome_flows;
 mod commands;
 mod explanations;
+mod histories;
 mod lost_messages;
 mod own_protocol;
 mod roles;
@@ -56,7 +57,7 @@ fn read_columns(page: &str) -> Value {
     read_block(page, "columns")
 }
 
-fn read_block(page: &str, id: &str) -> Value {
+pub(crate) fn read_block(page: &str, id: &str) -> Value {
     const ALPHABET: &str = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     let digits: Vec<usize> = find_script(page, id)
         .chars()

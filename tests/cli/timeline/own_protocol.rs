@@ -5,6 +5,7 @@ use std::fmt;
 
 use atropos::base::keys::CheckSpec;
 use atropos::check::Verdict;
+use atropos::monitor::Invariants;
 use atropos::prelude::*;
 use atropos::scenario::{Source, read};
 use atropos::sweep::{Interrupt, run_guarded};
@@ -102,12 +103,15 @@ impl Monitor<Issued> for TicketMonitor {
 struct ExactMonitor {
     issuers: BTreeMap<u64, NodeId>,
     earlier: Observations<Issued>,
+    /// Can name the subjects of the observations.
+    invariants: Invariants<Issued>,
     violations: Violations,
 }
 
 impl Monitor<Issued> for ExactMonitor {
     fn observe(&mut self, at: SimTime, node: NodeId, issued: &Issued) {
         self.earlier.record(node, issued);
+        self.invariants.observe(at, node, issued);
 
         if let Some(first) = self.issuers.insert(issued.0, node) {
             let evidence = Evidence::new("issued-twice", "see ticket 6")
@@ -122,10 +126,20 @@ impl Monitor<Issued> for ExactMonitor {
     }
 }
 
+fn name_ticket((): &mut (), origin: Origin, issued: &Issued) -> Result<(), String> {
+    origin.name_subject("ticket", issued.0);
+    Ok(())
+}
+
 fn run_with_evidence(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
+    let mut monitor = ExactMonitor::default();
+    if scenario.protocol == "subjects" {
+        monitor.invariants = Invariants::new().with_invariant(UNIQUE, name_ticket);
+    }
+
     let simulation = Simulation::<Ring, _, _>::new(Bug::RepeatsTicketAt(seed.0));
     simulation
-        .with_monitor(ExactMonitor::default())
+        .with_monitor(monitor)
         .run(scenario, seed, watcher)
 }
 
@@ -190,6 +204,48 @@ fn own_invariant_is_explained_by_its_clashes() {
 }
 
 #[test]
+fn subject_of_an_own_invariant_has_a_history() {
+    let protocol = Protocol::new("subjects", "A ring.", run_with_evidence);
+    let (outcome, timeline) = record(
+        &Registry::builtin().with(protocol),
+        &format_scenario("subjects", 7),
+    );
+
+    let expected = [
+        "History of ticket 2:",
+        "  At 0.002s, n2 received `Token` from n1, and reported `Issued(2)`.",
+        "  At 0.007s, n1 received `Token` from n0, and reported `Issued(2)`.",
+    ];
+    let lines = timeline.explain_failure(&outcome);
+    assert_eq!(lines[lines.len() - 3..], expected);
+}
+
+#[test]
+fn long_run_has_a_cause_only_if_its_start_is_recorded() {
+    let registry = Registry::builtin().with(Protocol::new("exact", "A ring.", run_with_evidence));
+    let text = format_scenario("exact", 100);
+    let (outcome, whole) = record(&registry, &text);
+    assert_eq!(
+        whole.find_cause_time(&outcome),
+        Some(SimTime::from_ns(92_000_000))
+    );
+
+    let source = Source {
+        path: "test.toml",
+        name: "test".into(),
+        text: text.as_bytes(),
+    };
+    let scenario = read(source, &registry.specs()).unwrap();
+
+    for period in [50_000_000..u64::MAX, 0..50_000_000] {
+        let period = SimTime::from_ns(period.start)..SimTime::from_ns(period.end);
+        let part =
+            Timeline::record_period(run_with_evidence, &scenario, &outcome, period, &|| true);
+        assert_eq!(part.find_cause_time(&outcome), None);
+    }
+}
+
+#[test]
 fn violation_without_evidence_shows_only_its_observation() {
     let (outcome, timeline) = record(&create_registry(), &format_scenario("repeats", 7));
     let lines = timeline.explain_failure(&outcome);
@@ -203,6 +259,7 @@ fn violation_without_evidence_shows_only_its_observation() {
         lines[1],
         "  1. n1 reported `Issued(2)` at 0.007s. This observation violates the invariant."
     );
+    assert_eq!(timeline.find_cause_time(&outcome), None);
 }
 
 #[test]
@@ -344,8 +401,16 @@ fn page_of_a_long_run_contains_the_failure() {
             .to_string()
             .contains("the page is limited to 500000 events")
     );
+
+    let sentences = list_sentences(&page);
     assert_eq!(
-        list_sentences(&page).last().unwrap(),
+        sentences[sentences.len() - 2],
         "At 550s, n1 received `Token(550000)` from n0."
+    );
+    assert!(
+        sentences
+            .last()
+            .unwrap()
+            .ends_with("and the cause may be earlier.")
     );
 }

@@ -10,6 +10,7 @@ use super::{read_block, record};
 
 /// A single node that responds before its write is durable. `LEVEL` says how much it reveals.
 struct Store<const LEVEL: u8> {
+    names_hashes: bool,
     log: Vec<ClientRequest>,
     registers: Registers,
 }
@@ -24,7 +25,11 @@ impl<const LEVEL: u8> Store<LEVEL> {
 
         if LEVEL == REPORTS_EVENTS {
             let index = self.log.len() as u64;
-            let digest = name_hash(u64::MAX - index, || format!("{:?}", request.operation));
+            let digest = u64::MAX - index;
+            if self.names_hashes {
+                name_hash(digest, || format!("{:?}", request.operation));
+            }
+
             ctx.observe(LogEvent::Appended {
                 index,
                 term: 1,
@@ -37,7 +42,8 @@ impl<const LEVEL: u8> Store<LEVEL> {
 }
 
 impl<const LEVEL: u8> Process for Store<LEVEL> {
-    type Config = ();
+    /// The value of `names_hashes`.
+    type Config = bool;
     type Message = ();
     type Record = ClientRequest;
     type Request = Operation;
@@ -46,8 +52,9 @@ impl<const LEVEL: u8> Process for Store<LEVEL> {
     type Observation = LogEvent;
     type Timer = ();
 
-    fn start((): &(), mut boot: Boot<ClientRequest>, ctx: &mut Context<Self>) -> Self {
+    fn start(&names_hashes: &bool, mut boot: Boot<ClientRequest>, ctx: &mut Context<Self>) -> Self {
         let mut store = Store {
+            names_hashes,
             log: Vec::new(),
             registers: Registers::default(),
         };
@@ -97,16 +104,16 @@ impl<const LEVEL: u8> Process for Store<LEVEL> {
 
 fn run<const LEVEL: u8>(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
     let clients = ServiceClient::all(DirectService, &scenario.clients, scenario.nodes);
-    Simulation::<Store<LEVEL>, _, _>::new(())
+    Simulation::<Store<LEVEL>, _, _>::new(scenario.protocol != "unnamed")
         .with_clients(clients)
-        .with_monitor(LogMonitors::new(1))
+        .with_monitor(LogMonitors::new(scenario.nodes))
         .run(scenario, seed, watcher)
 }
 
 /// Returns the explanation and the page of a run in which a crash loses all writes.
-fn explain<const LEVEL: u8>() -> (String, String) {
-    let registry = Registry::builtin().with(Protocol::new("store", "A store.", run::<LEVEL>));
-    let text = "protocol = 'store'\nnodes = 1\nduration = '1s'\nnetwork.latency = '1ms'
+fn explain<const LEVEL: u8>(protocol: &'static str) -> (String, String) {
+    let registry = Registry::builtin().with(Protocol::new(protocol, "A store.", run::<LEVEL>));
+    let text = "nodes = 1\nduration = '1s'\nnetwork.latency = '1ms'
         expect.verdict = 'invalid'
         clients = { count = 1, keys = 1, think = '20ms' }
         faults = [
@@ -115,7 +122,8 @@ fn explain<const LEVEL: u8>() -> (String, String) {
         ]";
 
     // The loss shows only if the next operation is not a write.
-    let mut runs = (0..20).map(|seed| record(&registry, &format!("seed = {seed}\n{text}")));
+    let format_scenario = |seed| format!("protocol = '{protocol}'\nseed = {seed}\n{text}");
+    let mut runs = (0..20).map(|seed| record(&registry, &format_scenario(seed)));
     let (outcome, timeline) = runs.find(|(run, _)| run.violation().is_some()).unwrap();
 
     (
@@ -126,7 +134,7 @@ fn explain<const LEVEL: u8>() -> (String, String) {
 
 #[test]
 fn lost_write_is_followed_through_the_records() {
-    let (text, _) = explain::<REVEALS_NOTHING>();
+    let (text, _) = explain::<REVEALS_NOTHING>("store");
     assert!(text.contains("History of key 0"), "{text}");
     assert!(
         text.contains("At 0.101s, n0 restarted, and had lost the record `"),
@@ -137,15 +145,25 @@ fn lost_write_is_followed_through_the_records() {
 
 #[test]
 fn lost_write_is_followed_through_the_reported_log() {
-    let (text, _) = explain::<REPORTS_EVENTS>();
+    let (text, _) = explain::<REPORTS_EVENTS>("store");
     assert!(text.contains("n0 restarted, and had lost entry "), "{text}");
     assert!(text.contains("`Write { key: 0, value: "), "{text}");
     assert!(!text.contains("184467"), "{text}");
 }
 
 #[test]
+fn hash_without_a_name_shows_the_request() {
+    let (text, _) = explain::<REPORTS_EVENTS>("unnamed");
+    assert!(text.contains("n0 restarted, and had lost entry "), "{text}");
+    assert!(
+        text.contains("`184467… for Write { key: 0, value: "),
+        "{text}"
+    );
+}
+
+#[test]
 fn page_has_the_changes_of_a_described_state() {
-    let (text, page) = explain::<DESCRIBES_STATE>();
+    let (text, page) = explain::<DESCRIBES_STATE>("store");
     assert!(text.contains("n0 restarted, and had lost entry "), "{text}");
     assert!(!page.contains("<img"));
 

@@ -23,7 +23,7 @@ use super::rollback::Rollbacks;
 use crate::base::keys::CheckSpec;
 use crate::base::{HashTable, NodeId, SimDuration, SimTime};
 use crate::monitor::{
-    Evidence, Monitor, ObservationId, ObservationSummary, Observations, Violations,
+    Evidence, Monitor, ObservationId, ObservationSummary, Observations, Subject, Violations,
 };
 use commits::{Commit, Commits};
 use counters::Counters;
@@ -239,6 +239,21 @@ impl Monitor<Event> for AerospikeMonitor {
             | Event::Acknowledged { key, .. }
             | Event::ResolvesDuplicates { key }
             | Event::RestoredRecord { key, .. } => summary.with_key(i64::from(key)),
+            Event::Master { partition, .. }
+            | Event::Full { partition, .. }
+            | Event::Subset { partition }
+            | Event::Dropped { partition, .. }
+            | Event::Migrated { partition, .. } => {
+                summary.with_subject(Subject::new("partition", partition))
+            }
+            Event::ClusterChanged { .. }
+            | Event::Rebalanced { .. }
+            | Event::RosterSet { .. }
+            | Event::Untrusted
+            | Event::Revived { .. }
+            | Event::StoppedWrites { .. } => {
+                summary.with_subject(Subject::without_id("the cluster"))
+            }
             _ => summary,
         }
     }
