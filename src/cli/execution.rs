@@ -209,7 +209,8 @@ impl FinishedRun {
             argument,
             set,
             self.outcome.forked_seed(),
-            first.map(|(at, _)| self.cause_time.map_or(at, |cause| cause.min(at))),
+            self.cause_time
+                .map(|cause| first.map_or(cause, |(at, _)| cause.min(at))),
             out,
         );
 
@@ -316,31 +317,52 @@ impl FinishedRun {
     }
 }
 
-/// Repeats and records a failed run of a sweep. Returns `None` if the run is too long for a
-/// timeline, or if it does not repeat.
-pub(super) fn find_cause_time(
+/// Returns the time of the cause of a failed run of a sweep, if the run repeats.
+pub(super) fn find_cause_time_of_record(
     scenario: &Scenario,
     record: &Record,
     session: &CommandContext,
 ) -> Option<SimTime> {
-    let violation = record.violation_time?;
-    if record.counters.events > MAX_EVENTS {
+    let events = record.counters.events;
+    if record.verdict != Verdict::Invalid
+        || !is_in_timeline(events, record.violation_time, record.ended)
+    {
         return None;
     }
 
-    let seed = record.forked_seed();
-    let scenario = scenario.with_forks(&seed);
+    let (outcome, cause) = repeat_and_find_cause_time(scenario, &record.forked_seed(), session)?;
+    (outcome.digest.to_string() == record.digest).then_some(cause)
+}
+
+/// Runs a failed seed again, and then records it. Returns `None` if the cause is not known.
+pub(super) fn repeat_and_find_cause_time(
+    scenario: &Scenario,
+    seed: &ForkedSeed,
+    session: &CommandContext,
+) -> Option<(Outcome, SimTime)> {
+    let scenario = scenario.with_forks(seed);
     let (runner, interrupt) = (session.runner, &session.interrupt);
     let outcome = run_guarded(runner, &scenario, seed.seed, &mut (), interrupt).ok()?;
-    if outcome.digest.to_string() != record.digest {
+
+    let violation = outcome.violation()?.at;
+    if !is_in_timeline(outcome.counters.events, violation, outcome.ended) {
         return None;
     }
 
     let may_continue = || !interrupt.is_interrupted();
     let timeline = Timeline::record_again(runner, &scenario, &outcome, &may_continue);
-    let cause = timeline.find_cause_time(&outcome)?;
+    let cause = timeline
+        .find_cause_time(&outcome)
+        .filter(|_| may_continue())?;
 
-    Some(cause.min(violation))
+    Some((outcome, cause.min(violation.unwrap_or(cause))))
+}
+
+/// Estimates whether one timeline holds all events up to the violation. Otherwise, it cannot show
+/// the cause, and the time for recording it would be wasted.
+fn is_in_timeline(events: u64, violation: Option<SimTime>, ended: SimTime) -> bool {
+    let [violation, ended] = [violation.unwrap_or(ended).min(ended), ended].map(SimTime::as_ns);
+    u128::from(events) * u128::from(violation) <= u128::from(MAX_EVENTS) * u128::from(ended)
 }
 
 const LIKELY_CAUSES_IN_PROGRAMS: &str = "\

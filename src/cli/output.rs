@@ -201,15 +201,15 @@ pub(super) fn describe_expectation(expect: &ExpectedVerdict) -> String {
     format!("{}{of} was expected", expect.verdict)
 }
 
-/// A whole trace can have 100,000 lines, so the replay starts shortly before the violation.
+/// A whole trace can have 100,000 lines, so the replay starts shortly before the cause.
 const REPLAY_BEFORE_CAUSE: SimTime = SimTime::from_ns(100_000_000);
 
-/// `first_event` is the time of the cause of the failure, or else of the violation.
+/// Without the time of the `cause`, the command prints the trace from its start.
 pub(super) fn format_replay_command(
     scenario: &str,
     set: &[String],
     seed: impl std::fmt::Display,
-    first_event: Option<SimTime>,
+    cause: Option<SimTime>,
     out: &Path,
 ) -> String {
     let mut command = format!(
@@ -222,11 +222,11 @@ pub(super) fn format_replay_command(
     }
     command += &format!(" --seed {seed}");
 
-    if let Some(first_event) = first_event
-        && first_event > REPLAY_BEFORE_CAUSE
+    if let Some(cause) = cause
+        && cause > REPLAY_BEFORE_CAUSE
     {
         // `Display` rounds the time down, so the replay never starts too late.
-        command += &format!(" --from {}", first_event.since(REPLAY_BEFORE_CAUSE));
+        command += &format!(" --from {}", cause.since(REPLAY_BEFORE_CAUSE));
     }
 
     if out != Path::new(results_folder::DEFAULT) {
@@ -339,10 +339,10 @@ mod tests {
     }
 
     #[test]
-    fn replay_command_starts_shortly_before_the_violation() {
-        let options = |violation_ns| {
-            let violation = Some(SimTime::from_ns(violation_ns));
-            let command = format_replay_command("a", &[], Seed(1), violation, Path::new("results"));
+    fn replay_command_starts_shortly_before_the_cause() {
+        let options = |cause_ns| {
+            let cause = Some(SimTime::from_ns(cause_ns));
+            let command = format_replay_command("a", &[], Seed(1), cause, Path::new("results"));
             command
                 .strip_prefix("atropos replay a --seed 0x1")
                 .unwrap()

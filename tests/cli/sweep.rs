@@ -58,7 +58,7 @@ fn results_do_not_depend_on_threads_or_shards() {
         one.out
     );
 
-    // The replay command starts shortly before the violation.
+    // The replay command starts shortly before the cause.
     let replay = one.out.lines().last().unwrap();
     assert!(
         replay.contains("atropos replay broken.toml --seed 0x") && replay.contains(" --from "),

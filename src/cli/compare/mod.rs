@@ -8,12 +8,13 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use super::execution::{FinishedRun, Verification};
+use super::execution::{FinishedRun, Verification, repeat_and_find_cause_time};
 use super::output::format_replay_command;
 use super::run_options::{RunOptions, SeedRange};
 use super::sweep::create_progress_bar;
 use super::warnings::{add_new_mistakes, fail_at_errors, report_mistakes};
 use super::{CommandContext, CommandError, ExitCode, Result, scenario_file};
+use crate::base::SimTime;
 use crate::compare::statistics::MIN_SAMPLE;
 use crate::compare::{
     BaselineDiff, Comparison, ComparisonReport, ContestantResults, LoadTestResult, MeasureId,
@@ -190,7 +191,10 @@ fn suggest_contestants(protocols: &[ProtocolSpec], known: &[Contestant]) -> Stri
 struct ContestantRuns {
     comparison: Comparison,
     worst_code: ExitCode,
-    failed_loads: Vec<(Vec<String>, Comparison)>,
+    /// For each contestant, the time of the cause of its first failure.
+    cause_times: Vec<Option<SimTime>>,
+    /// The settings of each load test with a failure, and its runs.
+    failed_loads: Vec<(Vec<String>, ContestantRuns)>,
     /// If the clients of a contestant ignore the request rate, the load test skips this contestant.
     ignoring_rate: BTreeSet<String>,
 }
@@ -258,9 +262,18 @@ fn simulate_contestants(
         result => result?,
     }
 
+    let mut cause_times = Vec::new();
+    for (contestant, results) in contestants.iter().zip(&comparison.contestants) {
+        let repeated = results.failures.first().and_then(|&(seed, _)| {
+            repeat_and_find_cause_time(&contestant.scenario, &seed.into(), session)
+        });
+        cause_times.push(repeated.map(|(_, cause)| cause));
+    }
+
     Ok(ContestantRuns {
         comparison,
         worst_code,
+        cause_times,
         failed_loads: Vec::new(),
         ignoring_rate: BTreeSet::new(),
     })
@@ -346,7 +359,7 @@ fn measure_latency_under_load(
 
         let results = &runs.comparison.contestants;
         if results.iter().any(|results| results.failed > 0) {
-            base.failed_loads.push((set, runs.comparison));
+            base.failed_loads.push((set, runs));
         }
 
         // With a list of rates, each contestant runs at each rate.
@@ -383,9 +396,9 @@ fn write_comparison_report(
         write_tables(comparison, document, text)?;
     }
 
-    text.write_all(format_failed_runs(args, &args.options.set, comparison).as_bytes())?;
-    for (set, comparison) in &runs.failed_loads {
-        text.write_all(format_failed_runs(args, set, comparison).as_bytes())?;
+    text.write_all(format_failed_runs(args, &args.options.set, runs).as_bytes())?;
+    for (set, load) in &runs.failed_loads {
+        text.write_all(format_failed_runs(args, set, load).as_bytes())?;
     }
 
     for name in &runs.ignoring_rate {
@@ -515,9 +528,11 @@ fn decide_verdict(
     }
 }
 
-fn format_failed_runs(args: &CompareArguments, set: &[String], comparison: &Comparison) -> String {
+fn format_failed_runs(args: &CompareArguments, set: &[String], runs: &ContestantRuns) -> String {
+    let comparison = &runs.comparison;
     let mut text = String::new();
-    for results in &comparison.contestants {
+
+    for (results, first_cause) in comparison.contestants.iter().zip(&runs.cause_times) {
         if results.failed == 0 {
             continue;
         }
@@ -542,8 +557,9 @@ fn format_failed_runs(args: &CompareArguments, set: &[String], comparison: &Comp
         };
         let named = format!("{}#{suffix}", args.scenario);
 
-        for ((seed, reason), &violation) in results.failures.iter().zip(&results.violation_times) {
-            let replay = format_replay_command(&named, set, *seed, violation, &args.options.out);
+        for (position, (seed, reason)) in results.failures.iter().enumerate() {
+            let cause = first_cause.filter(|_| position == 0);
+            let replay = format_replay_command(&named, set, *seed, cause, &args.options.out);
             text += &format!("  {seed}  {reason}\n  {}\n", style_text(FAINT, replay));
         }
     }

@@ -9,7 +9,7 @@ use super::table::SavedSweep;
 use super::{SweepPlan, SweepScenario, SweepTable};
 use crate::base::{DIGEST_SCHEME, ForkedSeed, SimTime};
 use crate::check::{Measure, Verdict};
-use crate::cli::execution::{FinishedRun, find_cause_time, report_nondeterminism};
+use crate::cli::execution::{FinishedRun, find_cause_time_of_record, report_nondeterminism};
 use crate::cli::output::{
     describe_expectation, format_replay_command, format_shrink_command, format_verdict,
 };
@@ -75,7 +75,8 @@ pub(crate) struct ScenarioSweep<'a> {
     /// For each seed with a result folder from an earlier sweep: true if the seed passed in this
     /// sweep.
     earlier_folders: BTreeMap<ForkedSeed, bool>,
-    /// The time of the cause, for the first seed of each kind of failure.
+    /// The time of the cause, for the first seed of each kind of failure. To record each further
+    /// seed would make a sweep with many failures twenty times slower.
     cause_times: BTreeMap<ForkedSeed, SimTime>,
 }
 
@@ -88,7 +89,7 @@ struct SeedCounts {
     panics: u64,
     lost_histories: u64,
     sim_seconds: f64,
-    first_failure: Option<(ForkedSeed, Option<SimTime>)>,
+    first_failure: Option<ForkedSeed>,
     kinds: FailureKinds,
     /// The kinds of failure that can be shrunk, each with its first seed.
     violations: Vec<(String, ForkedSeed)>,
@@ -114,7 +115,7 @@ impl SeedCounts {
         }
 
         if self.first_failure.is_none() {
-            self.first_failure = Some((record.forked_seed(), record.violation_time));
+            self.first_failure = Some(record.forked_seed());
         }
 
         let kind = &record.failure_kind;
@@ -314,7 +315,7 @@ impl<'a> ScenarioSweep<'a> {
         }
 
         if similar == 1
-            && let Some(cause) = find_cause_time(&self.subject.scenario, record, session)
+            && let Some(cause) = find_cause_time_of_record(&self.subject.scenario, record, session)
         {
             self.cause_times.insert(record.forked_seed(), cause);
         }
@@ -331,7 +332,7 @@ impl<'a> ScenarioSweep<'a> {
             "seed"
         };
         let reason = style_text(BAD, &record.reason);
-        let replay = self.format_replay_command(&seed, record.violation_time);
+        let replay = self.format_replay_command(&seed);
         let kind = self.name_further_kind(record, is_regression);
         writeln!(text, "{label} {seed}  {reason}{kind}  {replay}")?;
 
@@ -386,13 +387,13 @@ impl<'a> ScenarioSweep<'a> {
         }
     }
 
-    fn format_replay_command(&self, seed: &ForkedSeed, violation: Option<SimTime>) -> String {
+    fn format_replay_command(&self, seed: &ForkedSeed) -> String {
         let options = self.plan.options;
         format_replay_command(
             &self.subject.named,
             &options.set,
             seed,
-            self.cause_times.get(seed).copied().or(violation),
+            self.cause_times.get(seed).copied(),
             &options.out,
         )
     }
@@ -788,13 +789,13 @@ impl<'a> ScenarioSweep<'a> {
 
     fn format_first_replay_command(&self) -> Option<String> {
         let first_regression = self.regressions.first_failure.as_ref();
-        let (seed, at) = first_regression.or(self.seeds.first_failure.as_ref())?;
+        let seed = first_regression.or(self.seeds.first_failure.as_ref())?;
 
-        Some(self.format_replay_command(seed, *at))
+        Some(self.format_replay_command(seed))
     }
 
     fn format_summary_line(&self) -> String {
-        let first = self.seeds.first_failure.as_ref().map(|(seed, _)| seed);
+        let first = self.seeds.first_failure.as_ref();
         let unmet = self.describe_unmet_expectations();
         let expected = self
             .has_expected_result()
@@ -805,7 +806,7 @@ impl<'a> ScenarioSweep<'a> {
             .summarize_sweep(self.seeds.mismatches, expected, first);
         let line = self.add_losses_and_outages(&verdict);
 
-        let Some((seed, _)) = &self.regressions.first_failure else {
+        let Some(seed) = &self.regressions.first_failure else {
             return line;
         };
 

@@ -29,6 +29,59 @@ fn suggested_replay_begins_before_the_cause() {
     }
 }
 
+/// Returns the `--from` of each suggested replay.
+fn list_replay_starts(out: &str) -> Vec<Option<&str>> {
+    let commands = out.lines().filter(|line| line.contains("atropos replay "));
+    commands
+        .map(|command| command.split_once(" --from ")?.1.split(' ').next())
+        .collect()
+}
+
+/// The partition at 1s lets a node get ahead in its term, and `liveness` fails at 8.2s.
+#[test]
+fn replay_of_a_stall_begins_before_its_fault() {
+    let folder = Folder::new("replay-stall");
+    let scenario = include_str!("../../../scenarios/bugs/raft/drops-lower-terms.toml");
+    folder.write("a.toml", scenario);
+
+    let out = folder.atropos("run a.toml").with(1).out;
+    assert_eq!(list_replay_starts(&out), [Some("900ms")], "{out}");
+
+    for sentence in [
+        "The last successful write ended at 1.068201s.",
+        "A fault had begun at 1s: partition: n2 cut off from n0, n1.",
+        "History of the stall:",
+        "n2 handled the end of a sync, and became candidate in term 3.",
+    ] {
+        assert!(out.contains(sentence), "{sentence}\n{out}");
+    }
+}
+
+/// The restart at 550ms skips entry 1, which the first leader has created before 400ms.
+#[test]
+fn only_recorded_failures_get_a_late_replay() {
+    let folder = Folder::new("replay-further");
+    let scenario = "protocol = 'raft'\nduration = '1s'\nclients.count = 1
+        faults = [{ kind = 'crash', target = 'all', at = '500ms', for = '50ms' }]\n";
+    let bug = "bugs = ['raft/skips-applying-at-restart']\n";
+    let contestants = format!("[[contestant]]\nname = 'a'\n[[contestant]]\nname = 'b'\n{bug}");
+    folder.write("sweep.toml", format!("{scenario}{bug}"));
+    folder.write("compare.toml", format!("{scenario}{contestants}"));
+
+    for command in ["sweep sweep.toml --verbose", "compare compare.toml"] {
+        let out = folder
+            .atropos(&format!("{command} --seeds 0..2"))
+            .with(1)
+            .out;
+        let [Some(first), None, ..] = list_replay_starts(&out)[..] else {
+            panic!("{out}");
+        };
+
+        let milliseconds: f64 = first.strip_suffix("ms").unwrap().parse().unwrap();
+        assert!(milliseconds < 300.0, "{out}");
+    }
+}
+
 #[test]
 fn valid_run_has_a_page_only_on_request() {
     let folder = Folder::new("valid-page");
