@@ -11,7 +11,9 @@ use crate::base::keys::Moment;
 use crate::base::long_text::shorten_message;
 use crate::base::{ClientId, Draw, NodeId, SimDuration, SimTime};
 use crate::guest::{Guest, GuestFailure, Input, Output, Program, Turn};
-use crate::process::{Boot, Context, DiskError, JournalId, Payload, Process, RequestId, Ticket};
+use crate::process::{
+    Boot, Context, DiskError, JournalId, Payload, Process, RequestId, StateDescription, Ticket,
+};
 use crate::workload::MaelstromWorkload;
 
 pub(super) const ELECTED: Moment = Moment {
@@ -53,6 +55,10 @@ pub(super) struct ProgramNode {
     /// Maelstrom's clients begin after the setup, so their requests wait.
     early_requests: Vec<Envelope>,
     term: Option<u64>,
+    /// A program without leaders is no follower either.
+    reports_role: bool,
+    /// The text of the last `observe` line, for timelines.
+    last_report: Option<String>,
 
     window_start: SimTime,
     messages_in_window: u64,
@@ -95,6 +101,8 @@ impl Process for ProgramNode {
             setup: Some(SetupStep::Init),
             early_requests: Vec::new(),
             term: None,
+            reports_role: false,
+            last_report: None,
             window_start: now,
             messages_in_window: 0,
         };
@@ -166,6 +174,18 @@ impl Process for ProgramNode {
 
     fn leads(&self) -> Option<u64> {
         self.term
+    }
+
+    fn describe_state(&self, state: &mut StateDescription) {
+        if self.term.is_some() {
+            state.add_volatile("role", format_args!("leader"));
+        } else if self.reports_role {
+            state.add_volatile("role", format_args!("follower"));
+        }
+
+        if let Some(text) = &self.last_report {
+            state.add_volatile("last observation", format_args!("{text}"));
+        }
     }
 }
 
@@ -250,7 +270,10 @@ impl ProgramNode {
                 ctx.report_moment(&WROTE, None);
             }
             Output::Leads(term) => self.change_term(term, ctx),
-            Output::Observe(text) => ctx.observe(Observation::Reported(text)),
+            Output::Observe(text) => {
+                self.last_report = Some(text.clone());
+                ctx.observe(Observation::Reported(text));
+            }
             Output::Moment { name, peer } => {
                 let peer = peer.map(|peer| self.cluster.find_peer(&peer)).transpose()?;
                 if let Some(moment) = self.cluster.intern(&name) {
@@ -263,6 +286,7 @@ impl ProgramNode {
     }
 
     fn change_term(&mut self, term: Option<u64>, ctx: &mut Context<Self>) {
+        self.reports_role = true;
         if term == self.term {
             return;
         }

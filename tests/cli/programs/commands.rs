@@ -81,6 +81,29 @@ fn crash_of_the_leader_keeps_durable_records() {
 }
 
 #[test]
+fn timeline_has_the_state_of_a_program() {
+    let folder = create_lock_step_folder("");
+    folder.atropos("run test.toml --timeline").with(3);
+
+    let page = folder.read("results/test/0x0/timeline.html");
+    let state = crate::timeline::read_block(&page, "state-1").to_string();
+    for text in [
+        r#"["state","role"]"#,
+        r#"["state","term as leader"]"#,
+        r#"["state","last observation"]"#,
+        r#"["disk","record 1"]"#,
+        r#""leader""#,
+        r#""durable 10000000 "#,
+        "first",
+    ] {
+        assert!(state.contains(text), "{text}: {state}");
+    }
+
+    let without_role = crate::timeline::read_block(&page, "state-0").to_string();
+    assert!(!without_role.contains("role"), "{without_role}");
+}
+
+#[test]
 fn fault_can_wait_for_a_moment_of_the_program() {
     for (moment, crashes) in [("saved", 2), ("wrote", 2), ("elected", 1)] {
         let fault =
