@@ -281,6 +281,13 @@ impl Process for Node {
         self.retries += 1;
         self.begin_round(ctx);
     }
+
+    /// Timelines show these variables, and explanations say if a restart has lost one.
+    fn describe_state(&self, state: &mut StateDescription) {
+        state.add_durable("promised ballot", self.acceptor.promised);
+        state.add_durable("accepted ballot", self.acceptor.accepted);
+        state.add_durable("version", self.acceptor.state.version);
+    }
 }
 
 fn main() -> std::process::ExitCode {

@@ -4,6 +4,7 @@
 use std::convert::Infallible;
 use std::process::ExitCode;
 
+use atropos::history::Value;
 use atropos::prelude::*;
 
 #[derive(Clone, Copy)]
@@ -82,6 +83,10 @@ impl Process for Node {
 
     fn on_message(&mut self, _: NodeId, request: ClientRequest, ctx: &mut Context<Self>) {
         self.execute_and_pass_on(request, ctx);
+    }
+
+    fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
+        Some(self.registers.values(keys))
     }
 }
 

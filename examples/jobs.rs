@@ -152,6 +152,10 @@ impl Process for Node {
         }
         ctx.reply(command.client, command.id, Response::Done(result));
     }
+
+    fn describe_state(&self, state: &mut StateDescription) {
+        state.add_durable("jobs", &self.jobs);
+    }
 }
 
 /// Adds and takes jobs. A worker has one request at a time, and repeats the request until the
@@ -317,6 +321,8 @@ fn taken_once(
     origin: Origin,
     Taken(job): &Taken,
 ) -> Result<(), Evidence> {
+    origin.name_subject("job", job);
+
     if let Some(earlier) = taken.insert(*job, origin) {
         let message = format!("{} gave out job {job} again", origin.node);
         return Err(origin

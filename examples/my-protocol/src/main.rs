@@ -2,6 +2,7 @@
 //!
 //! It begins as a register on a primary and its backups: replace `Node` by your protocol.
 
+use atropos::history::Value;
 use atropos::prelude::*;
 
 protocol! {
@@ -22,7 +23,9 @@ struct Node {
     config: Config,
     /// The next node in the ring. The last backup sends to the primary.
     next: NodeId,
-    /// The result of all writes that this node has received. A restart rebuilds it from the disk.
+    /// The writes that this node has received. A restart reads them from the disk.
+    log: Vec<ClientRequest>,
+    /// The result of the writes in `log`.
     registers: Registers,
 }
 
@@ -39,13 +42,14 @@ impl Process for Node {
     fn start(config: &Config, mut boot: Boot<ClientRequest>, ctx: &mut Context<Self>) -> Self {
         let journal = boot.recover(JournalId::default(), OnCorruption::Stop);
         let mut registers = Registers::default();
-        for request in journal.records {
+        for &request in &journal.records {
             registers.execute(request);
         }
 
         Node {
             config: config.clone(),
             next: NodeId((ctx.id().0 + 1) % config.nodes),
+            log: journal.records,
             registers,
         }
     }
@@ -70,6 +74,7 @@ impl Process for Node {
     /// A write passes from backup to backup, and returns to the primary.
     fn on_message(&mut self, _: NodeId, request: ClientRequest, ctx: &mut Context<Self>) {
         let answer = self.registers.execute(request);
+        self.log.push(request);
 
         // The messages below wait until the request is on the disk.
         ctx.persist(request);
@@ -80,6 +85,15 @@ impl Process for Node {
         if ctx.id() == PRIMARY || self.config.bugs.responds_early {
             ctx.reply(request.client, request.id, Reply::Done(answer));
         }
+    }
+
+    /// Timelines show the log and the values before and after each event.
+    fn describe_state(&self, state: &mut StateDescription) {
+        state.add_log(1, &self.log);
+    }
+
+    fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
+        Some(self.registers.values(keys))
     }
 }
 
