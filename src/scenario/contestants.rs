@@ -9,6 +9,8 @@ use toml::de::{DeTable, DeValue};
 use super::decode::{Decoder, Span, Value, describe_value};
 use super::diagnostics::quote_input;
 use super::syntax::merge_tables;
+use super::table_lists::{reject_shared_keys, take_table_list};
+use super::variants::remove_section_of_variants;
 use super::{Diagnostic, Diagnostics, ProtocolSpec, Reader, Scenario, Source, sections};
 use crate::base::SimDuration;
 use crate::base::keys::KeyProblem;
@@ -233,9 +235,7 @@ fn select_compared_scenarios<'a>(
     argument_start: usize,
     problems: &mut Vec<Diagnostic>,
 ) -> (ContestantTables<'a>, BTreeSet<String>) {
-    let in_file = root
-        .remove_entry(KEY)
-        .map(|(key, value)| read_contestants(key.span(), value, problems));
+    let in_file = take_table_list(root, KEY, problems).map(|all| read_contestants(all, problems));
     let names = in_file
         .iter()
         .flatten()
@@ -266,57 +266,30 @@ fn select_compared_scenarios<'a>(
 }
 
 fn read_contestants<'a>(
-    key: Span,
-    list: Value<'a>,
+    tables: Vec<Spanned<DeTable<'a>>>,
     problems: &mut Vec<Diagnostic>,
 ) -> ContestantTables<'a> {
-    let title = format!("`[[{KEY}]]` is a list of tables");
-    let DeValue::Array(entries) = list.into_inner() else {
-        let help = format!("write a `[[{KEY}]]` table for each contestant");
-        problems.push(Diagnostic::new(key, title, "expected a list of tables").with_help(help));
-        return Vec::new();
-    };
-
     let mut all = ContestantTables::new();
-    for entry in entries {
-        let span = entry.span();
-        match entry.into_inner() {
-            DeValue::Table(mut table) => {
-                let name = take_contestant_name(&mut table, problems);
-                // Contestants without a `name` can run the same protocol: the second `raft` becomes
-                // `raft-2`.
-                if read_protocol_name(&table) != Some(&name)
-                    && all.iter().any(|(other, _)| *other == name)
-                {
-                    let title = format!("two contestants have the name {}", quote_input(&name));
-                    problems.push(Diagnostic::new(span, title, "expected a unique `name`"));
-                }
+    for table in tables {
+        let span = table.span();
+        let mut table = table.into_inner();
+        reject_shared_keys(&mut table, KEY, &sections::SHARED, problems);
+        let name = take_contestant_name(&mut table, problems);
 
-                all.push((name, table));
-            }
-            other => {
-                let label = format!("expected a table, found {}", describe_value(&other));
-                problems.push(Diagnostic::new(span, title.clone(), label));
-            }
+        // Contestants without a `name` can run the same protocol: the second `raft` becomes `raft-2`.
+        if read_protocol_name(&table) != Some(&name) && all.iter().any(|(other, _)| *other == name)
+        {
+            let title = format!("two contestants have the name {}", quote_input(&name));
+            problems.push(Diagnostic::new(span, title, "expected a unique `name`"));
         }
+
+        all.push((name, table));
     }
 
     make_contestant_names_unique(all)
 }
 
-/// Removes the name of the contestant, and all keys that a contestant cannot set.
 fn take_contestant_name(table: &mut DeTable<'_>, problems: &mut Vec<Diagnostic>) -> String {
-    for key in sections::SHARED {
-        if let Some((name, _)) = table.remove_entry(key) {
-            let label = "expected this key at the top of the file: all contestants share it";
-            problems.push(Diagnostic::new(
-                name.span(),
-                format!("a contestant cannot set `{key}`"),
-                label,
-            ));
-        }
-    }
-
     let name = table.remove("name").map(|value| {
         let name = value.get_ref().as_str().unwrap_or_default().to_owned();
         // The name of a contestant must be valid in tables, on the command line, and as a folder
@@ -416,6 +389,7 @@ fn merge_contestant_into_scenario<'a>(
     for section in unused_sections {
         if Some(section) != protocol.as_deref() {
             root.remove(section);
+            remove_section_of_variants(root, section);
         }
     }
 

@@ -42,6 +42,7 @@ mod section_effects;
 pub mod sections;
 mod sources;
 mod syntax;
+mod table_lists;
 #[cfg(test)]
 mod tests;
 mod topology;

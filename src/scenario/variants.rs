@@ -10,8 +10,10 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::decode::describe_value;
+use super::diagnostics::quote_input;
 use super::reader::Decoded;
 use super::syntax::merge_tables;
+use super::table_lists::{reject_shared_keys, take_table_list};
 use super::{Diagnostic, Scenario, sections};
 use crate::base::{Digest, Draw, RandomStream, RandomStreamId, Seed};
 use crate::faults::swarm::VARIANT_STREAM;
@@ -158,48 +160,48 @@ pub(super) fn take_variant_tables<'a>(
     root: &mut DeTable<'a>,
     problems: &mut Vec<Diagnostic>,
 ) -> Vec<VariantTable<'a>> {
-    let Some((key, list)) = root.remove_entry(KEY) else {
-        return Vec::new();
-    };
-
-    let title = format!("`[[{KEY}]]` is a list of tables");
-    let DeValue::Array(entries) = list.into_inner() else {
-        let help = format!("write a `[[{KEY}]]` table for each variant");
-        problems
-            .push(Diagnostic::new(key.span(), title, "expected a list of tables").with_help(help));
-        return Vec::new();
-    };
-
-    if entries.len() > MAX_VARIANTS {
+    let entries = take_table_list(root, KEY, problems).unwrap_or_default();
+    if let Some(surplus) = entries.get(MAX_VARIANTS) {
         let label = format!("expected at most {MAX_VARIANTS}, found {}", entries.len());
-        problems.push(Diagnostic::new(key.span(), "too many variants", label));
+        problems.push(Diagnostic::new(surplus.span(), "too many variants", label));
         return Vec::new();
     }
 
-    let mut tables = Vec::new();
+    let mut tables: Vec<VariantTable> = Vec::new();
     for entry in entries {
         let span = entry.span();
-        match entry.into_inner() {
-            DeValue::Table(settings) => tables.push(VariantTable::read(settings, problems)),
-            other => {
-                let label = format!("expected a table, found {}", describe_value(&other));
-                problems.push(Diagnostic::new(span, title.clone(), label));
-            }
+        let table = VariantTable::read(entry.into_inner(), problems);
+
+        // A report names the variant of its seed.
+        if let Some(name) = &table.name
+            && tables.iter().any(|other| other.name == table.name)
+        {
+            let title = format!("two variants have the name {}", quote_input(name));
+            problems.push(Diagnostic::new(span, title, "expected a unique `name`"));
         }
+
+        tables.push(table);
     }
 
     tables
 }
 
+/// Removes the section `name` from all `[[variant]]` tables of `root`.
+pub(super) fn remove_section_of_variants(root: &mut DeTable<'_>, name: &str) {
+    let Some(DeValue::Array(entries)) = root.get_mut(KEY).map(Spanned::get_mut) else {
+        return;
+    };
+
+    for entry in entries.iter_mut() {
+        if let DeValue::Table(settings) = entry.get_mut() {
+            settings.remove(name);
+        }
+    }
+}
+
 impl<'a> VariantTable<'a> {
     fn read(mut settings: DeTable<'a>, problems: &mut Vec<Diagnostic>) -> Self {
-        for key in sections::SHARED_BY_VARIANTS {
-            if let Some((name, _)) = settings.remove_entry(key) {
-                let title = format!("a variant cannot set `{key}`");
-                let label = "expected this key at the top of the file: all variants share it";
-                problems.push(Diagnostic::new(name.span(), title, label));
-            }
-        }
+        reject_shared_keys(&mut settings, KEY, &sections::SHARED_BY_VARIANTS, problems);
 
         let mut reject = |key: &str, value: &Spanned<DeValue<'_>>, expected: &str| {
             let title = format!("invalid value for `{key}`");

@@ -96,6 +96,13 @@ fn compare_runs_a_scenario_with_other_protocols() {
         "scenarios/raft/calm.toml",
         "protocol = \"raft\"\nduration = \"1s\"\n[raft]\nreads = \"log\"\n",
     );
+    folder.write(
+        "modes.toml",
+        "duration = \"1s\"\nvariant = [{ raft.reads = \"log\" }, { abd.resend_after = \"10ms\" }]",
+    );
+    folder
+        .atropos("compare modes.toml --protocols raft,abd --seeds 0..2")
+        .with(0);
 
     let ended = folder
         .atropos("compare raft/calm --protocols raft,raft --seeds 0..5")
