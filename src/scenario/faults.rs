@@ -424,7 +424,8 @@ impl Decoder<'_> {
 
         let protocol = self.protocol?;
         let settings = SwarmSettings::from_settings(&table.settings);
-        if settings.min_nodes.is_some() && settings.list_cluster_sizes().is_empty() {
+        let lacks_sizes = settings.min_nodes.is_some() && settings.list_cluster_sizes().is_empty();
+        if table.is_valid && lacks_sizes {
             let message = match settings.max_nodes {
                 Some(_) => "`min_nodes` must not exceed `max_nodes`",
                 None => "`min_nodes` needs `max_nodes`",
