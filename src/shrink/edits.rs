@@ -198,6 +198,12 @@ fn find_max_down(table: &SectionSettings) -> Option<u64> {
     })
 }
 
+/// Keeps the first `count` nodes of `scenario`.
+pub(super) fn resize_cluster(scenario: &Scenario, count: u32) -> Edit {
+    let max_down = scale_max_down(scenario, count);
+    Edit::Nodes { count, max_down }
+}
+
 /// Returns the highest `max_down` that keeps the fault model of `scenario` with only `nodes` nodes.
 fn scale_max_down(scenario: &Scenario, nodes: u32) -> u32 {
     match scenario.max_down {
@@ -253,9 +259,7 @@ pub(super) fn list_large_edits(case: &Case) -> Vec<Edit> {
 
     for nodes in list_smaller_counts(case.scenario.nodes.into()) {
         if nodes > 0 {
-            let count = nodes as u32;
-            let max_down = scale_max_down(&case.scenario, count);
-            edits.push(Edit::Nodes { count, max_down });
+            edits.push(resize_cluster(&case.scenario, nodes as u32));
         }
     }
 

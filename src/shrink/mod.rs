@@ -34,7 +34,9 @@ use crate::scenario::Scenario;
 use crate::sweep::{Interrupt, RunFunction};
 use ablation::Ablation;
 use draft::Draft;
-use edits::{Edit, list_large_edits, list_removals, list_small_edits, round_down, round_up};
+use edits::{
+    Edit, list_large_edits, list_removals, list_small_edits, resize_cluster, round_down, round_up,
+};
 use ineffective::{list_ineffective_kinds, remove_inapplicable_faults, remove_ineffective_faults};
 use pinning::remove_with_pins;
 use search::{Case, Search, calculate_cost, has_explicit_faults};
@@ -48,6 +50,10 @@ const MAX_READABLE_FAULTS: u64 = 20;
 const MAX_UNPINNED_FAULTS: u64 = 8;
 /// With more faults and pins left, the search starts again from other seeds.
 const MAX_FAULTS_OF_SIMPLE_RUN: u64 = 7;
+/// With more faults left, the search starts again with a small cluster.
+const MAX_FAULTS_OF_MINIMAL_RUN: u64 = 2;
+/// The fewest nodes that survive a fault.
+const SMALL_CLUSTER: u32 = 3;
 
 pub(crate) struct Environment<'a> {
     pub(crate) runner: RunFunction<'a>,
@@ -212,17 +218,29 @@ fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Case {
     let random = best.clone();
     let mut has_converged = shrink_run(search, &mut best, share(90));
 
+    let mut shrink_other = |search: &mut Search<'_>, best: &mut Case, mut other: Case| {
+        let has_other_converged = shrink_run(search, &mut other, share(90));
+        if other.cost < best.cost && other.size.faults <= best.size.faults {
+            *best = other;
+            has_converged = has_other_converged;
+        }
+    };
+
+    // Explicit faults name their nodes, so they rarely survive the removal of nodes.
+    if best.size.faults > MAX_FAULTS_OF_MINIMAL_RUN && best.size.nodes > SMALL_CLUSTER {
+        let max_work = share(75).min(search.work + share(10));
+        if let Some(other) = find_failure_of_small_cluster(search, &random, max_work) {
+            shrink_other(search, &mut best, other);
+        }
+    }
+
     // Another seed may reach the same failure on a shorter path.
     while best.size.faults + best.size.count_pins() > MAX_FAULTS_OF_SIMPLE_RUN
         && !has_explicit_faults(&random.draft)
         && !search.must_stop(share(75))
-        && let Some(mut other) = search.find_other_failure(&random, share(75))
+        && let Some(other) = search.find_other_failure(&random, share(75))
     {
-        let has_other_converged = shrink_run(search, &mut other, share(90));
-        if other.cost < best.cost && other.size.faults <= best.size.faults {
-            best = other;
-            has_converged = has_other_converged;
-        }
+        shrink_other(search, &mut best, other);
     }
 
     if remove_ineffective_faults(search, &mut best, share(92)) {
@@ -253,6 +271,29 @@ fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Case {
     }
 
     best
+}
+
+/// Runs the random faults of `random` on a small cluster, until a seed fails.
+fn find_failure_of_small_cluster(
+    search: &mut Search<'_>,
+    random: &Case,
+    max_work: u64,
+) -> Option<Case> {
+    if has_explicit_faults(&random.draft) || search.must_stop(max_work) {
+        return None;
+    }
+
+    // The roles of a protocol can need more nodes.
+    let draft = resize_cluster(&random.scenario, SMALL_CLUSTER).apply(&random.draft);
+    (search.environment.read)(&draft.to_toml())?;
+
+    let mut small = search.find_failure(random, &[draft], max_work)?;
+    shrink_random_faults(
+        search,
+        &mut small,
+        max_work + search.environment.max_work / 10,
+    );
+    Some(small)
 }
 
 /// Makes the faults of `best` explicit, and removes them one by one. Returns false if the search
