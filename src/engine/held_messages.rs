@@ -42,6 +42,12 @@ struct ActiveHold {
     changed_at: Option<u64>,
 }
 
+impl ActiveHold {
+    fn is_like(&self, entry: u32, fault: &HoldFault) -> bool {
+        self.entry == entry && *self.fault == *fault
+    }
+}
+
 #[derive(Clone, Debug)]
 struct HeldMessage {
     slot: u32,
@@ -109,8 +115,8 @@ impl HeldMessages {
         self.active.is_empty() && self.held.is_empty() && self.released.is_empty()
     }
 
-    /// Returns the number of the occurrence. A repeated fault replaces its previous occurrence,
-    /// whose messages stay held.
+    /// Returns the number of the occurrence. A repeated fault replaces its previous occurrence
+    /// between the same nodes, whose messages stay held. The targets of `fault` are node ids.
     pub(super) fn begin_fault(
         &mut self,
         entry: u32,
@@ -118,7 +124,7 @@ impl HeldMessages {
         fault: HoldFault,
     ) -> u64 {
         self.occurrences += 1;
-        self.active.retain(|active| active.entry != entry);
+        self.active.retain(|active| !active.is_like(entry, &fault));
         self.active.push(ActiveHold {
             entry,
             occurrence: self.occurrences,
@@ -131,9 +137,10 @@ impl HeldMessages {
         self.occurrences
     }
 
-    /// Returns `None` unless the fault `entry` still catches messages.
-    pub(super) fn count_matches(&self, entry: u32) -> Option<u64> {
-        let active = self.active.iter().find(|active| active.entry == entry)?;
+    /// Returns the number of messages that have matched the occurrence that `fault` would replace.
+    pub(super) fn count_matches(&self, entry: u32, fault: &HoldFault) -> Option<u64> {
+        let mut all = self.active.iter();
+        let active = all.find(|active| active.is_like(entry, fault))?;
         Some(active.match_count)
     }
 
@@ -340,11 +347,13 @@ impl HeldMessages {
         let is_ending = |number: u64| occurrence.is_none_or(|ending| ending == number);
         self.active.retain(|active| !is_ending(active.occurrence));
 
-        for held in std::mem::take(&mut self.held) {
-            match &held.hold {
-                Some(hold) if is_ending(hold.occurrence) => self.release(&held, now, queue),
-                _ => self.held.push(held),
-            }
+        let is_released = |held: &mut HeldMessage| {
+            let hold = held.hold.as_ref();
+            hold.is_some_and(|hold| is_ending(hold.occurrence))
+        };
+        let released: Vec<HeldMessage> = self.held.extract_if(.., is_released).collect();
+        for held in &released {
+            self.release(held, now, queue);
         }
     }
 

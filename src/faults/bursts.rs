@@ -6,7 +6,7 @@
 
 use super::holds::{NodeChange, Release};
 use super::moments::set_random_fault_parameters;
-use super::swarm::SettingsSampler;
+use super::swarm::{SettingsSampler, create_exponential};
 use super::themes::choose_item;
 use crate::base::keys::{Moment, MomentCondition, SettingValue, Target};
 use crate::base::{Draw, Latency, Probability, SimDuration};
@@ -17,6 +17,8 @@ pub(super) enum Pattern {
     Restart,
     /// The cluster splits in a new way, so that a majority and a minority decide separately.
     Split,
+    /// A new leader changes the members and is cut off, so that its successor begins another change.
+    NewMembers,
     /// Messages outlive a fault of the given kind.
     LateMessages(&'static str),
     /// Faults of any kind reach the cases that the other patterns miss.
@@ -44,6 +46,7 @@ impl Pattern {
         match self {
             Pattern::Restart => is_allowed("crash"),
             Pattern::Split => is_allowed("partition"),
+            Pattern::NewMembers => is_allowed("partition") && is_allowed("admin"),
             Pattern::LateMessages(cause) => is_allowed(cause) && HOLDS.into_iter().any(is_allowed),
             Pattern::Any => ANY_KINDS.into_iter().any(is_allowed),
         }
@@ -73,9 +76,12 @@ impl Pattern {
                     "admin",
                     "admin",
                     "admin",
+                    "replace",
+                    "replace",
                     "partition",
                 ]),
             ],
+            Pattern::NewMembers => vec![Some("partition"), Some("admin")],
             Pattern::LateMessages(cause) => {
                 vec![Some(cause), choose(&["delay", "delay", "duplicate"])]
             }
@@ -102,6 +108,7 @@ pub(super) fn add_bursts(draw: &mut SettingsSampler<'_>, pattern: Pattern, kinds
     match pattern {
         Pattern::Restart => burst.add_restart(),
         Pattern::Split => burst.add_split(),
+        Pattern::NewMembers => return add_changes_of_new_leaders(burst.draw),
         Pattern::LateMessages(cause) => burst.add_late_messages(cause),
         Pattern::Any => burst.add_any_faults(),
     }
@@ -141,10 +148,42 @@ pub(super) fn add_bursts(draw: &mut SettingsSampler<'_>, pattern: Pattern, kinds
     }
 }
 
+/// The first moment of a protocol is usually the election of a leader. A leader that is cut off alone
+/// keeps its change to itself. A leader in half of the cluster can commit with the new members.
+fn add_changes_of_new_leaders(draw: &mut SettingsSampler<'_>) {
+    let first = draw.swarm.moments.first();
+    let moment = first.copied().unwrap_or(Moment::ROLE_CHANGED.name);
+    let with_chance = |chance| {
+        SettingValue::Moment(MomentCondition {
+            chance: Probability::new(chance).expect("the chance is a probability"),
+            ..MomentCondition::new(moment)
+        })
+    };
+
+    draw.add_fault_table("heal")
+        .set_toml_key("when", with_chance(0.7));
+
+    let half = Target::Some(draw.swarm.nodes / 2);
+    for (side, chance) in [(Target::Itself, 0.5), (half, 0.6)] {
+        draw.add_fault_table("partition")
+            .set_toml_key("when", with_chance(chance))
+            .set_target("isolate", side)
+            .set_random_fault_duration(400.0, 1_000.0);
+    }
+
+    let commands = draw.swarm.list_commands_that_change_members();
+    for _ in 0..3 {
+        let name = draw.choose(&commands).name;
+        draw.add_fault_table("admin")
+            .set_toml_key("when", with_chance(0.5))
+            .set_toml_key("command", SettingValue::Text(name.to_owned()))
+            .set_target("target", Target::Itself);
+    }
+}
+
 /// Returns commands that change the members. A node on each side of a split may execute them.
 fn choose_commands(draw: &mut SettingsSampler<'_>) -> Vec<&'static str> {
-    let mut commands = draw.swarm.list_random_commands();
-    commands.retain(|command| command.changes_members);
+    let commands = draw.swarm.list_commands_that_change_members();
     if commands.is_empty() || draw.random_below(4) == 0 {
         return Vec::new();
     }
@@ -254,11 +293,12 @@ impl<'b> Burst<'_, 'b> {
             .set_target("isolate", side)
             .set_random_fault_duration(300.0, 1_200.0);
 
-        if self.kinds.contains(&"crash") {
+        let mut restarts = ["replace", "crash"].into_iter();
+        if let Some(kind) = restarts.find(|kind| self.kinds.contains(kind)) {
             let node = self
                 .draw
                 .choose(&[Target::Itself, Target::Random, Target::Follower]);
-            set_restart(self.add_fault("crash", Latency::ZERO), node, 50.0);
+            set_restart(self.add_fault(kind, Latency::ZERO), node, 50.0);
         }
     }
 
@@ -279,13 +319,13 @@ impl<'b> Burst<'_, 'b> {
         };
         let first = self.draw.count_fault_tables();
         set_hold(self.add_fault(hold, Latency::ZERO), node.clone(), change);
-        if self.draw.random_below(4) > 0 {
+        if self.draw.random_below(8) > 0 {
             self.let_leader_hear_last(first);
         }
 
         // The first fault needs some time to catch messages. A node can go on for long with copies.
         let (shortest, longest) = if hold == "delay" {
-            (2.0, 20.0)
+            (1.0, 10.0)
         } else {
             (10.0, 200.0)
         };
@@ -293,8 +333,9 @@ impl<'b> Burst<'_, 'b> {
         set_restart(self.add_fault(cause, gap), node, 50.0);
     }
 
-    /// The last table, at the index `hold`, holds messages. If they come from one node, a second fault
-    /// keeps those to the leader much longer. The other nodes can then act without the leader.
+    /// The last table, at the index `hold`, holds messages. If they come from one node, the function
+    /// splits it in two: messages to the leader wait much longer, so the other nodes can act without
+    /// the leader. Of two matching faults, the earlier one holds a message.
     fn let_leader_hear_last(&mut self, hold: usize) {
         let tables = self.draw.take_fault_tables(hold);
         let (kind, to_all) = tables[0].clone();
@@ -348,11 +389,6 @@ fn choose_gap(draw: &mut SettingsSampler<'_>, tenths: u64, max_ms: f64) -> Laten
     } else {
         Latency::ZERO
     }
-}
-
-fn create_exponential(mean: SimDuration) -> Latency {
-    let min = SimDuration::ZERO;
-    Latency::Exponential { min, mean }
 }
 
 /// Most restarts have no delay. The others take at most `max_ms` milliseconds on average.

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use super::themes::Theme;
+use super::themes::{Theme, choose_item};
 use super::{FaultKind, KINDS, disks, is_clock_fault, links, messages, moments, nodes};
 use crate::base::keys::{
     AdminCommand, KeyKind, REORDERED_MESSAGES, SLOW_ROUND_TRIPS, ScenarioItem, Section,
@@ -297,9 +297,11 @@ impl Swarm {
 
         let usable = self.list_usable_fault_generators();
         let is_allowed = |name: &str| usable.iter().any(|(kind, _)| kind.name == name);
-        let theme = Theme::choose(&mut stream, is_allowed)?;
+        let can_change_members = !self.list_commands_that_change_members().is_empty();
+        let theme = Theme::choose(&mut stream, is_allowed, can_change_members)?;
 
-        let factor = [0.0, 0.0, 0.0, 0.3][stream.below(4) as usize];
+        // Themes lack most kinds of fault, so some seeds also have the faults of other seeds.
+        let factor = choose_item(&mut stream, &[0.0, 0.0, 0.0, 0.0, 0.0, 0.3, 0.3, 1.0])?;
         Some(BurstPlan {
             theme,
             chance: Probability::new(self.chance.as_f64() * factor)?,
@@ -331,6 +333,12 @@ impl Swarm {
             None => true,
         };
         self.commands.iter().filter(is_random).collect()
+    }
+
+    pub(super) fn list_commands_that_change_members(&self) -> Vec<&'static AdminCommand> {
+        let mut commands = self.list_random_commands();
+        commands.retain(|command| command.changes_members);
+        commands
     }
 
     fn list_usable_fault_generators(&self) -> Vec<(&'static FaultKind, &'static FaultGenerator)> {
@@ -787,6 +795,14 @@ fn generate_light_workload(draw: &mut SettingsSampler<'_>, baseline: &ScenarioSe
     }
 }
 
+/// In a Poisson process, the intervals between events have an exponential distribution.
+pub(super) fn create_exponential(mean: SimDuration) -> Latency {
+    Latency::Exponential {
+        min: SimDuration::ZERO,
+        mean: mean.max(SimDuration::from_ns(1)),
+    }
+}
+
 pub(super) struct SettingsSampler<'a> {
     stream: RandomStream,
     /// A weak fault has a low probability or occurs at long intervals.
@@ -920,17 +936,12 @@ impl<'a> SettingsSampler<'a> {
         self.set_exponential_latency("for", mean)
     }
 
-    /// In a Poisson process, the intervals between events have an exponential distribution.
     pub(super) fn set_exponential_latency(
         &mut self,
         key: &'static str,
         mean: SimDuration,
     ) -> &mut Self {
-        let latency = Latency::Exponential {
-            min: SimDuration::ZERO,
-            mean: mean.max(SimDuration::from_ns(1)),
-        };
-        self.set_toml_key(key, SettingValue::Latency(latency))
+        self.set_toml_key(key, SettingValue::Latency(create_exponential(mean)))
     }
 
     /// With probability 1/2, the fault must leave a majority of the nodes available.
@@ -965,7 +976,7 @@ impl<'a> SettingsSampler<'a> {
     }
 
     pub(super) fn choose<T: Clone>(&mut self, choices: &[T]) -> T {
-        choices[self.random_below(choices.len() as u64) as usize].clone()
+        choose_item(&mut self.stream, choices).expect("there is a choice")
     }
 
     pub(super) fn flip_coin(&mut self) -> bool {

@@ -8,7 +8,7 @@ use super::storms::{self, Storm};
 use super::swarm::SettingsSampler;
 use crate::base::Draw;
 
-use Pattern::{Any, LateMessages, Restart, Split};
+use Pattern::{Any, LateMessages, NewMembers, Restart, Split};
 use Storm::{
     BlockedLinks, Commands, CrashedLeaders, HeldCopies, IsolatedLeaders, IsolatedNodes, LateKinds,
     NewDisks, Restarts, SlowClocks, StalledDisks, StalledLinks,
@@ -21,7 +21,7 @@ type StormChoices = &'static [&'static [Storm]];
 const FAILOVERS: &[Storm] = &[IsolatedLeaders, IsolatedLeaders, Commands, StalledLinks];
 
 /// The weight, the storms and the bursts of each theme.
-const THEMES: [(usize, StormChoices, Option<Pattern>); 17] = [
+const THEMES: [(usize, StormChoices, Option<Pattern>); 20] = [
     (3, &[&[StalledLinks]], Some(Restart)),
     (2, &[&[StalledLinks], &[Restarts]], None),
     (1, &[&[StalledLinks], &[NewDisks]], None),
@@ -39,9 +39,9 @@ const THEMES: [(usize, StormChoices, Option<Pattern>); 17] = [
         ]],
         Some(Split),
     ),
-    (3, &[&[Commands]], Some(Split)),
+    (5, &[&[Commands]], Some(Split)),
     (
-        9,
+        13,
         &[&[Commands, Commands, IsolatedLeaders]],
         Some(LateMessages("crash")),
     ),
@@ -64,6 +64,9 @@ const THEMES: [(usize, StormChoices, Option<Pattern>); 17] = [
     (2, &[&[StalledDisks], FAILOVERS], Some(Restart)),
     (1, &[&[SlowClocks], &[IsolatedLeaders, BlockedLinks]], None),
     (3, &[FAILOVERS], Some(Any)),
+    (3, &[&[IsolatedLeaders, StalledLinks]], Some(NewMembers)),
+    (1, &[&[IsolatedLeaders, BlockedLinks], &[NewDisks]], None),
+    (1, &[&[StalledDisks], &[BlockedLinks]], Some(Restart)),
 ];
 
 #[derive(Clone, Debug)]
@@ -76,12 +79,17 @@ pub(super) struct Theme {
 
 impl Theme {
     /// Returns `None` if the scenario allows no theme. `is_allowed` takes a kind of fault.
-    pub(super) fn choose(draws: &mut impl Draw, is_allowed: impl Fn(&str) -> bool) -> Option<Self> {
+    pub(super) fn choose(
+        draws: &mut impl Draw,
+        is_allowed: impl Fn(&str) -> bool,
+        can_change_members: bool,
+    ) -> Option<Self> {
         let has_storm = |choices: &&[Storm]| choices.iter().any(|storm| is_allowed(storm.kind()));
         let mut complete = Vec::new();
         let mut without_storms = Vec::new();
         for (weight, storms, pattern) in THEMES {
-            if !pattern.is_none_or(|pattern| pattern.is_possible(&is_allowed)) {
+            let lacks_commands = matches!(pattern, Some(NewMembers)) && !can_change_members;
+            if lacks_commands || !pattern.is_none_or(|pattern| pattern.is_possible(&is_allowed)) {
                 continue;
             }
 
@@ -136,6 +144,6 @@ impl Theme {
     }
 }
 
-pub(super) fn choose_item<T: Copy>(draws: &mut impl Draw, items: &[T]) -> Option<T> {
-    (!items.is_empty()).then(|| items[draws.below(items.len() as u64) as usize])
+pub(super) fn choose_item<T: Clone>(draws: &mut impl Draw, items: &[T]) -> Option<T> {
+    (!items.is_empty()).then(|| items[draws.below(items.len() as u64) as usize].clone())
 }

@@ -9,6 +9,7 @@
 //! One `multi` creates `/primary` and sets `/assignment` with its version. So the epoch grows with
 //! each holder of the lock, and the holder has seen the latest in-sync set.
 
+use super::extremes::{NONE_OR_ONE, ONE_TO_THREE};
 use super::kv_service::KvService;
 use super::primary_secondary::coordinated::{
     self, ClientHost, Coordinator, CoordinatorClient, Lock, LockChange, SessionState, View, Write,
@@ -78,6 +79,10 @@ impl Coordinator for ZooKeeper {
             requiring_faults: ZooKeeper::TOLERATED_FAULTS,
             ..Variation::new("tick_time", SHORT_TIMERS)
         }],
+        &[
+            Variation::new("snapshot_after", ONE_TO_THREE),
+            Variation::new("log_keep", NONE_OR_ONE),
+        ],
     ];
 
     /// A server that has lost its disk can make the ensemble forget an epoch.

@@ -573,7 +573,7 @@ impl<P: Process> ClusterSetup<P> {
         world.reduce_workload_between_faults(CalmWorkload::from_settings(&workload).calm_share);
 
         let probe_chance = ProbeSettings::from_settings(&workload).probe_chance;
-        if !probe_chance.is_zero() && scenario.clients.open.is_none() {
+        if !probe_chance.is_zero() {
             world.share_answers_of_clients(probe_chance);
         }
 

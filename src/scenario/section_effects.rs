@@ -19,7 +19,7 @@ pub(super) fn declare_effects_of_sections(effects: &mut Effects<'_>, protocol: &
 const MIX: [&str; 3] = ["clients.reads", "clients.writes", "clients.cas"];
 
 /// Protocols can use `keys` and `timeout` even without clients.
-const WORKLOAD: [&str; 11] = [
+const WORKLOAD: [&str; 12] = [
     "clients.rate",
     "clients.arrivals",
     "clients.in_flight",
@@ -31,6 +31,7 @@ const WORKLOAD: [&str; 11] = [
     "clients.ask",
     "clients.balance",
     "clients.calm_share",
+    "clients.probes",
 ];
 
 fn declare_effects_of_clients(effects: &mut Effects<'_>) {

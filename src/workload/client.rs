@@ -223,7 +223,7 @@ impl<S> ServiceClient<S> {
             return;
         };
 
-        if self.setup.config.open.is_some() && !self.is_reading_back {
+        if self.setup.config.open.is_some() && !self.is_reading_back && probe.is_none() {
             // In an open loop, the choice of an operation must not depend on earlier responses.
             self.generator.record_written_value(drawn);
             self.schedule_next_operation(ctx);
@@ -357,17 +357,8 @@ impl<S> ServiceClient<S> {
             }
             if self.setup.config.open.is_none() {
                 self.generator.record_answer(operation, answer);
-
-                let from = self.lanes[index].route.node;
-                self.plan_probe(
-                    Answered {
-                        operation,
-                        answer,
-                        from,
-                    },
-                    ctx,
-                );
             }
+            self.plan_probe(index, operation, answer, ctx);
         } else {
             let number = self.allocate_process_number();
             let lane = &mut self.lanes[index];
@@ -383,6 +374,7 @@ impl<S> ServiceClient<S> {
             let lane = &mut self.lanes[index];
             self.free_processes.push(lane.process);
             lane.process = process;
+            lane.probed = None;
 
             lane.start(
                 operation,
@@ -404,10 +396,23 @@ impl<S> ServiceClient<S> {
         }
     }
 
-    fn plan_probe<P: Process>(&mut self, answered: Answered, ctx: &mut ClientContext<P>) {
+    fn plan_probe<P: Process>(
+        &mut self,
+        index: usize,
+        operation: Operation,
+        answer: Answer,
+        ctx: &mut ClientContext<P>,
+    ) {
         if ctx.shared_answers().is_none() || ctx.now() >= self.schedule.end() {
             return;
         }
+
+        let lane = &self.lanes[index];
+        let answered = Answered {
+            operation,
+            answer,
+            from: lane.route.node,
+        };
 
         let draws = ProbeDraws::new(&mut ctx.random());
         let nodes = self.setup.nodes;
@@ -415,9 +420,10 @@ impl<S> ServiceClient<S> {
             .shared_answers()
             .and_then(|shared| share_answer(shared, answered, nodes, &draws));
 
-        // Probes that follow each other would leave the client no pause.
-        let was_probe = self.lanes.iter().any(|lane| lane.probed.is_some());
-        self.probe = probe.filter(|_| !was_probe && self.setup.config.mix.reads > 0);
+        // Probes that follow each other would leave the client no pause. A waiting operation needs
+        // the lane.
+        let is_free = lane.probed.is_none() && self.waiting.is_empty();
+        self.probe = probe.filter(|_| is_free && self.setup.config.mix.reads > 0);
     }
 }
 
@@ -491,8 +497,7 @@ impl Lane {
         self.route = router.start(setup.service.can_any_node_serve(operation), ctx.now());
 
         if let Some(node) = self.probed {
-            self.route.first = node;
-            self.route.node = node;
+            self.route.begin_at(node);
         } else if let Some((balancer, nodes)) = router.balancer.as_deref_mut()
             && self.route.any_node
         {
@@ -565,6 +570,12 @@ pub(super) struct OperationRoute {
 }
 
 impl OperationRoute {
+    /// Sends the first request to `node`, whatever the client knows of the cluster.
+    pub(super) fn begin_at(&mut self, node: NodeId) {
+        self.first = node;
+        self.node = node;
+    }
+
     pub(super) fn set_target_node(&mut self, node: NodeId) {
         self.node = node;
         self.last_chosen = node;

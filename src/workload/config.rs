@@ -129,8 +129,8 @@ settings! {
         /// Probability that a client, directly after a write, reads or compares and sets the same key
         /// at the former leader or at another node. After the first write at a new leader, it always
         /// asks the former one. With a probability above 0, a compare-and-set expects the latest
-        /// value that any client has seen. Clients with `rate` or transactions send no probes. The
-        /// default is 0.
+        /// value that any client has seen. After a transaction, the probe reads all written keys.
+        /// With `rate`, probes are additional operations. The default is 0.
         pub(crate) probe_chance as probes: Probability = Probability::NEVER;
     }
     pub(crate) fn from_settings(settings: &Settings) -> Self;

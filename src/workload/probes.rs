@@ -48,7 +48,6 @@ pub(super) fn share_answer(
     nodes: u32,
     draws: &ProbeDraws,
 ) -> Option<Probe> {
-    let Answered { from, .. } = answered;
     let (key, value) = match (answered.operation, answered.answer) {
         (Operation::Read { key }, Answer::Value(Some(value))) => {
             shared.values.insert(key, value);
@@ -65,6 +64,26 @@ pub(super) fn share_answer(
     };
 
     let overwritten = shared.values.insert(key, value);
+
+    Some(Probe {
+        node: share_write(shared, answered.from, nodes, draws)?,
+        key,
+        // A stale node accepts the overwritten value, and rejects the new one.
+        expected: match draws.kind % 8 {
+            0 => overwritten,
+            1 => Some(value),
+            _ => None,
+        },
+    })
+}
+
+/// Tells all clients that `from` has acknowledged a write. Returns the node that gets a probe.
+pub(super) fn share_write(
+    shared: &mut SharedAnswers,
+    from: NodeId,
+    nodes: u32,
+    draws: &ProbeDraws,
+) -> Option<NodeId> {
     let is_failover = shared.leader.is_some_and(|leader| leader != from);
     if is_failover {
         shared.former_leader = shared.leader;
@@ -80,18 +99,7 @@ pub(super) fn share_answer(
     let step = 1 + RandomSource(|| draws.node).below(u64::from(nodes) - 1);
     let other = NodeId(((u64::from(from.0) + step) % u64::from(nodes)) as u32);
     let asks_former_leader = is_failover || draws.node.is_multiple_of(2);
+    let former_leader = shared.former_leader.filter(|_| asks_former_leader);
 
-    Some(Probe {
-        node: shared
-            .former_leader
-            .filter(|_| asks_former_leader)
-            .unwrap_or(other),
-        key,
-        // A stale node accepts the overwritten value, and rejects the new one.
-        expected: match draws.kind % 8 {
-            0 => overwritten,
-            1 => Some(value),
-            _ => None,
-        },
-    })
+    Some(former_leader.unwrap_or(other))
 }

@@ -215,6 +215,25 @@ fn fifo_link_keeps_its_order_behind_a_held_message() {
 }
 
 #[test]
+fn hold_for_another_node_does_not_end_the_earlier_one() {
+    let mut hold = HoldFault::new(Release::ReceiverRestart);
+    hold.to = Some(Target::Next);
+
+    // The fault selects the receiver at 4 ms, and the sender at 7 ms.
+    let twice = When {
+        first: Some(SimTime::ZERO + MS(4)),
+        every: Some(MS(3).into()),
+        until: SimTime::ZERO + MS(8),
+    };
+    let faults = vec![Fault::new(twice, Action::Hold(hold)), restart(RECEIVER)];
+
+    assert_eq!(
+        run(create_config(faults)).messages,
+        [(20, 21), (10, 26), (30, 31), (40, 41)]
+    );
+}
+
+#[test]
 fn held_message_arrives_at_the_end_of_its_fault_or_of_all_faults() {
     let hold = create_fault(0, Action::Hold(HoldFault::new(Release::SenderRole)));
     let limited = create_config(vec![hold.clone().with_duration(MS(15))]);

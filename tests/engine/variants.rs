@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use atropos::base::Seed;
 use atropos::check::Verdict;
+use atropos::history::{Event, Kind};
 use atropos::registry;
 use atropos::run::{create_scenario_for_seed, to_toml, unfold};
 use atropos::scenario::Scenario;
@@ -50,6 +51,20 @@ fn only_seeds_with_extremes_have_tiny_snapshots() {
 }
 
 #[test]
+fn database_models_have_tiny_snapshots_too() {
+    for (protocol, key) in [
+        ("zookeeper", "snap_count"),
+        ("zookeeper-failover", "snapshot_after"),
+        ("arangodb", "compaction_step"),
+    ] {
+        let text = format!("protocol = \"{protocol}\"\npreset = \"deep\"");
+        let counts = count_seeds(&text, |run| run.protocol_settings.count(key));
+
+        assert!(counts.contains_key(&Some(2)), "{protocol}: {counts:?}");
+    }
+}
+
+#[test]
 fn seeds_select_variants_by_weight() {
     let text = "protocol = \"raft\"\n\
         variant = [{ nodes = 3, weight = 2 }, { nodes = 7, raft.pre_vote = true }]";
@@ -90,6 +105,10 @@ fn invalid_variants_and_holds_are_errors() {
             "`pre_vote`",
         ),
         (
+            "variant = [{ name = 'a' }, { name = 'a' }]".to_owned(),
+            "two variants have the name `a`",
+        ),
+        (
             "swarm.min_nodes = 7".to_owned(),
             "`min_nodes` must not exceed `max_nodes`",
         ),
@@ -113,6 +132,25 @@ fn invalid_variants_and_holds_are_errors() {
             .render(false);
         assert!(found.contains(error), "{text}: {found}");
     }
+}
+
+#[test]
+fn invalid_max_nodes_is_the_only_error() {
+    let errors = try_read(&format!("{DEEP}swarm.max_nodes = 99")).unwrap_err();
+    let found = errors.render(false);
+
+    assert!(
+        found.contains("max_nodes") && !found.contains("`min_nodes`"),
+        "{found}"
+    );
+}
+
+#[test]
+fn cluster_without_a_zookeeper_voter_is_an_error() {
+    let workers = "protocol = \"zookeeper\"\nzookeeper.workers = 2\n";
+
+    assert!(try_read(&format!("{workers}nodes = 2")).is_err());
+    assert!(try_read(&format!("{workers}nodes = 5")).is_ok());
 }
 
 #[test]
@@ -154,4 +192,33 @@ fn probes_reveal_a_deposed_leader_that_still_answers() {
 
     // A quarter of the probes are compare-and-sets, which the isolated leader cannot answer.
     assert!(count_failures(0.01) >= 5);
+}
+
+/// Counts the operations that start at the very moment at which a write of the same process ends.
+fn count_probes(text: &str) -> usize {
+    let outcome = registry::run(&scenario(text), Seed(0), &mut ());
+    assert_eq!(outcome.verdict, Verdict::Valid);
+
+    let is_probe = |pair: &&[Event]| {
+        (pair[0].kind, pair[1].kind) == (Kind::Ok, Kind::Invoke)
+            && (pair[0].process, pair[0].time) == (pair[1].process, pair[1].time)
+    };
+    outcome.history.events.windows(2).filter(is_probe).count()
+}
+
+#[test]
+fn clients_with_a_rate_or_transactions_send_probes() {
+    for keys in [
+        "protocol = 'raft'\nclients.rate = 50",
+        "protocol = 'two-phase-commit'\nclients.think = '50ms'\n\
+         two-phase-commit = { coordinator = 3, participant = 6, group = 'raft' }",
+    ] {
+        let text = format!("duration = '2s'\n{keys}\n");
+
+        assert_eq!(count_probes(&text), 0, "{keys}");
+        assert!(
+            count_probes(&format!("{text}clients.probes = 1.0")) >= 10,
+            "{keys}"
+        );
+    }
 }

@@ -118,10 +118,11 @@ pub(crate) const SPECIAL_SCENARIOS: [(&str, &str); 20] = [
 ];
 
 /// The hunts miss these bugs. `results/reference/deep.csv` has the searches that find them.
-pub(crate) const NOT_HUNTED: [&str; 7] = [
+pub(crate) const NOT_HUNTED: [&str; 8] = [
     "abd/counts-replaced-disks",
     "multi-paxos/forgets-granted-lease",
     "primary-secondary/counts-old-incarnations",
+    "primary-secondary/follows-without-epoch",
     "primary-secondary/reads-during-handover",
     "raft/forgets-granted-lease",
     "raft/restarts-read-ids",

@@ -11,7 +11,7 @@ pub(super) use links::{ActiveMessageFault, find_message_fault_effect};
 pub(crate) use max_down::ExceededMaxDown;
 
 use super::event::{CorruptedMessage, CriticalMomentNodes, Event, FaultEvent};
-use super::injections::InjectedFault;
+use super::injections::{InjectedFault, InjectionLog};
 use super::observer::{Happening, Observer};
 use super::queue::Entry;
 use super::world::{World, WorldConfig};
@@ -295,13 +295,7 @@ impl<P: Process, C> World<P, C> {
             log.exceeds_disk_limit |= self.limit_damaged_disks(targets.to_vec()) != targets;
         }
 
-        let mut message_faults = self.core.message_faults.iter();
-        let matches = message_faults.find_map(|active| active.count_matches(index));
-        if let Some(matches) = matches.or(self.core.held.count_matches(index))
-            && let Some(previous) = log.faults.iter_mut().rfind(|fault| fault.index == index)
-        {
-            previous.matches_until_replaced = Some(matches);
-        }
+        self.log_replaced_occurrence(&mut log, index, action);
 
         let list_blocked = |shape: &Shape| {
             let receivers = |from| {
@@ -329,6 +323,30 @@ impl<P: Process, C> World<P, C> {
             matches_until_replaced: None,
         });
         self.core.injections = Some(log);
+    }
+
+    /// A fault of single messages ends an earlier occurrence. A hold does so only between the same
+    /// nodes.
+    fn log_replaced_occurrence(&self, log: &mut InjectionLog, index: u32, action: &Action) {
+        let mut earlier = log.faults.iter_mut().filter(|fault| fault.index == index);
+        let mut message_faults = self.core.message_faults.iter();
+
+        let (replaced, matches) = match action {
+            Action::Hold(hold) => (
+                earlier.rfind(|fault| fault.action == *action),
+                self.core.held.count_matches(index, hold),
+            ),
+            _ => (
+                earlier.next_back(),
+                message_faults.find_map(|active| active.count_matches(index)),
+            ),
+        };
+
+        if let Some(replaced) = replaced
+            && matches.is_some()
+        {
+            replaced.matches_until_replaced = matches;
+        }
     }
 
     /// Faults with random targets never damage more disks than the protocol tolerates.

@@ -7,6 +7,7 @@ use crate::base::keys::{Key, KeyKind, KeyProblem, Moment, Section, Variation, ch
 use crate::base::{NodeId, SimDuration};
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
+use crate::protocols::extremes::{NONE_OR_ONE, ONE_TO_THREE};
 use crate::protocols::moments::{
     CAMPAIGNING, COMMITTED, COMPACTED, DEPOSED, ELECTED, FIRST_COMMIT, SNAPSHOT_INSTALLED, STORED,
     TRUNCATED, VOTED,
@@ -449,6 +450,8 @@ pub(super) const VARIATIONS: &[Variation] = &[
         &[Count(5), With(&Count(5), &[("compaction_keep", Count(0))])],
     ),
     Variation::new("follower_timeout", &[ms(300), ms(60_000)]),
+    Variation::new("compaction_step", ONE_TO_THREE),
+    Variation::new("compaction_keep", NONE_OR_ONE),
 ];
 
 pub(super) const TAKING_OVER: Moment = Moment {

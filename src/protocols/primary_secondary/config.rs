@@ -859,6 +859,9 @@ planted_bugs! {
         /// A semi-synchronous primary still confirms reads after it has asked the supervisors to
         /// appoint its successor. The successor may already have acknowledged newer writes.
         ReadsDuringHandover = "primary-secondary/reads-during-handover",
+        /// A replica that has lost its disk follows a primary before it has asked the supervisors for
+        /// the current epoch. The replica can then acknowledge the writes of a deposed primary.
+        FollowsWithoutEpoch = "primary-secondary/follows-without-epoch",
     }
 }
 

@@ -164,7 +164,11 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         ],
     );
     effects.require_crash_after_omitted_write([Bug::ForgetsEpoch]);
-    effects.require_crash([Bug::ForgetsFollowers, Bug::CountsOldIncarnations]);
+    effects.require_crash([
+        Bug::ForgetsFollowers,
+        Bug::CountsOldIncarnations,
+        Bug::FollowsWithoutEpoch,
+    ]);
     effects.require_spare_disk(config.max_damaged_disks() > 0);
 
     effects.apply_to_role(

@@ -40,7 +40,8 @@ impl<M: StateMachine> Replica<M> {
         }
 
         // A replica that lost its disk first asks the supervisors for the current epoch.
-        if !self.has_all_data && !self.knows_assignment {
+        let lacks_epoch = !self.has_all_data && !self.knows_assignment;
+        if lacks_epoch && !self.config.bugs.has_bug(Bug::FollowsWithoutEpoch) {
             return false;
         }
 

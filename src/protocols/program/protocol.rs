@@ -99,6 +99,7 @@ fn declare_effects(config: &MaelstromConfig, runner: RunnerKind, effects: &mut E
         "the clients of programs behave as Maelstrom's do",
         [
             "clients.arrivals",
+            "clients.probes",
             "clients.in_flight",
             "clients.skew",
             "clients.reads",

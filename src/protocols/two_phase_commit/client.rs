@@ -11,7 +11,9 @@ use super::layout::Layout;
 use super::message::{Request, Response};
 use crate::base::{ClientId, NodeId, SimDuration, SimTime};
 use crate::history::Event;
-use crate::process::{Client, ClientContext, ClientHost, ClientTimer, Process, RequestId};
+use crate::process::{
+    Client, ClientContext, ClientHost, ClientTimer, Process, RequestId, SharedAnswers,
+};
 use crate::workload::{Transaction, TransactionClient, TransactionReply, TransactionService};
 
 #[derive(Clone, Copy, Debug)]
@@ -225,6 +227,10 @@ impl<P: Process<Request = Request>> ClientHost<P> for RoutingContext<'_, '_, P> 
 
     fn find_pinned_start(&self) -> Option<SimTime> {
         self.outer.find_pinned_start()
+    }
+
+    fn shared_answers(&mut self) -> Option<&mut SharedAnswers> {
+        self.outer.shared_answers()
     }
 
     fn record(&mut self, event: Event) {

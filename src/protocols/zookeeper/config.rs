@@ -1,7 +1,7 @@
 //! The scenario keys of ZooKeeper, and their validation.
 
 use super::{Bug, Bugs, SessionConfig};
-use crate::base::keys::VariedValue::{self, Count, With, WithFaults, Word};
+use crate::base::keys::VariedValue::{self, Count, Extreme, With, WithFaults, Word};
 use crate::base::keys::{
     Key, KeyKind, KeyProblem, Section, Settings, Variation, choices, format_exact_duration,
     settings,
@@ -206,6 +206,11 @@ impl Config {
         &self,
         network: Option<&NetworkConfig>,
     ) -> Option<KeyProblem> {
+        // The reader reports a cluster without voters.
+        if self.voters == 0 {
+            return None;
+        }
+
         // With places or special links, the latencies of a client are not known here.
         let network = network.filter(|own| own.topology.is_none() && own.overrides.is_empty())?;
         let round_trips = if self.voters > 1 { 3 } else { 2 };
@@ -308,6 +313,8 @@ pub(super) const VARIATIONS: &[Variation] = &[
     Variation::new("commit_log_count", &[Count(1), Count(5), Count(30)]),
     Variation::new("counter_bits", &[Count(6), Count(8)]),
     Variation::new("recipe", &[Word("election"), Word("watches")]),
+    // A server waits for at least half of `snap_count` transactions.
+    Variation::new("snap_count", &[Extreme(&Count(2)), Extreme(&Count(3))]),
 ];
 
 const TIMERS: &[VariedValue] = &[

@@ -25,6 +25,7 @@ use crate::base::{Draw, NodeId, SimDuration, SimTime};
 use crate::history::{Event, Kind};
 use crate::process::{Client, ClientContext, ClientTimer, Process, RequestId};
 use crate::workload::client::{MAX_REDIRECTS, OperationRoute, RequestRouter};
+use crate::workload::probes::{ProbeDraws, share_write};
 use crate::workload::{OperationSchedule, WorkloadConfig};
 
 /// Sends the transactions of a client to the service `S`.
@@ -61,6 +62,8 @@ struct Invocation {
     steps: Arc<[Step]>,
     /// True for a read after the workload (`clients.read_back`).
     is_final_read: bool,
+    /// The node that gets the first request, if the transaction is a probe.
+    probed: Option<NodeId>,
 }
 
 /// A transaction that the client has sent.
@@ -274,7 +277,15 @@ impl<S> TransactionClient<S> {
             process: self.allocate_process(),
             steps,
             is_final_read,
+            probed: None,
         };
+        self.invoke(invocation, ctx);
+    }
+
+    fn invoke<P: Process>(&mut self, invocation: Invocation, ctx: &mut ClientContext<P>)
+    where
+        S: TransactionService<P>,
+    {
         ctx.record(invocation.create_event(self.workload, Kind::Invoke, None, ctx.now()));
 
         match self.allocate_lane() {
@@ -345,7 +356,9 @@ impl<S> TransactionClient<S> {
         let any_node = self.service.can_any_node_serve(&transaction);
         let mut route = self.router.start(any_node, now);
         let mut balanced = None;
-        if any_node && let Some((balancer, nodes)) = self.router.balancer.as_deref_mut() {
+        if let Some(node) = invocation.probed {
+            route.begin_at(node);
+        } else if any_node && let Some((balancer, nodes)) = self.router.balancer.as_deref_mut() {
             let key = u64::from(transaction.steps[0].key());
             let request = balancer.start_request(nodes, key, now, &mut ctx.random());
             route.set_target_node(request.server);
@@ -429,7 +442,7 @@ impl<S> TransactionClient<S> {
 
         if invocation.is_final_read && kind != Kind::Ok {
             let mut generator = self.generator.borrow_mut();
-            generator.return_final_read(invocation.steps);
+            generator.return_final_read(invocation.steps.clone());
         }
 
         if let Some(next) = self.waiting.pop_front() {
@@ -437,11 +450,39 @@ impl<S> TransactionClient<S> {
         }
 
         self.free_lanes.push(lane);
-        if self.config.open.is_none() {
+        if kind == Kind::Ok
+            && let Some(probe) = self.plan_probe(&invocation.steps, route.node, ctx)
+        {
+            self.invoke(probe, ctx);
+        } else if self.config.open.is_none() {
             self.schedule_next_transaction(ctx);
         } else if now >= self.schedule.end() {
             self.invoke_transaction(ctx);
         }
+    }
+
+    /// The node `from` has reported the commit of `steps`.
+    fn plan_probe<P: Process>(
+        &mut self,
+        steps: &[Step],
+        from: NodeId,
+        ctx: &mut ClientContext<P>,
+    ) -> Option<Invocation> {
+        ctx.shared_answers()?;
+        if ctx.now() >= self.schedule.end() || steps.iter().all(|step| step.is_read()) {
+            return None;
+        }
+
+        let draws = ProbeDraws::new(&mut ctx.random());
+        let node = share_write(ctx.shared_answers()?, from, self.nodes, &draws)?;
+        let steps = self.generator.borrow().read_written_keys(steps);
+
+        Some(Invocation {
+            process: self.allocate_process(),
+            steps,
+            is_final_read: false,
+            probed: Some(node),
+        })
     }
 }
 

@@ -1,6 +1,6 @@
 //! Chooses the steps of transactions at random.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use super::{Step, TransactionConfig, TransactionWorkload};
@@ -122,6 +122,17 @@ impl TransactionGenerator {
             },
             Step::Add { key: to, amount },
         ])
+    }
+
+    /// In a bank, only a read of all accounts can show a wrong total.
+    pub(super) fn read_written_keys(&self, steps: &[Step]) -> Arc<[Step]> {
+        if self.config.workload == TransactionWorkload::Bank {
+            return self.read_all_accounts();
+        }
+
+        let writes = steps.iter().filter(|step| !step.is_read());
+        let keys: BTreeSet<u32> = writes.map(|step| step.key()).collect();
+        keys.into_iter().map(|key| Step::Read { key }).collect()
     }
 
     fn read_all_accounts(&self) -> Arc<[Step]> {
