@@ -28,6 +28,7 @@ use crate::concat_slices;
 use crate::faults::ToleratedFaults;
 use crate::network::NetworkConfig;
 use crate::process::{Payload, Segment};
+use crate::storage::DiskConfig;
 
 const LOCK: &str = "/primary";
 const ASSIGNMENT: &str = "/assignment";
@@ -114,8 +115,12 @@ impl Coordinator for ZooKeeper {
         problems
     }
 
-    fn check_network(config: &Config, network: Option<&NetworkConfig>) -> Option<KeyProblem> {
-        config.check_connect_timeout(network)
+    fn check_latencies(
+        config: &Config,
+        network: Option<&NetworkConfig>,
+        disk: Option<&DiskConfig>,
+    ) -> Option<KeyProblem> {
+        config.check_connect_timeout(network, disk)
     }
 
     fn usual_recovery_time(config: &Config) -> SimDuration {

@@ -112,6 +112,16 @@ fn settings_without_sessions_or_a_quorum_are_rejected() {
         assert_eq!(find_error(&text("'1s'")), "");
     }
 
+    // Each of five servers gets 80 ms, and three round trips take 57 ms.
+    let with_sync = |sync| {
+        find_error(&format!(
+            "protocol = 'zookeeper'\nnetwork.latency = '9500us'\ndisk.sync = '{sync}'\n\
+             zookeeper = {{ tick_time = '100ms', session_timeout = '400ms' }}"
+        ))
+    };
+    assert!(with_sync("20ms").contains("it takes about 97"));
+    assert_eq!(with_sync("10ms"), "");
+
     let workers = "protocol = 'zookeeper'\nzookeeper.workers = 3\n";
     assert!(find_error(workers).contains("too few voters"));
     assert_eq!(find_error(&format!("{workers}zookeeper.voters = 1")), "");

@@ -12,6 +12,7 @@ use crate::faults::ToleratedFaults;
 use crate::network::NetworkConfig;
 use crate::protocols::{moments, ms};
 use crate::replication::NodeSet;
+use crate::storage::DiskConfig;
 
 pub(super) const SECTION: Section = Section {
     name: "zookeeper",
@@ -201,10 +202,12 @@ impl Config {
     }
 
     /// Returns a problem if a client usually gives up a server before its session is open. That
-    /// takes three round trips at the leader: the handshake, the request and the commit.
+    /// takes three round trips at the leader: the handshake, the request and the commit. The commit
+    /// needs a disk sync, which often waits for the previous sync.
     pub(in crate::protocols) fn check_connect_timeout(
         &self,
         network: Option<&NetworkConfig>,
+        disk: Option<&DiskConfig>,
     ) -> Option<KeyProblem> {
         // The reader reports a cluster without voters.
         if self.voters == 0 {
@@ -214,7 +217,8 @@ impl Config {
         // With places or special links, the latencies of a client are not known here.
         let network = network.filter(|own| own.topology.is_none() && own.overrides.is_empty())?;
         let round_trips = if self.voters > 1 { 3 } else { 2 };
-        let needed = network.links.latency.median() * 2 * round_trips;
+        let sync = disk.map_or(SimDuration::ZERO, |disk| disk.sync.median());
+        let needed = network.links.latency.median() * 2 * round_trips + sync * 2;
         let limit = self.session().connect_timeout();
 
         (limit <= needed).then(|| {

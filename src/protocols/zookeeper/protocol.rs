@@ -51,7 +51,7 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
     let config = Config::from_settings(settings, around.nodes.unwrap_or(3), &[]);
     let mut problems = config.problems();
     if problems.is_empty() {
-        problems.extend(config.check_connect_timeout(around.network));
+        problems.extend(config.check_connect_timeout(around.network, around.disk));
     }
 
     let others = config.observers + config.workers;

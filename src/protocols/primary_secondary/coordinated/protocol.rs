@@ -52,7 +52,11 @@ fn validate<C: Coordinator>(
     let mut problems = config.problems();
     if problems.is_empty() {
         problems = config.replication.find_keys_without_effect(settings);
-        problems.extend(C::check_network(&config.service, around.network));
+        problems.extend(C::check_latencies(
+            &config.service,
+            around.network,
+            around.disk,
+        ));
     }
 
     if around.loses_all_messages() {

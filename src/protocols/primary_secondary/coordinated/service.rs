@@ -9,6 +9,7 @@ use crate::monitor::Monitor;
 use crate::network::NetworkConfig;
 use crate::process::Process;
 use crate::protocols::primary_secondary::{Assignment, Epoch};
+use crate::storage::DiskConfig;
 
 /// A server of a coordination service. The service numbers its servers from 0, and needs a majority
 /// of them.
@@ -36,8 +37,12 @@ pub(in crate::protocols) trait Coordinator:
 
     fn list_problems(config: &Self::Config) -> Vec<KeyProblem>;
 
-    /// Returns a problem if agents cannot open a session over `network`.
-    fn check_network(config: &Self::Config, network: Option<&NetworkConfig>) -> Option<KeyProblem>;
+    /// Returns a problem if the network and the disks are too slow for agents to open a session.
+    fn check_latencies(
+        config: &Self::Config,
+        network: Option<&NetworkConfig>,
+        disk: Option<&DiskConfig>,
+    ) -> Option<KeyProblem>;
 
     /// The usual time from the last fault until the lock of a failed primary is free.
     fn usual_recovery_time(config: &Self::Config) -> SimDuration;
