@@ -51,9 +51,10 @@ pub(super) struct ShrinkArguments {
     #[arg(long = "for", value_name = "TIME", value_parser = parse_simulated_time)]
     time: Option<SimTime>,
     /// Limit the search to N million simulated events. A higher limit can find a smaller scenario
-    #[arg(long, value_name = "N", default_value_t = MAX_WORK / MILLION)]
+    /// [default: 60, and a second search with 180 if more than seven faults remain]
+    #[arg(long, value_name = "N")]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=MILLION))]
-    effort: u64,
+    effort: Option<u64>,
     /// Print the report as one JSON object
     #[arg(long)]
     pub(super) json: bool,
@@ -331,7 +332,7 @@ fn search_with_progress(
     session: &CommandContext,
 ) -> Result<ShrunkScenario> {
     let protocols = session.protocols;
-    let max_work = args.effort * MILLION;
+    let max_work = args.effort.map_or(MAX_WORK, |effort| effort * MILLION);
 
     // The seed has run twice so far. The result and its timeline may need as long again.
     let reserved_seconds = watch.elapsed_seconds();
@@ -363,9 +364,15 @@ fn search_with_progress(
                 bar.set_message(format!("{runs} runs; smallest: {size}"));
             }
             Progress::Measuring => bar.set_message("trying other seeds for the report"),
+            Progress::Restarting { max_work } => bar.set_length(max_work),
         },
     };
-    let shrunk = shrink::shrink(scenario, outcome, &environment);
+
+    let shrunk = if args.effort.is_none() && args.time.is_none() {
+        shrink::shrink_persistently(scenario, outcome, &environment)
+    } else {
+        shrink::shrink(scenario, outcome, &environment)
+    };
     bar.finish_and_clear();
 
     match shrunk {

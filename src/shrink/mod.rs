@@ -44,6 +44,8 @@ pub(crate) use search::{RunSize, find_reason};
 
 /// The search ends after about this number of events in all its runs.
 pub(crate) const MAX_WORK: u64 = 60_000_000;
+/// A second search may do this many times as much work as the first.
+const WORK_RATIO_OF_SECOND_SEARCH: u64 = 3;
 
 const MAX_READABLE_FAULTS: u64 = 20;
 /// With so few faults, the search tries new seeds before it pins the timing.
@@ -75,6 +77,8 @@ pub(crate) enum Progress {
     Searching { runs: u64, work: u64, size: RunSize },
     /// A run for the report has ended.
     Measuring,
+    /// A second search begins, and counts its work from 0.
+    Restarting { max_work: u64 },
 }
 
 #[derive(Clone, Debug)]
@@ -96,6 +100,38 @@ pub(crate) struct ShrunkScenario {
     pub(crate) ineffective_kinds: Vec<&'static str>,
     pub(crate) ablation: Ablation,
     pub(crate) runs: u64,
+}
+
+/// Like [`shrink`], but searches again with more work if many faults remain. A failure that few
+/// seeds have can use up all the work before its faults are explicit.
+pub(crate) fn shrink_persistently(
+    scenario: &Scenario,
+    outcome: &Outcome,
+    environment: &Environment<'_>,
+) -> Option<ShrunkScenario> {
+    let first = shrink(scenario, outcome, environment)?;
+    if first.size.faults <= MAX_FAULTS_OF_SIMPLE_RUN || environment.interrupt.is_interrupted() {
+        return Some(first);
+    }
+
+    let max_work = environment.max_work * WORK_RATIO_OF_SECOND_SEARCH;
+    (environment.report_progress)(Progress::Restarting { max_work });
+
+    let patient = Environment {
+        max_work,
+        ..*environment
+    };
+    let Some(second) = shrink(scenario, outcome, &patient) else {
+        return Some(first);
+    };
+
+    let runs = first.runs + second.runs;
+    let simpler = if second.size.faults < first.size.faults {
+        second
+    } else {
+        first
+    };
+    Some(ShrunkScenario { runs, ..simpler })
 }
 
 /// `outcome` is a run of `scenario`. Returns `None` if the run has no violation, or if the scenario

@@ -197,6 +197,42 @@ fn shrink_first_failure(text: &str, max_runs: u64, elapsed_share: f64) -> Shrunk
 }
 
 #[test]
+fn second_search_removes_faults_for_which_the_first_had_no_work_left() {
+    let text = "protocol = 'raft'\npreset = 'hunt'\nbugs = ['raft/votes-by-length']";
+    let scenario = try_read(text).unwrap();
+    let mut outcomes = (0..100).map(|seed| registry::run(&scenario, Seed(seed), &mut ()));
+    let outcome = outcomes
+        .find(|outcome| outcome.violation().is_some())
+        .unwrap();
+    let interrupt = Interrupt::default();
+
+    let gains_from_second_search = |max_work| {
+        let environment = Environment {
+            runner: &registry::run,
+            read: &try_read,
+            threads: 2,
+            max_work,
+            interrupt: &interrupt,
+            elapsed_share: &|| 0.0,
+            report_progress: &|_| {},
+        };
+        let once = shrink(&scenario, &outcome, &environment).unwrap().size;
+        let twice = shrink_persistently(&scenario, &outcome, &environment)
+            .unwrap()
+            .size;
+
+        assert!(twice.faults <= once.faults, "{once} and {twice}");
+        twice.faults < once.faults
+    };
+
+    assert!(
+        [50_000, 100_000, 200_000]
+            .into_iter()
+            .any(gains_from_second_search)
+    );
+}
+
+#[test]
 fn interrupt_keeps_the_smallest_scenario_so_far() {
     let shrunk = shrink_first_failure(
         "protocol = 'raft'\npreset = 'hunt'\nbugs = ['raft/votes-by-length']",
