@@ -91,8 +91,13 @@ pub(super) fn share_write(
     shared.leader = Some(from);
 
     let is_chosen = RandomSource(|| draws.is_chosen).chance(shared.probe_chance);
-    if nodes == 1 || !(is_failover || is_chosen) {
+    if !(is_failover || is_chosen) {
         return None;
+    }
+
+    // The only node of a client can be a router or a coordinator, with many servers behind it.
+    if nodes == 1 {
+        return Some(from);
     }
 
     // Any other node may lag behind, or may have led without acknowledging a write.

@@ -207,11 +207,13 @@ fn count_probes(text: &str) -> usize {
 }
 
 #[test]
-fn clients_with_a_rate_or_transactions_send_probes() {
+fn clients_with_a_rate_transactions_or_a_router_send_probes() {
     for keys in [
         "protocol = 'raft'\nclients.rate = 50",
         "protocol = 'two-phase-commit'\nclients.think = '50ms'\n\
          two-phase-commit = { coordinator = 3, participant = 6, group = 'raft' }",
+        "protocol = 'two-phase-commit'\nclients.think = '50ms'",
+        "protocol = 'sharded'\nclients.think = '50ms'",
     ] {
         let text = format!("duration = '2s'\n{keys}\n");
 

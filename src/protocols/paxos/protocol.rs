@@ -51,6 +51,7 @@ fn declare_effects(config: &PaxosConfig, effects: &mut Effects<'_>) {
         "clients.writes",
         "clients.cas",
         "clients.readers",
+        "clients.probes",
     ];
     effects.require(false, "clients of Paxos only propose values", mix);
     effects.require_choice_of_node(false, "a client of Paxos stays with one proposer");
