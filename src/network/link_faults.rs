@@ -107,6 +107,11 @@ impl LinkFaults {
         id
     }
 
+    /// `fault` is the index of a fault in the schedule.
+    pub(crate) fn find_occurrence(&self, fault: u32) -> Option<&LinkFault> {
+        self.active.iter().find(|active| active.fault == fault)
+    }
+
     /// Returns `None` if the fault has already ended.
     pub(crate) fn end_fault(&mut self, id: LinkFaultId) -> Option<LinkFault> {
         let ended = self

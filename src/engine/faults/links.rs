@@ -5,7 +5,7 @@ use crate::base::{Address, Draw, LinkId, NetworkRngSeed, NodeId, RandomStreamId,
 use crate::engine::event::{Event, FaultEvent};
 use crate::engine::observer::{Happening, Observer};
 use crate::engine::world::World;
-use crate::faults::{MessageEffect, PartitionShape, TargetedMessageFault};
+use crate::faults::{Action, MessageEffect, PartitionShape, TargetedMessageFault};
 use crate::network::{LinkFault, LinkFaultId, PartialPartition, PartitionId, Shape};
 use crate::process::Process;
 
@@ -156,25 +156,61 @@ impl<P: Process, C> World<P, C> {
             return self.core.schedule_event(self.core.now, Event::Fault(end));
         }
 
-        if let Some(LinkFault {
-            fault, from, to, ..
-        }) = self.core.network.link_faults.end_fault(id)
-        {
-            let mut action = self.schedule.faults[fault as usize].action.clone();
-            action.resolve_link_endpoints(
-                |_, is_sender| if is_sender { from.clone() } else { to.clone() },
-            );
-            observer.on_happening(
-                self.core.now,
-                &Happening::Over {
-                    action: &action,
-                    targets: &[],
-                },
-            );
+        if let Some(ended) = self.core.network.link_faults.end_fault(id) {
+            self.report_end_of_link_fault(&ended, observer);
         }
 
         self.core.update_link_fault_flags();
         self.release_stalled_messages();
+    }
+
+    /// `action` is about to begin. If it selects other links, it ends the previous occurrence.
+    pub(super) fn report_replaced_link_fault<O: Observer<P>>(
+        &self,
+        fault: u32,
+        action: &Action,
+        observer: &mut O,
+    ) {
+        let Action::Links { from, to, .. } = action else {
+            return;
+        };
+
+        let Some(previous) = self.core.network.link_faults.find_occurrence(fault) else {
+            return;
+        };
+
+        // All targets that can change between occurrences are resolved to lists of nodes.
+        let ends = [(from, &previous.from), (to, &previous.to)];
+        let mut is_moved = false;
+        for (end, before) in ends {
+            match end {
+                Some(Target::Nodes(nodes)) if nodes.is_empty() => return,
+                Some(Target::Nodes(nodes)) => is_moved |= nodes != before,
+                _ => {}
+            }
+        }
+
+        if is_moved {
+            self.report_end_of_link_fault(previous, observer);
+        }
+    }
+
+    fn report_end_of_link_fault<O: Observer<P>>(&self, ended: &LinkFault, observer: &mut O) {
+        let LinkFault {
+            fault, from, to, ..
+        } = ended;
+        let mut action = self.schedule.faults[*fault as usize].action.clone();
+        action.resolve_link_endpoints(
+            |_, is_sender| if is_sender { from.clone() } else { to.clone() },
+        );
+
+        observer.on_happening(
+            self.core.now,
+            &Happening::Over {
+                action: &action,
+                targets: &[],
+            },
+        );
     }
 
     pub(super) fn release_stalled_messages(&mut self) {

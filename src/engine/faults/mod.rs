@@ -181,6 +181,7 @@ impl<P: Process, C> World<P, C> {
         action.resolve_link_endpoints(|word, _| self.select_fault_targets(word, fault));
         self.continue_burst(fault, &action, &targets);
         targets.hash(&mut self.core.digest);
+        self.report_replaced_link_fault(fault, &action, observer);
         observer.on_happening(
             self.core.now,
             &Happening::Fault {
