@@ -127,8 +127,11 @@ impl Invariant for ReplicaEquality {
                 let (first_state, first) =
                     record_first_value(&mut self.states, index, (state, node));
                 ensure(first_state == state, || {
-                    let message =
-                        format!("after index {index}, the states of {node} and {first} differ");
+                    let message = if node == first {
+                        format!("after index {index}, {node} has another state than it had before")
+                    } else {
+                        format!("after index {index}, the states of {node} and {first} differ")
+                    };
                     let reported = step.earlier.find_first(|_, event| match *event {
                         LogEvent::Applied {
                             index: own, state, ..

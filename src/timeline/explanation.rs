@@ -902,6 +902,9 @@ impl<'a> Explanation<'a> {
             let period = match period.end {
                 end if end == period.start => format!("At {start}"),
                 end if end > at => format!("Since {start}"),
+                end if format_time(end) == start => {
+                    format!("At {start}, for {}", end.since(period.start))
+                }
                 end => format!("From {start} to {}", format_time(end)),
             };
             self.add(1, format!("{period}: {text}."), Some(Subject::Fault(index)));

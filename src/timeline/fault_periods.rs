@@ -1,6 +1,7 @@
 //! Describes the faults of a run by their effects, such as the nodes that a partition has cut off.
 
 use super::recording::FaultPeriod;
+use crate::base::keys::Target;
 use crate::base::{Address, LinkId, NodeId, SimDuration, SimTime};
 use crate::faults::{Action, ClockChange, MessageEffect};
 use crate::run::{NodeRoles, RunDetail};
@@ -140,6 +141,12 @@ impl FaultPeriodRecorder {
             targets,
             describe_action(action, targets, &self.roles),
         );
+
+        if let Links { from, to, .. } = action
+            && let Some(begun) = self.periods.last_mut()
+        {
+            begun.link_ends = Some([from, to].map(|end| list_lanes(end.as_ref())));
+        }
     }
 
     /// A fault can affect hundreds of messages in a row, so equal effects in quick succession share
@@ -172,6 +179,7 @@ impl FaultPeriodRecorder {
                 period: now..now,
                 lanes: Vec::new(),
                 link: Some(link),
+                link_ends: None,
                 text,
             }),
         }
@@ -192,6 +200,7 @@ impl FaultPeriodRecorder {
             period,
             lanes: nodes.iter().map(|node| node.index()).collect(),
             link: None,
+            link_ends: None,
             text,
         });
     }
@@ -204,6 +213,16 @@ impl FaultPeriodRecorder {
             }
             fault.period.end > now
         });
+    }
+}
+
+/// The list is empty for all nodes.
+fn list_lanes(end: Option<&Target>) -> Vec<usize> {
+    match end {
+        Some(Target::Nodes(nodes) | Target::Place { nodes, .. }) => {
+            nodes.iter().map(|node| node.index()).collect()
+        }
+        _ => Vec::new(),
     }
 }
 

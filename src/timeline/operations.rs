@@ -156,7 +156,7 @@ impl Operations {
         } = *checked;
         let weaker = checked
             .violation
-            .and_then(|(check, example)| HistoryViolation::from_example(check, example));
+            .and_then(|(check, example)| HistoryViolation::from_example(check, example, case));
         let violation = match checked.anomalies {
             Some((level, anomalies)) => HistoryViolation::from_anomalies(level, anomalies, case),
             None => weaker.or_else(|| HistoryViolation::from_report(report?, history, case)),
@@ -476,7 +476,7 @@ fn find_violation_of_run(
         })
     })?;
 
-    HistoryViolation::from_example(check.name, &example)
+    HistoryViolation::from_example(check.name, &example, case)
 }
 
 impl PlacedOperation {
@@ -517,18 +517,20 @@ impl HistoryViolation {
         })
     }
 
-    fn from_example(check: &str, example: &LevelViolation) -> Option<Self> {
+    fn from_example(check: &str, example: &LevelViolation, case: &CheckInput) -> Option<Self> {
         let impossible = *example.operations.last()?;
         let mut sources = example.operations.clone();
         sources.sort_unstable();
         sources.dedup();
 
         let reason = Some(example.story.clone());
+        let writer =
+            find_writer(case.operations(), impossible).filter(|writer| !sources.contains(writer));
         Some(HistoryViolation {
             check: check.to_owned(),
             sources,
             impossible,
-            writer: None,
+            writer,
             is_minimal: None,
             reason,
             anomalies: Vec::new(),

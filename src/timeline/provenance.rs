@@ -194,8 +194,18 @@ impl Explanation<'_> {
                 [link.from, link.to].map(|end| recording.find_lane(end)) == [from, lane]
             });
 
-            if (is_at_node || is_on_link) && fault.period.start <= time && fault.period.end >= since
-            {
+            let has_link = fault
+                .link_ends
+                .as_ref()
+                .is_some_and(|[senders, receivers]| {
+                    let has = |lanes: &[usize], end: usize| {
+                        end < recording.nodes && (lanes.is_empty() || lanes.contains(&end))
+                    };
+                    message.is_some() && has(senders, from) && has(receivers, lane)
+                });
+
+            let is_active = fault.period.start <= time && fault.period.end >= since;
+            if (is_at_node || is_on_link || has_link) && is_active {
                 faults.push(index);
             }
         }
@@ -305,6 +315,10 @@ impl<'a> Provenance<'a> {
                 None => self.rank_copy(change.lane),
             };
             self.add_change(change, if is_new { rank.max(Rank::Origin) } else { rank });
+
+            if is_new && recording.steps[change.step].is_restart {
+                self.follow_recovered_value(change);
+            }
         }
 
         self.follow_repeated_appends(peer, group, index);
@@ -312,6 +326,28 @@ impl<'a> Provenance<'a> {
         self.follow_skips(peer, group, index);
         self.follow_snapshots(first_step, group, index);
         self.follow_disk_faults(first_step);
+    }
+
+    /// A crash can discard the report of a write that then survives on the disk. Only its record shows
+    /// where the value came from.
+    fn follow_recovered_value(&mut self, recovered: &Change) {
+        let text = recovered.value.as_deref().unwrap_or_default();
+        let value = text.rsplit_once(" (").map_or(text, |(value, _term)| value);
+
+        let is_source = |change: &&Change| {
+            change.lane == recovered.lane
+                && change.step < recovered.step
+                && matches!(change.part, Part::Record(..))
+                && change
+                    .value
+                    .as_ref()
+                    .is_some_and(|record| record.contains(value))
+        };
+
+        if let Some(record) = self.list_changes().iter().rfind(is_source) {
+            let rank = self.rank_damage(record.step);
+            self.add_change(record, rank);
+        }
     }
 
     /// A node that truncates its log and appends the same entry again has no net change.
@@ -463,7 +499,31 @@ impl<'a> Provenance<'a> {
             {
                 let effect = format!("committed {}", holders.part.format_name());
                 self.add(step, Rank::Origin, effect);
+                self.follow_acknowledgement(step, holders);
             }
+        }
+    }
+
+    /// Reports the reply that has caused the step `commit`, if its sender had stored nothing for the
+    /// entry. A crash of the sender then loses the entry without a trace.
+    fn follow_acknowledgement(&mut self, commit: usize, holders: &EntryHolders) {
+        let recording = self.recording;
+        let Some((_, reply)) = recording.find_received_message(commit) else {
+            return;
+        };
+        let Some(sent) = reply.origin.map(|origin| origin.released_in) else {
+            return;
+        };
+
+        let is_missing = holders.read_entry(reply.from, sent).is_none()
+            && !holders.is_in_snapshot(reply.from, sent);
+        if is_missing
+            && reply.from < recording.nodes
+            && recording.are_in_same_group([reply.from, reply.to])
+        {
+            let name = holders.part.format_name();
+            let effect = format!("sent {} before it had stored {name}", quote(&reply.text));
+            self.add(sent, Rank::Origin, effect);
         }
     }
 

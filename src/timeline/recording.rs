@@ -141,6 +141,8 @@ pub(super) struct FaultPeriod {
     pub(super) lanes: Vec<usize>,
     /// The link of a fault that affects single messages.
     pub(super) link: Option<LinkId>,
+    /// The senders and the receivers of a fault of links. An empty list selects all nodes.
+    pub(super) link_ends: Option<[Vec<usize>; 2]>,
     pub(super) text: String,
 }
 
