@@ -61,26 +61,35 @@ fn serialize_time<S: serde::Serializer>(time: &SimTime, serializer: S) -> Result
 
 impl Ablation {
     pub(super) fn measure(search: &mut Search<'_>, original: &Case, shrunk: &Case) -> Self {
-        let faults = measure_faults(search, shrunk);
+        let budget = &mut Budget {
+            events: search.environment.max_work,
+        };
+
+        let faults = measure_faults(search, shrunk, budget);
         let other_seeds: Vec<ForkedSeed> = (0..OTHER_SEEDS)
             .map(|i| Seed(FIRST_SEED + i).into())
             .collect();
 
-        let failing_seeds = can_afford(search, shrunk, OTHER_SEEDS)
+        let failing_seeds = budget
+            .spend(shrunk, OTHER_SEEDS)
             .then(|| count_failures(search, &shrunk.scenario, &other_seeds))
             .flatten();
 
         Ablation {
             faults,
             failing_seeds,
-            futures: measure_futures(search, shrunk).unwrap_or_default(),
-            original_futures: measure_futures(search, original).unwrap_or_default(),
+            futures: measure_futures(search, shrunk, budget).unwrap_or_default(),
+            original_futures: measure_futures(search, original, budget).unwrap_or_default(),
         }
     }
 }
 
 /// Runs `shrunk` without each of its faults in turn.
-fn measure_faults(search: &mut Search<'_>, shrunk: &Case) -> Vec<FaultAblation> {
+fn measure_faults(
+    search: &mut Search<'_>,
+    shrunk: &Case,
+    budget: &mut Budget,
+) -> Vec<FaultAblation> {
     if !has_time(search) {
         return Vec::new();
     }
@@ -90,7 +99,7 @@ fn measure_faults(search: &mut Search<'_>, shrunk: &Case) -> Vec<FaultAblation> 
     let pinned_variants = list_variants(pinned.as_ref().unwrap_or(&shrunk.draft), shrunk);
 
     let variants = list_variants(&shrunk.draft, shrunk);
-    let tries_seeds = can_afford(search, shrunk, SEEDS_PER_FAULT * variants.len() as u64);
+    let tries_seeds = budget.spend(shrunk, SEEDS_PER_FAULT * variants.len() as u64);
     let seeds = if tries_seeds { SEEDS_PER_FAULT } else { 0 };
 
     let mut measured = Vec::new();
@@ -141,9 +150,22 @@ fn list_variants(draft: &Draft, shrunk: &Case) -> Vec<(String, Draft)> {
     variants
 }
 
-/// No measurement may take more work than the search.
-fn can_afford(search: &Search<'_>, case: &Case, runs: u64) -> bool {
-    estimate_events(case).saturating_mul(runs) <= search.environment.max_work
+/// All measurements together may take as much work as the search.
+struct Budget {
+    events: u64,
+}
+
+impl Budget {
+    /// Returns false, and spends nothing, if the runs need more events than are left.
+    fn spend(&mut self, case: &Case, runs: u64) -> bool {
+        let needed = estimate_events(case).saturating_mul(runs);
+        let is_affordable = needed <= self.events;
+        if is_affordable {
+            self.events -= needed;
+        }
+
+        is_affordable
+    }
 }
 
 /// A run that does not fail continues until its duration.
@@ -158,7 +180,11 @@ fn has_time(search: &Search<'_>) -> bool {
     (search.environment.elapsed_share)() < 1.0 && !search.interrupt.is_interrupted()
 }
 
-fn measure_futures(search: &Search<'_>, case: &Case) -> Option<Vec<FailingFutures>> {
+fn measure_futures(
+    search: &Search<'_>,
+    case: &Case,
+    budget: &mut Budget,
+) -> Option<Vec<FailingFutures>> {
     // The hundreds of runs would take longer than the search, and no fork changes the random numbers
     // of a running program.
     if case.scenario.maelstrom().is_some() {
@@ -167,12 +193,11 @@ fn measure_futures(search: &Search<'_>, case: &Case) -> Option<Vec<FailingFuture
 
     let end = case.violation.at.unwrap_or(case.ended).as_ns();
 
-    if !can_afford(search, case, MIN_FUTURES * (FORK_TIMES + 1)) {
-        return None;
-    }
-
     let max_events = search.environment.max_work / WORK_RATIO_OF_FUTURES;
     let runs = (max_events / FORK_TIMES / estimate_events(case)).clamp(MIN_FUTURES, MAX_FUTURES);
+    if !budget.spend(case, runs * (FORK_TIMES + 1)) {
+        return None;
+    }
 
     let mut futures = Vec::new();
     for step in 0..=FORK_TIMES {
