@@ -1,14 +1,19 @@
 //! Measures how each placement method moves and spreads keys.
 
+use std::io;
+
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, value_parser};
+use indicatif::ProgressBar;
 use serde::Serialize;
 
+use super::sweep::create_progress_bar;
 use super::{CommandContext, Result};
 use crate::placement::{
-    PlacementExperiment, PlacementMethod, PlacementSettings, measure_placement,
+    PlacementExperiment, PlacementMethod, PlacementSettings, ReplicaCounts, Trial, measure_trials,
 };
 use crate::report::palette::{FAINT, style_text};
+use crate::sweep::{count_available_threads, in_order};
 
 /// Measure how many keys move when a server joins or leaves, and how evenly keys are spread
 #[derive(Debug, Args)]
@@ -162,7 +167,7 @@ pub(super) fn print_measurements(
 
     for (number, experiment) in experiments.iter().enumerate() {
         session.out.flush()?;
-        let row = measure_row(experiment);
+        let row = measure_row(experiment, session.quiet)?;
         if args.json {
             session.write_json(&row)?;
         } else if args.csv {
@@ -182,9 +187,14 @@ pub(super) fn print_measurements(
     Ok(())
 }
 
-fn measure_row(experiment: &PlacementExperiment) -> Row {
-    let found = measure_placement(experiment);
-    Row {
+fn measure_row(experiment: &PlacementExperiment, is_quiet: bool) -> io::Result<Row> {
+    let keys = experiment.settings.keys;
+    let bar = create_progress_bar(Some(keys * u64::from(experiment.trials)), "keys", is_quiet);
+    let found = measure_trials(experiment, |trial| count_on_all_cores(trial, keys, &bar));
+    bar.finish_and_clear();
+
+    let found = found?;
+    Ok(Row {
         servers: experiment.servers,
         method: experiment.settings.method.name(),
         keys: experiment.settings.keys,
@@ -198,7 +208,37 @@ fn measure_row(experiment: &PlacementExperiment) -> Row {
         deviation: found.deviation,
         expected_deviation: found.expected_deviation,
         max_load: found.max_load,
+    })
+}
+
+fn count_on_all_cores(trial: &Trial, keys: u64, bar: &ProgressBar) -> io::Result<ReplicaCounts> {
+    const KEYS_PER_TASK: u64 = 4_096;
+
+    let count = |task: u64| {
+        let start = task * KEYS_PER_TASK;
+        let end = keys.min(start + KEYS_PER_TASK);
+        let counts = trial.count_replicas(start..end);
+        bar.inc(end - start);
+        counts
+    };
+
+    // A trial with few keys takes less time than the start of a thread.
+    let mut total = count(0);
+    let further_tasks = keys.div_ceil(KEYS_PER_TASK) - 1;
+    if further_tasks > 0 {
+        let add = |_, counts| {
+            total.add(&counts);
+            io::Result::Ok(())
+        };
+        in_order(
+            further_tasks,
+            count_available_threads(),
+            |task| count(task + 1),
+            add,
+        )?;
     }
+
+    Ok(total)
 }
 
 fn format_row(row: &Row) -> String {

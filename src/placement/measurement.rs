@@ -1,5 +1,8 @@
 //! Measures how many keys move when a server joins or leaves, and how evenly the keys are spread.
 
+use std::convert::Infallible;
+
+use super::trial::{ReplicaCounts, Trial};
 use super::{Placement, PlacementMethod, PlacementSettings, Server, hash_pair};
 
 /// Describes a cluster for [`measure_placement`].
@@ -69,6 +72,18 @@ impl PlacementExperiment {
 
 /// Places every key before and after each change, and counts the differences.
 pub fn measure_placement(experiment: &PlacementExperiment) -> PlacementMeasurement {
+    let count_all =
+        |trial: &Trial| Ok::<_, Infallible>(trial.count_replicas(0..experiment.settings.keys));
+    let Ok(measurement) = measure_trials(experiment, count_all);
+
+    measurement
+}
+
+/// `count_replicas` counts all keys of a trial, for which it may use several threads.
+pub(crate) fn measure_trials<E>(
+    experiment: &PlacementExperiment,
+    mut count_replicas: impl FnMut(&Trial) -> Result<ReplicaCounts, E>,
+) -> Result<PlacementMeasurement, E> {
     let PlacementExperiment {
         settings,
         servers: count,
@@ -95,19 +110,20 @@ pub fn measure_placement(experiment: &PlacementExperiment) -> PlacementMeasureme
         let mut remaining = servers.clone();
         let leaving = remaining.remove((trial % count) as usize);
 
-        let after = [
-            before.with_servers(enlarged),
-            before.with_servers(remaining),
-        ];
-        let (keys_by_server, [copied_at_join, copied_at_leave]) =
-            count_replicas(&before, &after, experiment);
-        moved_at_join += copied_at_join as f64 / stored;
-        moved_at_leave += copied_at_leave as f64 / stored;
+        let counts = count_replicas(&Trial {
+            after_join: before.with_servers(enlarged),
+            after_leave: before.with_servers(remaining),
+            before,
+            leaving: leaving.id,
+            replicas: replicas as usize,
+        })?;
+        moved_at_join += counts.copied_at_join as f64 / stored;
+        moved_at_leave += counts.copied_at_leave as f64 / stored;
         needed_leave += f64::from(leaving.weight) / total_weight;
 
         let mut squared_errors = 0.0;
         let mut highest_load: f64 = 0.0;
-        for (server, keys) in servers.iter().zip(keys_by_server) {
+        for (server, keys) in servers.iter().zip(counts.by_server) {
             let fair_share = stored * f64::from(server.weight) / total_weight;
             let load = keys as f64 / fair_share;
             squared_errors += (load - 1.0) * (load - 1.0);
@@ -123,7 +139,7 @@ pub fn measure_placement(experiment: &PlacementExperiment) -> PlacementMeasureme
     let expected = has_closed_form.then(|| calculate_closed_forms(settings, count, joining.weight));
     let needed_join = f64::from(joining.weight) / (total_weight + f64::from(joining.weight));
 
-    PlacementMeasurement {
+    Ok(PlacementMeasurement {
         join: MeasuredShare {
             measured: mean(moved_at_join),
             expected: expected.map(|[join, _, _]| join),
@@ -137,30 +153,7 @@ pub fn measure_placement(experiment: &PlacementExperiment) -> PlacementMeasureme
         deviation: libm::sqrt(mean(variance)),
         expected_deviation: expected.map(|[_, _, deviation]| deviation),
         max_load: mean(max_load),
-    }
-}
-
-/// Returns the number of replicas on each server of `before`, and the number of new replicas in
-/// `after`.
-fn count_replicas(
-    before: &Placement,
-    after: &[Placement; 2],
-    experiment: &PlacementExperiment,
-) -> (Vec<u64>, [u64; 2]) {
-    let mut keys_by_server = vec![0; experiment.servers as usize];
-    let mut copied = [0; 2];
-    for key in 0..experiment.settings.keys {
-        let old = before.find_replicas(key, experiment.replicas as usize);
-        for id in &old {
-            keys_by_server[*id as usize] += 1;
-        }
-        for (placement, copied) in after.iter().zip(&mut copied) {
-            let new = placement.find_replicas(key, experiment.replicas as usize);
-            *copied += new.iter().filter(|id| !old.contains(id)).count() as u64;
-        }
-    }
-
-    (keys_by_server, copied)
+    })
 }
 
 /// Returns the shares that move at a join and at a leave, and the standard deviation of the load.

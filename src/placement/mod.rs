@@ -28,18 +28,26 @@
 
 mod measurement;
 mod ranges;
+mod rendezvous;
 mod server;
 #[cfg(test)]
 mod tests;
+mod trial;
 
+pub(crate) use measurement::measure_trials;
 pub use measurement::{
     MeasuredShare, PlacementExperiment, PlacementMeasurement, measure_placement,
 };
 pub use server::{Server, choose_separate_servers};
+pub(crate) use trial::{ReplicaCounts, Trial};
+
+use std::iter;
 
 use crate::base::keys::choices;
 use crate::base::mix_bits;
 use ranges::RangeTable;
+use rendezvous::{find_highest_score, find_lowest_weighted_rank, order_by_rank, rank_server};
+use server::{choose_first_separate_servers, list_racks};
 
 choices! {
     /// How keys are assigned to servers.
@@ -88,6 +96,8 @@ pub struct Placement {
     settings: PlacementSettings,
     /// Sorted by id.
     servers: Vec<Server>,
+    /// One server of each rack.
+    racks: Vec<Server>,
     lookup: Lookup,
 }
 
@@ -172,6 +182,7 @@ impl Placement {
 
         Placement {
             settings,
+            racks: list_racks(&servers),
             servers,
             lookup,
         }
@@ -193,7 +204,9 @@ impl Placement {
         if count == 1 {
             return vec![self.find_server(key)];
         }
-        choose_separate_servers(self.order_positions(key).map(|at| &self.servers[at]), count)
+
+        let candidates = self.order_positions(key).map(|at| &self.servers[at]);
+        choose_first_separate_servers(candidates, count, &self.racks)
     }
 
     /// Returns the ids of all servers in the order of preference for `key`, regardless of their
@@ -212,11 +225,10 @@ impl Placement {
                 weight_sums.partition_point(|sum| *sum <= remainder)
             }
             Lookup::Ring { points } => points[find_next_point(points, hash)].1 as usize,
-            // Separate calls let the compiler remove the branch from the loop over the servers.
             Lookup::Rendezvous {
                 has_equal_weights: true,
-            } => self.find_lowest(|one| rank_server(hash, one, true)),
-            Lookup::Rendezvous { .. } => self.find_lowest(|one| rank_server(hash, one, false)),
+            } => find_highest_score(hash, &self.servers),
+            Lookup::Rendezvous { .. } => find_lowest_weighted_rank(hash, &self.servers),
             Lookup::Ranges(table) => {
                 let id = table.find_server(key);
                 self.servers.partition_point(|server| server.id < id)
@@ -224,40 +236,43 @@ impl Placement {
         }
     }
 
-    fn find_lowest(&self, rank: impl Fn(&Server) -> u64) -> usize {
-        self.servers
-            .iter()
-            .map(rank)
-            .enumerate()
-            .min_by_key(|(_, rank)| *rank)
-            .map_or(0, |(at, _)| at)
-    }
-
-    fn order_positions(&self, key: u64) -> impl Iterator<Item = usize> {
-        let mut order: Vec<usize> = (0..self.servers.len()).collect();
+    /// Most callers need only the first few positions, so the order is computed on demand.
+    fn order_positions(&self, key: u64) -> Box<dyn Iterator<Item = usize> + '_> {
         match &self.lookup {
-            Lookup::Modulo { .. } => order.rotate_left(self.find_first_position(key)),
+            Lookup::Modulo { .. } => {
+                let first = self.find_first_position(key);
+                Box::new((first..self.servers.len()).chain(0..first))
+            }
             Lookup::Ring { points } => {
                 let start = find_next_point(points, self.hash_key(key));
-                order = walk_ring(points, start, self.servers.len());
+                Box::new(walk_ring(points, start, self.servers.len()))
             }
             Lookup::Rendezvous { has_equal_weights } => {
                 let hash = self.hash_key(key);
-                order.sort_by_cached_key(|at| {
-                    rank_server(hash, &self.servers[*at], *has_equal_weights)
-                });
+                Box::new(order_by_rank(hash, &self.servers, *has_equal_weights))
             }
             Lookup::Ranges(_) => {
                 let block = u128::from(key) * BLOCKS / u128::from(self.settings.keys);
                 let first = self.find_first_position(key);
-                let hash = self.hash_key(block as u64);
-                order.sort_by_cached_key(|at| {
-                    (*at != first, rank_server(hash, &self.servers[*at], false))
-                });
+                let others = order_by_rank(self.hash_key(block as u64), &self.servers, false);
+                Box::new(iter::once(first).chain(others.filter(move |at| *at != first)))
             }
         }
+    }
 
-        order.into_iter()
+    /// For rendezvous hashing, returns true if the server at the position `one` precedes the server
+    /// at the lower position `other` in the order for `key`.
+    fn outranks(&self, key: u64, one: usize, other: usize) -> bool {
+        let has_equal_weights = matches!(
+            self.lookup,
+            Lookup::Rendezvous {
+                has_equal_weights: true
+            }
+        );
+        let rank =
+            |at: usize| rank_server(self.hash_key(key), &self.servers[at], has_equal_weights);
+
+        rank(one) < rank(other)
     }
 
     fn hash_key(&self, key: u64) -> u64 {
@@ -288,38 +303,12 @@ fn find_next_point(points: &[(u64, u32)], hash: u64) -> usize {
 }
 
 /// Lists the positions of all `servers` servers in the order of their first point from `start` on.
-fn walk_ring(points: &[(u64, u32)], start: usize, servers: usize) -> Vec<usize> {
+fn walk_ring(points: &[(u64, u32)], start: usize, servers: usize) -> impl Iterator<Item = usize> {
     let (before, after) = points.split_at(start);
-    let mut order = Vec::with_capacity(servers);
     let mut is_listed = vec![false; servers];
 
-    for &(_, position) in after.iter().chain(before) {
-        let position = position as usize;
-        if is_listed[position] {
-            continue;
-        }
-
-        is_listed[position] = true;
-        order.push(position);
-        if order.len() == servers {
-            break;
-        }
-    }
-
-    order
-}
-
-/// The server with the lowest rank wins. The rank `-ln(u) / weight` has an exponential
-/// distribution, so a server wins with the probability `weight / total weight` (Schindelhauer and
-/// Schomaker, 2005).
-#[inline]
-fn rank_server(key_hash: u64, server: &Server, has_equal_weights: bool) -> u64 {
-    let score = mix_bits(key_hash ^ u64::from(server.id).wrapping_mul(0x9e37_79b9_7f4a_7c15)) >> 11;
-    if has_equal_weights {
-        // The logarithm is slow, and does not change the order.
-        return !score;
-    }
-    let uniform = (score + 1) as f64 / (1u64 << 53) as f64;
-    // Non-negative floats have the same order as their bits.
-    (libm::log(uniform).abs() / f64::from(server.weight)).to_bits()
+    let positions = after.iter().chain(before).map(|point| point.1 as usize);
+    positions
+        .filter(move |&at| !std::mem::replace(&mut is_listed[at], true))
+        .take(servers)
 }

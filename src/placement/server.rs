@@ -135,3 +135,50 @@ pub fn choose_separate_servers<'a>(
     }
     chosen.iter().map(|server| server.id).collect()
 }
+
+/// Returns one of `servers` for each rack.
+pub(super) fn list_racks(servers: &[Server]) -> Vec<Server> {
+    let locate = |server: &Server| (server.region, server.zone, server.rack);
+    let mut racks = servers.to_vec();
+    racks.sort_by_key(locate);
+    racks.dedup_by_key(|server| locate(server));
+
+    racks
+}
+
+/// Returns the result of [`choose_separate_servers`], but stops at a candidate that no later
+/// candidate can beat. `racks` has one server of each rack of the candidates.
+pub(super) fn choose_first_separate_servers<'a>(
+    mut candidates: impl Iterator<Item = &'a Server>,
+    count: usize,
+    racks: &[Server],
+) -> Vec<u32> {
+    let mut seen: Vec<&Server> = Vec::new();
+    let mut chosen: Vec<&Server> = Vec::new();
+
+    while chosen.len() < count {
+        // The best possible server has a host of its own in the best rack.
+        let sharing_of_racks = racks.iter().map(|server| {
+            let [_, region, zone, rack] = server.count_sharing(&chosen);
+            [0, region, zone, rack]
+        });
+        let least_sharing = sharing_of_racks.min();
+        let is_unbeatable = |server: &Server| Some(server.count_sharing(&chosen)) == least_sharing;
+
+        if !seen.iter().any(|server| is_unbeatable(server)) {
+            for server in candidates.by_ref() {
+                seen.push(server);
+                if is_unbeatable(server) {
+                    break;
+                }
+            }
+        }
+
+        let Some(best) = (0..seen.len()).min_by_key(|at| seen[*at].count_sharing(&chosen)) else {
+            break;
+        };
+        chosen.push(seen.remove(best));
+    }
+
+    chosen.iter().map(|server| server.id).collect()
+}

@@ -159,3 +159,65 @@ fn ranges_stay_balanced_and_move_the_least_possible() {
         ranges_move_the_least_possible as fn(Vec<[u8; 4]>) -> bool,
     );
 }
+
+#[test]
+fn replicas_are_the_most_separate_servers_of_the_whole_order() {
+    fn property(shapes: Vec<u16>, key: u16, count: u8) -> bool {
+        let create_server = |(id, shape): (u32, u16)| {
+            let part = |shift: u32, values: u32| (u32::from(shape) >> shift) % values;
+            Server {
+                region: part(0, 2),
+                zone: part(1, 3),
+                rack: part(4, 2),
+                host: if part(6, 3) == 0 { 0 } else { id },
+                ..Server::new(id).with_weight(1 + part(9, 3))
+            }
+        };
+        let shapes = shapes.into_iter().chain([0]).take(12);
+        let servers: Vec<Server> = (0..).zip(shapes).map(create_server).collect();
+        let [key, count] = [u64::from(key) % KEYS, u64::from(count % 7)];
+
+        PlacementMethod::ALL.into_iter().all(|method| {
+            let placement = create_placement(method, servers.iter().copied());
+            let order = placement.order_servers(key);
+            let candidates = order.iter().map(|id| &servers[*id as usize]);
+
+            order[0] == placement.find_server(key)
+                && placement.find_replicas(key, count as usize)
+                    == choose_separate_servers(candidates, count as usize)
+        })
+    }
+
+    check_property(100, property as fn(_, _, _) -> _);
+}
+
+#[test]
+fn shortcut_of_rendezvous_hashing_counts_the_keys_that_move() {
+    for weights in [[1, 1, 1, 1], [1, 3, 2, 1], [1, 1, 1, 4]] {
+        let place = |ids: &[u32]| {
+            let create_server = |id: &u32| Server::new(*id).with_weight(weights[*id as usize]);
+            create_placement(Rendezvous, ids.iter().map(create_server))
+        };
+        let trial = Trial {
+            before: place(&[0, 1, 2]),
+            after_join: place(&[0, 1, 2, 3]),
+            after_leave: place(&[0, 2]),
+            leaving: 1,
+            replicas: 1,
+        };
+        let count_moved = |after: &Placement| {
+            let has_moved = |key: &u64| after.find_server(*key) != trial.before.find_server(*key);
+            (0..KEYS).filter(has_moved).count() as u64
+        };
+
+        let mut counts = trial.count_replicas(0..100);
+        counts.add(&trial.count_replicas(100..KEYS));
+
+        assert_eq!(counts.copied_at_join, count_moved(&trial.after_join));
+        assert_eq!(counts.copied_at_leave, count_moved(&trial.after_leave));
+        assert_eq!(
+            counts.by_server,
+            [0, 1, 2].map(|id| count_keys(&trial.before, id))
+        );
+    }
+}
