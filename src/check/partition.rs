@@ -91,7 +91,7 @@ impl CheckInput {
         let error = |operation: &HistoryOperation, message| {
             history.create_error_at(operation.invoked, message)
         };
-        let is_too_long = history.events.len() >= COMPUTED_GUARD as usize / 2;
+        let is_too_long = history.count_events() >= COMPUTED_GUARD as usize / 2;
         if is_too_long && let Some(last) = operations.last() {
             return Err(error(
                 last,
@@ -115,7 +115,7 @@ impl CheckInput {
         let (partitions, counts, has_constraints) = if is_interrupted {
             (Vec::new(), Completion::count_by_outcome(&operations), true)
         } else {
-            splitter.finish_history_partitions(history.events.len())
+            splitter.finish_history_partitions(history.count_events())
         };
         let origin = history.file_positions().clone();
 

@@ -1,5 +1,6 @@
 //! `atropos check`: checks a history file.
 
+use std::borrow::Cow;
 use std::ffi::OsStr;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -273,22 +274,45 @@ fn read_history(
     args: &CheckArguments,
     model: &SelectedModel,
 ) -> Result<(History, Vec<HistoryOperation>)> {
-    let invalid = |error: HistoryError| args.source.describe_history_error(&error);
-
-    // Only reads reveal values of the form `[key value]`, and a history of lin-kv may have none.
-    let keys = if args.model == WorkloadAlias::LinKv.name() && model.specification.is_ok() {
-        KeyDetection::Independent
+    let keys = choose_key_detection(args, model);
+    let (history, operations) = if args.staleness || args.html.is_some() {
+        args.source.read_events_and_operations(keys)?
     } else {
-        KeyDetection::Recognised
+        args.source.read_operations(keys)?
     };
 
-    let history = args.source.read(keys)?;
-    let operations = history.operations().map_err(invalid)?;
-    if let Ok(specification) = &model.specification {
-        reject_reads_with_steps(specification, &history, &operations).map_err(invalid)?;
+    if let Ok(specification) = &model.specification
+        && let Some(read) = specification.find_read_with_steps(&operations)
+    {
+        let history = restore_events(args, model, &history)?;
+        let error = create_error_for_read_with_steps(&history, read);
+        return Err(args.source.describe_history_error(&error));
     }
 
     Ok((history, operations))
+}
+
+/// Only reads reveal values of the form `[key value]`, and a history of lin-kv may have none.
+fn choose_key_detection(args: &CheckArguments, model: &SelectedModel) -> KeyDetection {
+    if args.model == WorkloadAlias::LinKv.name() && model.specification.is_ok() {
+        KeyDetection::Independent
+    } else {
+        KeyDetection::Recognised
+    }
+}
+
+/// The suggestions in an error message need the events, which a large history may have dropped.
+fn restore_events<'h>(
+    args: &CheckArguments,
+    model: &SelectedModel,
+    history: &'h History,
+) -> Result<Cow<'h, History>> {
+    if !history.has_dropped_events() {
+        return Ok(Cow::Borrowed(history));
+    }
+
+    let keys = choose_key_detection(args, model);
+    args.source.read(keys).map(Cow::Owned)
 }
 
 /// Sorts the operations by key. If `model` rejects an operation, the error suggests other models.
@@ -308,7 +332,8 @@ fn split_history(
     };
 
     if let Ok(specification) = &model.specification {
-        error = suggest_models(error, history, specification.model);
+        let history = restore_events(args, model, history)?;
+        error = suggest_models(error, &history, specification.model);
         error.message += &describe_custom_models(session.models);
     }
     Err(args.source.describe_history_error(&error))
@@ -370,22 +395,14 @@ fn measure_durability(
     Ok(Some(durability))
 }
 
-fn reject_reads_with_steps(
-    specification: &Specification,
-    history: &History,
-    operations: &[HistoryOperation],
-) -> Result<(), HistoryError> {
-    let Some(read) = specification.find_read_with_steps(operations) else {
-        return Ok(());
-    };
-
+fn create_error_for_read_with_steps(history: &History, read: &HistoryOperation) -> HistoryError {
     let mut message =
         "this read is a list of steps [f register value]: check it with --model multi-register"
             .to_owned();
     if let Some(model) = guess_transaction_model(history) {
         message += &format!(", or its isolation with --model {model}");
     }
-    Err(history.create_error_at(read.invoked, message))
+    history.create_error_at(read.invoked, message)
 }
 
 fn require_evidence_for_levels(ladder: &mut ConsistencyReport, case: &CheckInput) {

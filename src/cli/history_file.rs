@@ -7,6 +7,7 @@ use std::path::Path;
 use clap::Args;
 
 use super::check_transactions::guess_transaction_model;
+use super::line_blocks::{BLOCK_BYTES, ParallelReader};
 use super::output::quote_for_shell;
 use super::{CommandError, Result};
 use crate::base::{SimDuration, decode_text};
@@ -18,9 +19,8 @@ use crate::history::{
     JsonLines, KeyDetection, Kind, ReaderConfig, read_history_with_config, shorten_text,
 };
 use crate::report::summary_line::pluralize;
+use crate::sweep::count_available_threads;
 
-/// The history file is read in blocks that fit into the cache of a CPU core.
-const BLOCK_BYTES: usize = 1 << 18;
 const MAX_MESSAGE_LENGTH: usize = 1000;
 const MAX_LISTED_PROCESSES: usize = 3;
 const MAX_LISTED_FIELDS: usize = 10;
@@ -81,32 +81,90 @@ impl HistoryFile {
         })
     }
 
+    /// If the file is large, the history may lack its events. The operations are the same.
+    pub(super) fn read_operations(
+        &self,
+        keys: KeyDetection,
+    ) -> Result<(History, Vec<HistoryOperation>)> {
+        let config = self.apply_options(ReaderConfig {
+            keys,
+            ..ReaderConfig::default()
+        });
+
+        // Only a file can be read again if its events are needed after all.
+        let is_file = self.file != "-" && Path::new(&self.file).is_file();
+        if is_file && !config.by_time && config.keys != KeyDetection::Independent {
+            let (format, start, rest) = self.open()?;
+            if format == Format::Jsonl && start.len() >= BLOCK_BYTES {
+                let read = create_parallel_reader(config).read_operations(&mut start.chain(rest));
+                if let Ok(found) = read.map_err(|error| self.describe_read_error(&error))? {
+                    return Ok(found);
+                }
+            }
+        }
+
+        self.read_events_and_operations(keys)
+    }
+
+    pub(super) fn read_events_and_operations(
+        &self,
+        keys: KeyDetection,
+    ) -> Result<(History, Vec<HistoryOperation>)> {
+        let history = self.read(keys)?;
+        let operations = history
+            .operations()
+            .map_err(|error| self.describe_history_error(&error))?;
+
+        Ok((history, operations))
+    }
+
     /// The options of the command line override `config`.
-    fn read_with_config(&self, config: ReaderConfig) -> Result<History> {
+    fn apply_options(&self, config: ReaderConfig) -> ReaderConfig {
         let keys = match (self.independent, self.no_independent) {
             (true, _) => KeyDetection::Independent,
             (_, true) => KeyDetection::Plain,
             _ => config.keys,
         };
 
-        let reading = ReaderConfig {
+        ReaderConfig {
             keys,
             by_time: self.by_time,
             ..config
+        }
+    }
+
+    fn read_with_config(&self, config: ReaderConfig) -> Result<History> {
+        let config = self.apply_options(config);
+        let (format, mut bytes, mut rest) = self.open()?;
+
+        let read = if format != Format::Jsonl || bytes.len() < BLOCK_BYTES {
+            rest.read_to_end(&mut bytes)
+                .map(|_| read_history_with_config(&bytes, Some(format), config))
+        } else if config.packs_transactions {
+            // The packed steps of an event refer to those of earlier events.
+            read_blocks_in_turn(bytes, rest, config)
+        } else {
+            create_parallel_reader(config).read_events(&mut bytes.chain(rest))
         };
-        let unreadable = |error| format!("cannot read the history `{}`: {error}", self.file);
-        let invalid = |error: HistoryError| self.describe_history_error(&error);
-        let mut source: Box<dyn Read> = match &*self.file {
-            "-" => Box::new(io::stdin().lock()),
+
+        read.map_err(|error| self.describe_read_error(&error))?
+            .map_err(|error| self.describe_history_error(&error))
+    }
+
+    /// Returns the format, at least the first block of the file in UTF-8, and the rest of the file.
+    fn open(&self) -> Result<(Format, Vec<u8>, Box<dyn Read + Send>)> {
+        let unreadable = |error| self.describe_read_error(&error);
+        let mut source: Box<dyn Read + Send> = match &*self.file {
+            "-" => Box::new(io::stdin()),
             file => Box::new(File::open(file).map_err(unreadable)?),
         };
 
         let mut bytes = Vec::with_capacity(BLOCK_BYTES);
-        source
-            .by_ref()
-            .take(BLOCK_BYTES as u64)
-            .read_to_end(&mut bytes)
-            .map_err(unreadable)?;
+        read_block(&mut source, &mut bytes).map_err(unreadable)?;
+        if bytes.len() < BLOCK_BYTES {
+            // A terminal would wait for a second end of its input.
+            source = Box::new(io::empty());
+        }
 
         let has_old_line_ends = bytes.contains(&b'\r') && !bytes.contains(&b'\n');
         if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") || has_old_line_ends {
@@ -125,24 +183,12 @@ impl HistoryFile {
             .or_else(|| Format::detect(&bytes))
             .or_else(by_extension)
             .unwrap_or_default();
-        if format != Format::Jsonl {
-            source.read_to_end(&mut bytes).map_err(unreadable)?;
-            return read_history_with_config(&bytes, Some(format), reading).map_err(invalid);
-        }
 
-        // A history can be very large, so the file is read in blocks.
-        let mut lines = JsonLines::with_reader_config(reading);
-        while !bytes.is_empty() {
-            lines.push(&bytes).map_err(invalid)?;
-            bytes.clear();
-            source
-                .by_ref()
-                .take(BLOCK_BYTES as u64)
-                .read_to_end(&mut bytes)
-                .map_err(unreadable)?;
-        }
+        Ok((format, bytes, source))
+    }
 
-        lines.finish().map_err(invalid)
+    fn describe_read_error(&self, error: &io::Error) -> CommandError {
+        format!("cannot read the history `{}`: {error}", self.file).into()
     }
 
     pub(super) fn describe_history_error(&self, error: &HistoryError) -> CommandError {
@@ -202,6 +248,37 @@ impl HistoryFile {
 
         notes
     }
+}
+
+fn create_parallel_reader(config: ReaderConfig) -> ParallelReader {
+    ParallelReader {
+        config,
+        threads: count_available_threads(),
+        block_bytes: BLOCK_BYTES,
+    }
+}
+
+fn read_block(source: &mut dyn Read, block: &mut Vec<u8>) -> io::Result<usize> {
+    source.take(BLOCK_BYTES as u64).read_to_end(block)
+}
+
+/// `block` is the start of the file.
+fn read_blocks_in_turn(
+    mut block: Vec<u8>,
+    mut rest: impl Read,
+    config: ReaderConfig,
+) -> io::Result<Result<History, HistoryError>> {
+    let mut lines = JsonLines::with_reader_config(config);
+    while !block.is_empty() {
+        if let Err(error) = lines.push(&block) {
+            return Ok(Err(error));
+        }
+
+        block.clear();
+        read_block(&mut rest, &mut block)?;
+    }
+
+    Ok(lines.finish())
 }
 
 fn describe_decreasing_times(history: &History) -> Option<String> {

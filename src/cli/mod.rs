@@ -17,6 +17,7 @@ mod exit_code;
 mod export;
 mod generate;
 mod history_file;
+mod line_blocks;
 mod list;
 mod maelstrom;
 mod merge;

@@ -20,6 +20,8 @@ pub struct History {
     pub(super) notation: EdnTypeHints,
     /// If set, it has an entry for each event, and packed events have the value nil.
     pub(super) packed: Option<Box<PackedSteps>>,
+    /// An [`OperationReader`](super::OperationReader) counts its events here, and stores none.
+    pub(super) dropped_events: usize,
 }
 
 impl History {
@@ -29,6 +31,14 @@ impl History {
             events,
             ..History::default()
         }
+    }
+
+    pub(crate) fn count_events(&self) -> usize {
+        self.events.len() + self.dropped_events
+    }
+
+    pub(crate) fn has_dropped_events(&self) -> bool {
+        self.dropped_events > 0
     }
 
     #[doc(hidden)]

@@ -25,7 +25,10 @@ pub use format::{
     DecreasingTimeStats, Format, JsonLines, KeyDetection, ReadOptions, ReaderConfig, read,
     read_history_with_config, read_jsonl, write_edn, write_jsonl,
 };
-pub(crate) use format::{write_edn_for_checkers, write_elle_json};
+pub(crate) use format::{
+    MAX_LINE_BYTES, NeedsEvents, OperationReader, ParsedLines, write_edn_for_checkers,
+    write_elle_json,
+};
 pub use operation::{Completion, HistoryOperation};
 pub(crate) use packed::{Atom, ListPrefix, PackedStep, PackedSteps, StepAction};
 pub(crate) use place::suggest_valid_names;

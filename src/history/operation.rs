@@ -1,6 +1,8 @@
 //! An operation pairs an invocation with its completion.
 
-use super::{Event, Function, History, HistoryError, Kind, OutcomeCounts, Value, shorten_text};
+use super::{
+    Event, Function, History, HistoryError, Kind, OutcomeCounts, SourceMap, Value, shorten_text,
+};
 use crate::base::HashTable;
 
 /// The outcome of an operation, as its client knows it.
@@ -60,47 +62,73 @@ impl History {
     /// Fails if a process invokes an operation while another is open, or if a completion matches no
     /// invocation.
     pub fn operations(&self) -> Result<Vec<HistoryOperation>, HistoryError> {
-        let mut operations: Vec<HistoryOperation> = Vec::with_capacity(self.events.len() / 2);
-        let mut open_operations = OpenOperations {
-            vector_end: self.events.len() as u64,
-            ..OpenOperations::default()
-        };
-
+        let mut pairer = OperationPairer::new(self.events.len());
         for (index, event) in self.events.iter().enumerate() {
-            let error = |problem: String| {
-                let process = self.origin.describe_process(event.process);
-                self.create_error_at(index, format!("{process} {problem}"))
-            };
-            let open = open_operations.find_open_operation(event.process);
-
-            if event.kind == Kind::Invoke {
-                if let Some(before) = open.replace(operations.len()) {
-                    let before = &operations[before];
-                    let f = shorten_text(&event.f);
-                    let old = shorten_text(&before.f);
-                    let line = self.origin.find_file_position(before.invoked);
-                    return Err(error(format!(
-                        "invokes `{f}` while its `{old}` of {line} has not returned"
-                    )));
-                }
-
-                operations.push(HistoryOperation::from_invocation(event, index));
-                continue;
-            }
-
-            let Some(invoked) = open.take() else {
-                let f = shorten_text(&event.f);
-                return Err(error(format!("has no `invoke` before the result of `{f}`")));
-            };
-
-            let operation = &mut operations[invoked];
-            operation.set_completion(event, index).map_err(|what| {
-                let place = self.origin.find_file_position(operation.invoked);
-                error(format!("{what}, which it invoked in {place}"))
-            })?;
+            pairer.add_event(event, index, &self.origin)?;
         }
 
-        Ok(operations)
+        Ok(pairer.operations)
+    }
+}
+
+/// Pairs events one by one, in the order of their history.
+pub(super) struct OperationPairer {
+    pub(super) operations: Vec<HistoryOperation>,
+    open: OpenOperations,
+}
+
+impl OperationPairer {
+    /// The history may have more than `expected_events` events.
+    pub(super) fn new(expected_events: usize) -> Self {
+        OperationPairer {
+            operations: Vec::with_capacity(expected_events / 2),
+            open: OpenOperations {
+                vector_end: expected_events as u64,
+                ..OpenOperations::default()
+            },
+        }
+    }
+
+    #[inline]
+    pub(super) fn add_event(
+        &mut self,
+        event: &Event,
+        index: usize,
+        origin: &SourceMap,
+    ) -> Result<(), HistoryError> {
+        let error = |problem: String| {
+            let process = origin.describe_process(event.process);
+            let place = origin.find_file_position(index);
+            place.create_error(format!("{process} {problem}"))
+        };
+        let operations = &mut self.operations;
+        let open = self.open.find_open_operation(event.process);
+
+        if event.kind == Kind::Invoke {
+            if let Some(before) = open.replace(operations.len()) {
+                let before = &operations[before];
+                let f = shorten_text(&event.f);
+                let old = shorten_text(&before.f);
+                let line = origin.find_file_position(before.invoked);
+                return Err(error(format!(
+                    "invokes `{f}` while its `{old}` of {line} has not returned"
+                )));
+            }
+
+            operations.push(HistoryOperation::from_invocation(event, index));
+            return Ok(());
+        }
+
+        let Some(invoked) = open.take() else {
+            let f = shorten_text(&event.f);
+            return Err(error(format!("has no `invoke` before the result of `{f}`")));
+        };
+
+        let operation = &mut operations[invoked];
+        operation.set_completion(event, index).map_err(|what| {
+            let place = origin.find_file_position(operation.invoked);
+            error(format!("{what}, which it invoked in {place}"))
+        })
     }
 }
 
@@ -135,6 +163,7 @@ impl OpenOperations {
 
 impl HistoryOperation {
     #[doc(hidden)]
+    #[inline]
     pub fn from_invocation(event: &Event, index: usize) -> HistoryOperation {
         let f = event.f.clone();
         let key = event.key.clone();
@@ -156,6 +185,7 @@ impl HistoryOperation {
     }
 
     #[doc(hidden)]
+    #[inline]
     pub fn set_completion(&mut self, event: &Event, index: usize) -> Result<(), String> {
         if event.f != self.f {
             let found = shorten_text(&event.f);

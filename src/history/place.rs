@@ -204,6 +204,14 @@ pub(super) struct FilePosition {
 impl FilePosition {
     pub(super) const START: FilePosition = FilePosition { line: 1, column: 1 };
 
+    #[inline]
+    pub(super) fn move_down(self, lines: usize) -> FilePosition {
+        FilePosition {
+            line: self.line + lines,
+            ..self
+        }
+    }
+
     pub(super) fn advance_past_text(self, passed: &[u8]) -> FilePosition {
         let line = self.line + passed.iter().filter(|&&byte| byte == b'\n').count();
         let newline = passed.iter().rposition(|&byte| byte == b'\n');

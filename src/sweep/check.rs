@@ -84,8 +84,17 @@ pub fn check_history(
         });
     }
 
-    let work = |index: u64| check.check_one_key(hard_partitions[index as usize]);
     let mut undecided = 0;
+
+    // The allocator cannot reuse the memory of another thread for the explanation.
+    if let [only] = hard_partitions[..] {
+        let (result, is_decided) = check.check_one_key(only);
+        results[only] = Some(result);
+        undecided += usize::from(!is_decided);
+        hard_partitions.clear();
+    }
+
+    let work = |index: u64| check.check_one_key(hard_partitions[index as usize]);
     let store_result = |index: u64, (result, is_decided): (PerObjectResult, bool)| {
         undecided += usize::from(!is_decided);
         results[hard_partitions[index as usize]] = Some(result);

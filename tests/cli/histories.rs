@@ -417,3 +417,32 @@ fn contradictory_events_are_reported_with_their_position() {
         }
     }
 }
+
+/// Only `--html` and `--staleness` keep the events of a file of several blocks.
+#[test]
+fn large_history_has_the_same_report_with_and_without_its_events() {
+    let folder = Folder::new("large-history");
+    let format_operation = |f: &str, value: u32| {
+        let event = |kind| format!(r#"{{"process":0,"type":"{kind}","f":"{f}","value":{value}}}"#);
+        format!("{}\n{}\n", event("invoke"), event("ok"))
+    };
+    let mut writes = "{\"process\":\"nemesis\",\"type\":\"info\",\"f\":\"kill\"}\n".to_owned();
+    writes.extend((0..6_000).map(|value| format_operation("write", value)));
+
+    folder.write("stale.jsonl", writes.clone() + &format_operation("read", 7));
+    let [without_events, with_events] = ["", "--html"].map(|option| {
+        let ended = folder.atropos(&format!("check stale.jsonl --json {option}"));
+        let mut report: serde_json::Value = serde_json::from_str(&ended.with(1).out).unwrap();
+        for cost in ["load_seconds", "wall_seconds", "peak_memory_bytes"] {
+            report[cost].take();
+        }
+        report
+    });
+    assert_eq!(without_events, with_events);
+
+    folder.write("kv.jsonl", writes.replace("write", "enqueue"));
+    let error = folder.atropos("check kv.jsonl").with(2).err;
+    assert!(error.contains("kv.jsonl:2:1: "), "{error}");
+    assert!(error.contains("those of --model"), "{error}");
+    assert!(!error.contains("--model stack"), "{error}");
+}

@@ -317,13 +317,13 @@ impl RegisterAccesses {
         }
 
         // For each value, counts the operations that replaced the value, and stores the last such
-        // operation.
-        let mut taken = vec![(0, NONE); self.is_initial.len()];
+        // operation. Pages of zeros take no memory until a compare-and-set writes to them.
+        let mut taken = vec![(0, 0); self.is_initial.len()];
 
         // For each access, `last_write_before` contains the last write that ended before the access
-        // began.
+        // began. The calls come in the order of the accesses.
         let mut last_write = vec![(0, NONE); self.registers];
-        let mut last_write_before = vec![(0, NONE); self.all.len()];
+        let mut last_write_before = Vec::with_capacity(self.all.len());
         for (number, is_call) in list_events_by_time(partition) {
             let entry = &partition.entries[number as usize];
             let range =
@@ -333,7 +333,8 @@ impl RegisterAccesses {
                     let RegisterAccess {
                         register, writes, ..
                     } = self.all[index];
-                    last_write_before[index] = last_write[register as usize];
+                    debug_assert_eq!(last_write_before.len(), index);
+                    last_write_before.push(last_write[register as usize]);
                     if writes != NONE {
                         sources[writes as usize]
                             .record_write(number, entry.ret.saturating_add(TIME_SHIFT));

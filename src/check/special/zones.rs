@@ -276,7 +276,12 @@ impl<'a> CasChains<'a> {
         }
 
         crossed.sort_unstable();
+        let [earliest, latest] = [crossed[0], crossed[crossed.len() - 1]];
         let may_cross = |chain: &ValueCluster| {
+            if chain.first_return > latest || chain.first_return.max(chain.last_call) < earliest {
+                return false;
+            }
+
             // Two chains conflict if neither of them can take effect completely before the other.
             let next = crossed.partition_point(|&first_return| first_return < chain.first_return);
             crossed

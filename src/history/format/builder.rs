@@ -62,6 +62,13 @@ impl HistoryBuilder {
         self.history.packed.as_deref_mut()
     }
 
+    /// Adds an event that has a numbered process, and needs nothing but its position.
+    #[inline]
+    pub(super) fn push_usual_event(&mut self, line: usize, event: Event) {
+        self.history
+            .push(FilePosition { line, column: 1 }, None, event);
+    }
+
     #[inline]
     pub(super) fn push(&mut self, text: &str, place: FilePosition, mut parsed: ParsedEvent) {
         let index = self.history.events.len();
@@ -385,7 +392,7 @@ fn has_key_value_pairs(events: &[Event]) -> bool {
     shows_keys && reads.all(is_key_and_nil) && events.iter().all(may_be_pair)
 }
 
-fn has_key_in_value(event: &Event) -> bool {
+pub(super) fn has_key_in_value(event: &Event) -> bool {
     event.value.as_pair().is_some() || extract_flat_cas(event).is_some()
 }
 

@@ -36,7 +36,7 @@ pub(super) fn read(text: &str, config: ReaderConfig) -> Result<History, HistoryE
 pub(super) const DEPTH_MAX: usize = 64;
 
 pub(super) struct JsonParser<'a> {
-    text: &'a str,
+    pub(super) text: &'a str,
     pub(super) at: usize,
     /// In JSON Lines, a line feed ends an event.
     by_line: bool,

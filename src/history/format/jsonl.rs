@@ -10,16 +10,22 @@
 
 use std::fmt::{self, Write as _};
 use std::io;
+use std::string::FromUtf8Error;
 
 use super::adapter::write_adapted_events;
 use super::builder::{HistoryBuilder, apply_config};
 use super::fields::{Field, ParsedEvent};
 use super::json::JsonParser;
+use super::usual_line::parse_usual_line;
 use super::{ReadOptions, ReaderConfig, decode_utf8, strip_byte_order_mark, write_event_lines};
 use crate::history::packed::PackedSteps;
 use crate::history::place::{FilePosition, HistoryError, ParseError, ParseResult};
 use crate::history::value::write_quoted_string;
 use crate::history::{Event, History};
+
+/// A file without line breaks must not fill the memory. A read of a set with 20 million elements
+/// still fits.
+pub(crate) const MAX_LINE_BYTES: usize = 256 << 20;
 
 /// Reads a history in JSON Lines, with one event on each line. Ignores empty lines and unknown
 /// fields.
@@ -61,7 +67,7 @@ impl JsonLines {
     }
 
     /// Reads the next block of the file, which may end at any byte. Fails at the first malformed
-    /// line.
+    /// line, and at a line with more than 256 MiB.
     pub fn push(&mut self, mut bytes: &[u8]) -> Result<(), HistoryError> {
         if !self.rest.is_empty()
             && let Some(newline) = bytes.iter().position(|&byte| byte == b'\n')
@@ -82,8 +88,30 @@ impl JsonLines {
             self.read_lines(lines)?;
         }
 
+        if self.rest.len() + rest.len() > MAX_LINE_BYTES {
+            return Err(self.create_long_line_error());
+        }
+
         self.rest.extend_from_slice(rest);
         Ok(())
+    }
+
+    /// Like [`JsonLines::push`], for lines that follow a complete line.
+    pub(crate) fn push_parsed_lines(&mut self, parsed: ParsedLines) {
+        debug_assert!(self.rest.is_empty() && self.builder.packed_steps().is_none());
+
+        for content in parsed.lines {
+            self.lines += 1;
+            match content {
+                ParsedLine::Empty => {}
+                ParsedLine::Usual(event) => self.builder.push_usual_event(self.lines, event),
+                ParsedLine::Other { column, event } => {
+                    let line = self.lines;
+                    self.builder
+                        .push(&parsed.text, FilePosition { line, column }, *event);
+                }
+            }
+        }
     }
 
     /// Reads the last line, and returns the history.
@@ -99,33 +127,141 @@ impl JsonLines {
         } else {
             bytes
         };
-        let text = decode_utf8(
-            bytes,
-            FilePosition {
-                line: self.lines + 1,
-                column: 1,
-            },
-        )?;
-        let mut parser = JsonParser::new(text, true);
-        parser.accepts_all_numbers = self.config.accepts_all_numbers;
+        let text = decode_utf8(bytes, FilePosition::START.move_down(self.lines))?;
 
-        loop {
-            self.lines += 1;
-            let start = parser.at;
-            let place = |offset: usize| FilePosition {
-                line: self.lines,
-                column: offset - start + 1,
-            };
-            let locate = |error: Box<ParseError>| place(error.offset).create_error(error.message);
+        self.lines = parse_lines(text, self.lines, self.config, &mut self.builder)?;
+        Ok(())
+    }
 
-            let parsed = parse_event_line(&mut parser, self.builder.packed_steps());
-            if let Some(parsed) = parsed.map_err(locate)? {
-                self.builder.push(text, place(parsed.start), parsed);
+    fn create_long_line_error(&self) -> HistoryError {
+        FilePosition::START
+            .move_down(self.lines)
+            .create_error(format!(
+                "this line is longer than {} MiB, the limit for one event: JSON Lines has one \
+                 event on each line",
+                MAX_LINE_BYTES >> 20
+            ))
+    }
+}
+
+/// The events of some whole lines. Parsing needs no earlier lines, so any thread can do it.
+pub(crate) struct ParsedLines {
+    text: String,
+    pub(super) lines: Vec<ParsedLine>,
+}
+
+pub(super) enum ParsedLine {
+    Empty,
+    Usual(Event),
+    Other {
+        column: usize,
+        event: Box<ParsedEvent>,
+    },
+}
+
+impl ParsedLines {
+    /// Returns the bytes if a line is malformed. Only [`JsonLines::push`] knows the number of that
+    /// line in the file.
+    pub(crate) fn parse(
+        bytes: Vec<u8>,
+        is_start_of_file: bool,
+        config: ReaderConfig,
+    ) -> Result<ParsedLines, Vec<u8>> {
+        let mut text = String::from_utf8(bytes).map_err(FromUtf8Error::into_bytes)?;
+        let has_byte_order_mark = is_start_of_file && text.starts_with('\u{feff}');
+        let start = if has_byte_order_mark { 3 } else { 0 };
+
+        let mut lines = Vec::with_capacity(text.len().min(1 << 20) / 64);
+        if parse_lines(&text[start..], 0, config, &mut lines).is_err() {
+            return Err(text.into_bytes());
+        }
+
+        text.drain(..start);
+        Ok(ParsedLines { text, lines })
+    }
+}
+
+trait LineSink {
+    fn packed_steps(&mut self) -> Option<&mut PackedSteps>;
+    fn add_empty_line(&mut self);
+    fn add_usual_line(&mut self, line: usize, event: Event);
+    fn add_other_line(&mut self, text: &str, place: FilePosition, event: ParsedEvent);
+}
+
+impl LineSink for HistoryBuilder {
+    #[inline]
+    fn packed_steps(&mut self) -> Option<&mut PackedSteps> {
+        HistoryBuilder::packed_steps(self)
+    }
+
+    fn add_empty_line(&mut self) {}
+
+    #[inline]
+    fn add_usual_line(&mut self, line: usize, event: Event) {
+        self.push_usual_event(line, event);
+    }
+
+    #[inline]
+    fn add_other_line(&mut self, text: &str, place: FilePosition, event: ParsedEvent) {
+        self.push(text, place, event);
+    }
+}
+
+impl LineSink for Vec<ParsedLine> {
+    #[inline]
+    fn packed_steps(&mut self) -> Option<&mut PackedSteps> {
+        None
+    }
+
+    fn add_empty_line(&mut self) {
+        self.push(ParsedLine::Empty);
+    }
+
+    #[inline]
+    fn add_usual_line(&mut self, _: usize, event: Event) {
+        self.push(ParsedLine::Usual(event));
+    }
+
+    fn add_other_line(&mut self, _: &str, place: FilePosition, event: ParsedEvent) {
+        self.push(ParsedLine::Other {
+            column: place.column,
+            event: Box::new(event),
+        });
+    }
+}
+
+/// `text` follows `line` earlier lines. Returns the number of its last line.
+fn parse_lines(
+    text: &str,
+    mut line: usize,
+    config: ReaderConfig,
+    sink: &mut impl LineSink,
+) -> Result<usize, HistoryError> {
+    let mut parser = JsonParser::new(text, true);
+    parser.accepts_all_numbers = config.accepts_all_numbers;
+
+    loop {
+        line += 1;
+        let start = parser.at;
+        let place = |offset: usize| FilePosition {
+            line,
+            column: offset - start + 1,
+        };
+        let locate = |error: Box<ParseError>| place(error.offset).create_error(error.message);
+
+        if sink.packed_steps().is_none()
+            && let Some(event) = parse_usual_line(&mut parser)
+        {
+            sink.add_usual_line(line, event);
+        } else {
+            match parse_event_line(&mut parser, sink.packed_steps()).map_err(locate)? {
+                Some(parsed) => sink.add_other_line(text, place(parsed.start), parsed),
+                None => sink.add_empty_line(),
             }
+        }
 
-            if !parser.advance_to_next_line() {
-                return Ok(());
-            }
+        if !parser.advance_to_next_line() {
+            return Ok(line);
         }
     }
 }

@@ -11,8 +11,10 @@ mod fields;
 mod jepsen_log;
 mod json;
 mod jsonl;
+mod operation_reader;
 mod porcupine_json;
 mod steps;
+mod usual_line;
 
 use std::borrow::Cow;
 use std::{fmt, io};
@@ -22,8 +24,9 @@ pub(super) use edn::EdnTypeHints;
 pub use edn_writer::write_edn;
 pub(crate) use edn_writer::write_edn_for_checkers;
 pub(super) use json::parse_json_key;
-pub(crate) use jsonl::write_elle_json;
 pub use jsonl::{JsonLines, read_jsonl, write_jsonl};
+pub(crate) use jsonl::{MAX_LINE_BYTES, ParsedLines, write_elle_json};
+pub(crate) use operation_reader::{NeedsEvents, OperationReader};
 
 use super::place::{FilePosition, HistoryError};
 use super::{Event, History, suggest_valid_names};

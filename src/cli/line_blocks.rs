@@ -1,0 +1,286 @@
+//! Cuts a file of JSON Lines into blocks of whole lines, and parses the blocks on all cores.
+
+use std::collections::BTreeMap;
+use std::io::{self, Read};
+use std::sync::{Mutex, PoisonError};
+
+use crate::history::{
+    History, HistoryError, HistoryOperation, JsonLines, MAX_LINE_BYTES, NeedsEvents,
+    OperationReader, ParsedLines, ReaderConfig,
+};
+use crate::sweep::in_order_with_window;
+
+/// A block and its events fit into the cache of a CPU core.
+pub(super) const BLOCK_BYTES: usize = 1 << 18;
+const BLOCKS_PER_THREAD: usize = 3;
+/// One thread receives all events, and more parsers would wait for it.
+const MAX_THREADS: usize = 8;
+
+/// Gives the same results as [`JsonLines`], with any number of threads.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ParallelReader {
+    pub(super) config: ReaderConfig,
+    pub(super) threads: usize,
+    pub(super) block_bytes: usize,
+}
+
+/// The bytes are lines with an error, or a line that may be too long.
+type Block = Result<ParsedLines, Vec<u8>>;
+
+impl ParallelReader {
+    pub(super) fn read_events(
+        self,
+        source: &mut (dyn Read + Send),
+    ) -> io::Result<Result<History, HistoryError>> {
+        let mut lines = JsonLines::with_reader_config(self.config);
+        let read = self.parse_blocks(source, |block| match block {
+            Ok(parsed) => {
+                lines.push_parsed_lines(parsed);
+                Ok(())
+            }
+            Err(bytes) => lines.push(&bytes),
+        })?;
+
+        Ok(read.and_then(|()| lines.finish()))
+    }
+
+    /// The history has no events.
+    pub(super) fn read_operations(
+        self,
+        source: &mut (dyn Read + Send),
+    ) -> io::Result<Result<(History, Vec<HistoryOperation>), NeedsEvents>> {
+        let mut reader = OperationReader::new();
+        let read = self.parse_blocks(source, |block| {
+            reader.push_parsed_lines(&block.map_err(|_| NeedsEvents)?)
+        })?;
+
+        Ok(read.and_then(|()| reader.finish()))
+    }
+
+    /// Passes the blocks to `receive` in the order of the file, until it fails.
+    fn parse_blocks<E>(
+        self,
+        source: &mut (dyn Read + Send),
+        mut receive: impl FnMut(Block) -> Result<(), E>,
+    ) -> io::Result<Result<(), E>> {
+        let blocks = Mutex::new(BlockReader::new(source, self.block_bytes));
+        let parse = |index: u64| {
+            let mut blocks = blocks.lock().unwrap_or_else(PoisonError::into_inner);
+            let bytes = blocks.take_block(index)?;
+            drop(blocks);
+
+            Ok(match bytes.len() {
+                0 => None,
+                1..=MAX_LINE_BYTES => Some(ParsedLines::parse(bytes, index == 0, self.config)),
+                _ => Some(Err(bytes)),
+            })
+        };
+
+        let deliver = |_, block: io::Result<Option<Block>>| {
+            receive(block?.ok_or(Stop::EndOfFile)?).map_err(Stop::Rejected)
+        };
+
+        let threads = self.threads.clamp(1, MAX_THREADS);
+        let window = BLOCKS_PER_THREAD * threads;
+        match in_order_with_window(u64::MAX, threads, window, parse, deliver) {
+            Ok(()) | Err(Stop::EndOfFile) => Ok(Ok(())),
+            Err(Stop::Rejected(error)) => Ok(Err(error)),
+            Err(Stop::Unreadable(error)) => Err(error),
+        }
+    }
+}
+
+enum Stop<E> {
+    EndOfFile,
+    Rejected(E),
+    Unreadable(io::Error),
+}
+
+impl<E> From<io::Error> for Stop<E> {
+    fn from(error: io::Error) -> Self {
+        Stop::Unreadable(error)
+    }
+}
+
+struct BlockReader<R> {
+    /// `None` after the end of the file, an error, or a line that is too long.
+    source: Option<R>,
+    block_bytes: usize,
+    /// The start of a line that continues in `source`.
+    rest: Vec<u8>,
+    next_index: u64,
+    /// A thread that overtakes another thread leaves the earlier block here.
+    waiting: BTreeMap<u64, io::Result<Vec<u8>>>,
+}
+
+impl<R: Read> BlockReader<R> {
+    fn new(source: R, block_bytes: usize) -> Self {
+        BlockReader {
+            source: Some(source),
+            block_bytes,
+            rest: Vec::new(),
+            next_index: 0,
+            waiting: BTreeMap::new(),
+        }
+    }
+
+    /// The blocks after the end of the file are empty.
+    fn take_block(&mut self, index: u64) -> io::Result<Vec<u8>> {
+        while self.next_index <= index {
+            let block = self.read_block();
+            self.waiting.insert(self.next_index, block);
+            self.next_index += 1;
+        }
+
+        let block = self.waiting.remove(&index);
+        block.expect("each block is taken once")
+    }
+
+    fn read_block(&mut self) -> io::Result<Vec<u8>> {
+        let Some(mut source) = self.source.take() else {
+            return Ok(Vec::new());
+        };
+
+        let mut block = std::mem::take(&mut self.rest);
+        while block.len() <= MAX_LINE_BYTES {
+            let start = block.len();
+            block.reserve(self.block_bytes);
+            let mut part = source.by_ref().take(self.block_bytes as u64);
+            if part.read_to_end(&mut block)? < self.block_bytes {
+                break;
+            }
+
+            // `contains` is much faster than `rposition` on a part without a line feed.
+            if block[start..].contains(&b'\n')
+                && let Some(newline) = block.iter().rposition(|&byte| byte == b'\n')
+            {
+                self.rest = block.split_off(newline + 1);
+                self.source = Some(source);
+                break;
+            }
+        }
+
+        Ok(block)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quickcheck::{Arbitrary, Gen};
+
+    use super::*;
+    use crate::base::check_property;
+    use crate::history::{Format, KeyDetection, read_history_with_config};
+
+    /// Each of these lines needs a special step of a reader.
+    const ODD_LINES: [&str; 13] = [
+        "",
+        r#"{"process":"nemesis","type":"info","f":"kill","value":1.5}"#,
+        r#"{"process":"clock","type":"invoke","f":"bump","time":0}"#,
+        r#"{"process":"nemesis","type":"info","f":"kill","time":0.5}"#,
+        r#"{"process":"a","type":"invoke","f":"read"}"#,
+        r#"  {"type":"invoke","process":70000,"f":"read","index":4,"final?":true}"#,
+        r#"{"process":7,"type":"invoke","f":"read","time":0}"#,
+        r#"{"process":8,"type":"invoke","f":"read","time":900.5}"#,
+        r#"{"process":9,"type":"invoke","f":"write","key":"ü","value":[1,2]}"#,
+        r#"{"process":10,"type":"ok","f":"read"}"#,
+        r#"{"process":11,"type":"okk","f":"read"}"#,
+        "\u{feff}",
+        "{",
+    ];
+
+    #[derive(Clone, Debug)]
+    struct File(String);
+
+    impl Arbitrary for File {
+        fn arbitrary(g: &mut Gen) -> Self {
+            let argument = g.choose(&["null", "null", "[1,null]"]).unwrap();
+            let mut lines = Vec::new();
+            for time in 0..usize::arbitrary(g) % 12 {
+                let process = time % 3;
+                let (kind, value) = [("invoke", *argument), ("ok", "[1,2]")][time / 3 % 2];
+                lines.push(format!(
+                    r#"{{"process":{process},"type":"{kind}","f":"read","value":{value},"time":{time}}}"#
+                ));
+            }
+
+            for _ in 0..u8::arbitrary(g) % 3 {
+                let line = (*g.choose(&ODD_LINES).unwrap()).to_owned();
+                lines.insert(usize::arbitrary(g) % (lines.len() + 1), line);
+            }
+
+            let start = g.choose(&["", "\u{feff}"]).unwrap();
+            let end = g.choose(&["", "\n"]).unwrap();
+            let text = lines.join(g.choose(&["\n", "\r\n"]).unwrap());
+            File(format!("{start}{text}{end}"))
+        }
+    }
+
+    fn create_reader(block_bytes: usize) -> ParallelReader {
+        let config = ReaderConfig {
+            keys: KeyDetection::Recognised,
+            ..ReaderConfig::default()
+        };
+
+        ParallelReader {
+            config,
+            threads: 3,
+            block_bytes,
+        }
+    }
+
+    #[test]
+    fn parallel_readers_agree_with_the_reader_of_whole_files() {
+        fn property(File(text): File, size: u8) {
+            let reader = create_reader(usize::from(size) + 1);
+            let bytes = text.as_bytes();
+            let expected = read_history_with_config(bytes, Some(Format::Jsonl), reader.config);
+            assert_eq!(reader.read_events(&mut &*bytes).unwrap(), expected);
+
+            let Ok((history, operations)) = reader.read_operations(&mut &*bytes).unwrap() else {
+                return;
+            };
+
+            let expected = expected.unwrap();
+            assert_eq!(Ok(operations), expected.operations());
+            assert_eq!(history.file_warnings(), expected.file_warnings());
+            assert_eq!(history.count_events(), expected.events.len());
+            assert_eq!(expected.find_decreasing_times(), None);
+
+            for index in 0..expected.events.len() {
+                let [found, expected] = [&history, &expected].map(|history| {
+                    let positions = history.file_positions();
+                    (
+                        positions.locate_event(index),
+                        positions.is_marked_final(index),
+                    )
+                });
+                assert_eq!(found, expected);
+            }
+        }
+
+        check_property(1_000, property as fn(_, _));
+    }
+
+    #[test]
+    fn history_with_a_nemesis_needs_no_events() {
+        let text = [ODD_LINES[1], ODD_LINES[6], ODD_LINES[1]].join("\n");
+        let read = create_reader(10).read_operations(&mut text.as_bytes());
+        let (history, operations) = read.unwrap().unwrap();
+
+        assert_eq!((history.events.len(), operations.len()), (0, 1));
+        assert_eq!(history.file_warnings().ignored, [("nemesis".into(), 2)]);
+    }
+
+    #[test]
+    fn endless_line_is_refused() {
+        let mut source = b"\n\n".chain(io::repeat(b'x'));
+        let read = create_reader(BLOCK_BYTES).read_events(&mut source);
+        let error = read.unwrap().unwrap_err().to_string();
+
+        assert!(
+            error.starts_with("line 3, column 1: this line is longer than 256 MiB"),
+            "{error}"
+        );
+    }
+}
