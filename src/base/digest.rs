@@ -50,6 +50,11 @@ impl Digest {
         digest.value()
     }
 
+    #[inline]
+    pub(super) const fn unmixed_value(self) -> u64 {
+        self.0
+    }
+
     /// Returns the hash of all data so far.
     #[inline]
     pub const fn value(self) -> u64 {

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::hash::Hasher;
 use std::sync::Arc;
 
+use super::distributions::{LONGEST_NS, sample_exponential, sample_lognormal, sample_pareto};
 use super::{Digest, Draw, SimDuration};
 
 /// A distribution of durations, such as the delay of messages or the time of a disk sync.
@@ -45,8 +46,6 @@ pub enum Latency {
     /// The distribution of measured latencies.
     Empirical(Arc<LatencySamples>),
 }
-
-const LONGEST_NS: f64 = 86_400.0 * 1e9;
 
 impl From<SimDuration> for Latency {
     fn from(always: SimDuration) -> Self {
@@ -141,29 +140,23 @@ impl Latency {
 
     /// A separate function, so that [`sample`](Self::sample) stays small enough for inlining.
     fn sample_nonuniform_latency(&self, rng: &mut impl Draw) -> SimDuration {
-        let ns = |duration: SimDuration| duration.as_ns() as f64;
-        let sample = match *self {
+        let ns = match *self {
             Latency::Empirical(ref samples) => return samples.find_quantile(rng.next_u64()),
-            Latency::Constant(min) | Latency::Uniform { min, .. } => ns(min),
+            Latency::Constant(min) | Latency::Uniform { min, .. } => return min,
             Latency::Exponential { min, mean } => {
-                ns(min) - ns(mean - min) * libm::log(rng.random_fraction())
+                sample_exponential(min.as_ns(), (mean - min).as_ns(), rng.random_fraction())
             }
             Latency::Lognormal { median, sigma } => {
-                ns(median) * libm::exp(sigma * draw_standard_normal(rng))
+                let fractions = [rng.random_fraction(), rng.random_fraction()];
+                sample_lognormal(median.as_ns(), sigma, fractions)
             }
             Latency::Pareto { min, alpha } => {
-                ns(min) * libm::pow(rng.random_fraction(), -1.0 / alpha)
+                sample_pareto(min.as_ns(), alpha, rng.random_fraction())
             }
         };
 
-        SimDuration::from_ns(libm::round(sample.clamp(0.0, LONGEST_NS)) as u64)
+        SimDuration::from_ns(ns)
     }
-}
-
-/// Draws a sample of the normal distribution with the method of Box and Muller (1958).
-fn draw_standard_normal(draw: &mut impl Draw) -> f64 {
-    let radius = libm::sqrt(-2.0 * libm::log(draw.random_fraction()));
-    radius * libm::cos(2.0 * std::f64::consts::PI * draw.random_fraction())
 }
 
 /// A distribution of measured latencies.

@@ -12,6 +12,7 @@
 
 mod ballot;
 mod digest;
+mod distributions;
 mod fate;
 mod forks;
 mod ids;

@@ -41,6 +41,7 @@ pub trait Draw {
     }
 
     /// Returns a random float in `(0, 1]`, which is the same on every platform.
+    #[inline]
     fn random_fraction(&mut self) -> f64 {
         ((self.next_u64() >> 11) + 1) as f64 / (1u64 << 53) as f64
     }

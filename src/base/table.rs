@@ -6,7 +6,7 @@
 
 use std::collections::HashMap;
 use std::fmt;
-use std::hash::{BuildHasher, Hash};
+use std::hash::{BuildHasher, Hash, Hasher};
 
 use super::Digest;
 
@@ -21,16 +21,54 @@ pub struct HashTable<K, V>(HashMap<K, V, DigestBuilder>);
 struct DigestBuilder;
 
 impl BuildHasher for DigestBuilder {
-    type Hasher = Digest;
+    type Hasher = KeyHasher;
 
     #[inline]
-    fn build_hasher(&self) -> Digest {
-        Digest::new()
+    fn build_hasher(&self) -> KeyHasher {
+        KeyHasher(Digest::new())
     }
 
     #[inline(always)]
+    #[expect(clippy::manual_hash_one, reason = "this is `hash_one`")]
     fn hash_one<T: Hash>(&self, value: T) -> u64 {
-        Digest::of(value)
+        let mut hasher = self.build_hasher();
+        value.hash(&mut hasher);
+        hasher.finish()
+    }
+}
+
+/// A digest without the final mixing, which a table does not need.
+struct KeyHasher(Digest);
+
+impl Hasher for KeyHasher {
+    #[inline]
+    fn finish(&self) -> u64 {
+        self.0.unmixed_value()
+    }
+
+    #[inline]
+    fn write(&mut self, bytes: &[u8]) {
+        self.0.write(bytes);
+    }
+
+    #[inline]
+    fn write_u8(&mut self, integer: u8) {
+        self.0.write_u8(integer);
+    }
+
+    #[inline]
+    fn write_u32(&mut self, integer: u32) {
+        self.0.write_u32(integer);
+    }
+
+    #[inline]
+    fn write_u64(&mut self, integer: u64) {
+        self.0.write_u64(integer);
+    }
+
+    #[inline]
+    fn write_usize(&mut self, integer: usize) {
+        self.0.write_usize(integer);
     }
 }
 
