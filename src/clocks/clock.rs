@@ -56,6 +56,8 @@ pub(crate) struct Clock {
     reading_before_back: SimTime,
     /// Maximum deviation of the clock from the true rate, in parts per million.
     max_drift: Option<u64>,
+    /// The combined effect of the fields above on the rate. Each of their changes updates it.
+    deviation: DriftRate,
 }
 
 const BILLION: i64 = 1_000_000_000;
@@ -71,29 +73,53 @@ const NEVER_IN_A_RUN: u64 = 1 << 60;
 
 impl Clock {
     pub(crate) fn new(ahead: SimDuration, oscillator: DriftRate, max_drift: Option<u64>) -> Self {
-        Clock {
+        let mut clock = Clock {
             reading: SimTime::ZERO + ahead,
             oscillator,
             max_drift,
             ..Clock::default()
-        }
+        };
+        clock.update_rate();
+        clock
     }
 
     /// `now` must not be earlier than `since`.
     pub(crate) fn calculate_clock_reading(&self, now: SimTime) -> SimTime {
-        let passed = u128::from(now.since(self.since).as_ns());
-        self.reading
-            + convert_ns_to_duration(passed * self.calculate_clock_rate() / BILLION as u128)
+        let passed = now.since(self.since).as_ns();
+        let rate = self.rate();
+
+        // Whole seconds and the rest each fit into 64 bits, unless the clock is extremely fast.
+        let billion = BILLION as u64;
+        let (seconds, rest) = (passed / billion, passed % billion);
+        let advance = match seconds.checked_mul(rate).zip(rest.checked_mul(rate)) {
+            Some((whole, part)) => SimDuration::from_ns(whole.saturating_add(part / billion)),
+            None => convert_ns_to_duration(u128::from(passed) * u128::from(rate) / BILLION as u128),
+        };
+
+        self.reading + advance
     }
 
     /// Returns the simulated time at which the clock will reach `reading` at its current rate.
     pub(crate) fn find_time_of_clock_reading(&self, reading: SimTime) -> SimTime {
-        let missing = u128::from(reading.since(self.reading).as_ns()) * BILLION as u128;
+        let missing = reading.since(self.reading).as_ns();
         let never = SimTime::from_ns(NEVER_IN_A_RUN);
-        match self.calculate_clock_rate() {
-            0 => never,
-            rate => (self.since + convert_ns_to_duration(missing.div_ceil(rate))).min(never),
-        }
+
+        let wait = match (self.rate(), missing.checked_mul(BILLION as u64)) {
+            (0, _) => return never,
+            (rate, Some(scaled)) => SimDuration::from_ns(scaled.div_ceil(rate)),
+            (rate, None) => {
+                let scaled = u128::from(missing) * BILLION as u128;
+                convert_ns_to_duration(scaled.div_ceil(u128::from(rate)))
+            }
+        };
+
+        (self.since + wait).min(never)
+    }
+
+    /// Returns how many nanoseconds the clock advances in one second of simulated time.
+    fn rate(&self) -> u64 {
+        debug_assert_eq!(BILLION + self.deviation.0, self.calculate_rate());
+        BILLION.wrapping_add(self.deviation.0) as u64
     }
 
     fn is_stopped(&self) -> bool {
@@ -121,6 +147,7 @@ impl Clock {
             ClockChange::Drift(_) | ClockChange::Stop => {
                 self.latest_number += 1;
                 self.active_faults.push((self.latest_number, change));
+                self.update_rate();
                 return Some(self.latest_number);
             }
         }
@@ -130,10 +157,12 @@ impl Clock {
 
     pub(crate) fn end_clock_fault(&mut self, now: SimTime, number: u64) -> Option<ClockChange> {
         self.save_clock_reading(now);
-        self.active_faults
+        let ended = self
+            .active_faults
             .extract_if(.., |fault| fault.0 == number)
-            .next()
-            .map(|(_, change)| change)
+            .next();
+        self.update_rate();
+        ended.map(|(_, change)| change)
     }
 
     /// Returns true if [`clear_clock_faults`](Clock::clear_clock_faults) would change the clock.
@@ -149,6 +178,7 @@ impl Clock {
     pub(crate) fn clear_clock_faults(&mut self, now: SimTime) {
         self.save_clock_reading(now);
         self.active_faults.clear();
+        self.update_rate();
         if std::mem::take(&mut self.has_lost_time) {
             self.reading = self.reading.max(now).max(self.reading_before_back);
         }
@@ -178,6 +208,8 @@ impl Clock {
             self.apply_clock_change(now, step);
             self.correction = DriftRate(0);
         }
+
+        self.update_rate();
     }
 
     fn save_clock_reading(&mut self, now: SimTime) {
@@ -185,8 +217,11 @@ impl Clock {
         self.since = now;
     }
 
-    /// Returns how many nanoseconds the clock advances in one second of simulated time.
-    fn calculate_clock_rate(&self) -> u128 {
+    fn update_rate(&mut self) {
+        self.deviation = DriftRate(self.calculate_rate() - BILLION);
+    }
+
+    fn calculate_rate(&self) -> i64 {
         if self.is_stopped() {
             return 0;
         }
@@ -203,7 +238,7 @@ impl Clock {
         rate.clamp(
             (BILLION - max_error).max(SLOWEST),
             (BILLION + max_error).min(FASTEST),
-        ) as u128
+        )
     }
 }
 
@@ -235,6 +270,26 @@ mod tests {
             clock.calculate_clock_reading(time_from_ms(10_000)),
             time_from_ms(10_005) + SimDuration::from_us(2_000)
         );
+    }
+
+    #[test]
+    fn conversions_equal_those_with_128_bits() {
+        fn property(ns: u64, shift: u8, drift: i32, factor: u8) -> bool {
+            let drift = DriftRate(i64::from(drift) * i64::from(factor));
+            let clock = Clock::new(SimDuration::ZERO, drift, None);
+            let time = SimTime::from_ns(ns >> (shift % 64));
+
+            let [ns, rate] = [time.as_ns(), clock.rate()].map(u128::from);
+            let reading = (ns * rate / BILLION as u128).min(u64::MAX.into());
+            let due = (ns * BILLION as u128)
+                .div_ceil(rate)
+                .min(NEVER_IN_A_RUN.into());
+
+            u128::from(clock.calculate_clock_reading(time).as_ns()) == reading
+                && u128::from(clock.find_time_of_clock_reading(time).as_ns()) == due
+        }
+
+        check_property(5_000, property as fn(_, _, _, _) -> _);
     }
 
     #[test]
