@@ -10,13 +10,14 @@ use super::injections::InjectionLog;
 use super::node::{NodeState, SentMessageCounter};
 use super::observer::Observer;
 use super::pins::{DrawPurpose, Pinner};
-use super::queue::{EventQueue, Slab};
-use super::timers::Timers;
+use super::queue::{EmptySlot, Entry, EventQueue, Slab};
+use super::timers::{PoppedTimer, Timers};
 use super::world::WorldConfig;
 use crate::base::keys::Moment;
 use crate::base::keys::used_names::{NameRecorder, NameUse, collects_used_names};
 use crate::base::{
-    Address, Digest, Draw, LinkId, NodeId, Probability, RandomStreamId, SimDuration, SimTime,
+    Address, ClientId, Digest, Draw, LinkId, NodeId, Probability, RandomStreamId, SimDuration,
+    SimTime,
 };
 use crate::clocks::ClockConfig;
 use crate::faults::{DamagedDisks, FaultTrigger, MessageEffect};
@@ -48,11 +49,9 @@ pub(super) struct EngineState<P: Process> {
     pub(super) has_default_message_size: Option<bool>,
     pub(super) nodes: Vec<NodeState<P>>,
     pub(super) clients: Vec<ClientState>,
-    /// True if sent messages can skip the code for faults.
-    pub(super) can_send_on_fast_path: bool,
-    /// True if no link is blocked or stalled, and no fault holds messages. If true, messages to idle
-    /// nodes are delivered on the fast path.
-    pub(super) all_links_open: bool,
+    pub(super) send_path: SendPath,
+    /// True if no link is blocked or stalled, and no fault holds messages.
+    all_links_open: bool,
     pub(super) message_faults: Vec<ActiveMessageFault>,
     pub(super) held: HeldMessages,
     /// True if the observer needs each sent message. All messages then take the slow path.
@@ -92,6 +91,17 @@ pub(super) struct EngineState<P: Process> {
     pub(super) records_names: bool,
     sent_kinds: NameRecorder,
     pub(super) reported_moments: NameRecorder,
+}
+
+/// The code that a sent message tries first. If a fault hits the message, it takes the slow path.
+/// All paths give the same run.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum SendPath {
+    /// Links can only lose and duplicate messages.
+    Plain,
+    /// All links have the same settings, and can have any fault.
+    Uniform,
+    Slow,
 }
 
 /// A flag that a shared reference can set. With a `Cell`, a world would not be `Sync`.
@@ -194,7 +204,7 @@ impl<P: Process> EngineState<P> {
             has_default_message_size: None,
             nodes: (0..world.nodes).map(|_| NodeState::new()).collect(),
             clients: (0..clients).map(|_| ClientState::default()).collect(),
-            can_send_on_fast_path: false,
+            send_path: SendPath::Slow,
             all_links_open: false,
             message_faults: Vec::new(),
             held: HeldMessages::default(),
@@ -238,26 +248,16 @@ impl<P: Process> EngineState<P> {
 
     #[inline(always)]
     pub(super) fn schedule_event(&mut self, at: SimTime, event: Event<P>) {
-        self.schedule_event_with(at, || event);
-    }
-
-    /// Creates the event in its slot, which avoids a copy.
-    #[inline(always)]
-    pub(super) fn schedule_event_with(&mut self, at: SimTime, create: impl FnOnce() -> Event<P>) {
         let sequence = self.queue.take_sequence_number();
-        let slot = self.events.insert_with(create);
-        self.queue.push(at, sequence, slot);
+        self.reserve_event(at, sequence).fill(event);
     }
 
+    /// The caller creates the event in the returned slot, which avoids a copy.
     #[inline(always)]
-    pub(super) fn schedule_event_with_sequence_number(
-        &mut self,
-        at: SimTime,
-        number: u64,
-        event: Event<P>,
-    ) {
-        let slot = self.events.insert(event);
-        self.queue.push(at, number, slot);
+    pub(super) fn reserve_event(&mut self, at: SimTime, sequence: u64) -> EmptySlot<'_, Event<P>> {
+        let slot = self.events.reserve();
+        self.queue.push(at, sequence, slot.number);
+        slot
     }
 
     /// If `after` is `None`, the function schedules no event.
@@ -334,9 +334,69 @@ impl<P: Process> EngineState<P> {
             || self.injections.is_some()
             || self.pinner.is_some()
             || !self.message_faults.is_empty();
-        self.can_send_on_fast_path = self.network.can_use_fast_path()
-            && !self.inspects_sends
-            && !self.decisions.has_random_number_overrides();
+
+        let needs_slow_path = self.inspects_sends
+            || self.decisions.has_random_number_overrides()
+            || !self.network.has_uniform_links();
+        self.send_path = if needs_slow_path {
+            SendPath::Slow
+        } else if self.network.has_plain_links() {
+            SendPath::Plain
+        } else {
+            SendPath::Uniform
+        };
+    }
+
+    /// Returns true if no fault stops a message that arrives on `link`.
+    #[inline(always)]
+    pub(super) fn is_link_open(&self, link: LinkId) -> bool {
+        self.all_links_open || (self.held.is_idle() && self.network.is_link_open(link))
+    }
+
+    /// Returns true if the node can handle an event at once.
+    #[inline(always)]
+    pub(super) fn is_node_idle(&self, node: NodeId) -> bool {
+        let flags = &self.nodes[node.index()].flags;
+        !(flags.is_down || flags.may_be_busy)
+    }
+
+    #[inline(always)]
+    pub(super) fn begin_event_without_payload(&mut self, entry: Entry) {
+        self.advance_to_event(entry);
+        self.events.forget(entry.slot);
+    }
+
+    /// Advances the time to the arrival of a message, request or response.
+    #[inline(always)]
+    pub(super) fn count_delivery(&mut self, at: SimTime) {
+        debug_assert!(at >= self.now, "events occur in the order of time");
+        self.now = at;
+        increase_counter(&mut self.counters.events, 1);
+        increase_counter(&mut self.counters.messages_delivered, 1);
+    }
+
+    /// Returns false if the timer is not due, and thus no event.
+    #[inline(always)]
+    pub(super) fn begin_timer_event(&mut self, entry: Entry, timer: PoppedTimer) -> bool {
+        match timer {
+            PoppedTimer::Due => self.begin_event_without_payload(entry),
+            PoppedTimer::Obsolete => self.events.forget(entry.slot),
+            PoppedTimer::Postponed { deadline, sequence } => {
+                self.queue.push(deadline, sequence, entry.slot);
+            }
+        }
+
+        timer == PoppedTimer::Due
+    }
+
+    /// Advances the time and the digest. The event stays in its slot.
+    #[inline(always)]
+    pub(super) fn advance_to_event(&mut self, entry: Entry) {
+        debug_assert!(entry.time >= self.now, "events occur in the order of time");
+        let event = self.events.get(entry.slot);
+        event.add_to_digest(entry.time, &mut self.digest);
+        self.now = entry.time;
+        increase_counter(&mut self.counters.events, 1);
     }
 
     /// Returns the size that the payload declares. If the payload declares no size, the engine also
@@ -370,10 +430,57 @@ impl<P: Process> EngineState<P> {
         size
     }
 
-    /// Counts a sent message and returns its arrival time, or `None` if the message needs the slow
-    /// path.
     #[inline(always)]
-    pub(super) fn find_message_arrival_time(&mut self, sent: SentMessage) -> Option<SimTime> {
+    pub(super) fn count_message(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        message: &P::Message,
+    ) -> SentMessage {
+        self.check_receiver(from, to);
+
+        SentMessage {
+            link: LinkId::new(from, to),
+            now: self.now,
+            nth: self.nodes[from.index()]
+                .send_counter
+                .assign_message_index(self.now),
+            size: self.measure_message_size(message, 1),
+        }
+    }
+
+    #[inline(always)]
+    pub(super) fn count_response(
+        &mut self,
+        from: NodeId,
+        to: ClientId,
+        response: &P::Response,
+    ) -> SentMessage {
+        assert!(
+            to.index() < self.clients.len(),
+            "{from} sends a response to {to}, which is not a client"
+        );
+
+        SentMessage {
+            link: LinkId::new(from, to),
+            now: self.now,
+            nth: self.nodes[from.index()]
+                .send_counter
+                .assign_message_index(self.now),
+            size: self.measure_payload_size(response, 1),
+        }
+    }
+
+    /// Schedules the arrival of a message. Returns `None` if the message needs the slow path.
+    #[inline(always)]
+    pub(super) fn reserve_arrival(&mut self, sent: SentMessage) -> Option<EmptySlot<'_, Event<P>>> {
+        let at = self.find_message_arrival_time(sent)?;
+        let sequence = self.queue.take_sequence_number();
+        Some(self.reserve_event(at, sequence))
+    }
+
+    #[inline(always)]
+    fn find_message_arrival_time(&mut self, sent: SentMessage) -> Option<SimTime> {
         let SentMessage {
             link,
             now,
@@ -382,17 +489,24 @@ impl<P: Process> EngineState<P> {
         } = sent;
         increase_counter(&mut self.counters.messages_sent, 1);
         increase_counter(&mut self.counters.bytes_sent, u64::from(size));
-        if !self.can_send_on_fast_path {
-            return None;
+
+        match self.send_path {
+            SendPath::Plain => {
+                debug_assert!(
+                    self.network.has_plain_links(),
+                    "each change of a link updates `send_path`"
+                );
+                let mut draws = self.decisions.create_seeded_message_rng(link, now, nth);
+                self.network.find_arrival_on_plain_link(sent, &mut draws)
+            }
+            SendPath::Uniform => find_arrival_on_uniform_link(
+                &mut self.network,
+                &self.decisions,
+                &mut self.counters,
+                sent,
+            ),
+            SendPath::Slow => None,
         }
-
-        debug_assert!(
-            self.network.can_use_fast_path(),
-            "each change of a link updates the fast path"
-        );
-
-        let mut draws = self.decisions.create_seeded_message_rng(link, now, nth);
-        self.network.find_fast_path_arrival_time(sent, &mut draws)
     }
 
     /// Has the same effect as sending `message` to one receiver after the other, but counts all
@@ -405,7 +519,7 @@ impl<P: Process> EngineState<P> {
         message: &P::Message,
         observer: &mut impl Observer<P>,
     ) {
-        debug_assert!(self.can_send_on_fast_path);
+        debug_assert_eq!(self.send_path, SendPath::Plain);
 
         let now = self.now;
         let count = receivers.len() as u64;
@@ -426,7 +540,7 @@ impl<P: Process> EngineState<P> {
                 message: message.clone(),
             };
 
-            match self.network.find_fast_path_arrival_time(
+            match self.network.find_arrival_on_plain_link(
                 SentMessage {
                     link,
                     now,
@@ -435,7 +549,10 @@ impl<P: Process> EngineState<P> {
                 },
                 &mut draws,
             ) {
-                Some(at) => self.schedule_event_with(at, create),
+                Some(at) => {
+                    let sequence = self.queue.take_sequence_number();
+                    self.reserve_event(at, sequence).fill(create());
+                }
                 None => self.send_on_slow_path(
                     SentMessage {
                         link,
@@ -645,13 +762,14 @@ impl<P: Process> EngineState<P> {
         let disk = &mut state.writes.get_or_init().disk;
         let slowed =
             disk.start_journal_syncs(self.now, &self.disk.sync, &mut draws, |journal, takes| {
-                let slot = self.events.insert(Event::SyncEnd {
+                let slot = self.events.reserve();
+                let sequence = self.queue.take_sequence_number();
+                self.queue.push(self.now + takes, sequence, slot.number);
+                slot.fill(Event::SyncEnd {
                     node,
                     journal,
                     incarnation,
                 });
-                let sequence = self.queue.take_sequence_number();
-                self.queue.push(self.now + takes, sequence, slot);
             });
 
         self.counters.syncs_slowed += slowed;
@@ -661,6 +779,22 @@ impl<P: Process> EngineState<P> {
 #[cold]
 fn report_unknown_receiver(from: NodeId, to: NodeId) -> ! {
     panic!("{from} sends a message to {to}, which is not a node");
+}
+
+#[inline(never)]
+fn find_arrival_on_uniform_link(
+    network: &mut Network,
+    decisions: &RandomDraws,
+    counters: &mut Counters,
+    sent: SentMessage,
+) -> Option<SimTime> {
+    let SentMessage { link, now, nth, .. } = sent;
+    let draws = decisions.create_seeded_message_rng(link, now, nth);
+    let burst_word = |nth| decisions.random_number_for_loss_burst(link, nth);
+
+    let (at, is_queued) = network.find_arrival_on_uniform_link(sent, &draws, burst_word)?;
+    increase_counter(&mut counters.messages_queued, u64::from(is_queued));
+    Some(at)
 }
 
 /// The function has no type parameters, so the compiler generates its code once, not for each

@@ -2,12 +2,14 @@
 
 use std::hash::Hash;
 
-use super::observer::Happening;
+use super::observer::{Happening, Observer};
 use crate::base::{ClientId, Digest, JournalId, LinkId, NodeId, SimTime};
 use crate::network::{LinkFaultId, Loss, PartitionId};
 use crate::process::{Payload, Process, RequestId};
 
+/// With a tag of its own, the kind of an event needs no decoding from the bytes of its payload.
 #[derive(Clone, Debug)]
+#[repr(u32)]
 pub(super) enum Event<P: Process> {
     Start {
         node: NodeId,
@@ -115,12 +117,7 @@ pub(super) struct CorruptedMessage {
 }
 
 #[inline(always)]
-pub(super) fn add_message_to_digest(
-    digest: &mut Digest,
-    at: SimTime,
-    link: LinkId,
-    message: &impl Hash,
-) {
+fn add_message_to_digest(digest: &mut Digest, at: SimTime, link: LinkId, message: &impl Hash) {
     add_time_and_kind_to_digest(digest, at, 1, link.as_packed_integer());
     message.hash(digest);
 }
@@ -161,7 +158,9 @@ impl FaultEvent {
 
 impl<P: Process> Event<P> {
     /// If an event kind gets another numeric code, increase `DIGEST_SCHEME`.
-    #[inline]
+    ///
+    /// If the caller knows the kind of the event, inlining removes the code for the other kinds.
+    #[inline(always)]
     pub(super) fn add_to_digest(&self, at: SimTime, digest: &mut Digest) {
         let mut head = |kind: u64, code: u64| add_time_and_kind_to_digest(digest, at, kind, code);
         match self {
@@ -202,6 +201,19 @@ impl<P: Process> Event<P> {
         }
     }
 
+    /// Adds a message, request or response to the digest, and shows it to the observer.
+    #[inline(always)]
+    pub(super) fn report_arrival(
+        &self,
+        at: SimTime,
+        digest: &mut Digest,
+        observer: &mut impl Observer<P>,
+    ) {
+        let happening = self.as_happening();
+        self.add_to_digest(at, digest);
+        observer.on_happening(at, &happening);
+    }
+
     pub(super) fn find_network_link(&self) -> Option<LinkId> {
         match self {
             Event::Message { from, to, .. } => Some(LinkId::new(*from, *to)),
@@ -222,6 +234,7 @@ impl<P: Process> Event<P> {
         }
     }
 
+    #[inline(always)]
     pub(super) fn as_happening(&self) -> Happening<'_, P> {
         match *self {
             Event::Message {

@@ -111,6 +111,7 @@ pub(super) enum Admission {
 
 impl HeldMessages {
     /// Returns true if arriving messages need no inspection.
+    #[inline]
     pub(super) fn is_idle(&self) -> bool {
         self.active.is_empty() && self.held.is_empty() && self.released.is_empty()
     }

@@ -1,6 +1,9 @@
 //! Executes the calls that nodes and clients make to the engine.
+//!
+//! Each call first finds the place of a payload, and then moves the payload there. If the payload
+//! passed through another function, the compiler would copy it on the stack.
 
-use super::core::EngineState;
+use super::core::{EngineState, SendPath};
 use super::event::{CriticalMomentNodes, Event};
 use super::node::{DelayedOutput, NodeState};
 use super::observer::{Happening, Observer};
@@ -28,83 +31,19 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
         self.core.nodes[self.node.index()].flags.has_write_barrier
     }
 
-    #[inline(never)]
-    fn delay_output_until_sync(&mut self, effect: DelayedOutput<P>) {
+    #[inline(always)]
+    fn delay_output_until_sync(&mut self, output: DelayedOutput<P>) {
         let writes = self.core.nodes[self.node.index()].writes.get_or_init();
-        let (newest, _) = writes
+        let &(newest, _) = writes
             .barrier
             .back()
             .expect("an effect waits for at least one write");
-        writes.delayed.push_back((*newest, effect));
+        writes.delayed.push_back((newest, output));
     }
 
     #[inline(always)]
-    pub(super) fn send_message_immediately(&mut self, to: NodeId, message: P::Message) {
-        let core = &mut *self.core;
-        let from = self.node;
-        core.check_receiver(from, to);
-
-        let nth = core.nodes[from.index()]
-            .send_counter
-            .assign_message_index(core.now);
-        let size = core.measure_message_size(&message, 1);
-        let sent = SentMessage {
-            link: LinkId::new(from, to),
-            now: core.now,
-            size,
-            nth,
-        };
-
-        // Each match arm creates the event in place, because a copy of a large message is
-        // expensive.
-        match core.find_message_arrival_time(sent) {
-            Some(at) => core.schedule_event_with(at, move || Event::Message { from, to, message }),
-            None => {
-                core.send_on_slow_path(sent, Event::Message { from, to, message }, self.observer);
-            }
-        }
-    }
-
-    #[inline(always)]
-    pub(super) fn send_response(&mut self, client: ClientId, id: RequestId, response: P::Response) {
-        let core = &mut *self.core;
-        let from = self.node;
-        let is_client = client.index() < core.clients.len();
-        assert!(
-            is_client,
-            "{from} sends a response to {client}, which is not a client"
-        );
-
-        let nth = core.nodes[from.index()]
-            .send_counter
-            .assign_message_index(core.now);
-        let size = core.measure_payload_size(&response, 1);
-        let sent = SentMessage {
-            link: LinkId::new(from, client),
-            now: core.now,
-            size,
-            nth,
-        };
-
-        let observer = &mut *self.observer;
-        match core.find_message_arrival_time(sent) {
-            Some(at) => core.schedule_event_with(at, move || Event::Response {
-                from,
-                client,
-                id,
-                response,
-            }),
-            None => core.send_on_slow_path(
-                sent,
-                Event::Response {
-                    from,
-                    client,
-                    id,
-                    response,
-                },
-                observer,
-            ),
-        }
+    fn send_on_slow_path(&mut self, sent: SentMessage, event: Event<P>) {
+        self.core.send_on_slow_path(sent, event, self.observer);
     }
 
     #[inline(always)]
@@ -155,14 +94,19 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
     #[inline(always)]
     fn send_message(&mut self, to: NodeId, message: P::Message, when: SendTiming) {
         if when == SendTiming::Durable && self.has_write_barrier() {
-            self.delay_output_until_sync(DelayedOutput::Message { to, message });
-        } else {
-            self.send_message_immediately(to, message);
+            return self.delay_output_until_sync(DelayedOutput::Message { to, message });
+        }
+
+        let from = self.node;
+        let sent = self.core.count_message(from, to, &message);
+        match self.core.reserve_arrival(sent) {
+            Some(slot) => slot.fill(Event::Message { from, to, message }),
+            None => self.send_on_slow_path(sent, Event::Message { from, to, message }),
         }
     }
 
     fn send_to_each(&mut self, receivers: &[NodeId], message: &P::Message, when: SendTiming) {
-        if self.core.can_send_on_fast_path
+        if self.core.send_path == SendPath::Plain
             && !(when == SendTiming::Durable && self.has_write_barrier())
         {
             return self.core.send_to_each_on_fast_path(
@@ -181,13 +125,31 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
     #[inline]
     fn reply(&mut self, client: ClientId, id: RequestId, response: P::Response) {
         if self.has_write_barrier() {
-            self.delay_output_until_sync(DelayedOutput::Reply {
+            return self.delay_output_until_sync(DelayedOutput::Reply {
                 client,
                 id,
                 response,
             });
-        } else {
-            self.send_response(client, id, response);
+        }
+
+        let from = self.node;
+        let sent = self.core.count_response(from, client, &response);
+        match self.core.reserve_arrival(sent) {
+            Some(slot) => slot.fill(Event::Response {
+                from,
+                client,
+                id,
+                response,
+            }),
+            None => self.send_on_slow_path(
+                sent,
+                Event::Response {
+                    from,
+                    client,
+                    id,
+                    response,
+                },
+            ),
         }
     }
 
@@ -219,12 +181,10 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
         let sequence = self.core.queue.take_sequence_number();
         let (index, must_push) = state.timers.get_or_init().set(timer, deadline, sequence);
         if must_push {
-            let event = Event::Timer {
-                node: self.node,
-                index,
-            };
+            let node = self.node;
             self.core
-                .schedule_event_with_sequence_number(deadline, sequence, event);
+                .reserve_event(deadline, sequence)
+                .fill(Event::Timer { node, index });
         }
     }
 
@@ -310,8 +270,8 @@ impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O>
             nth,
         };
 
-        match core.find_message_arrival_time(sent) {
-            Some(at) => core.schedule_event_with(at, move || Event::Request {
+        match core.reserve_arrival(sent) {
+            Some(slot) => slot.fill(Event::Request {
                 client,
                 to,
                 id,
@@ -339,12 +299,10 @@ impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O>
             .set(timer, deadline, sequence);
 
         if must_push {
-            let event = Event::ClientTimer {
-                client: self.client,
-                index,
-            };
+            let client = self.client;
             self.core
-                .schedule_event_with_sequence_number(deadline, sequence, event);
+                .reserve_event(deadline, sequence)
+                .fill(Event::ClientTimer { client, index });
         }
     }
 

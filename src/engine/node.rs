@@ -163,6 +163,7 @@ pub(super) struct DiskWrites<P: Process> {
 }
 
 #[derive(Clone, Debug)]
+#[repr(u32)]
 pub(super) enum DelayedOutput<P: Process> {
     Message {
         to: NodeId,
@@ -215,8 +216,16 @@ impl<P: Process> DiskWrites<P> {
         kept
     }
 
+    #[inline]
     pub(super) fn complete_write(&mut self, ticket: Ticket) {
-        if let Ok(position) = self
+        // Only the writes of different journals can complete out of order.
+        if self
+            .barrier
+            .front()
+            .is_some_and(|(oldest, _)| *oldest == ticket)
+        {
+            self.barrier.pop_front();
+        } else if let Ok(position) = self
             .barrier
             .binary_search_by_key(&ticket, |(write, _)| *write)
         {
@@ -227,19 +236,16 @@ impl<P: Process> DiskWrites<P> {
         }
     }
 
-    /// Returns the oldest waiting message if all earlier writes are durable.
-    pub(super) fn pop_message_if_writes_are_durable(&mut self) -> Option<DelayedOutput<P>> {
-        let (newest, _) = self.delayed.front()?;
+    /// Returns the oldest waiting output if all earlier writes are durable.
+    #[inline(always)]
+    pub(super) fn peek_output_if_writes_are_durable(&self) -> Option<&DelayedOutput<P>> {
+        let (newest, output) = self.delayed.front()?;
         let must_wait = self
             .barrier
             .front()
             .is_some_and(|(oldest, _)| oldest <= newest);
 
-        if must_wait {
-            None
-        } else {
-            self.delayed.pop_front().map(|(_, effect)| effect)
-        }
+        (!must_wait).then_some(output)
     }
 }
 

@@ -93,7 +93,11 @@ impl EventQueue {
         let entry = u128::from(time) << 64 | u128::from(low);
         self.len = self.len.wrapping_add(1);
 
-        if time < self.bottom_end {
+        if time < self.bottom_end && self.head >= self.bottom.len() {
+            self.bottom.clear();
+            self.head = 0;
+            self.bottom.push(entry);
+        } else if time < self.bottom_end {
             self.insert_into_sorted_entries(entry);
         } else if time >= self.top_start {
             self.top.push(entry);
@@ -170,15 +174,9 @@ impl EventQueue {
             .map(|entry| event_index_in_slab(*entry))
     }
 
-    /// Inserts the entry in order, and moves as few other entries as possible.
+    /// Inserts the entry among the other entries of `bottom`, and moves as few as possible.
     #[inline]
     fn insert_into_sorted_entries(&mut self, entry: u128) {
-        if self.head >= self.bottom.len() {
-            self.bottom.clear();
-            self.head = 0;
-            return self.bottom.push(entry);
-        }
-
         let middle = self.head + (self.bottom.len() - self.head) / 2;
         if self.head > 0 && entry < self.bottom[middle] {
             self.head -= 1;
@@ -477,6 +475,22 @@ pub(super) struct Slab<T> {
     free: Vec<u32>,
 }
 
+/// A slot for a value that does not exist yet. No code that can panic runs between the creation of
+/// the value and `fill`, so the compiler creates the value in place.
+#[must_use]
+pub(super) struct EmptySlot<'a, T> {
+    pub(super) number: u32,
+    value: &'a mut Option<T>,
+}
+
+impl<T> EmptySlot<'_, T> {
+    #[inline(always)]
+    pub(super) fn fill(self, value: T) {
+        // `forget` saves the call of a destructor, and leaks nothing, because the slot is empty.
+        std::mem::forget(self.value.replace(value));
+    }
+}
+
 impl<T> Slab<T> {
     pub(super) fn new() -> Self {
         Slab {
@@ -487,18 +501,17 @@ impl<T> Slab<T> {
 
     #[inline(always)]
     pub(super) fn insert(&mut self, value: T) -> u32 {
-        self.insert_with(|| value)
+        let slot = self.reserve();
+        let number = slot.number;
+        slot.fill(value);
+        number
     }
 
-    /// Creates the value in its slot. `insert` first copies its argument to the stack, because
-    /// `add_slot` may panic.
     #[inline(always)]
-    pub(super) fn insert_with(&mut self, create: impl FnOnce() -> T) -> u32 {
-        let slot = self.free.pop().unwrap_or_else(|| self.add_slot());
-        // `forget` avoids a destructor call, which would force the compiler to copy the new value.
-        // `forget` leaks no memory, because the slot was empty.
-        std::mem::forget(self.values[slot as usize].replace(create()));
-        slot
+    pub(super) fn reserve(&mut self) -> EmptySlot<'_, T> {
+        let number = self.free.pop().unwrap_or_else(|| self.add_slot());
+        let value = &mut self.values[number as usize];
+        EmptySlot { number, value }
     }
 
     #[cold]
@@ -528,21 +541,37 @@ impl<T> Slab<T> {
         }
     }
 
+    /// Panics if the slot is empty.
     #[inline(always)]
-    pub(super) fn take(&mut self, slot: u32) -> T {
-        self.take_expected(slot, |_| true)
+    pub(super) fn get(&self, slot: u32) -> &T {
+        self.peek_value(slot)
+            .unwrap_or_else(|| report_empty_slot(slot))
     }
 
-    /// Panics unless `is_expected` accepts the value. If it tests for a variant of an enum, the
-    /// compiler copies only the fields of that variant.
+    /// Frees the slot of a value that owns no memory, and thus needs no destructor.
     #[inline(always)]
-    pub(super) fn take_expected(&mut self, slot: u32, is_expected: impl FnOnce(&T) -> bool) -> T {
-        self.free.push(slot);
-        let Some(value) = self.values[slot as usize].take_if(|value| is_expected(value)) else {
-            panic!("the slot {slot} is empty, or has an unexpected value");
-        };
-        value
+    pub(super) fn forget(&mut self, slot: u32) {
+        std::mem::forget(self.release(slot).take());
     }
+
+    #[inline(always)]
+    pub(super) fn take(&mut self, slot: u32) -> T {
+        self.release(slot)
+            .take()
+            .unwrap_or_else(|| report_empty_slot(slot))
+    }
+
+    /// Frees the slot. The caller must take the value out.
+    #[inline(always)]
+    pub(super) fn release(&mut self, slot: u32) -> &mut Option<T> {
+        self.free.push(slot);
+        &mut self.values[slot as usize]
+    }
+}
+
+#[cold]
+fn report_empty_slot(slot: u32) -> ! {
+    panic!("the slot {slot} is empty");
 }
 
 #[cfg(test)]

@@ -170,16 +170,22 @@ impl<T: Copy + Eq + Hash> Timers<T> {
         }
     }
 
+    #[inline(always)]
     fn allocate_timer_slot(&mut self, timer: T) -> u32 {
-        let free = match &mut self.lookup {
-            Some(lookup) => lookup.free.pop(),
-            None => self
-                .slots
-                .iter()
-                .position(|slot| !slot.is_timer_slot_used())
-                .map(|index| index as u32),
-        };
+        if self.lookup.is_none() {
+            let mut slots = self.slots.iter_mut().enumerate();
+            if let Some((index, slot)) = slots.find(|(_, slot)| !slot.is_timer_slot_used()) {
+                slot.timer = timer;
+                return index as u32;
+            }
+        }
 
+        self.allocate_timer_slot_without_scan(timer)
+    }
+
+    #[inline(never)]
+    fn allocate_timer_slot_without_scan(&mut self, timer: T) -> u32 {
+        let free = self.lookup.as_mut().and_then(|lookup| lookup.free.pop());
         let index = free.unwrap_or(self.slots.len() as u32);
         if let Some(slot) = self.slots.get_mut(index as usize) {
             slot.timer = timer;
@@ -246,9 +252,11 @@ pub(super) struct NodeClock {
 }
 
 impl NodeClock {
+    #[inline]
     fn store_timer_deadline_on_node_clock(&mut self, index: u32, reading: SimTime) {
-        self.readings
-            .resize(self.readings.len().max(index as usize + 1), SimTime::ZERO);
+        if self.readings.len() <= index as usize {
+            self.readings.resize(index as usize + 1, SimTime::ZERO);
+        }
         self.readings[index as usize] = reading;
     }
 }
@@ -271,7 +279,6 @@ impl<P: Process> EngineState<P> {
         }
     }
 
-    #[cold]
     #[inline(never)]
     pub(super) fn set_timer_on_node_clock(
         &mut self,
@@ -292,11 +299,8 @@ impl<P: Process> EngineState<P> {
         own.store_timer_deadline_on_node_clock(index, reading);
 
         if must_push {
-            self.schedule_event_with_sequence_number(
-                deadline,
-                sequence,
-                Event::Timer { node, index },
-            );
+            self.reserve_event(deadline, sequence)
+                .fill(Event::Timer { node, index });
         }
     }
 
@@ -338,11 +342,8 @@ impl<P: Process> EngineState<P> {
                 .get_or_init()
                 .change_timer_deadline(index, deadline, sequence)
             {
-                self.schedule_event_with_sequence_number(
-                    deadline,
-                    sequence,
-                    Event::Timer { node, index },
-                );
+                self.reserve_event(deadline, sequence)
+                    .fill(Event::Timer { node, index });
             }
         }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::core::EngineState;
 use super::counters::{Counters, increase_counter};
-use super::event::{Event, FaultEvent, add_message_to_digest};
+use super::event::{Event, FaultEvent};
 use super::faults::FaultSchedule;
 use super::host::{ClientOutputHandler, NodeOutputHandler};
 use super::injections::InjectionLog;
@@ -13,7 +13,6 @@ use super::node::{DelayedOutput, DiskWrites, InboxItem, NodeState};
 use super::observer::{Happening, Observer};
 use super::pins::{Pinner, Pins};
 use super::queue::Entry;
-use super::timers::PoppedTimer;
 use crate::base::keys::Moment;
 use crate::base::{
     ClientId, Digest, Draw, Fork, JournalId, LinkId, NodeId, Probability, RandomStreamId, Seed,
@@ -22,7 +21,9 @@ use crate::base::{
 use crate::clocks::ClockConfig;
 use crate::faults::{Action, Fault, FaultTrigger, Healing, NodeChange};
 use crate::network::{Loss, NetworkConfig};
-use crate::process::{Boot, BootKind, Client, NoClient, Process, RandomDrawId, SharedAnswers};
+use crate::process::{
+    Boot, BootKind, Client, Context, NoClient, Process, RandomDrawId, RequestId, SharedAnswers,
+};
 use crate::storage::{DiskConfig, SyncResult};
 
 /// Configures a [`World`]. Override fields of [`WorldConfig::new`], because later versions may add
@@ -363,9 +364,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
                 self.prefetch_next_events();
             }
 
-            if self.deliver_on_fast_path(entry, observer)
-                || self.execute_queued_event(entry, observer)
-            {
+            if self.execute_queued_event(entry, observer) {
                 return true;
             }
         }
@@ -388,123 +387,138 @@ impl<P: Process, C: Client<P>> World<P, C> {
         }
     }
 
-    /// Delivers a message on the fast path. Returns false if the event needs the slow path. The
-    /// code moves the message only once, because a copy of a large message is expensive.
-    #[inline(always)]
-    fn deliver_on_fast_path<O: Observer<P>>(&mut self, entry: Entry, observer: &mut O) -> bool {
-        let Some(Event::Message { from, to, message }) = self.core.events.peek_value(entry.slot)
-        else {
-            return false;
-        };
-
-        let from = *from;
-        let to = *to;
-        let flags = self.core.nodes[to.index()].flags;
-        if !self.core.all_links_open || flags.is_down || flags.may_be_busy {
-            return false;
-        }
-
-        debug_assert!(
-            entry.time >= self.core.now,
-            "events occur in the order of time"
-        );
-        self.core.now = entry.time;
-        add_message_to_digest(
-            &mut self.core.digest,
-            entry.time,
-            LinkId::new(from, to),
-            message,
-        );
-        increase_counter(&mut self.core.counters.events, 1);
-        increase_counter(&mut self.core.counters.messages_delivered, 1);
-        observer.on_happening(entry.time, &Happening::Message { from, to, message });
-
-        let event = self
-            .core
-            .events
-            .take_expected(entry.slot, |event| matches!(event, Event::Message { .. }));
-        let Event::Message { message, .. } = event else {
-            return false;
-        };
-
-        if let Some(process) = &mut self.processes[to.index()] {
-            let mut host = NodeOutputHandler {
-                core: &mut self.core,
-                observer,
-                node: to,
-            };
-            process.on_message(from, message, &mut host);
-        }
-
-        self.finish_node_event(to, observer);
-        true
-    }
-
-    /// Executes an event on the slow path. Returns false for a timer that is not due.
+    /// Returns false for a timer that is not due.
+    ///
+    /// The frequent kinds of event have fast paths. These move a payload only once, from its slot
+    /// to the handler, because a copy of a large message is expensive. A test of the kind before
+    /// `take` lets the compiler copy only the payload.
     #[inline(always)]
     fn execute_queued_event<O: Observer<P>>(&mut self, entry: Entry, observer: &mut O) -> bool {
         let core = &mut self.core;
-        let Entry {
-            time,
-            sequence,
-            slot,
-        } = entry;
-        let event = core.events.take(slot);
+        let event = core.events.get(entry.slot);
+        match *event {
+            Event::Message { from, to, .. }
+                if core.is_node_idle(to) && core.is_link_open(LinkId::new(from, to)) =>
+            {
+                event.report_arrival(entry.time, &mut core.digest, observer);
+                core.count_delivery(entry.time);
 
-        let popped = match &event {
-            Event::Timer { node, index } => core.nodes[node.index()]
-                .timers
-                .get_or_init()
-                .pop(*index, sequence),
+                let process = self.processes[to.index()].as_mut().expect("the node is up");
+                let slot = core.events.release(entry.slot);
+                if let Some(Event::Message { .. }) = slot
+                    && let Some(Event::Message { message, .. }) = slot.take()
+                {
+                    let mut host = NodeOutputHandler {
+                        core,
+                        observer,
+                        node: to,
+                    };
+                    process.on_message(from, message, &mut host);
+                }
+                self.finish_node_event(to, observer);
+            }
+            Event::Request { client, to, id, .. }
+                if core.is_node_idle(to) && core.is_link_open(LinkId::new(client, to)) =>
+            {
+                event.report_arrival(entry.time, &mut core.digest, observer);
+                core.count_delivery(entry.time);
+
+                let process = self.processes[to.index()].as_mut().expect("the node is up");
+                let slot = core.events.release(entry.slot);
+                if let Some(Event::Request { .. }) = slot
+                    && let Some(Event::Request { request, .. }) = slot.take()
+                {
+                    let mut host = NodeOutputHandler {
+                        core,
+                        observer,
+                        node: to,
+                    };
+                    process.on_request(client, id, request, &mut host);
+                }
+                self.finish_node_event(to, observer);
+            }
+            Event::Response {
+                from, client, id, ..
+            } if core.is_link_open(LinkId::new(from, client)) => {
+                event.report_arrival(entry.time, &mut core.digest, observer);
+                core.count_delivery(entry.time);
+
+                let receiver = &mut self.clients[client.index()];
+                let slot = core.events.release(entry.slot);
+                if let Some(Event::Response { .. }) = slot
+                    && let Some(Event::Response { response, .. }) = slot.take()
+                {
+                    let mut host = ClientOutputHandler {
+                        core,
+                        observer,
+                        client,
+                    };
+                    receiver.on_response(from, id, response, &mut host);
+                }
+            }
+            Event::Timer { node, index } => {
+                let timers = core.nodes[node.index()].timers.get_or_init();
+                let popped = timers.pop(index, entry.sequence);
+                if !core.begin_timer_event(entry, popped) {
+                    return false;
+                }
+
+                let sequence = entry.sequence;
+                if core.is_node_idle(node) {
+                    self.handle_timer(node, index, sequence, observer);
+                } else {
+                    let timer = InboxItem::Timer { index, sequence };
+                    self.deliver_through_inbox(node, timer, observer);
+                }
+            }
             Event::ClientTimer { client, index } => {
-                core.clients[client.index()].timers.pop(*index, sequence)
-            }
-            _ => PoppedTimer::Due,
-        };
+                let popped = core.clients[client.index()]
+                    .timers
+                    .pop(index, entry.sequence);
+                if !core.begin_timer_event(entry, popped) {
+                    return false;
+                }
 
-        match popped {
-            PoppedTimer::Obsolete => false,
-            PoppedTimer::Postponed { deadline, sequence } => {
-                core.schedule_event_with_sequence_number(deadline, sequence, event);
-                false
+                self.handle_client_timer(client, index, entry.sequence, observer);
             }
-            PoppedTimer::Due => {
-                debug_assert!(time >= core.now, "events occur in the order of time");
-                core.now = time;
-                increase_counter(&mut core.counters.events, 1);
-                event.add_to_digest(time, &mut core.digest);
-                self.execute_event(event, sequence, observer);
-                true
+            Event::SyncEnd {
+                node,
+                journal,
+                incarnation,
+            } => {
+                core.begin_event_without_payload(entry);
+                if core.nodes[node.index()].is_incarnation_running(incarnation) {
+                    self.handle_disk_sync_end(node, journal, observer);
+                }
             }
+            _ => self.execute_on_slow_path(entry, observer),
         }
+
+        true
     }
 
-    #[inline(always)]
-    fn execute_event<O: Observer<P>>(
-        &mut self,
-        mut event: Event<P>,
-        sequence: u64,
-        observer: &mut O,
-    ) {
+    #[inline(never)]
+    fn execute_on_slow_path<O: Observer<P>>(&mut self, entry: Entry, observer: &mut O) {
+        self.core.advance_to_event(entry);
+        let mut event = self.core.events.take(entry.slot);
+
         if let Some(link) = event.find_network_link() {
-            if !self.core.all_links_open {
-                if !self.core.held.is_idle() {
-                    match self.pass_hold_faults(event, link, sequence, observer) {
-                        Some(passed) => event = passed,
-                        None => return,
-                    }
+            if !self.core.held.is_idle() {
+                match self.pass_hold_faults(event, link, entry.sequence, observer) {
+                    Some(passed) => event = passed,
+                    None => return,
                 }
+            }
 
-                if self.core.network.partitions.blocks_link(link) {
-                    return self
-                        .core
-                        .report_lost_message(link, &event, Loss::Blocked, observer);
-                }
+            if self.core.network.partitions.blocks_link(link) {
+                return self
+                    .core
+                    .report_lost_message(link, &event, Loss::Blocked, observer);
+            }
 
-                if self.core.network.link_faults.is_link_stalled(link) {
-                    self.core.counters.messages_clogged += 1;
-                    return self.core.stalled_messages.push(event);
-                }
+            if self.core.network.link_faults.is_link_stalled(link) {
+                self.core.counters.messages_clogged += 1;
+                return self.core.stalled_messages.push(event);
             }
 
             if link
@@ -525,9 +539,8 @@ impl<P: Process, C: Client<P>> World<P, C> {
         }
 
         match event {
-            // Most messages on the slow path go to busy nodes, and therefore need the inbox.
             Event::Message { from, to, message } => {
-                self.deliver_through_inbox(to, InboxItem::Message { from, message }, observer);
+                self.deliver(to, InboxItem::Message { from, message }, observer);
             }
             Event::Request {
                 client,
@@ -551,48 +564,13 @@ impl<P: Process, C: Client<P>> World<P, C> {
                 id,
                 response,
             } => {
-                let happening = Happening::Response {
-                    from,
-                    client,
-                    id,
-                    response: &response,
-                };
-                observer.on_happening(self.core.now, &happening);
-
-                let mut host = ClientOutputHandler {
-                    core: &mut self.core,
-                    observer,
-                    client,
-                };
-                self.clients[client.index()].on_response(from, id, response, &mut host);
+                self.handle_response(from, client, id, response, observer);
             }
-            Event::Timer { node, index } => {
-                self.deliver(node, InboxItem::Timer { index, sequence }, observer);
+            Event::Wake { node, incarnation } => {
+                if self.core.nodes[node.index()].is_incarnation_running(incarnation) {
+                    self.handle_next_inbox_item(node, observer);
+                }
             }
-            Event::ClientTimer { client, index } => {
-                let timers = &mut self.core.clients[client.index()].timers;
-                let Some(timer) = timers.take_due_timer(index, sequence) else {
-                    return;
-                };
-
-                timer.hash(&mut self.core.digest);
-                observer.on_happening(self.core.now, &Happening::ClientTimer { client, timer });
-                let mut host = ClientOutputHandler {
-                    core: &mut self.core,
-                    observer,
-                    client,
-                };
-                self.clients[client.index()].on_timer(timer, &mut host);
-            }
-            Event::SyncEnd {
-                node, incarnation, ..
-            }
-            | Event::Wake { node, incarnation }
-                if !self.core.nodes[node.index()].is_incarnation_running(incarnation) => {}
-            Event::SyncEnd { node, journal, .. } => {
-                self.handle_disk_sync_end(node, journal, observer);
-            }
-            Event::Wake { node, .. } => self.handle_next_inbox_item(node, observer),
             Event::Admin { node, command } => {
                 self.deliver(node, InboxItem::Admin { command }, observer);
             }
@@ -606,7 +584,59 @@ impl<P: Process, C: Client<P>> World<P, C> {
                 self.clients[client.index()].start(&mut host);
             }
             Event::Fault(event) => self.execute_fault_event(event, observer),
+            Event::Timer { .. } | Event::ClientTimer { .. } | Event::SyncEnd { .. } => {
+                unreachable!("timers and syncs have no slow path")
+            }
         }
+    }
+
+    #[inline(always)]
+    fn handle_response<O: Observer<P>>(
+        &mut self,
+        from: NodeId,
+        client: ClientId,
+        id: RequestId,
+        response: P::Response,
+        observer: &mut O,
+    ) {
+        let happening = Happening::Response {
+            from,
+            client,
+            id,
+            response: &response,
+        };
+        observer.on_happening(self.core.now, &happening);
+
+        let mut host = ClientOutputHandler {
+            core: &mut self.core,
+            observer,
+            client,
+        };
+        self.clients[client.index()].on_response(from, id, response, &mut host);
+    }
+
+    #[inline(always)]
+    fn handle_client_timer<O: Observer<P>>(
+        &mut self,
+        client: ClientId,
+        index: u32,
+        sequence: u64,
+        observer: &mut O,
+    ) {
+        let timers = &mut self.core.clients[client.index()].timers;
+        let Some(timer) = timers.take_due_timer(index, sequence) else {
+            return;
+        };
+
+        timer.hash(&mut self.core.digest);
+        observer.on_happening(self.core.now, &Happening::ClientTimer { client, timer });
+
+        let mut host = ClientOutputHandler {
+            core: &mut self.core,
+            observer,
+            client,
+        };
+        self.clients[client.index()].on_timer(timer, &mut host);
     }
 }
 
@@ -655,11 +685,10 @@ impl<P: Process, C> World<P, C> {
 
     #[inline(always)]
     fn deliver<O: Observer<P>>(&mut self, node: NodeId, item: InboxItem<P>, observer: &mut O) {
-        let flags = self.core.nodes[node.index()].flags;
-        if flags.is_down || flags.may_be_busy {
-            self.deliver_through_inbox(node, item, observer);
-        } else {
+        if self.core.is_node_idle(node) {
             self.handle_inbox_item(node, item, observer);
+        } else {
+            self.deliver_through_inbox(node, item, observer);
         }
     }
 
@@ -728,77 +757,128 @@ impl<P: Process, C> World<P, C> {
         }
     }
 
-    #[inline]
+    #[inline(never)]
     fn handle_inbox_item<O: Observer<P>>(
         &mut self,
         node: NodeId,
         item: InboxItem<P>,
         observer: &mut O,
     ) {
-        let now = self.core.now;
-        let Some(process) = &mut self.processes[node.index()] else {
-            return;
-        };
-
-        let mut host = NodeOutputHandler {
-            core: &mut self.core,
-            observer,
-            node,
-        };
-
         match item {
             InboxItem::Message { from, message } => {
-                host.observer.on_happening(
-                    now,
-                    &Happening::Message {
-                        from,
-                        to: node,
-                        message: &message,
-                    },
-                );
-                process.on_message(from, message, &mut host);
+                self.handle_message(from, node, message, observer);
             }
             InboxItem::Request {
                 client,
                 id,
                 request,
             } => {
-                let happening = Happening::Request {
-                    client,
-                    to: node,
-                    id,
-                    request: &request,
-                };
-                host.observer.on_happening(now, &happening);
-                process.on_request(client, id, request, &mut host);
+                self.handle_request(client, node, id, request, observer);
             }
             InboxItem::Timer { index, sequence } => {
-                let timers = host.core.nodes[node.index()].timers.get_or_init();
-                let Some(timer) = timers.take_due_timer(index, sequence) else {
-                    return;
-                };
-                increase_counter(&mut host.core.counters.timers, 1);
-                timer.hash(&mut host.core.digest);
-                host.observer
-                    .on_happening(now, &Happening::Timer { node, timer });
-                process.on_timer(timer, &mut host);
+                self.handle_timer(node, index, sequence, observer);
             }
-            InboxItem::Durable { writes } => {
-                observer.on_happening(now, &Happening::Durable { node, writes });
-                self.deliver_disk_write_results(node, writes, observer);
-            }
+            InboxItem::Durable { writes } => self.handle_durable_writes(node, writes, observer),
             InboxItem::Admin { command } => {
-                host.observer.on_happening(
-                    now,
-                    &Happening::Admin {
-                        node,
-                        command: &command,
-                    },
-                );
-                process.on_admin(command, &mut host);
+                let happening = Happening::Admin {
+                    node,
+                    command: &command,
+                };
+                observer.on_happening(self.core.now, &happening);
+                self.run_handler(node, observer, |process, ctx| {
+                    process.on_admin(command, ctx);
+                });
             }
         }
+    }
 
+    #[inline(always)]
+    fn handle_message<O: Observer<P>>(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        message: P::Message,
+        observer: &mut O,
+    ) {
+        let happening = Happening::Message {
+            from,
+            to,
+            message: &message,
+        };
+        observer.on_happening(self.core.now, &happening);
+
+        self.run_handler(to, observer, |process, ctx| {
+            process.on_message(from, message, ctx);
+        });
+    }
+
+    #[inline(always)]
+    fn handle_request<O: Observer<P>>(
+        &mut self,
+        client: ClientId,
+        to: NodeId,
+        id: RequestId,
+        request: P::Request,
+        observer: &mut O,
+    ) {
+        let happening = Happening::Request {
+            client,
+            to,
+            id,
+            request: &request,
+        };
+        observer.on_happening(self.core.now, &happening);
+        self.run_handler(to, observer, |process, ctx| {
+            process.on_request(client, id, request, ctx);
+        });
+    }
+
+    #[inline(always)]
+    fn handle_timer<O: Observer<P>>(
+        &mut self,
+        node: NodeId,
+        index: u32,
+        sequence: u64,
+        observer: &mut O,
+    ) {
+        let timers = self.core.nodes[node.index()].timers.get_or_init();
+        let Some(timer) = timers.take_due_timer(index, sequence) else {
+            return;
+        };
+
+        increase_counter(&mut self.core.counters.timers, 1);
+        timer.hash(&mut self.core.digest);
+        observer.on_happening(self.core.now, &Happening::Timer { node, timer });
+        self.run_handler(node, observer, |process, ctx| process.on_timer(timer, ctx));
+    }
+
+    #[inline(always)]
+    fn handle_durable_writes<O: Observer<P>>(
+        &mut self,
+        node: NodeId,
+        writes: u64,
+        observer: &mut O,
+    ) {
+        observer.on_happening(self.core.now, &Happening::Durable { node, writes });
+        self.deliver_disk_write_results(node, writes, observer);
+        self.finish_node_event(node, observer);
+    }
+
+    #[inline(always)]
+    fn run_handler<O: Observer<P>>(
+        &mut self,
+        node: NodeId,
+        observer: &mut O,
+        handler: impl FnOnce(&mut P, &mut Context<P>),
+    ) {
+        if let Some(process) = &mut self.processes[node.index()] {
+            let mut host = NodeOutputHandler {
+                core: &mut self.core,
+                observer,
+                node,
+            };
+            handler(process, &mut host);
+        }
         self.finish_node_event(node, observer);
     }
 
@@ -867,7 +947,11 @@ impl<P: Process, C> World<P, C> {
         }
 
         self.core.start_disk_syncs(node);
-        self.deliver(node, InboxItem::Durable { writes }, observer);
+        if self.core.is_node_idle(node) {
+            self.handle_durable_writes(node, writes, observer);
+        } else {
+            self.deliver_through_inbox(node, InboxItem::Durable { writes }, observer);
+        }
     }
 
     /// For each finished write, sends the messages that waited for the write, and then notifies the
@@ -915,28 +999,57 @@ impl<P: Process, C> World<P, C> {
             let writes = state.writes.get_or_init();
             state.flags.has_write_barrier = !writes.barrier.is_empty();
 
-            let Some(effect) = writes.pop_message_if_writes_are_durable() else {
+            let Some(output) = writes.peek_output_if_writes_are_durable() else {
                 break;
             };
 
-            let mut host = NodeOutputHandler {
-                core: &mut self.core,
-                observer,
-                node,
-            };
+            // The monitor reads an observation in place, which saves a copy.
+            if let DelayedOutput::Observation(observation) = output {
+                observer.on_observation(self.core.now, node, observation);
+                writes.delayed.pop_front();
+                continue;
+            }
 
-            match effect {
-                DelayedOutput::Message { to, message } => {
-                    host.send_message_immediately(to, message);
+            let core = &mut self.core;
+            let from = node;
+            match core.nodes[node.index()]
+                .writes
+                .get_or_init()
+                .delayed
+                .pop_front()
+            {
+                Some((_, DelayedOutput::Message { to, message })) => {
+                    let sent = core.count_message(from, to, &message);
+                    match core.reserve_arrival(sent) {
+                        Some(slot) => slot.fill(Event::Message { from, to, message }),
+                        None => core.send_on_slow_path(
+                            sent,
+                            Event::Message { from, to, message },
+                            observer,
+                        ),
+                    }
                 }
-                DelayedOutput::Reply {
-                    client,
-                    id,
-                    response,
-                } => host.send_response(client, id, response),
-                DelayedOutput::Observation(observation) => {
-                    observer.on_observation(self.core.now, node, &observation);
+                Some((
+                    _,
+                    DelayedOutput::Reply {
+                        client,
+                        id,
+                        response,
+                    },
+                )) => {
+                    let sent = core.count_response(from, client, &response);
+                    let event = Event::Response {
+                        from,
+                        client,
+                        id,
+                        response,
+                    };
+                    match core.reserve_arrival(sent) {
+                        Some(slot) => slot.fill(event),
+                        None => core.send_on_slow_path(sent, event, observer),
+                    }
                 }
+                _ => unreachable!("the oldest output is a message or a reply"),
             }
         }
     }

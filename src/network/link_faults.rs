@@ -152,6 +152,7 @@ impl LinkFaults {
             .any(|active| active.id == id && active.effect == LinkEffect::Clog)
     }
 
+    #[inline]
     pub(crate) fn is_link_stalled(&self, link: LinkId) -> bool {
         self.has_stalled_link
             && self
@@ -163,6 +164,11 @@ impl LinkFaults {
         self.active
             .iter()
             .filter(move |active| is_link_selected(&active.from, &active.to, link))
+    }
+
+    #[inline(always)]
+    pub(super) fn affects_link(&self, link: LinkId) -> bool {
+        self.may_affect_link(link) && self.find_faults_on_link(link).next().is_some()
     }
 
     /// Returns true if any outgoing link of the sender has a fault.

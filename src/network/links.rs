@@ -4,8 +4,8 @@
 //! lost? ─▶ lost in a burst? ─▶ send buffer full? ─▶ latency ─▶ corrupted? reordered? ─▶ link faults
 //! ```
 //!
-//! The fast path simulates only loss, duplication and latency, with the same random numbers as the
-//! slow path.
+//! [`Network::decide_message_delivery`] simulates every effect. Two fast paths use the same random
+//! numbers, and give up if a fault hits the message.
 
 use super::link_faults::{LinkFaults, is_link_selected};
 use super::link_state::{LinkMap, LinkTransmitter, LossBurstState};
@@ -141,25 +141,31 @@ impl Network {
         self.link_states.reset_all_links();
     }
 
-    /// Returns true if the fast path can simulate all links.
-    pub(crate) fn can_use_fast_path(&self) -> bool {
-        let NetworkConfig {
-            links,
-            overrides,
-            topology,
-            ..
-        } = &self.config;
+    /// Returns true if all links have the same settings.
+    pub(crate) fn has_uniform_links(&self) -> bool {
+        self.config.overrides.is_empty() && self.config.topology.is_none()
+    }
+
+    /// Returns true if the links are uniform, and can only lose and duplicate messages.
+    pub(crate) fn has_plain_links(&self) -> bool {
+        let links = &self.config.links;
         let has_faults = !self.partitions.is_empty() || !self.link_faults.is_empty();
         let is_plain =
             links.corrupt.is_zero() && links.reorder.is_zero() && !links.needs_link_state();
 
-        is_plain && overrides.is_empty() && topology.is_none() && !has_faults
+        self.has_uniform_links() && is_plain && !has_faults
+    }
+
+    /// Returns true if `link` is neither blocked nor stalled.
+    #[inline]
+    pub(crate) fn is_link_open(&self, link: LinkId) -> bool {
+        !self.partitions.blocks_link(link) && !self.link_faults.is_link_stalled(link)
     }
 
     /// Returns the arrival time, or `None` for a lost or duplicated message, which requires the
     /// slow path.
     #[inline(always)]
-    pub(crate) fn find_fast_path_arrival_time(
+    pub(crate) fn find_arrival_on_plain_link(
         &mut self,
         sent: SentMessage,
         draws: &mut impl Draw,
@@ -182,6 +188,51 @@ impl Network {
         } else {
             at
         })
+    }
+
+    /// Returns the arrival time, and true if the message waited for bandwidth. Returns `None` if a
+    /// fault hits the message. The slow path then finds the link in an equivalent state.
+    #[inline(always)]
+    pub(crate) fn find_arrival_on_uniform_link(
+        &mut self,
+        sent: SentMessage,
+        draws: &impl SkipAhead,
+        word: impl Fn(u32) -> u64,
+    ) -> Option<(SimTime, bool)> {
+        let SentMessage {
+            link, now, size, ..
+        } = sent;
+        let config = &self.config.links;
+        let occurs = |draw, chance| draws.skip_draws(draw).chance(chance);
+
+        let is_hit = self.partitions.blocks_link(link)
+            || self.link_faults.affects_link(link)
+            || occurs(draws::LOSS, config.loss)
+            || occurs(draws::DUPLICATE, config.duplicate)
+            || occurs(draws::COPIES, config.corrupt)
+            || occurs(draws::COPIES + 2, config.reorder);
+        if is_hit {
+            return None;
+        }
+
+        let (mut sent_at, mut is_queued) = (now, false);
+        if config.bandwidth.is_some() || !config.bursts.loss.is_zero() {
+            let LinkState { transmitter, burst } = self.link_states.get_mut(link);
+            let is_in_burst =
+                !config.bursts.loss.is_zero() && burst.is_active(&config.bursts, now, word);
+            if is_in_burst && occurs(draws::BURST, config.bursts.loss) {
+                return None;
+            }
+
+            // The transmission comes last, because the slow path must not repeat it.
+            if let Some(bandwidth) = config.bandwidth {
+                (sent_at, is_queued) =
+                    transmitter.transmit_message(now, size, bandwidth, config.buffer)?;
+            }
+        }
+
+        let at = sent_at + config.latency.sample(&mut draws.skip_draws(draws::DELAYS));
+        Some((self.enforce_fifo_order(link, at), is_queued))
     }
 
     /// The caller must pass each arrival time to `enforce_fifo_order`.

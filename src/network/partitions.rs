@@ -243,7 +243,24 @@ impl Shape {
         })
     }
 
+    /// Most partitions divide the nodes into groups, so this shape needs no call.
+    #[inline(always)]
     pub(crate) fn blocks_link(&self, link: LinkId) -> bool {
+        if let Shape::Groups {
+            nodes,
+            clients: None,
+        } = self
+        {
+            let group = |end: Address| end.as_node().map_or(0, |_| nodes.find_group_number(end));
+            let (from, to) = (group(link.from), group(link.to));
+            return from != to && from != 0 && to != 0;
+        }
+
+        self.blocks_link_of_any_shape(link)
+    }
+
+    #[inline(never)]
+    fn blocks_link_of_any_shape(&self, link: LinkId) -> bool {
         let LinkId { from, to } = link;
         let is_between_nodes = from.as_node().is_some() && to.as_node().is_some();
         match self {
@@ -299,6 +316,7 @@ impl Groups {
         Groups(group_of)
     }
 
+    #[inline]
     fn find_group_number(&self, member: Address) -> u32 {
         self.0.get(member.index()).copied().unwrap_or(0)
     }

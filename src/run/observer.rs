@@ -347,7 +347,7 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
     }
 
     /// Most runs do not need the most frequent events, so the engine makes no call for them.
-    #[inline]
+    #[inline(always)]
     fn on_happening(&mut self, at: SimTime, happening: &Happening<P>) {
         use Happening::{ClientTimer, Durable, Lost, Message, Request, Response, Timer};
 

@@ -75,10 +75,12 @@ impl<R: Clone> Disk<R> {
         if now < self.faults.full_until {
             self.faults.broken = self.faults.broken.or(Some(DiskError::Full));
         }
-        let write = self.faults.broken.map_or(write, Write::Refused);
-        self.find_or_create_journal(journal)
-            .pending
-            .push_back((ticket, write));
+        let broken = self.faults.broken;
+        let pending = &mut self.find_or_create_journal(journal).pending;
+        match broken {
+            None => pending.push_back((ticket, write)),
+            Some(error) => pending.push_back((ticket, Write::Refused(error))),
+        }
     }
 
     #[inline(always)]
@@ -92,6 +94,7 @@ impl<R: Clone> Disk<R> {
     }
 
     /// Calls `started` for each new sync. Returns the number of syncs that a fault slows down.
+    #[inline(always)]
     pub(crate) fn start_journal_syncs(
         &mut self,
         now: SimTime,
@@ -104,7 +107,11 @@ impl<R: Clone> Disk<R> {
             if journal.sync_size == 0 && journal.pending.len() > journal.false_reports {
                 journal.sync_size = journal.pending.len() - journal.false_reports;
                 let sound = sync.sample(draws);
-                let takes = self.faults.calculate_slowed_sync_duration(now, sound);
+                let takes = if self.faults.slow.is_empty() {
+                    sound.min(LONGEST_SYNC)
+                } else {
+                    self.faults.calculate_slowed_sync_duration(now, sound)
+                };
                 slowed += u64::from(takes > sound);
                 started(journal.id, takes);
             }
@@ -114,6 +121,7 @@ impl<R: Clone> Disk<R> {
     }
 
     /// If `fails` is set, the sync stores only a random prefix of its writes, and then fails.
+    #[inline(always)]
     pub(crate) fn finish_sync(
         &mut self,
         now: SimTime,
@@ -152,27 +160,40 @@ impl<R: Clone> Disk<R> {
 
         let is_lying = now < self.faults.lying_until;
         let journal = self.find_or_create_journal(journal);
-        let covered =
-            journal.false_reports..journal.false_reports + std::mem::take(&mut journal.sync_size);
+        let covered = std::mem::take(&mut journal.sync_size);
         let mut refused = 0;
-
-        for (ticket, write) in journal.pending.range(covered.clone()) {
+        let mut report = |ticket: Ticket, write: &Write<R>| {
             let result = if let Write::Refused(error) = write {
                 Err(*error)
             } else {
                 Ok(())
             };
             refused += u64::from(result == Err(DiskError::Full));
-            results.push_back((*ticket, result));
+            results.push_back((ticket, result));
+        };
+
+        let reported = journal.false_reports;
+        if is_lying {
+            journal.false_reports += covered;
+            for (ticket, write) in journal.pending.range(reported..reported + covered) {
+                report(*ticket, write);
+            }
+        } else {
+            // A correct sync writes even the records that earlier syncs falsely reported as
+            // durable.
+            journal.false_reports = 0;
+            for place in 0..reported + covered {
+                let (ticket, write) = journal
+                    .pending
+                    .pop_front()
+                    .expect("a sync covers pending writes");
+                if place >= reported {
+                    report(ticket, &write);
+                }
+                make_write_durable(&mut journal.durable, write);
+            }
         }
 
-        // A correct sync writes even the records that earlier syncs falsely reported as durable.
-        let durable = if is_lying { 0 } else { covered.end };
-        journal.false_reports = covered.end - durable;
-
-        for (_, write) in journal.pending.drain(..durable) {
-            make_write_durable(&mut journal.durable, write);
-        }
         SyncResult::Done { refused }
     }
 
@@ -241,24 +262,23 @@ impl<R: Clone> Disk<R> {
             .collect()
     }
 
+    #[inline(always)]
     fn find_or_create_journal(&mut self, id: JournalId) -> &mut Journal<R> {
-        let place = self
-            .journals
-            .iter()
-            .position(|journal| journal.id == id)
-            .unwrap_or_else(|| {
-                self.journals.push(Journal {
-                    id,
-                    durable: Vec::new(),
-                    pending: VecDeque::new(),
-                    false_reports: 0,
-                    sync_size: 0,
-                });
-
-                self.journals.len() - 1
-            });
-
+        let place = self.journals.iter().position(|journal| journal.id == id);
+        let place = place.unwrap_or_else(|| self.create_journal(id));
         &mut self.journals[place]
+    }
+
+    #[cold]
+    fn create_journal(&mut self, id: JournalId) -> usize {
+        self.journals.push(Journal {
+            id,
+            durable: Vec::new(),
+            pending: VecDeque::new(),
+            false_reports: 0,
+            sync_size: 0,
+        });
+        self.journals.len() - 1
     }
 
     /// Returns the journals whose syncs the faults delayed.
@@ -326,12 +346,20 @@ impl<R: Clone> Disk<R> {
     }
 }
 
+#[inline(always)]
 fn make_write_durable<R>(durable: &mut Vec<Result<R, Damaged>>, write: Write<R>) {
     match write {
         Write::Append(record) => durable.push(Ok(record)),
-        Write::Replace(records) => *durable = records.into_iter().map(Ok).collect(),
+        Write::Replace(records) => replace_records(durable, records),
         Write::Refused(_) => {}
     }
+}
+
+/// The journal keeps its memory, because it will grow to the same length again.
+#[cold]
+fn replace_records<R>(durable: &mut Vec<Result<R, Damaged>>, records: Vec<R>) {
+    durable.clear();
+    durable.extend(records.into_iter().map(Ok));
 }
 
 /// A disk fault.
@@ -400,6 +428,7 @@ impl ActiveDiskFaults {
     }
 
     /// `takes` is the duration of the sync without faults.
+    #[cold]
     fn calculate_slowed_sync_duration(&mut self, now: SimTime, takes: SimDuration) -> SimDuration {
         self.slow.retain(|(until, ..)| *until > now);
         self.slow
@@ -408,6 +437,7 @@ impl ActiveDiskFaults {
             .min(LONGEST_SYNC)
     }
 
+    #[inline]
     pub(crate) fn find_end_of_stall(&self, now: SimTime) -> Option<SimTime> {
         (now < self.stalled_until).then_some(self.stalled_until)
     }
@@ -417,6 +447,7 @@ impl ActiveDiskFaults {
         self.failing > 0 || now < self.full_until || self.broken.is_some()
     }
 
+    #[inline]
     pub(crate) fn consume_injected_sync_failure(&mut self) -> bool {
         let fails = self.failing > 0;
         self.failing -= u64::from(fails);

@@ -8,7 +8,7 @@ use atropos::base::{
 };
 use atropos::engine::{Counters, World, WorldConfig};
 use atropos::faults::{Action, Fault, MessageEffect, MessageFault, PartitionShape, When};
-use atropos::network::{LinkConfig, LinkOverride, NetworkConfig};
+use atropos::network::{LinkConfig, LinkEffect, LinkOverride, LossBursts, NetworkConfig};
 use atropos::process::RandomDrawId;
 use atropos::protocols::kv_service::KvService;
 use atropos::protocols::raft::{Raft, RaftAdmin, RaftConfig};
@@ -81,6 +81,37 @@ fn fault(draws: &mut RandomStream, nodes: u32) -> Fault {
     }
 }
 
+/// Adds all other faults of links to half of the worlds.
+fn add_link_faults(config: &mut WorldConfig<Raft>, draws: &mut RandomStream) {
+    if draws.below(2) == 0 {
+        return;
+    }
+
+    let some = Probability::new(0.05).unwrap();
+    let links = &mut config.network.links;
+    links.corrupt = some;
+    links.reorder = some;
+    links.bandwidth = Some(100_000);
+    links.buffer = Some(200);
+    links.bursts = LossBursts {
+        every: US(200_000),
+        lasts: US(50_000),
+        loss: Probability::new(0.5).unwrap(),
+    };
+
+    for effect in [
+        LinkEffect::Clog,
+        LinkEffect::Slow(US(2_000)),
+        LinkEffect::Narrow(20_000),
+    ] {
+        let (from, to) = (Some(Target::Leader), Some(Target::Random));
+        config.faults.push(Fault {
+            action: Action::Links { from, to, effect },
+            ..fault(draws, config.nodes)
+        });
+    }
+}
+
 /// A cluster with network, disks, service time and faults drawn from `seed`.
 fn world(seed: u64) -> RaftWorld {
     let mut draws = RandomStream::new(Seed(seed), RandomStreamId::Nemesis(77));
@@ -138,7 +169,7 @@ fn world(seed: u64) -> RaftWorld {
     } else {
         uniform(100, 2_000)
     };
-    let config = WorldConfig {
+    let mut config = WorldConfig {
         network: NetworkConfig {
             links,
             fifo: draws.below(2) == 0,
@@ -158,6 +189,11 @@ fn world(seed: u64) -> RaftWorld {
         admin: RaftAdmin::parse,
         ..WorldConfig::new(Seed(seed), nodes)
     };
+
+    add_link_faults(
+        &mut config,
+        &mut RandomStream::new(Seed(seed), RandomStreamId::Nemesis(78)),
+    );
 
     let clients = ServiceClient::all(KvService::default(), &clients, nodes);
     World::new(config, RaftConfig::with_node_count(nodes), clients)
