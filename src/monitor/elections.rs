@@ -60,6 +60,7 @@ impl ElectionTracker {
         }
     }
 
+    #[inline(always)]
     pub(super) fn observe(&mut self, at: SimTime, node: NodeId, event: &LogEvent) {
         match *event {
             LogEvent::Recovered => self.is_running[node.index()] = true,
@@ -198,6 +199,7 @@ impl EventCounter {
         }
     }
 
+    #[inline(always)]
     pub(super) fn count_node_event(
         &mut self,
         node: NodeId,
@@ -218,6 +220,7 @@ impl EventCounter {
         }
     }
 
+    #[inline(always)]
     pub(super) fn is_first_event_after_boot(&mut self, node: NodeId, starts: bool) -> bool {
         if starts {
             self.roles[node.index()] = Role::Follower;

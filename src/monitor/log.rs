@@ -170,8 +170,29 @@ impl LogMonitors {
         }
     }
 
+    #[inline(always)]
+    fn check_event(&mut self, at: SimTime, node: NodeId, event: &LogEvent) {
+        self.earlier.record(node, event);
+        let removed = self.find_removed_entry(node, event);
+        let last_index_before = self.logs[node.index()].last_index();
+        let updated = self.update_log(node, event);
+        self.events.count_node_event(node, event, removed);
+        self.election.observe(at, node, event);
+
+        let step = ObservedEvent {
+            node,
+            event,
+            logs: &self.logs,
+            last_index_before,
+            removed,
+            updated: updated.as_ref().copied(),
+            earlier: &self.earlier,
+        };
+        self.invariants.check(at, &step, &mut self.violations);
+    }
+
     /// Returns the first entry that `event` will remove from the log of `node`.
-    #[inline]
+    #[inline(always)]
     fn find_removed_entry(&self, node: NodeId, event: &LogEvent) -> Option<RemovedEntry> {
         let index = match *event {
             LogEvent::Appended { index, .. } => index,
@@ -195,7 +216,7 @@ impl LogMonitors {
     }
 
     /// Updates the reconstructed log of `node`.
-    #[inline]
+    #[inline(always)]
     fn update_log(&mut self, node: NodeId, event: &LogEvent) -> Result<(), Evidence> {
         let restored_prefix = match *event {
             LogEvent::Restored { index, term, state } => {
@@ -291,27 +312,13 @@ impl LogEvent {
 
 impl Monitor<LogEvent> for LogMonitors {
     fn observe(&mut self, at: SimTime, node: NodeId, event: &LogEvent) {
-        self.earlier.record(node, event);
-
-        let removed = self.find_removed_entry(node, event);
-        let last_index_before = self.logs[node.index()].last_index();
-        let updated = self.update_log(node, event);
-
-        self.events.count_node_event(node, event, removed);
-        self.election.observe(at, node, event);
-
-        let earlier = &self.earlier;
-        let step = ObservedEvent {
-            node,
-            event,
-            logs: &self.logs,
-            last_index_before,
-            removed,
-            updated,
-            earlier,
-        };
-
-        self.invariants.check(at, &step, &mut self.violations);
+        // Nearly all events append or apply an entry. If the compiler knows the kind of the event,
+        // it omits the checks that ignore this kind.
+        match event {
+            LogEvent::Appended { .. } => self.check_event(at, node, event),
+            LogEvent::Applied { .. } => self.check_event(at, node, event),
+            _ => self.check_event(at, node, event),
+        }
     }
 
     fn summarize(&self, event: &LogEvent) -> ObservationSummary {
@@ -351,11 +358,12 @@ pub(super) struct ObservedEvent<'a> {
     pub(super) logs: &'a [NodeLog],
     pub(super) last_index_before: u64,
     pub(super) removed: Option<RemovedEntry>,
-    pub(super) updated: Result<(), Evidence>,
+    pub(super) updated: Result<(), &'a Evidence>,
     pub(super) earlier: &'a Observations<LogEvent>,
 }
 
 impl ObservedEvent<'_> {
+    #[inline(always)]
     fn find_election(&self, leader: NodeId, term: u64) -> Option<ObservationId> {
         let elected = LogEvent::Role {
             role: Role::Leader,
@@ -366,6 +374,7 @@ impl ObservedEvent<'_> {
     }
 
     /// Finds the first commit in `term` that covers `index`.
+    #[inline(always)]
     fn find_commit(&self, index: u64, term: u64) -> Option<ObservationId> {
         self.earlier.find_first(|_, event| {
             matches!(*event, LogEvent::Committed { index: last, term: own } if last >= index && own == term)
@@ -404,6 +413,7 @@ macro_rules! invariants {
                 Invariants { $($field: $invariant::new(nodes)),+ }
             }
 
+            #[inline(always)]
             fn check(&mut self, at: SimTime, step: &ObservedEvent<'_>, violations: &mut Violations) {
                 $(violations.record(at, $invariant::CHECK, self.$field.check(step));)+
             }
@@ -471,6 +481,7 @@ struct FirstHolder {
 }
 
 impl LogMatching {
+    #[inline]
     fn find_first_holder(&self, index: u64, term: u64) -> Option<FirstHolder> {
         let first = self
             .first
@@ -488,7 +499,7 @@ impl Invariant for LogMatching {
 
     #[inline(always)]
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
-        if let Err(evidence) = &step.updated {
+        if let Err(evidence) = step.updated {
             return Err(evidence.clone());
         }
 
@@ -790,7 +801,9 @@ impl Invariant for OnePendingMembershipChange {
         match *step.event {
             LogEvent::Recovered | LogEvent::Restored { .. } => changes.clear(),
             LogEvent::Committed { index, .. } => self.committed = self.committed.max(index),
-            LogEvent::Appended { index, .. } => changes.retain(|change| *change < index),
+            LogEvent::Appended { index, .. } => {
+                while changes.pop_if(|change| *change >= index).is_some() {}
+            }
             LogEvent::Truncated { last_index } => changes.retain(|change| *change <= last_index),
             LogEvent::Configured { index, committed } => {
                 self.committed = self.committed.max(committed);
@@ -844,6 +857,7 @@ pub(super) struct ObservedEntry {
 impl NodeLog {
     /// `restored_prefix` is the hash of the log up to the snapshot of a `Restored` event. An error
     /// has the kind of the violation, and its message without the subject.
+    #[inline(always)]
     fn apply(
         &mut self,
         event: &LogEvent,
@@ -912,6 +926,7 @@ impl NodeLog {
     }
 
     /// Returns `None` for all entries of a snapshot except the last.
+    #[inline]
     pub(super) fn entry(&self, index: u64) -> Option<ObservedEntry> {
         match index.checked_sub(self.snapshot_index + 1) {
             Some(place) => self.entries.get(place as usize).copied(),
@@ -928,6 +943,7 @@ impl NodeLog {
                 .is_some_and(|entry| entry.prefix == prefix)
     }
 
+    #[inline]
     pub(super) fn last_index(&self) -> u64 {
         self.snapshot_index + self.entries.len() as u64
     }

@@ -343,7 +343,7 @@ pub(crate) fn find_cause<O>(monitor: &impl Monitor<O>, violation: &Violation) ->
         .unwrap_or_else(|| Cause::new(check, check))
 }
 
-#[inline]
+#[inline(always)]
 fn ensure(holds: bool, describe: impl FnOnce() -> Evidence) -> Result<(), Evidence> {
     if holds { Ok(()) } else { Err(describe()) }
 }

@@ -89,13 +89,13 @@ impl<O: Clone> Observations<O> {
     #[inline]
     pub fn record(&mut self, node: NodeId, observation: &O) {
         if let Some(id) = CURRENT.get() {
-            self.push(id, node, observation);
+            self.push(id, node, observation.clone());
         }
     }
 
     #[cold]
-    fn push(&mut self, id: ObservationId, node: NodeId, observation: &O) {
-        self.0.push((id, node, observation.clone()));
+    fn push(&mut self, id: ObservationId, node: NodeId, observation: O) {
+        self.0.push((id, node, observation));
     }
 
     /// Finds the first observation before the current one that `selects` accepts. After a restart,

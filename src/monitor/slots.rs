@@ -224,7 +224,9 @@ impl SlotMonitors {
                 .record(at, MONOTONE_ACCEPTORS, Err(evidence));
         }
 
-        self.promises.insert((node, slot), ballot);
+        if ballot > before {
+            self.promises.insert((node, slot), ballot);
+        }
     }
 
     fn on_value_accepted(
@@ -333,14 +335,25 @@ impl SlotMonitors {
         self.on_value_learned(at, node, slot, value);
     }
 
+    #[inline(always)]
     fn on_value_learned(&mut self, at: SimTime, node: NodeId, slot: u64, value: u64) {
         let (known, first) = *entry_or_default(&mut self.slots, slot)
             .learned
             .get_or_insert((value, node));
-        if known == value {
-            return;
+        if known != value {
+            self.report_different_values(at, node, slot, (known, first));
         }
+    }
 
+    /// The node `first` has learned the value `known`.
+    #[cold]
+    fn report_different_values(
+        &mut self,
+        at: SimTime,
+        node: NodeId,
+        slot: u64,
+        (known, first): (u64, NodeId),
+    ) {
         let learned = self.earlier.find_first(|_, event| match *event {
             SlotEvent::Chosen {
                 slot: own, value, ..
@@ -361,6 +374,7 @@ impl SlotMonitors {
 
     /// The invariants treat slot numbers as log indices. The term of each [`LogEvent`] is 0,
     /// because nodes can learn the same value in different ballots.
+    #[inline(always)]
     fn check_state_machine(&mut self, at: SimTime, node: NodeId, event: LogEvent) {
         self.earlier_as_log.record(node, &event);
 

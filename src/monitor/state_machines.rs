@@ -152,16 +152,23 @@ impl Invariant for ReplicaEquality {
     }
 }
 
+#[inline(always)]
 fn record_first_value<T: Copy>(values: &mut Vec<Option<T>>, index: u64, value: T) -> T {
     *entry_or_default(values, index - 1).get_or_insert(value)
 }
 
+#[inline(always)]
 pub(super) fn entry_or_default<T: Default>(list: &mut Vec<T>, index: u64) -> &mut T {
     let place = index as usize;
     if place >= list.len() {
-        list.resize_with(place + 1, T::default);
+        extend_to_place(list, place);
     }
     &mut list[place]
+}
+
+#[inline(never)]
+fn extend_to_place<T: Default>(list: &mut Vec<T>, place: usize) {
+    list.resize_with(place + 1, T::default);
 }
 
 /// The check whose result [`Monitor::convergence`](super::Monitor::convergence) returns.

@@ -27,11 +27,12 @@ use std::sync::Arc;
 /// assert_eq!(secondary.writes().collect::<Vec<_>>(), [(0, 7)]);
 /// ```
 #[derive(Clone, Default)]
-pub struct Lineage(Option<Arc<LatestWrite>>);
+pub struct Lineage(Option<Arc<LatestWrites>>);
 
-struct LatestWrite {
-    key: u32,
-    value: i64,
+/// A lineage adds its writes to one list for as long as no clone shares the list.
+struct LatestWrites {
+    first: (u32, i64),
+    rest: Vec<(u32, i64)>,
     earlier: Lineage,
 }
 
@@ -39,18 +40,22 @@ impl Lineage {
     /// Records that a write or a successful compare-and-set has stored `value` under `key`.
     #[inline]
     pub fn add_write(&mut self, key: u32, value: i64) {
+        if let Some(latest) = self.0.as_mut().and_then(Arc::get_mut) {
+            return latest.rest.push((key, value));
+        }
+
         let earlier = std::mem::take(self);
-        self.0 = Some(Arc::new(LatestWrite {
-            key,
-            value,
+        self.0 = Some(Arc::new(LatestWrites {
+            first: (key, value),
+            rest: Vec::new(),
             earlier,
         }));
     }
 
     /// Lists the key and the value of each write, the latest write first.
     pub fn writes(&self) -> impl Iterator<Item = (u32, i64)> {
-        let writes = std::iter::successors(self.0.as_deref(), |write| write.earlier.0.as_deref());
-        writes.map(|write| (write.key, write.value))
+        let lists = std::iter::successors(self.0.as_deref(), |list| list.earlier.0.as_deref());
+        lists.flat_map(|list| list.rest.iter().rev().chain([&list.first]).copied())
     }
 }
 
@@ -59,8 +64,8 @@ impl Drop for Lineage {
     #[inline]
     fn drop(&mut self) {
         let mut next = self.0.take();
-        while let Some(mut write) = next.and_then(Arc::into_inner) {
-            next = write.earlier.0.take();
+        while let Some(mut list) = next.and_then(Arc::into_inner) {
+            next = list.earlier.0.take();
         }
     }
 }
@@ -107,6 +112,29 @@ impl<'a, P> FinalState<'a, P> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::check_property;
+
+    #[test]
+    fn clones_keep_their_own_writes() {
+        fn property(steps: Vec<(u8, bool)>) -> bool {
+            let mut all = vec![(Lineage::default(), Vec::new())];
+            for (value, (choice, clones)) in (0..).zip(steps) {
+                let index = usize::from(choice) % all.len();
+                if clones {
+                    all.push(all[index].clone());
+                } else {
+                    let (lineage, latest_first) = &mut all[index];
+                    lineage.add_write(7, value);
+                    latest_first.insert(0, (7, value));
+                }
+            }
+
+            all.into_iter()
+                .all(|(lineage, latest_first)| lineage.writes().eq(latest_first))
+        }
+
+        check_property(200, property as fn(_) -> _);
+    }
 
     #[test]
     fn dropping_a_long_lineage_keeps_a_shared_prefix() {
@@ -114,6 +142,8 @@ mod tests {
         long.add_write(1, -1);
         let prefix = long.clone();
         for value in 0..300_000 {
+            // Each write of a shared lineage begins another list.
+            let _clone = long.clone();
             long.add_write(0, value);
         }
 

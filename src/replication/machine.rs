@@ -245,6 +245,8 @@ struct ClientSession {
     answer: KvAnswer,
     /// The value of `ClientSessions::uses` at the latest use. No two sessions have the same value.
     last_use: u64,
+    /// The session's part of `ClientSessions::digest`.
+    digest: u64,
 }
 
 impl ClientSessions {
@@ -267,15 +269,16 @@ impl ClientSessions {
         self.opened += 1;
         self.uses += 1;
         let id = SessionId(self.opened);
-        let session = ClientSession {
+        let mut session = ClientSession {
             id,
             latest: 0,
             answer: KvAnswer::Written,
             last_use: self.uses,
+            digest: 0,
         };
 
         if let Some(digest) = &mut self.digest {
-            *digest = digest.wrapping_add(session.digest());
+            session.update_digest(digest);
         }
         self.positions.insert(id, self.open.len() as u32);
         self.open.push(session);
@@ -303,13 +306,10 @@ impl ClientSessions {
         session.last_use = self.uses;
 
         if sequence > session.latest {
-            let before = *session;
             session.latest = sequence;
             session.answer = execute();
             if let Some(digest) = &mut self.digest {
-                *digest = digest
-                    .wrapping_sub(before.digest())
-                    .wrapping_add(session.digest());
+                session.update_digest(digest);
             }
         }
 
@@ -324,7 +324,7 @@ impl ClientSessions {
 
         let ended = self.open.swap_remove(position);
         if let Some(digest) = &mut self.digest {
-            *digest = digest.wrapping_sub(ended.digest());
+            *digest = digest.wrapping_sub(ended.digest);
         }
         self.positions.remove(&ended.id);
 
@@ -345,7 +345,8 @@ impl ClientSessions {
 }
 
 impl ClientSession {
-    fn digest(&self) -> u64 {
+    /// `sum` is the digest of all sessions.
+    fn update_digest(&mut self, sum: &mut u64) {
         let answer = match self.answer {
             KvAnswer::Value(Some(value)) => value.cast_unsigned().wrapping_add(3),
             KvAnswer::Value(None) => 0,
@@ -353,7 +354,8 @@ impl ClientSession {
             KvAnswer::CasFailed => 2,
         };
         let id = u64::from(self.id.0) << 32 | u64::from(self.latest);
-        mix_bits(id ^ mix_bits(answer))
+        let before = std::mem::replace(&mut self.digest, mix_bits(id ^ mix_bits(answer)));
+        *sum = sum.wrapping_sub(before).wrapping_add(self.digest);
     }
 }
 

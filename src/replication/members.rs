@@ -66,6 +66,29 @@ impl NodeSet {
 
         std::iter::from_fn(move || low.pop_lowest().or_else(|| high.next().map(NodeId)))
     }
+
+    /// Returns the highest number that a majority of the set has reached, if the set has one to
+    /// five nodes. The three highest numbers stay in registers, and need no branch.
+    #[inline(always)]
+    fn find_value_of_small_majority(mut self, get: impl Fn(NodeId) -> u64) -> Option<u64> {
+        if self.is_empty() || self == NodeSet::ALL {
+            return None;
+        }
+
+        let [mut first, mut second, mut third] = [0; 3];
+        for count in 1..=5 {
+            let value = get(self.pop_lowest()?);
+            third = third.max(value.min(second));
+            second = second.max(value.min(first));
+            first = first.max(value);
+
+            if self.is_empty() {
+                return Some([first, second, third][majority_size(count) - 1]);
+            }
+        }
+
+        None
+    }
 }
 
 impl fmt::Debug for NodeSet {
@@ -144,9 +167,11 @@ impl Configuration {
         get: impl Fn(NodeId) -> u64,
     ) -> u64 {
         let mut find_reached = |set: NodeSet| {
-            scratch.clear();
-            scratch.extend(set.iter(nodes).map(&get));
-            find_value_reached_by_majority(scratch)
+            set.find_value_of_small_majority(&get).unwrap_or_else(|| {
+                scratch.clear();
+                scratch.extend(set.iter(nodes).map(&get));
+                find_value_reached_by_majority(scratch)
+            })
         };
 
         let new = find_reached(self.voters);
@@ -221,6 +246,22 @@ mod tests {
                 .find_quorum_value(7, &mut scratch, |node| u64::from(node.0)),
             4
         );
+    }
+
+    #[test]
+    fn quorum_value_is_the_middle_of_the_sorted_values() {
+        fn property(voters: u8, values: u64) -> bool {
+            let voters = NodeSet(voters.max(1).into());
+            let get = |node: NodeId| values >> (4 * node.0) & 7;
+            let mut sorted: Vec<u64> = voters.iter(8).map(get).collect();
+            sorted.sort_unstable();
+
+            let found =
+                Configuration::with_voters(voters).find_quorum_value(8, &mut Vec::new(), get);
+            found == sorted[(sorted.len() - 1) / 2]
+        }
+
+        check_property(2_000, property as fn(_, _) -> _);
     }
 
     #[test]

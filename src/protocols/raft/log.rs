@@ -70,6 +70,7 @@ impl<C: Clone> Log<C> {
         }
     }
 
+    #[inline]
     pub fn entries_from(&self, first: LogIndex, max: usize) -> &[Entry<C>] {
         let rest = first
             .position_after(self.base.0)
@@ -78,6 +79,7 @@ impl<C: Clone> Log<C> {
         &rest[..rest.len().min(max)]
     }
 
+    #[inline]
     pub fn replace_entries_from(&mut self, first: LogIndex, entries: &[Entry<C>]) {
         let position = first.position_after(self.base.0);
         let Some(position) = position.filter(|at| *at <= self.entries.len()) else {

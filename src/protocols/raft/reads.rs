@@ -244,6 +244,10 @@ impl<M: StateMachine> Raft<M> {
     pub(super) fn answer_forwarded_reads(&mut self, ctx: &mut Context<Self>) {
         let is_ready = |(index, _): &mut (LogIndex, Read)| *index <= self.last_applied;
         let confirmed = &mut self.forwarded_reads.confirmed_reads;
+        if confirmed.is_empty() {
+            return;
+        }
+
         for (_, read) in confirmed.extract_if(.., is_ready) {
             read.send_value(&self.machine, ctx);
         }

@@ -520,7 +520,6 @@ impl<M: StateMachine> Raft<M> {
     /// §5.4.2).
     fn advance_commit_index(&mut self, ctx: &mut Context<Self>) {
         let mut members = self.membership.active_members;
-        let next = self.commit_index.next();
         if self.has_bug(Bug::JointCountsUnion) && members.is_joint() {
             members = Configuration::with_voters(members.voters.union(members.outgoing));
         }
@@ -535,15 +534,11 @@ impl<M: StateMachine> Raft<M> {
         } = &mut **leader;
         let match_index = |node: NodeId| progress[node.index()].match_index.0;
 
-        // Most responses commit no entry, so the leader first checks only the next entry.
-        if !members.has_quorum(self.config.nodes, |node| match_index(node) >= next.0) {
-            return;
-        }
-
         let index = LogIndex(members.find_quorum_value(self.config.nodes, scratch, match_index));
-        let is_own =
-            self.log.term_at_index(index) == Some(self.term) || self.has_bug(Bug::CommitsOldTerms);
-        if index <= self.commit_index || !is_own {
+        let is_own = || {
+            self.log.term_at_index(index) == Some(self.term) || self.has_bug(Bug::CommitsOldTerms)
+        };
+        if index <= self.commit_index || !is_own() {
             return;
         }
 

@@ -480,6 +480,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
 
         if let Some(store) = process.state_machine()
             && let Some(events) = &mut store.events
+            && !events.is_empty()
         {
             for event in events.drain(..) {
                 ctx.observe(Observation::Store(slot.id.group, event));

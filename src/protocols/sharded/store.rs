@@ -27,9 +27,9 @@ use crate::workload::{Answer, Operation};
 #[derive(Clone, Default, Debug)]
 pub(in crate::protocols) struct ShardStore {
     /// The latest step and the state of each key. Each entry describes the keys up to the next
-    /// entry. The first entry has the key 0, and the last entry is `Absent`. Without planted bugs,
-    /// the stamp of a key never decreases.
-    ranges: BTreeMap<u32, (Stamp, RangeState)>,
+    /// entry, which has a higher key. The first entry has the key 0, and the last entry is
+    /// `Absent`. Without planted bugs, the stamp of a key never decreases.
+    ranges: Vec<(u32, (Stamp, RangeState))>,
     /// The keys that were written here or imported. Without planted bugs, no row is in an `Absent`
     /// range.
     rows: BTreeMap<u32, Row>,
@@ -266,12 +266,16 @@ impl ShardStore {
     }
 
     fn find_range_state(&self, key: u32) -> (Stamp, RangeState) {
-        let (_, entry) = self
-            .ranges
-            .range(..=key)
-            .next_back()
+        let after = self.ranges.partition_point(|(start, _)| *start <= key);
+        let (_, entry) = self.ranges[..after]
+            .last()
             .expect("the first range starts at key 0");
         *entry
+    }
+
+    /// Counts the ranges that start before `key`.
+    fn count_ranges_before(&self, key: u32) -> usize {
+        self.ranges.partition_point(|(start, _)| *start < key)
     }
 
     /// Returns `None` if the client has already sent a later write to the key.
@@ -388,8 +392,8 @@ impl ShardStore {
             return false;
         }
 
-        self.ranges
-            .range(range.keys())
+        self.ranges[self.count_ranges_before(range.start)..self.count_ranges_before(range.end)]
+            .iter()
             .any(|(_, (known, _))| *known > stamp)
     }
 
@@ -404,34 +408,28 @@ impl ShardStore {
     }
 
     fn set_range_state(&mut self, range: KeyRange, stamp: Stamp, state: RangeState) {
-        let after = self.find_range_state(range.end);
-        let starts: Vec<u32> = self
+        let first = self.count_ranges_before(range.start);
+        let end = self
             .ranges
-            .range(range.start..=range.end)
-            .map(|(start, _)| *start)
-            .collect();
-
-        for start in starts {
-            if let Some(old) = self.ranges.remove_entry(&start) {
-                self.range_digest = self.range_digest.wrapping_sub(Digest::of(old));
-            }
-        }
+            .partition_point(|(start, _)| *start <= range.end);
 
         // The second entry keeps the state of the keys after the range.
-        for (start, entry) in [(range.start, (stamp, state)), (range.end, after)] {
-            self.range_digest = self.range_digest.wrapping_add(Digest::of((start, entry)));
-            self.ranges.insert(start, entry);
+        let (_, after) = self.ranges[end - 1];
+        let entries = [(range.start, (stamp, state)), (range.end, after)];
+
+        for entry in entries {
+            self.range_digest = self.range_digest.wrapping_add(Digest::of(entry));
+        }
+        for old in self.ranges.splice(first..end, entries) {
+            self.range_digest = self.range_digest.wrapping_sub(Digest::of(old));
         }
     }
 
     fn list_ranges(&self, wanted: RangeState) -> impl Iterator<Item = KeyRange> {
-        let ends = self.ranges.keys().skip(1);
-
-        self.ranges
-            .iter()
-            .zip(ends)
-            .filter(move |((_, (_, state)), _)| *state == wanted)
-            .map(|((&start, _), &end)| KeyRange { start, end })
+        self.ranges.windows(2).filter_map(move |pair| {
+            let ((start, (_, state)), (end, _)) = (pair[0], pair[1]);
+            (state == wanted).then_some(KeyRange { start, end })
+        })
     }
 
     fn report_step(&mut self, id: MoveId, range: KeyRange, state: RangeState) {
