@@ -19,7 +19,7 @@ use crate::run::{LIVENESS, NodeRoles, Outcome, TraceLine};
 use crate::scenario::Scenario;
 use crate::sweep::{
     EventDigestRecorder, Interrupt, Interrupted, Record, RunDifference, RunFunction, Stopwatch,
-    has_exhausted_memory, has_panicked, run_guarded, run_twice_and_record_digests,
+    has_exhausted_memory, has_panicked, run_guarded_with, run_twice_and_record_digests,
 };
 use crate::timeline::{MAX_EVENTS, PageNotes, Timeline};
 
@@ -79,7 +79,7 @@ impl FinishedRun {
         };
         let (outcome, mismatch, trail) = if verification == Verification::Never {
             let mut recorder = EventDigestRecorder::default();
-            let outcome = run_guarded(runner, scenario, seed, &mut recorder, interrupt)?;
+            let outcome = run_guarded_with(runner, scenario, seed, &mut recorder, interrupt)?;
             (outcome, None, recorder.trail)
         } else {
             run_twice_and_record_digests(runner, scenario, seed, interrupt, &must_repeat)?
@@ -342,7 +342,7 @@ pub(super) fn repeat_and_find_cause_time(
 ) -> Option<(Outcome, SimTime)> {
     let scenario = scenario.with_forks(seed);
     let (runner, interrupt) = (session.runner, &session.interrupt);
-    let outcome = run_guarded(runner, &scenario, seed.seed, &mut (), interrupt).ok()?;
+    let outcome = run_guarded_with(runner, &scenario, seed.seed, &mut (), interrupt).ok()?;
 
     let violation = outcome.violation()?.at;
     if !is_in_timeline(outcome.counters.events, violation, outcome.ended) {

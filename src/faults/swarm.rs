@@ -445,7 +445,7 @@ impl Swarm {
     }
 
     /// The random values may conflict with the scenario.
-    fn generate_random_settings(
+    pub(crate) fn generate_random_settings(
         &self,
         seed: Seed,
         baseline: &ScenarioSettings<'_>,

@@ -57,27 +57,35 @@ fn draw_random_settings(scenario: &Scenario, swarm: &Swarm, seed: Seed) -> Scena
         timeout: scenario.clients.timeout,
         think: scenario.clients.open.is_none(),
     };
-    let is_valid = |drawn: &GeneratedSettings| {
-        apply_random_settings(scenario, drawn.clone())
-            .is_ok_and(|one| one.find_setting_conflict().is_none())
+    let apply_if_valid = |drawn: GeneratedSettings| {
+        let applied = apply_random_settings(scenario, drawn).ok();
+        applied.filter(|one| one.find_setting_conflict().is_none())
     };
-    let mut drawn = swarm.generate_settings_without_conflicts(seed, &baseline, is_valid);
-    let early_end = find_early_end_of_faults(scenario, swarm, seed);
-    let usual_end = scenario.liveness.healing.map(|healing| healing.at);
-    let healing = early_end.or(usual_end).unwrap_or(SimTime::MAX);
-    let faults_end = swarm.add_faults_of_forks(
-        seed,
-        scenario.forks_of_seed(seed),
-        healing,
-        &baseline,
-        &mut drawn,
-    );
 
-    let mut unfolded = apply_random_settings(scenario, drawn).unwrap_or_else(|problem| {
-        panic!(
-            "a swarm drew an invalid `{}`: {}",
-            problem.key, problem.message
-        )
+    let forks = scenario.forks_of_seed(seed);
+    let early_end = find_early_end_of_faults(scenario, swarm, seed);
+    let mut faults_end = None;
+
+    // Most seeds have neither forks nor a conflict, and apply their settings only once.
+    let first_attempt = forks
+        .is_empty()
+        .then(|| swarm.generate_random_settings(seed, &baseline))
+        .and_then(apply_if_valid);
+
+    let mut unfolded = first_attempt.unwrap_or_else(|| {
+        let is_valid = |drawn: &GeneratedSettings| apply_if_valid(drawn.clone()).is_some();
+        let mut drawn = swarm.generate_settings_without_conflicts(seed, &baseline, is_valid);
+
+        let usual_end = scenario.liveness.healing.map(|healing| healing.at);
+        let healing = early_end.or(usual_end).unwrap_or(SimTime::MAX);
+        faults_end = swarm.add_faults_of_forks(seed, forks, healing, &baseline, &mut drawn);
+
+        apply_random_settings(scenario, drawn).unwrap_or_else(|problem| {
+            panic!(
+                "a swarm drew an invalid `{}`: {}",
+                problem.key, problem.message
+            )
+        })
     });
 
     // The faults of the scenario file stay in effect.
@@ -255,10 +263,11 @@ fn add_missing_settings(settings: &mut Settings, drawn: &Settings) {
 }
 
 fn apply_settings_to_scenario(scenario: &mut Scenario) -> Result<(), KeyProblem> {
+    let link_header = format!("[[{}]]", LINK_SECTION.name);
     let links = scenario
         .tables
         .iter()
-        .filter(|table| table.header == format!("[[{}]]", LINK_SECTION.name));
+        .filter(|table| table.header == link_header);
     let links: Vec<Settings> = links.map(|table| table.settings.clone()).collect();
 
     let network = scenario.section_settings(&network::SECTION);

@@ -262,6 +262,7 @@ impl EventDigestRecorder {
 }
 
 impl Watcher for EventDigestRecorder {
+    #[inline]
     fn on_event(&mut self, digest: Digest) -> bool {
         if self.trail.len() < MAX_TRAIL_BYTES {
             let event = (digest.value() as u16).to_le_bytes();

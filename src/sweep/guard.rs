@@ -30,6 +30,18 @@ pub fn run_guarded(
     watcher: &mut dyn Watcher,
     interrupt: &Interrupt,
 ) -> Result<Outcome, Interrupted> {
+    run_guarded_with(&run, scenario, seed, watcher, interrupt)
+}
+
+/// Like [`run_guarded`]. If the type of the watcher is known, each event needs one dynamic call
+/// less.
+pub(crate) fn run_guarded_with<W: Watcher + ?Sized>(
+    run: &dyn Fn(&Scenario, Seed, &mut dyn Watcher) -> Outcome,
+    scenario: &Scenario,
+    seed: Seed,
+    watcher: &mut W,
+    interrupt: &Interrupt,
+) -> Result<Outcome, Interrupted> {
     let mut progress = RunInterrupter {
         watcher,
         interrupt,
@@ -58,7 +70,7 @@ pub fn run_guarded(
         return Err(Interrupted);
     }
 
-    let find_event = || find_event_after(events, &run, scenario, seed, interrupt);
+    let find_event = || find_event_after(events, run, scenario, seed, interrupt);
 
     let panic = match result {
         Ok(mut outcome) => {
@@ -150,8 +162,8 @@ pub fn has_panicked(outcome: &Outcome) -> bool {
     outcome.checks.iter().any(|check| check.name == PANIC)
 }
 
-struct RunInterrupter<'w> {
-    watcher: &'w mut dyn Watcher,
+struct RunInterrupter<'w, W: ?Sized> {
+    watcher: &'w mut W,
     interrupt: &'w Interrupt,
     memory: MemoryGuard,
     /// An interrupted run has an incomplete outcome, which must not count as a result.
@@ -161,7 +173,7 @@ struct RunInterrupter<'w> {
     digest: Digest,
 }
 
-impl Watcher for RunInterrupter<'_> {
+impl<W: Watcher + ?Sized> Watcher for RunInterrupter<'_, W> {
     fn traces(&self) -> bool {
         self.watcher.traces()
     }

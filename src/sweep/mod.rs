@@ -36,6 +36,7 @@ pub(crate) use determinism::run_twice_and_record_digests;
 pub use determinism::{RunDifference, run_twice};
 #[doc(hidden)]
 pub use failures::{FailureKind, FailureKinds, RegressionSeed, RegressionsFile};
+pub(crate) use guard::run_guarded_with;
 pub use guard::{has_panicked, run_guarded};
 #[doc(hidden)]
 pub use guide::{Guide, StateCoverage};
