@@ -189,8 +189,12 @@ mod tests {
                 };
 
                 let ratio = measure_simulated_rate(peer) / own;
-                println!("{workload} {name} {ratio}");
-                assert!((0.9..1.1).contains(&ratio), "{name}, {workload}: {ratio}");
+
+                // madsim adds at least 1 ms to each call of `send_to` and `recv_from`. turmoil
+                // rounds to its tick, and most of its latencies are near the minimum.
+                let has_own_timing = name.starts_with("madsim") || name.starts_with("turmoil");
+                let allowed = if has_own_timing { 0.3..3.0 } else { 0.9..1.1 };
+                assert!(allowed.contains(&ratio), "{name}, {workload}: {ratio}");
             }
         }
     }

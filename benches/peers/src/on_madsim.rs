@@ -1,4 +1,5 @@
-//! Runs W1 to W3 on madsim, with its datagram endpoints.
+//! Runs W1 to W3 on madsim, with its datagram endpoints. Sending and receiving each take at least
+//! 1 ms there, so messages need more simulated time than in the other simulators.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
