@@ -334,6 +334,7 @@ mod tests {
                     _ => {
                         clock.save_clock_reading(now);
                         clock.correction = DriftRate(i64::from(amount));
+                        clock.update_rate();
                         continue;
                     }
                 };

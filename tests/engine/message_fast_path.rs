@@ -81,12 +81,11 @@ fn fault(draws: &mut RandomStream, nodes: u32) -> Fault {
     }
 }
 
-/// Adds all other faults of links to half of the worlds.
-fn add_link_faults(config: &mut WorldConfig<Raft>, draws: &mut RandomStream) {
-    if draws.below(2) == 0 {
-        return;
-    }
+/// Golden digests depend on the worlds of lower seeds.
+const FIRST_SEED_WITH_LINK_FAULTS: u64 = 40;
 
+/// Adds all other faults of links.
+fn add_link_faults(config: &mut WorldConfig<Raft>, draws: &mut RandomStream) {
     let some = Probability::new(0.05).unwrap();
     let links = &mut config.network.links;
     links.corrupt = some;
@@ -190,10 +189,9 @@ fn world(seed: u64) -> RaftWorld {
         ..WorldConfig::new(Seed(seed), nodes)
     };
 
-    add_link_faults(
-        &mut config,
-        &mut RandomStream::new(Seed(seed), RandomStreamId::Nemesis(78)),
-    );
+    if seed >= FIRST_SEED_WITH_LINK_FAULTS {
+        add_link_faults(&mut config, &mut draws);
+    }
 
     let clients = ServiceClient::all(KvService::default(), &clients, nodes);
     World::new(config, RaftConfig::with_node_count(nodes), clients)
@@ -217,7 +215,7 @@ fn run_to_end(mut world: RaftWorld) -> (u64, Counters) {
 
 #[test]
 fn all_execution_paths_produce_the_same_digest() {
-    for seed in 0..40 {
+    for seed in 0..FIRST_SEED_WITH_LINK_FAULTS + 20 {
         let fast = run_to_end(world(seed));
         let mut slow = world(seed);
         disable_fast_path(&mut slow);
