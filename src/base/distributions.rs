@@ -30,6 +30,7 @@ pub(super) fn sample_exponential(min_ns: u64, scale_ns: u64, fraction: f64) -> u
         .unwrap_or_else(|| define_exponential(min, scale, fraction))
 }
 
+#[inline(always)]
 pub(super) fn sample_lognormal(median_ns: u64, sigma: f64, fractions: [f64; 2]) -> u64 {
     let median = median_ns as f64;
     estimate_lognormal(median, sigma, fractions)

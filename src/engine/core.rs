@@ -24,11 +24,11 @@ use crate::faults::{DamagedDisks, FaultTrigger, MessageEffect};
 use crate::network::{Arrival, Delivery, Loss, Network, SentMessage};
 use crate::process::{
     ClientTimer, DEFAULT_MESSAGE_KIND, DEFAULT_PAYLOAD_SIZE, Payload, Process, RandomDraws,
-    SharedAnswers, count_hashed_bytes,
+    RequestId, SharedAnswers, count_hashed_bytes,
 };
 use crate::storage::DiskConfig;
 
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct ClientState {
     pub(super) send_counter: SentMessageCounter,
     pub(super) timers: Timers<ClientTimer>,
@@ -203,7 +203,12 @@ impl<P: Process> EngineState<P> {
             undeclared_bytes: 0,
             has_default_message_size: None,
             nodes: (0..world.nodes).map(|_| NodeState::new()).collect(),
-            clients: (0..clients).map(|_| ClientState::default()).collect(),
+            clients: (0..clients)
+                .map(|_| ClientState {
+                    send_counter: SentMessageCounter::default(),
+                    timers: Timers::for_client(),
+                })
+                .collect(),
             send_path: SendPath::Slow,
             all_links_open: false,
             message_faults: Vec::new(),
@@ -283,14 +288,20 @@ impl<P: Process> EngineState<P> {
 
     /// Schedules the fault after the fault `previous`, if it waits for the moment `previous-fault`.
     pub(super) fn schedule_following_fault(&mut self, previous: u32, nodes: CriticalMomentNodes) {
-        let is_following = |state: &CriticalMomentFault| {
-            state.trigger.fault == previous + 1
-                && state.trigger.condition.moment == Moment::PREVIOUS_FAULT.name
-        };
-
-        if let Some(index) = self.moment_faults.iter().position(is_following) {
+        if let Some(index) = self.find_following_fault(previous) {
             self.schedule_fault_at_moment(index, nodes);
         }
+    }
+
+    pub(super) fn has_following_fault(&self, previous: u32) -> bool {
+        self.find_following_fault(previous).is_some()
+    }
+
+    fn find_following_fault(&self, previous: u32) -> Option<usize> {
+        self.moment_faults.iter().position(|state| {
+            state.trigger.fault == previous + 1
+                && state.trigger.condition.moment == Moment::PREVIOUS_FAULT.name
+        })
     }
 
     fn schedule_fault_at_moment(&mut self, index: usize, nodes: CriticalMomentNodes) {
@@ -360,26 +371,39 @@ impl<P: Process> EngineState<P> {
         !(flags.is_down || flags.may_be_busy)
     }
 
+    /// `event` equals the event of `entry`. The caller knows its kind, which saves a second dispatch.
     #[inline(always)]
-    pub(super) fn begin_event_without_payload(&mut self, entry: Entry) {
-        self.advance_to_event(entry);
+    pub(super) fn begin_event_without_payload(&mut self, entry: Entry, event: &Event<P>) {
+        event.add_to_digest(entry.time, &mut self.digest);
+        self.count_event(entry.time);
         self.events.forget(entry.slot);
+    }
+
+    #[inline(always)]
+    fn count_event(&mut self, at: SimTime) {
+        debug_assert!(at >= self.now, "events occur in the order of time");
+
+        self.now = at;
+        increase_counter(&mut self.counters.events, 1);
     }
 
     /// Advances the time to the arrival of a message, request or response.
     #[inline(always)]
     pub(super) fn count_delivery(&mut self, at: SimTime) {
-        debug_assert!(at >= self.now, "events occur in the order of time");
-        self.now = at;
-        increase_counter(&mut self.counters.events, 1);
+        self.count_event(at);
         increase_counter(&mut self.counters.messages_delivered, 1);
     }
 
     /// Returns false if the timer is not due, and thus no event.
     #[inline(always)]
-    pub(super) fn begin_timer_event(&mut self, entry: Entry, timer: PoppedTimer) -> bool {
+    pub(super) fn begin_timer_event(
+        &mut self,
+        entry: Entry,
+        event: &Event<P>,
+        timer: PoppedTimer,
+    ) -> bool {
         match timer {
-            PoppedTimer::Due => self.begin_event_without_payload(entry),
+            PoppedTimer::Due => self.begin_event_without_payload(entry, event),
             PoppedTimer::Obsolete => self.events.forget(entry.slot),
             PoppedTimer::Postponed { deadline, sequence } => {
                 self.queue.push(deadline, sequence, entry.slot);
@@ -392,11 +416,9 @@ impl<P: Process> EngineState<P> {
     /// Advances the time and the digest. The event stays in its slot.
     #[inline(always)]
     pub(super) fn advance_to_event(&mut self, entry: Entry) {
-        debug_assert!(entry.time >= self.now, "events occur in the order of time");
         let event = self.events.get(entry.slot);
         event.add_to_digest(entry.time, &mut self.digest);
-        self.now = entry.time;
-        increase_counter(&mut self.counters.events, 1);
+        self.count_event(entry.time);
     }
 
     /// Returns the size that the payload declares. If the payload declares no size, the engine also
@@ -431,62 +453,92 @@ impl<P: Process> EngineState<P> {
     }
 
     #[inline(always)]
-    pub(super) fn count_message(
+    pub(super) fn send_message(
         &mut self,
         from: NodeId,
         to: NodeId,
-        message: &P::Message,
-    ) -> SentMessage {
+        message: P::Message,
+        observer: &mut impl Observer<P>,
+    ) {
         self.check_receiver(from, to);
 
-        SentMessage {
-            link: LinkId::new(from, to),
-            now: self.now,
-            nth: self.nodes[from.index()]
-                .send_counter
-                .assign_message_index(self.now),
-            size: self.measure_message_size(message, 1),
+        let size = self.measure_message_size(&message, 1);
+        let sent = self.number_message_of_node(from, to, size);
+        match self.reserve_arrival(&sent) {
+            Some(slot) => slot.fill(Event::Message { from, to, message }),
+            None => self.send_on_slow_path(&sent, Event::Message { from, to, message }, observer),
         }
     }
 
     #[inline(always)]
-    pub(super) fn count_response(
+    pub(super) fn send_response(
         &mut self,
         from: NodeId,
-        to: ClientId,
-        response: &P::Response,
-    ) -> SentMessage {
+        (client, id): (ClientId, RequestId),
+        response: P::Response,
+        observer: &mut impl Observer<P>,
+    ) {
         assert!(
-            to.index() < self.clients.len(),
-            "{from} sends a response to {to}, which is not a client"
+            client.index() < self.clients.len(),
+            "{from} sends a response to {client}, which is not a client"
         );
 
+        let size = self.measure_payload_size(&response, 1);
+        let sent = self.number_message_of_node(from, client, size);
+        match self.reserve_arrival(&sent) {
+            Some(slot) => slot.fill(Event::Response {
+                from,
+                client,
+                id,
+                response,
+            }),
+            None => {
+                let event = Event::Response {
+                    from,
+                    client,
+                    id,
+                    response,
+                };
+                self.send_on_slow_path(&sent, event, observer);
+            }
+        }
+    }
+
+    #[inline(always)]
+    fn number_message_of_node(
+        &mut self,
+        from: NodeId,
+        to: impl Into<Address>,
+        size: u32,
+    ) -> SentMessage {
+        let counter = &mut self.nodes[from.index()].send_counter;
         SentMessage {
             link: LinkId::new(from, to),
             now: self.now,
-            nth: self.nodes[from.index()]
-                .send_counter
-                .assign_message_index(self.now),
-            size: self.measure_payload_size(response, 1),
+            nth: counter.assign_message_index(self.now),
+            size,
         }
     }
 
     /// Schedules the arrival of a message. Returns `None` if the message needs the slow path.
     #[inline(always)]
-    pub(super) fn reserve_arrival(&mut self, sent: SentMessage) -> Option<EmptySlot<'_, Event<P>>> {
+    pub(super) fn reserve_arrival(
+        &mut self,
+        sent: &SentMessage,
+    ) -> Option<EmptySlot<'_, Event<P>>> {
         let at = self.find_message_arrival_time(sent)?;
         let sequence = self.queue.take_sequence_number();
         Some(self.reserve_event(at, sequence))
     }
 
     #[inline(always)]
-    fn find_message_arrival_time(&mut self, sent: SentMessage) -> Option<SimTime> {
+    fn find_message_arrival_time(&mut self, sent: &SentMessage) -> Option<SimTime> {
         let SentMessage {
             link,
             now,
             size,
             nth,
-        } = sent;
+        } = *sent;
         increase_counter(&mut self.counters.messages_sent, 1);
         increase_counter(&mut self.counters.bytes_sent, u64::from(size));
 
@@ -497,7 +549,7 @@ impl<P: Process> EngineState<P> {
                     "each change of a link updates `send_path`"
                 );
                 let mut draws = self.decisions.create_seeded_message_rng(link, now, nth);
-                self.network.find_arrival_on_plain_link(sent, &mut draws)
+                self.network.find_arrival_on_plain_link(*sent, &mut draws)
             }
             SendPath::Uniform => find_arrival_on_uniform_link(
                 &mut self.network,
@@ -540,29 +592,18 @@ impl<P: Process> EngineState<P> {
                 message: message.clone(),
             };
 
-            match self.network.find_arrival_on_plain_link(
-                SentMessage {
-                    link,
-                    now,
-                    size,
-                    nth,
-                },
-                &mut draws,
-            ) {
+            let sent = SentMessage {
+                link,
+                now,
+                size,
+                nth,
+            };
+            match self.network.find_arrival_on_plain_link(sent, &mut draws) {
                 Some(at) => {
                     let sequence = self.queue.take_sequence_number();
                     self.reserve_event(at, sequence).fill(create());
                 }
-                None => self.send_on_slow_path(
-                    SentMessage {
-                        link,
-                        now,
-                        size,
-                        nth,
-                    },
-                    create(),
-                    observer,
-                ),
+                None => self.send_on_slow_path(&sent, create(), observer),
             }
         }
     }
@@ -577,7 +618,7 @@ impl<P: Process> EngineState<P> {
     #[inline(never)]
     pub(super) fn send_on_slow_path(
         &mut self,
-        sent: SentMessage,
+        sent: &SentMessage,
         event: Event<P>,
         observer: &mut impl Observer<P>,
     ) {
@@ -589,7 +630,7 @@ impl<P: Process> EngineState<P> {
         let delivery = decide_message_delivery(&mut self.network, &self.decisions, sent);
         if self.inspects_sends {
             if let Some(log) = &mut self.injections {
-                log.add_message(sent, event.kind(), &delivery);
+                log.add_message(*sent, event.kind(), &delivery);
             }
             return self.send_inspected_message(link, delivery, event, observer);
         }
@@ -613,7 +654,10 @@ impl<P: Process> EngineState<P> {
     ) {
         // A fault with the key `nth` also counts the messages that the network loses.
         let effect = find_message_fault_effect(&mut self.message_faults, link, event.kind());
-        self.update_link_fault_flags();
+        if self.message_faults.is_empty() {
+            self.update_link_fault_flags();
+        }
+
         if let Some(why) = delivery.loss {
             return self.drop_sent_message(link, &event, why, observer);
         }
@@ -786,7 +830,7 @@ fn find_arrival_on_uniform_link(
     network: &mut Network,
     decisions: &RandomDraws,
     counters: &mut Counters,
-    sent: SentMessage,
+    &sent: &SentMessage,
 ) -> Option<SimTime> {
     let SentMessage { link, now, nth, .. } = sent;
     let draws = decisions.create_seeded_message_rng(link, now, nth);
@@ -803,7 +847,7 @@ fn find_arrival_on_uniform_link(
 fn decide_message_delivery(
     network: &mut Network,
     decisions: &RandomDraws,
-    sent: SentMessage,
+    &sent: &SentMessage,
 ) -> Delivery {
     let SentMessage { link, now, nth, .. } = sent;
     let burst_word = |nth| decisions.random_number_for_loss_burst(link, nth);

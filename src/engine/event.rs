@@ -8,8 +8,9 @@ use crate::network::{LinkFaultId, Loss, PartitionId};
 use crate::process::{Payload, Process, RequestId};
 
 /// With a tag of its own, the kind of an event needs no decoding from the bytes of its payload.
+/// A tag of eight bytes leaves no padding before a payload, which the compiler would copy twice.
 #[derive(Clone, Debug)]
-#[repr(u32)]
+#[repr(u64)]
 pub(super) enum Event<P: Process> {
     Start {
         node: NodeId,
@@ -128,6 +129,14 @@ fn add_time_and_kind_to_digest(digest: &mut Digest, at: SimTime, kind: u64, code
     digest.hash_u64_pair(at.as_ns() << 4 | kind, code);
 }
 
+/// A destructor would need the whole value in memory. Without one, the compiler copies only the
+/// payload that the caller takes.
+#[inline(always)]
+pub(super) fn report_unexpected_kind<T>(value: T) -> ! {
+    std::mem::forget(value);
+    unreachable!("the engine has checked the kind before it takes the payload")
+}
+
 impl FaultEvent {
     #[cold]
     fn add_to_digest(&self, at: SimTime, digest: &mut Digest) {
@@ -212,6 +221,30 @@ impl<P: Process> Event<P> {
         let happening = self.as_happening();
         self.add_to_digest(at, digest);
         observer.on_happening(at, &happening);
+    }
+
+    #[inline(always)]
+    pub(super) fn into_message(self) -> P::Message {
+        match self {
+            Event::Message { message, .. } => message,
+            other => report_unexpected_kind(other),
+        }
+    }
+
+    #[inline(always)]
+    pub(super) fn into_request(self) -> P::Request {
+        match self {
+            Event::Request { request, .. } => request,
+            other => report_unexpected_kind(other),
+        }
+    }
+
+    #[inline(always)]
+    pub(super) fn into_response(self) -> P::Response {
+        match self {
+            Event::Response { response, .. } => response,
+            other => report_unexpected_kind(other),
+        }
     }
 
     pub(super) fn find_network_link(&self) -> Option<LinkId> {

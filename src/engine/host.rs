@@ -42,11 +42,6 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
     }
 
     #[inline(always)]
-    fn send_on_slow_path(&mut self, sent: SentMessage, event: Event<P>) {
-        self.core.send_on_slow_path(sent, event, self.observer);
-    }
-
-    #[inline(always)]
     fn write_to_disk(
         &mut self,
         journal: JournalId,
@@ -97,12 +92,8 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
             return self.delay_output_until_sync(DelayedOutput::Message { to, message });
         }
 
-        let from = self.node;
-        let sent = self.core.count_message(from, to, &message);
-        match self.core.reserve_arrival(sent) {
-            Some(slot) => slot.fill(Event::Message { from, to, message }),
-            None => self.send_on_slow_path(sent, Event::Message { from, to, message }),
-        }
+        self.core
+            .send_message(self.node, to, message, self.observer);
     }
 
     fn send_to_each(&mut self, receivers: &[NodeId], message: &P::Message, when: SendTiming) {
@@ -132,25 +123,8 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
             });
         }
 
-        let from = self.node;
-        let sent = self.core.count_response(from, client, &response);
-        match self.core.reserve_arrival(sent) {
-            Some(slot) => slot.fill(Event::Response {
-                from,
-                client,
-                id,
-                response,
-            }),
-            None => self.send_on_slow_path(
-                sent,
-                Event::Response {
-                    from,
-                    client,
-                    id,
-                    response,
-                },
-            ),
-        }
+        self.core
+            .send_response(self.node, (client, id), response, self.observer);
     }
 
     fn write_record(&mut self, journal: JournalId, record: P::Record, barrier: bool) -> Ticket {
@@ -270,7 +244,7 @@ impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O>
             nth,
         };
 
-        match core.reserve_arrival(sent) {
+        match core.reserve_arrival(&sent) {
             Some(slot) => slot.fill(Event::Request {
                 client,
                 to,
@@ -278,7 +252,7 @@ impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O>
                 request,
             }),
             None => core.send_on_slow_path(
-                sent,
+                &sent,
                 Event::Request {
                     client,
                     to,
@@ -296,7 +270,7 @@ impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O>
         let sequence = self.core.queue.take_sequence_number();
         let (index, must_push) = self.core.clients[self.client.index()]
             .timers
-            .set(timer, deadline, sequence);
+            .set_client_timer(timer, deadline, sequence);
 
         if must_push {
             let client = self.client;
@@ -309,7 +283,7 @@ impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O>
     fn cancel_timer(&mut self, timer: ClientTimer) {
         self.core.clients[self.client.index()]
             .timers
-            .cancel_timer(timer);
+            .cancel_client_timer(timer);
     }
 
     fn draw_random_number(&mut self) -> u64 {

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use super::event::report_unexpected_kind;
 use super::timers::{NodeClock, Timers};
 use crate::base::{ClientId, DiskError, NodeId, SimDuration, SimTime, Ticket};
 use crate::process::{Process, RequestId};
@@ -233,6 +234,15 @@ impl<P: Process> DiskWrites<P> {
         }
         while let Some((_, true)) = self.barrier.front() {
             self.barrier.pop_front();
+        }
+    }
+
+    /// Drops the oldest waiting output, which must be an observation.
+    #[inline(always)]
+    pub(super) fn remove_observation(&mut self) {
+        match self.delayed.pop_front() {
+            Some((_, DelayedOutput::Observation(observation))) => drop(observation),
+            other => report_unexpected_kind(other),
         }
     }
 

@@ -12,7 +12,7 @@ use super::core::EngineState;
 use super::event::{Event, FaultEvent};
 use crate::base::{Draw, HashTable, NodeId, RandomStreamId, SimDuration, SimTime};
 use crate::clocks::Clock;
-use crate::process::Process;
+use crate::process::{ClientTimer, Process};
 
 #[derive(Clone, Debug)]
 pub(super) struct Timers<T> {
@@ -194,14 +194,7 @@ impl<T: Copy + Eq + Hash> Timers<T> {
                 self.slots.reserve_exact(1); // Most nodes have one or two timers.
             }
 
-            self.slots.push(TimerSlot {
-                deadline: SimTime::ZERO,
-                sequence: NOT_QUEUED,
-                entry_time: SimTime::ZERO,
-                entry_sequence: NOT_QUEUED,
-                timer,
-                state: TimerState::Idle,
-            });
+            self.slots.push(TimerSlot::new(timer));
 
             if self.slots.len() == MAX_SCANNED + 1 {
                 let mut lookup = TimerSlotMap {
@@ -233,7 +226,62 @@ impl<T: Copy + Eq + Hash> Timers<T> {
     }
 }
 
+/// A shipped client with one operation at a time has the timers 0 to 2. Each of them has the slot
+/// of its number until another timer takes that slot, which saves the search.
+impl Timers<ClientTimer> {
+    pub(super) fn for_client() -> Self {
+        Timers {
+            slots: (0..3).map(ClientTimer).map(TimerSlot::new).collect(),
+            lookup: None,
+        }
+    }
+
+    /// Like [`Timers::set`].
+    #[inline(always)]
+    pub(super) fn set_client_timer(
+        &mut self,
+        timer: ClientTimer,
+        deadline: SimTime,
+        sequence: u64,
+    ) -> (u32, bool) {
+        if self.has_slot_of_its_number(timer) {
+            let must_push = self.change_timer_deadline(timer.0, deadline, sequence);
+            (timer.0, must_push)
+        } else {
+            self.set(timer, deadline, sequence)
+        }
+    }
+
+    #[inline(always)]
+    pub(super) fn cancel_client_timer(&mut self, timer: ClientTimer) {
+        if self.has_slot_of_its_number(timer) {
+            self.slots[timer.0 as usize].state = TimerState::Idle;
+        } else {
+            self.cancel_timer(timer);
+        }
+    }
+
+    /// If the result is true, no other slot is in use for `timer`. A timer gets a slot only while it
+    /// uses none, and gets another slot than its own only while the result is false.
+    #[inline(always)]
+    fn has_slot_of_its_number(&self, timer: ClientTimer) -> bool {
+        let slot = self.slots.get(timer.0 as usize);
+        self.lookup.is_none() && slot.is_some_and(|slot| slot.timer == timer)
+    }
+}
+
 impl<T> TimerSlot<T> {
+    fn new(timer: T) -> Self {
+        TimerSlot {
+            deadline: SimTime::ZERO,
+            sequence: NOT_QUEUED,
+            entry_time: SimTime::ZERO,
+            entry_sequence: NOT_QUEUED,
+            timer,
+            state: TimerState::Idle,
+        }
+    }
+
     fn is_queued(&self) -> bool {
         self.entry_sequence != NOT_QUEUED
     }
@@ -378,15 +426,42 @@ mod tests {
     use crate::engine::queue::EventQueue;
 
     struct QueuedTimers {
-        timers: Timers<u8>,
+        timers: Timers<ClientTimer>,
+        is_of_client: bool,
         queue: EventQueue,
     }
 
     impl QueuedTimers {
+        fn new(is_of_client: bool) -> Self {
+            QueuedTimers {
+                timers: if is_of_client {
+                    Timers::for_client()
+                } else {
+                    Timers::default()
+                },
+                is_of_client,
+                queue: EventQueue::new(),
+            }
+        }
+
+        fn cancel(&mut self, timer: u8) {
+            let timer = ClientTimer(timer.into());
+            if self.is_of_client {
+                self.timers.cancel_client_timer(timer);
+            } else {
+                self.timers.cancel_timer(timer);
+            }
+        }
+
         fn set(&mut self, timer: u8, deadline: u64) {
             let deadline = SimTime::from_ns(deadline);
             let sequence = self.queue.take_sequence_number();
-            let (index, must_push) = self.timers.set(timer, deadline, sequence);
+            let timer = ClientTimer(timer.into());
+            let (index, must_push) = if self.is_of_client {
+                self.timers.set_client_timer(timer, deadline, sequence)
+            } else {
+                self.timers.set(timer, deadline, sequence)
+            };
             if must_push {
                 self.queue.push(deadline, sequence, index);
             }
@@ -402,23 +477,25 @@ mod tests {
                     }
                     PoppedTimer::Due => {
                         let timer = self.timers.take_due_timer(entry.slot, entry.sequence)?;
-                        return Some((entry.time.as_ns(), timer));
+                        return Some((entry.time.as_ns(), timer.0 as u8));
                     }
                 }
             }
         }
     }
 
-    fn timers_fire_in_deadline_order(steps: Vec<(u8, u8, u8)>) -> bool {
-        let mut timers = QueuedTimers {
-            timers: Timers::default(),
-            queue: EventQueue::new(),
-        };
+    /// Few timers share the slots of a client. Many timers need the hash table.
+    fn timers_fire_in_deadline_order(
+        steps: Vec<(u8, u8, u8)>,
+        is_of_client: bool,
+        has_few: bool,
+    ) -> bool {
+        let mut timers = QueuedTimers::new(is_of_client);
         let mut map: BTreeMap<u8, (u64, usize)> = BTreeMap::new();
         let mut now = 0;
 
         for (order, (action, timer, delay)) in steps.into_iter().enumerate() {
-            let timer = timer % 20;
+            let timer = timer % if has_few { 5 } else { 20 };
             match action % 4 {
                 0 => {
                     let first = map.iter().map(|(timer, key)| (*key, *timer)).min();
@@ -434,7 +511,7 @@ mod tests {
                     }
                 }
                 1 => {
-                    timers.timers.cancel_timer(timer);
+                    timers.cancel(timer);
                     map.remove(&timer);
                 }
                 _ => {
@@ -452,16 +529,13 @@ mod tests {
     fn timers_fire_in_order_of_their_latest_deadline() {
         check_property(
             3_000,
-            timers_fire_in_deadline_order as fn(Vec<(u8, u8, u8)>) -> bool,
+            timers_fire_in_deadline_order as fn(Vec<(u8, u8, u8)>, bool, bool) -> bool,
         );
     }
 
     #[test]
     fn later_deadline_adds_no_queue_entry() {
-        let mut timers = QueuedTimers {
-            timers: Timers::default(),
-            queue: EventQueue::new(),
-        };
+        let mut timers = QueuedTimers::new(false);
         for deadline in 0..1_000 {
             timers.set(7, 100 + deadline);
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::core::EngineState;
 use super::counters::{Counters, increase_counter};
-use super::event::{Event, FaultEvent};
+use super::event::{Event, FaultEvent, report_unexpected_kind};
 use super::faults::FaultSchedule;
 use super::host::{ClientOutputHandler, NodeOutputHandler};
 use super::injections::InjectionLog;
@@ -390,8 +390,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
     /// Returns false for a timer that is not due.
     ///
     /// The frequent kinds of event have fast paths. These move a payload only once, from its slot
-    /// to the handler, because a copy of a large message is expensive. A test of the kind before
-    /// `take` lets the compiler copy only the payload.
+    /// to the handler, because a copy of a large message is expensive.
     #[inline(always)]
     fn execute_queued_event<O: Observer<P>>(&mut self, entry: Entry, observer: &mut O) -> bool {
         let core = &mut self.core;
@@ -404,17 +403,13 @@ impl<P: Process, C: Client<P>> World<P, C> {
                 core.count_delivery(entry.time);
 
                 let process = self.processes[to.index()].as_mut().expect("the node is up");
-                let slot = core.events.release(entry.slot);
-                if let Some(Event::Message { .. }) = slot
-                    && let Some(Event::Message { message, .. }) = slot.take()
-                {
-                    let mut host = NodeOutputHandler {
-                        core,
-                        observer,
-                        node: to,
-                    };
-                    process.on_message(from, message, &mut host);
-                }
+                let message = core.events.take(entry.slot).into_message();
+                let mut host = NodeOutputHandler {
+                    core,
+                    observer,
+                    node: to,
+                };
+                process.on_message(from, message, &mut host);
                 self.finish_node_event(to, observer);
             }
             Event::Request { client, to, id, .. }
@@ -424,17 +419,13 @@ impl<P: Process, C: Client<P>> World<P, C> {
                 core.count_delivery(entry.time);
 
                 let process = self.processes[to.index()].as_mut().expect("the node is up");
-                let slot = core.events.release(entry.slot);
-                if let Some(Event::Request { .. }) = slot
-                    && let Some(Event::Request { request, .. }) = slot.take()
-                {
-                    let mut host = NodeOutputHandler {
-                        core,
-                        observer,
-                        node: to,
-                    };
-                    process.on_request(client, id, request, &mut host);
-                }
+                let request = core.events.take(entry.slot).into_request();
+                let mut host = NodeOutputHandler {
+                    core,
+                    observer,
+                    node: to,
+                };
+                process.on_request(client, id, request, &mut host);
                 self.finish_node_event(to, observer);
             }
             Event::Response {
@@ -444,22 +435,18 @@ impl<P: Process, C: Client<P>> World<P, C> {
                 core.count_delivery(entry.time);
 
                 let receiver = &mut self.clients[client.index()];
-                let slot = core.events.release(entry.slot);
-                if let Some(Event::Response { .. }) = slot
-                    && let Some(Event::Response { response, .. }) = slot.take()
-                {
-                    let mut host = ClientOutputHandler {
-                        core,
-                        observer,
-                        client,
-                    };
-                    receiver.on_response(from, id, response, &mut host);
-                }
+                let response = core.events.take(entry.slot).into_response();
+                let mut host = ClientOutputHandler {
+                    core,
+                    observer,
+                    client,
+                };
+                receiver.on_response(from, id, response, &mut host);
             }
             Event::Timer { node, index } => {
                 let timers = core.nodes[node.index()].timers.get_or_init();
                 let popped = timers.pop(index, entry.sequence);
-                if !core.begin_timer_event(entry, popped) {
+                if !core.begin_timer_event(entry, &Event::Timer { node, index }, popped) {
                     return false;
                 }
 
@@ -475,7 +462,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
                 let popped = core.clients[client.index()]
                     .timers
                     .pop(index, entry.sequence);
-                if !core.begin_timer_event(entry, popped) {
+                if !core.begin_timer_event(entry, &Event::ClientTimer { client, index }, popped) {
                     return false;
                 }
 
@@ -486,7 +473,13 @@ impl<P: Process, C: Client<P>> World<P, C> {
                 journal,
                 incarnation,
             } => {
-                core.begin_event_without_payload(entry);
+                let event = Event::SyncEnd {
+                    node,
+                    journal,
+                    incarnation,
+                };
+                core.begin_event_without_payload(entry, &event);
+
                 if core.nodes[node.index()].is_incarnation_running(incarnation) {
                     self.handle_disk_sync_end(node, journal, observer);
                 }
@@ -993,41 +986,27 @@ impl<P: Process, C> World<P, C> {
         }
     }
 
+    #[inline(never)]
     fn send_waiting_messages<O: Observer<P>>(&mut self, node: NodeId, observer: &mut O) {
         loop {
             let state = &mut self.core.nodes[node.index()];
             let writes = state.writes.get_or_init();
             state.flags.has_write_barrier = !writes.barrier.is_empty();
 
-            let Some(output) = writes.peek_output_if_writes_are_durable() else {
-                break;
-            };
-
             // The monitor reads an observation in place, which saves a copy.
-            if let DelayedOutput::Observation(observation) = output {
+            while let Some(DelayedOutput::Observation(observation)) =
+                writes.peek_output_if_writes_are_durable()
+            {
                 observer.on_observation(self.core.now, node, observation);
-                writes.delayed.pop_front();
-                continue;
+                writes.remove_observation();
+            }
+            if writes.peek_output_if_writes_are_durable().is_none() {
+                return;
             }
 
-            let core = &mut self.core;
-            let from = node;
-            match core.nodes[node.index()]
-                .writes
-                .get_or_init()
-                .delayed
-                .pop_front()
-            {
+            match writes.delayed.pop_front() {
                 Some((_, DelayedOutput::Message { to, message })) => {
-                    let sent = core.count_message(from, to, &message);
-                    match core.reserve_arrival(sent) {
-                        Some(slot) => slot.fill(Event::Message { from, to, message }),
-                        None => core.send_on_slow_path(
-                            sent,
-                            Event::Message { from, to, message },
-                            observer,
-                        ),
-                    }
+                    self.core.send_message(node, to, message, observer);
                 }
                 Some((
                     _,
@@ -1037,19 +1016,10 @@ impl<P: Process, C> World<P, C> {
                         response,
                     },
                 )) => {
-                    let sent = core.count_response(from, client, &response);
-                    let event = Event::Response {
-                        from,
-                        client,
-                        id,
-                        response,
-                    };
-                    match core.reserve_arrival(sent) {
-                        Some(slot) => slot.fill(event),
-                        None => core.send_on_slow_path(sent, event, observer),
-                    }
+                    self.core
+                        .send_response(node, (client, id), response, observer);
                 }
-                _ => unreachable!("the oldest output is a message or a reply"),
+                other => report_unexpected_kind(other),
             }
         }
     }

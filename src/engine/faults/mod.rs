@@ -265,7 +265,7 @@ impl<P: Process, C> World<P, C> {
 
     /// Reports the moment `previous-fault` to the next fault of the schedule.
     fn continue_burst(&mut self, fault: u32, action: &Action, targets: &[NodeId]) {
-        if !self.core.reports_moments {
+        if !self.core.has_following_fault(fault) {
             return;
         }
 
