@@ -171,13 +171,12 @@ impl LogMonitors {
     }
 
     #[inline(always)]
-    fn check_event(&mut self, at: SimTime, node: NodeId, event: &LogEvent) {
-        self.earlier.record(node, event);
-        let removed = self.find_removed_entry(node, event);
+    fn check_event(&mut self, at: SimTime, node: NodeId, event: LogEvent) {
+        let removed = self.find_removed_entry(node, &event);
         let last_index_before = self.logs[node.index()].last_index();
-        let updated = self.update_log(node, event);
-        self.events.count_node_event(node, event, removed);
-        self.election.observe(at, node, event);
+        let updated = self.update_log(node, &event);
+        self.events.count_node_event(node, &event, removed);
+        self.election.observe(at, node, &event);
 
         let step = ObservedEvent {
             node,
@@ -189,6 +188,11 @@ impl LogMonitors {
             earlier: &self.earlier,
         };
         self.invariants.check(at, &step, &mut self.violations);
+    }
+
+    #[inline(never)]
+    fn check_rare_event(&mut self, at: SimTime, node: NodeId, event: LogEvent) {
+        self.check_event(at, node, event);
     }
 
     /// Returns the first entry that `event` will remove from the log of `node`.
@@ -312,12 +316,41 @@ impl LogEvent {
 
 impl Monitor<LogEvent> for LogMonitors {
     fn observe(&mut self, at: SimTime, node: NodeId, event: &LogEvent) {
-        // Nearly all events append or apply an entry. If the compiler knows the kind of the event,
-        // it omits the checks that ignore this kind.
-        match event {
-            LogEvent::Appended { .. } => self.check_event(at, node, event),
-            LogEvent::Applied { .. } => self.check_event(at, node, event),
-            _ => self.check_event(at, node, event),
+        self.earlier.record(node, event);
+
+        // Nearly all events append, commit or apply an entry. If the compiler knows the kind of the
+        // event, it omits the checks that ignore this kind. It would merge arms that pass `*event`.
+        match *event {
+            LogEvent::Appended {
+                index,
+                term,
+                digest,
+            } => {
+                let event = LogEvent::Appended {
+                    index,
+                    term,
+                    digest,
+                };
+                self.check_event(at, node, event);
+            }
+            LogEvent::Committed { index, term } => {
+                self.check_event(at, node, LogEvent::Committed { index, term });
+            }
+            LogEvent::Applied {
+                index,
+                term,
+                digest,
+                state,
+            } => {
+                let event = LogEvent::Applied {
+                    index,
+                    term,
+                    digest,
+                    state,
+                };
+                self.check_event(at, node, event);
+            }
+            _ => self.check_rare_event(at, node, *event),
         }
     }
 
@@ -351,9 +384,12 @@ impl Monitor<LogEvent> for LogMonitors {
     }
 }
 
+/// Functions that are not inlined take a copy. The compiler then knows that they leave the kind of
+/// the event unchanged.
+#[derive(Clone, Copy)]
 pub(super) struct ObservedEvent<'a> {
     pub(super) node: NodeId,
-    pub(super) event: &'a LogEvent,
+    pub(super) event: LogEvent,
     /// The logs of all nodes after the event. Paxos nodes report no logs.
     pub(super) logs: &'a [NodeLog],
     pub(super) last_index_before: u64,
@@ -449,18 +485,21 @@ impl Invariant for ElectionSafety {
         let LogEvent::Role {
             role: Role::Leader,
             term,
-        } = *step.event
+        } = step.event
         else {
             return Ok(());
         };
 
         let first = *self.leaders.get_or_insert_with(term, || step.node);
-        ensure(first == step.node, || {
-            let message = format!("term {term} has two leaders: {first} and {}", step.node);
-            Evidence::new("two-leaders", message)
-                .with_nodes([first, step.node])
-                .with_clash(step.find_election(first, term))
-        })
+        if first == step.node {
+            return Ok(());
+        }
+
+        let node = step.node;
+        let message = format!("term {term} has two leaders: {first} and {node}");
+        Err(Evidence::new("two-leaders", message)
+            .with_nodes([first, node])
+            .with_clash(step.find_election(first, term)))
     }
 }
 
@@ -504,7 +543,7 @@ impl Invariant for LogMatching {
         }
 
         let node = step.node;
-        let LogEvent::Appended { index, term, .. } = *step.event else {
+        let LogEvent::Appended { index, term, .. } = step.event else {
             return Ok(());
         };
         let Some(entry) = step.logs[node.index()].entry(index) else {
@@ -521,22 +560,38 @@ impl Invariant for LogMatching {
             return Ok(());
         };
 
-        ensure(first.entry.prefix == entry.prefix, || {
-            let both = format!(
-                "{} and {node} both hold an entry of term {term} at index {index}",
-                first.node
-            );
-            let appended = step.earlier.find_first(|holder, event| {
-                holder == first.node
-                    && matches!(*event, LogEvent::Appended { index: i, term: t, .. } if (i, t) == (index, term))
-            });
+        if first.entry.prefix == entry.prefix {
+            return Ok(());
+        }
 
-            let message = format!("{both}, but their logs differ up to it");
-            Evidence::new("logs-differ", message)
-                .with_nodes([first.node, node])
-                .with_clash(appended)
-        })
+        Err(describe_different_logs(
+            step.earlier,
+            [first.node, node],
+            index,
+            term,
+        ))
     }
+}
+
+#[cold]
+fn describe_different_logs(
+    earlier: &Observations<LogEvent>,
+    [first, node]: [NodeId; 2],
+    index: u64,
+    term: u64,
+) -> Evidence {
+    let both = format!("{first} and {node} both hold an entry of term {term} at index {index}");
+    let appended = earlier.find_first(|holder, event| {
+        holder == first
+            && matches!(*event, LogEvent::Appended { index: i, term: t, .. } if (i, t) == (index, term))
+    });
+
+    Evidence::new(
+        "logs-differ",
+        format!("{both}, but their logs differ up to it"),
+    )
+    .with_nodes([first, node])
+    .with_clash(appended)
 }
 
 /// Leader completeness (Raft §5.4).
@@ -567,12 +622,12 @@ impl Invariant for LeaderCompleteness {
 
     #[inline(always)]
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
-        match *step.event {
+        match step.event {
             LogEvent::Role {
                 role: Role::Leader,
                 term,
-            } => self.on_election(step, term)?,
-            LogEvent::Committed { index, term } => self.on_log_commit(step, index, term)?,
+            } => self.on_election(*step, term)?,
+            LogEvent::Committed { index, term } => self.on_log_commit(*step, index, term)?,
             LogEvent::Recovered => self.leaders.retain(|(_, leader)| *leader != step.node),
             _ => {}
         }
@@ -582,7 +637,7 @@ impl Invariant for LeaderCompleteness {
 }
 
 impl LeaderCompleteness {
-    fn on_election(&mut self, step: &ObservedEvent<'_>, term: u64) -> Result<(), Evidence> {
+    fn on_election(&mut self, step: ObservedEvent<'_>, term: u64) -> Result<(), Evidence> {
         let node = step.node;
         self.leaders.retain(|(_, leader)| *leader != node);
         self.leaders.push((term, node));
@@ -592,14 +647,14 @@ impl LeaderCompleteness {
 
         // By log matching, a leader with the last committed entry has all earlier entries.
         match self.committed.iter().rposition(is_earlier) {
-            Some(last) => self.check_leader_log(step, node, term, last as u64 + 1),
+            Some(last) => self.check_leader_log(&step, node, term, last as u64 + 1),
             None => Ok(()),
         }
     }
 
     fn on_log_commit(
         &mut self,
-        step: &ObservedEvent<'_>,
+        step: ObservedEvent<'_>,
         index: u64,
         term: u64,
     ) -> Result<(), Evidence> {
@@ -630,7 +685,7 @@ impl LeaderCompleteness {
         }
 
         if (1..=known).contains(&index) {
-            self.check_leader_log(step, node, term, index)?;
+            self.check_leader_log(&step, node, term, index)?;
             let entries = self.committed[..index as usize].iter_mut().rev().flatten();
             for entry in entries.take_while(|entry| entry.term > term) {
                 entry.term = term;
@@ -639,7 +694,7 @@ impl LeaderCompleteness {
 
         for &(elected, leader) in &self.leaders {
             if elected > term {
-                self.check_leader_log(step, leader, elected, index)?;
+                self.check_leader_log(&step, leader, elected, index)?;
             }
         }
 
@@ -717,7 +772,7 @@ impl Invariant for LeaderAppendOnly {
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
         let log = &step.logs[step.node.index()];
         let last = step.last_index_before;
-        let (kind, change) = match *step.event {
+        let (kind, change) = match step.event {
             _ if log.first_own_index.is_none() => return Ok(()),
             LogEvent::Appended { index, .. } if index <= last => (
                 "replaced-entry",
@@ -734,10 +789,11 @@ impl Invariant for LeaderAppendOnly {
             _ => return Ok(()),
         };
 
-        let message = format!("{} leads term {} and {change}", step.node, log.term);
+        let node = step.node;
+        let message = format!("{node} leads term {} and {change}", log.term);
         Err(Evidence::new(kind, message)
-            .with_nodes([step.node])
-            .with_clash(step.find_election(step.node, log.term)))
+            .with_nodes([node])
+            .with_clash(step.find_election(node, log.term)))
     }
 }
 
@@ -798,7 +854,7 @@ impl Invariant for OnePendingMembershipChange {
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
         let node = step.node;
         let changes = &mut self.changes[step.node.index()];
-        match *step.event {
+        match step.event {
             LogEvent::Recovered | LogEvent::Restored { .. } => changes.clear(),
             LogEvent::Committed { index, .. } => self.committed = self.committed.max(index),
             LogEvent::Appended { index, .. } => {
@@ -865,10 +921,12 @@ impl NodeLog {
     ) -> Result<(), (&'static str, String)> {
         match *event {
             LogEvent::Recovered => {
+                self.entries.clear();
                 *self = NodeLog {
                     term: self.term,
+                    entries: std::mem::take(&mut self.entries),
                     ..NodeLog::default()
-                }
+                };
             }
             LogEvent::Role { role, term } => {
                 let first = self.last_index() + 1;

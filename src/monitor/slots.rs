@@ -134,7 +134,31 @@ struct SlotState {
     /// The first value that a node has learned, and this node.
     learned: Option<(u64, NodeId)>,
     /// One entry for each ballot in which an acceptor has accepted a value.
-    votes: Vec<BallotAcceptances>,
+    votes: SlotVotes,
+}
+
+/// Most slots have only one ballot, which needs no allocation.
+#[derive(Clone, Default, Debug)]
+struct SlotVotes {
+    first: Option<BallotAcceptances>,
+    later: Vec<BallotAcceptances>,
+}
+
+impl SlotVotes {
+    fn push(&mut self, votes: BallotAcceptances) {
+        match self.first {
+            None => self.first = Some(votes),
+            Some(_) => self.later.push(votes),
+        }
+    }
+
+    fn iter(&self) -> impl Iterator<Item = &BallotAcceptances> {
+        self.first.iter().chain(&self.later)
+    }
+
+    fn iter_mut(&mut self) -> impl Iterator<Item = &mut BallotAcceptances> {
+        self.first.iter_mut().chain(&mut self.later)
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -380,7 +404,7 @@ impl SlotMonitors {
 
         let step = ObservedEvent {
             node,
-            event: &event,
+            event,
             logs: &[],
             last_index_before: 0,
             removed: None,

@@ -1,7 +1,7 @@
 //! Invariants of replicated state machines.
 
 use super::log::{Invariant, ObservedEvent};
-use super::{Evidence, LogEvent, ensure};
+use super::{Evidence, LogEvent, Observations};
 use crate::base::keys::CheckSpec;
 use crate::base::{NodeId, SimTime};
 
@@ -38,7 +38,7 @@ impl Invariant for StateMachineSafety {
             std::mem::replace(&mut self.has_just_started[node.index()], has_started);
         let last_applied = &mut self.last_applied[node.index()];
 
-        match *step.event {
+        match step.event {
             LogEvent::Recovered => *last_applied = 0,
             LogEvent::Restored { index, .. } => {
                 *last_applied = index;
@@ -68,40 +68,57 @@ impl Invariant for StateMachineSafety {
             } => {
                 let before = std::mem::replace(last_applied, index);
                 if index != before + 1 {
-                    let message =
-                        format!("{node} applied index {index} right after index {before}");
-                    let previous = step.earlier.find_last(|other, event| {
-                        use LogEvent::{Applied, Recovered, Restored};
-                        other == node
-                            && matches!(event, Applied { .. } | Restored { .. } | Recovered)
-                    });
-                    return Err(Evidence::new("out-of-order", message)
-                        .with_nodes([node])
-                        .with_clash(previous));
+                    return Err(describe_skipped_index(step.earlier, node, [before, index]));
                 }
 
-                let stored = record_first_value(&mut self.applied, index, (term, digest, node));
-                let (first_term, first_digest, first) = stored;
-                return ensure((first_term, first_digest) == (term, digest), || {
-                    let other = format!("{node} applied a different entry of term {term}");
-                    let message = format!(
-                        "at index {index}, {first} applied an entry of term {first_term}, but \
-                         {other}"
-                    );
-                    let applied = step.earlier.find_first(
-                        |_, event| matches!(*event, LogEvent::Applied { index: own, .. } if own == index),
-                    );
-
-                    Evidence::new("different-commands", message)
-                        .with_nodes([first, node])
-                        .with_clash(applied)
-                });
+                let (first_term, first_digest, first) =
+                    record_first_value(&mut self.applied, index, (term, digest, node));
+                if (first_term, first_digest) != (term, digest) {
+                    let entries = [(first, first_term), (node, term)];
+                    return Err(describe_different_commands(step.earlier, index, entries));
+                }
             }
             _ => {}
         }
 
         Ok(())
     }
+}
+
+#[cold]
+fn describe_skipped_index(
+    earlier: &Observations<LogEvent>,
+    node: NodeId,
+    [before, index]: [u64; 2],
+) -> Evidence {
+    use LogEvent::{Applied, Recovered, Restored};
+
+    let message = format!("{node} applied index {index} right after index {before}");
+    let previous = earlier.find_last(|other, event| {
+        other == node && matches!(event, Applied { .. } | Restored { .. } | Recovered)
+    });
+
+    Evidence::new("out-of-order", message)
+        .with_nodes([node])
+        .with_clash(previous)
+}
+
+#[cold]
+fn describe_different_commands(
+    earlier: &Observations<LogEvent>,
+    index: u64,
+    [(first, first_term), (node, term)]: [(NodeId, u64); 2],
+) -> Evidence {
+    let other = format!("{node} applied a different entry of term {term}");
+    let message =
+        format!("at index {index}, {first} applied an entry of term {first_term}, but {other}");
+    let applied = earlier.find_first(
+        |_, event| matches!(*event, LogEvent::Applied { index: own, .. } if own == index),
+    );
+
+    Evidence::new("different-commands", message)
+        .with_nodes([first, node])
+        .with_clash(applied)
 }
 
 #[derive(Clone, Default, Debug)]
@@ -120,36 +137,53 @@ impl Invariant for ReplicaEquality {
     #[inline(always)]
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
         let node = step.node;
-        match *step.event {
+        match step.event {
             LogEvent::Applied { index, state, .. } | LogEvent::Restored { index, state, .. }
                 if index > 0 =>
             {
                 let (first_state, first) =
                     record_first_value(&mut self.states, index, (state, node));
-                ensure(first_state == state, || {
-                    let message = if node == first {
-                        format!("after index {index}, {node} has another state than it had before")
-                    } else {
-                        format!("after index {index}, the states of {node} and {first} differ")
-                    };
-                    let reported = step.earlier.find_first(|_, event| match *event {
-                        LogEvent::Applied {
-                            index: own, state, ..
-                        }
-                        | LogEvent::Restored {
-                            index: own, state, ..
-                        } => (own, state) == (index, first_state),
-                        _ => false,
-                    });
+                if first_state == state {
+                    return Ok(());
+                }
 
-                    Evidence::new("states-differ", message)
-                        .with_nodes([first, node])
-                        .with_clash(reported)
-                })
+                Err(describe_different_states(
+                    step.earlier,
+                    [first, node],
+                    index,
+                    first_state,
+                ))
             }
             _ => Ok(()),
         }
     }
+}
+
+#[cold]
+fn describe_different_states(
+    earlier: &Observations<LogEvent>,
+    [first, node]: [NodeId; 2],
+    index: u64,
+    first_state: u64,
+) -> Evidence {
+    let message = if node == first {
+        format!("after index {index}, {node} has another state than it had before")
+    } else {
+        format!("after index {index}, the states of {node} and {first} differ")
+    };
+    let reported = earlier.find_first(|_, event| match *event {
+        LogEvent::Applied {
+            index: own, state, ..
+        }
+        | LogEvent::Restored {
+            index: own, state, ..
+        } => (own, state) == (index, first_state),
+        _ => false,
+    });
+
+    Evidence::new("states-differ", message)
+        .with_nodes([first, node])
+        .with_clash(reported)
 }
 
 #[inline(always)]
@@ -168,7 +202,13 @@ pub(super) fn entry_or_default<T: Default>(list: &mut Vec<T>, index: u64) -> &mu
 
 #[inline(never)]
 fn extend_to_place<T: Default>(list: &mut Vec<T>, place: usize) {
-    list.resize_with(place + 1, T::default);
+    // An absurd place must fail at once, and not after the loop has filled the memory.
+    list.reserve(place + 1 - list.len());
+
+    // The list usually grows by one place, for which `resize` is several times slower.
+    while list.len() <= place {
+        list.push(T::default());
+    }
 }
 
 /// The check whose result [`Monitor::convergence`](super::Monitor::convergence) returns.
