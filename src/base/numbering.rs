@@ -66,7 +66,7 @@ struct OuterGroup(Option<GroupNames>);
 impl Drop for OuterGroup {
     #[inline]
     fn drop(&mut self) {
-        GROUP.set(self.0.take());
+        GROUP.replace(self.0.take());
     }
 }
 

@@ -47,21 +47,18 @@ impl<R> Boot<R> {
         journal: JournalId,
         on_corruption: OnCorruption,
     ) -> RecoveredJournal<R> {
-        let stored = self.take(journal);
-        let mut records = Vec::with_capacity(stored.len());
-        let mut has_lost_records = false;
+        let mut stored = self.take(journal);
 
-        for record in stored {
-            match (record, on_corruption) {
-                (Ok(record), _) => records.push(record),
-                (Err(Damaged::Torn), _) | (Err(Damaged::Corrupt), OnCorruption::Ignore) => {}
-                (Err(Damaged::Corrupt), OnCorruption::Skip) => has_lost_records = true,
-                (Err(Damaged::Corrupt), OnCorruption::Stop) => {
-                    has_lost_records = true;
-                    break;
-                }
-            }
+        let corrupt = stored
+            .iter()
+            .position(|record| matches!(record, Err(Damaged::Corrupt)));
+        if let (Some(corrupt), OnCorruption::Stop) = (corrupt, on_corruption) {
+            stored.truncate(corrupt);
         }
+
+        let has_lost_records = corrupt.is_some() && on_corruption != OnCorruption::Ignore;
+        // Unlike `flatten`, `filter_map` reuses the memory of the list.
+        let records = stored.into_iter().filter_map(Result::ok).collect();
 
         RecoveredJournal {
             records,

@@ -137,7 +137,11 @@ fn execute(store: &mut HashTable<u32, i64>, evidence: &mut Option<Evidence>, op:
             key, new: value, ..
         }
         | KvOp::Create { key, value } => {
-            let before = store.insert(key, value);
+            // An insertion also checks the capacity, and most keys exist.
+            let before = match store.get_mut(&key) {
+                Some(stored) => Some(std::mem::replace(stored, value)),
+                None => store.insert(key, value),
+            };
             if let Some(Evidence { digest, lineage }) = evidence {
                 lineage.add_write(key, value);
                 let before = before.map_or(0, |before| hash_key_value_pair(key, before));

@@ -32,6 +32,10 @@ impl<T> ReadQueue<T> {
         self.queued.push(read);
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.queued.is_empty() && self.in_round.is_empty()
+    }
+
     /// Returns true if reads wait for the next round, and the current round has no reads left.
     pub(crate) fn can_start_round(&self) -> bool {
         !self.queued.is_empty() && self.in_round.is_empty()

@@ -48,6 +48,7 @@ pub enum CommandBatch<T> {
 }
 
 impl<T: Clone> CommandBatch<T> {
+    #[inline(always)]
     pub fn as_slice(&self) -> &[T] {
         match self {
             CommandBatch::None => &[],
@@ -56,6 +57,7 @@ impl<T: Clone> CommandBatch<T> {
         }
     }
 
+    #[inline(always)]
     pub fn len(&self) -> usize {
         self.as_slice().len()
     }
@@ -64,6 +66,7 @@ impl<T: Clone> CommandBatch<T> {
         matches!(self, CommandBatch::None)
     }
 
+    #[inline(always)]
     pub fn skip(&self, count: usize) -> Self {
         let rest = self.as_slice().get(count..).unwrap_or(&[]);
         if count == 0 {

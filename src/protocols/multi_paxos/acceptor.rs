@@ -148,15 +148,15 @@ impl<M: StateMachine> MultiPaxos<M> {
         if slot <= self.applied {
             return false;
         }
-        let Some((old, known)) = self.log.command_in_slot(slot) else {
+        let Some((old, known)) = self.log.get(slot) else {
             return true;
         };
 
         assert!(
-            old != ballot || known == *command,
+            *old != ballot || known == command,
             "a ballot has at most one command for a slot"
         );
-        old < ballot
+        *old < ballot
     }
 
     fn follow_leader(&mut self, leader: NodeId, ballot: Ballot, ctx: &mut Context<Self>) {
@@ -175,6 +175,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         self.arm_election_timer(ctx);
     }
 
+    #[inline]
     pub(super) fn store_accepted_commands(
         &mut self,
         ballot: Ballot,
@@ -241,24 +242,27 @@ impl<C: Clone> SlotLog<C> {
         Slot(self.base.0 + self.slots.len() as u64)
     }
 
+    #[inline]
     pub fn command_in_slot(&self, slot: Slot) -> Option<(Ballot, Command<C>)> {
-        self.slots
-            .get(slot.position_after(self.base)?)
-            .cloned()
-            .flatten()
+        self.get(slot).cloned()
     }
 
-    #[inline]
+    #[inline(always)]
     pub fn store_command(&mut self, slot: Slot, ballot: Ballot, command: Command<C>) {
         let Some(index) = slot.position_after(self.base) else {
             return;
         };
 
+        if let Some(stored) = self.slots.get_mut(index) {
+            *stored = Some((ballot, command));
+            return;
+        }
+
         // The log usually grows by one slot, for which `resize` is several times slower.
-        while index >= self.slots.len() {
+        while self.slots.len() < index {
             self.slots.push_back(None);
         }
-        self.slots[index] = Some((ballot, command));
+        self.slots.push_back(Some((ballot, command)));
     }
 
     pub fn proposals_after_slot(&self, slot: Slot) -> impl Iterator<Item = Proposal<C>> + '_ {
@@ -302,6 +306,21 @@ impl<C: Clone> SlotLog<C> {
         let removed = slot.entries_since(self.base) as usize;
         self.slots.drain(..removed.min(self.slots.len()));
         self.base = self.base.max(slot);
+    }
+
+    /// Removes all commands. The log continues after `base`.
+    pub(super) fn clear(&mut self, base: Slot) {
+        self.base = base;
+        self.slots.clear();
+    }
+
+    pub(super) fn reserve(&mut self, slots: usize) {
+        self.slots.reserve(slots);
+    }
+
+    #[inline]
+    pub(super) fn get(&self, slot: Slot) -> Option<&(Ballot, Command<C>)> {
+        self.slots.get(slot.position_after(self.base)?)?.as_ref()
     }
 }
 

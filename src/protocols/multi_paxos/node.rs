@@ -417,6 +417,9 @@ impl<M: StateMachine> MultiPaxos<M> {
         };
         let journal = boot.recover(JournalId::default(), on_corruption);
 
+        // Most records contain one command.
+        self.log.reserve(journal.records.len());
+
         let mut last_chosen = Slot(0);
         for record in journal.records {
             let chosen = match record {
@@ -449,8 +452,7 @@ impl<M: StateMachine> MultiPaxos<M> {
                         base <= snapshot.covers.last,
                         "a snapshot covers all truncated slots"
                     );
-                    self.log = SlotLog::default();
-                    self.log.remove_slots_up_to(base);
+                    self.log.clear(base);
                     self.restore_snapshot(snapshot);
                     self.applied
                 }

@@ -290,8 +290,8 @@ impl<M: StateMachine> MultiPaxos<M> {
         );
         let ballot = self
             .log
-            .command_in_slot(slot)
-            .map_or(Ballot::NONE, |(ballot, _)| ballot);
+            .get(slot)
+            .map_or(Ballot::NONE, |(ballot, _)| *ballot);
         self.log.store_command(slot, ballot, command);
     }
 

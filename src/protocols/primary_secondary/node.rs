@@ -489,12 +489,17 @@ impl<R: DataNode, G: SupervisorProtocol> PrimarySecondary<R, G> {
             return;
         };
 
-        let own_client = ClientId(ctx.id().0);
+        let own_client = ClientId(scope.id.0);
         loop {
-            let responses = scope.local_responses.take();
+            let responses = scope.local_responses.get_mut();
             ctx.run_process(&ReplicaOutputWrapper, |ctx: &mut Context<R>| {
                 supervisor.update_leadership(group.leads(), ctx);
-                for (request_id, response) in responses {
+
+                // Most handlers cause no response, and even an empty `drain` takes time.
+                if responses.is_empty() {
+                    return;
+                }
+                for (request_id, response) in responses.drain(..) {
                     supervisor.on_response(request_id, response, ctx);
                 }
             });

@@ -515,6 +515,11 @@ impl<M: StateMachine> Replica<M> {
                 .min()
                 .unwrap_or(u64::MAX),
             ReplicationMode::SemiSynchronous => {
+                // The usual quorum of one secondary needs no list.
+                if acks == 1 {
+                    return self.other_replicas().map(reached).max().unwrap_or(0);
+                }
+
                 let mut values: Vec<u64> = self.other_replicas().map(reached).collect();
                 values.sort_unstable_by(|one, other| other.cmp(one));
                 let last = (acks as usize).checked_sub(1);
@@ -607,14 +612,16 @@ impl<M: StateMachine> Replica<M> {
         let at_start = &self.assignment_at_start;
         let has_restarted = (at_start.epoch, at_start.primary) == (self.epoch, Some(self.id));
         let forgets = self.config.bugs.has_bug(Bug::ForgetsFollowers) && has_restarted;
-        let is_forgotten =
-            |node: &NodeId| forgets && primary.progress[node.index()].incarnation == 0;
-        let secondaries = set
-            .difference(primary.ignored)
-            .without_node(self.id)
-            .iter(self.config.replicas);
+        let is_forgotten = |node: &NodeId| primary.progress[node.index()].incarnation == 0;
+        let secondaries = set.difference(primary.ignored).without_node(self.id);
+        if !forgets {
+            return secondaries.intersection(NodeSet::from_node_count(self.config.replicas));
+        }
 
-        secondaries.filter(|node| !is_forgotten(node)).collect()
+        secondaries
+            .iter(self.config.replicas)
+            .filter(|node| !is_forgotten(node))
+            .collect()
     }
 
     fn remove_slow_secondaries(&mut self, ctx: &mut Context<Self>) {

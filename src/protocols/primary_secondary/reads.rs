@@ -27,7 +27,7 @@ impl<M: StateMachine> Replica<M> {
     }
 
     pub(super) fn confirm_reads(&mut self, ctx: &mut Context<Self>) {
-        loop {
+        while matches!(&self.role, Role::Primary(primary) if !primary.reads.is_empty()) {
             let confirmed = self.last_confirmed_round();
             let Role::Primary(primary) = &mut self.role else {
                 return;

@@ -62,12 +62,17 @@ impl<C: Clone> Log<C> {
         self.entries.last().map_or(self.base.1, |entry| entry.term)
     }
 
-    #[inline]
+    #[inline(always)]
     pub fn term_at_index(&self, index: LogIndex) -> Option<Term> {
         match index.position_after(self.base.0) {
             Some(position) => self.entries.get(position).map(|entry| entry.term),
             None => (index == self.base.0).then_some(self.base.1),
         }
+    }
+
+    #[inline]
+    pub(super) fn entry(&self, index: LogIndex) -> Option<&Entry<C>> {
+        self.entries.get(index.position_after(self.base.0)?)
     }
 
     #[inline]
@@ -79,7 +84,7 @@ impl<C: Clone> Log<C> {
         &rest[..rest.len().min(max)]
     }
 
-    #[inline]
+    #[inline(always)]
     pub fn replace_entries_from(&mut self, first: LogIndex, entries: &[Entry<C>]) {
         let position = first.position_after(self.base.0);
         let Some(position) = position.filter(|at| *at <= self.entries.len()) else {

@@ -539,6 +539,9 @@ impl<M: StateMachine> Raft<M> {
         };
         let journal = boot.recover(JournalId::default(), on_corruption);
 
+        // Most records contain one entry.
+        self.log.entries.reserve(journal.records.len());
+
         let mut commit_index = LogIndex(0);
         for record in journal.records {
             match record {
@@ -553,10 +556,8 @@ impl<M: StateMachine> Raft<M> {
                     } else {
                         base
                     };
-                    self.log = Log {
-                        base,
-                        ..Log::default()
-                    };
+                    self.log.base = base;
+                    self.log.entries.clear();
                     commit_index = snapshot.covers.last_index;
                     self.restore_snapshot(snapshot);
                 }

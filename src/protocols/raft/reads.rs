@@ -118,7 +118,14 @@ impl<M: StateMachine> Raft<M> {
         self.confirm_queued_reads(ctx);
     }
 
+    #[inline(always)]
     pub(super) fn confirm_queued_reads(&mut self, ctx: &mut Context<Self>) {
+        if matches!(&self.role, Role::Leader(leader) if leader.reads.queue.can_start_round()) {
+            self.start_round_of_reads(ctx);
+        }
+    }
+
+    fn start_round_of_reads(&mut self, ctx: &mut Context<Self>) {
         let skips_noop = self.has_bug(Bug::ReadsBeforeNoop);
         let Role::Leader(leader) = &mut self.role else {
             return;
@@ -126,7 +133,7 @@ impl<M: StateMachine> Raft<M> {
 
         let reads = &mut leader.reads;
         let knows_commit = self.commit_index >= leader.noop_index || skips_noop;
-        if !reads.queue.can_start_round() || !knows_commit {
+        if !knows_commit {
             return;
         }
 
@@ -166,6 +173,10 @@ impl<M: StateMachine> Raft<M> {
             scratch,
             ..
         } = &mut **leader;
+        if reads.unconfirmed_rounds.is_empty() && reads.queue.reads_in_round().is_empty() {
+            return self.confirm_queued_reads(ctx);
+        }
+
         let members = self.membership.active_members;
         let round = |node: NodeId| progress[node.index()].round;
         let confirmed = members.find_quorum_value(self.config.nodes, scratch, round);

@@ -427,7 +427,9 @@ impl<M: StateMachine> Raft<M> {
         match result {
             AppendResult::Matched(index) => {
                 self.on_log_match(from, index, ctx);
-                self.resign_if_removed(from, response, ctx);
+                if matches!(&self.role, Role::Leader(leader) if leader.resign_round.is_some()) {
+                    self.resign_if_removed(from, response, ctx);
+                }
             }
             AppendResult::Conflict {
                 prev_index,
@@ -561,21 +563,14 @@ impl<M: StateMachine> Raft<M> {
         assert!(index <= self.log.last_index(), "commit_index <= last_index");
         self.commit_index = self.commit_index.max(index);
 
-        while self.last_applied < self.commit_index {
-            let next = self.last_applied.next();
-            let Some(entry) = self.log.entries_from(next, 1).first().cloned() else {
-                break;
-            };
-
-            self.last_applied = next;
-            let response = self.apply(&entry, ctx);
-            if ctx.has_monitors() {
-                self.emit_applied_event(next, &entry, ctx);
-            }
+        while self.last_applied < self.commit_index
+            && self.log.entry(self.last_applied.next()).is_some()
+        {
+            let response = self.apply_next_entry(ctx);
 
             if let Role::Leader(leader) = &mut self.role
                 && let Some(&(proposed, (client, id))) = leader.proposals.front()
-                && proposed == next
+                && proposed == self.last_applied
             {
                 leader.proposals.pop_front();
                 if let Some(response) = response {
@@ -592,14 +587,18 @@ impl<M: StateMachine> Raft<M> {
         }
     }
 
-    fn apply(
-        &mut self,
-        entry: &Entry<M::Command>,
-        ctx: &Context<Self>,
-    ) -> Option<LogResponse<M::Answer>> {
+    #[inline(always)]
+    fn apply_next_entry(&mut self, ctx: &mut Context<Self>) -> Option<LogResponse<M::Answer>> {
+        let index = self.last_applied.next();
+        let entry = self
+            .log
+            .entry(index)
+            .expect("the caller has found the entry");
+        self.last_applied = index;
+
         let is_due = || ctx.now().since(self.session_expired_at) > SimDuration::from_secs(1);
         match entry.command {
-            Command::Configure(_) => self.membership.activate_configuration(self.last_applied),
+            Command::Configure(_) => self.membership.activate_configuration(index),
             Command::Kv(_) if self.has_bug(Bug::SessionsByClock) && is_due() => {
                 self.session_expired_at = ctx.now();
                 if let Some(sessions) = self.machine.sessions_mut() {
@@ -609,26 +608,20 @@ impl<M: StateMachine> Raft<M> {
             _ => {}
         }
 
-        entry.command.apply(
-            &mut self.machine,
-            self.config.bugs.has_bug(Bug::RepeatsCommands),
-        )
-    }
+        let repeats_commands = self.has_bug(Bug::RepeatsCommands);
+        let response = entry.command.apply(&mut self.machine, repeats_commands);
 
-    #[inline]
-    fn emit_applied_event(
-        &self,
-        index: LogIndex,
-        entry: &Entry<M::Command>,
-        ctx: &mut Context<Self>,
-    ) {
-        let (_, members) = self.membership.configuration_at_index(index);
-        ctx.observe(LogEvent::Applied {
-            index: index.0,
-            term: entry.term.0,
-            digest: entry.command.digest(),
-            state: state_digest(&self.machine, &members),
-        });
+        if ctx.has_monitors() {
+            let (_, members) = self.membership.configuration_at_index(index);
+            ctx.observe(LogEvent::Applied {
+                index: index.0,
+                term: entry.term.0,
+                digest: entry.command.digest(),
+                state: state_digest(&self.machine, &members),
+            });
+        }
+
+        response
     }
 
     /// `commit` is the commit index when the node appends the entries.

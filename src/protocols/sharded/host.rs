@@ -50,6 +50,8 @@ pub(super) struct MemberSlot<Q: Process> {
     pub(super) journal: JournalId,
     /// The timers that fire with the next heartbeat of the server. No timer is listed twice.
     pub(super) heartbeat_timers: Vec<Q::Timer>,
+    /// The responses of the member's latest handler.
+    pub(super) responses: Vec<(ClientId, RequestId, Q::Response)>,
 }
 
 impl<Q: Process> MemberSlot<Q> {
@@ -58,39 +60,55 @@ impl<Q: Process> MemberSlot<Q> {
             id,
             journal,
             heartbeat_timers: Vec::new(),
+            responses: Vec::new(),
         }
     }
 }
 
 /// Converts the outputs of a member with the protocol `Q`, which is either `M` or `G`.
-pub(super) struct Wrappers<M: Process, G: Process, Q: Process> {
-    message: fn(Q::Message) -> AnyMessage<M, G>,
-    record: fn(Q::Record) -> AnyRecord<M, G>,
-    timer: fn(Q::Timer) -> AnyTimer<M, G>,
-    observation: fn(Q::Observation) -> AnyObservation<M, G>,
-    is_heartbeat_timer: fn(Q::Timer) -> bool,
+pub(super) trait MemberKind<M: Process, G: Process, Q: Process> {
+    fn wrap_message(message: Q::Message) -> AnyMessage<M, G>;
+    fn wrap_record(record: Q::Record) -> AnyRecord<M, G>;
+    fn wrap_timer(timer: Q::Timer) -> AnyTimer<M, G>;
+    fn wrap_observation(observation: Q::Observation) -> AnyObservation<M, G>;
+    fn is_heartbeat_timer(timer: Q::Timer) -> bool;
 }
 
-/// The responses that a member sent during a handler.
-pub(super) type Responses<Q> = Vec<(ClientId, RequestId, <Q as Process>::Response)>;
+pub(super) struct MapMember;
+pub(super) struct DataMember;
+
+macro_rules! member_kind {
+    ($Kind:ident: $Q:ident as $Side:ident) => {
+        impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> MemberKind<M, G, $Q>
+            for $Kind
+        {
+            fn wrap_message(message: $Q::Message) -> AnyMessage<M, G> {
+                Either::$Side(message)
+            }
+
+            fn wrap_record(record: $Q::Record) -> AnyRecord<M, G> {
+                Either::$Side(record)
+            }
+
+            fn wrap_timer(timer: $Q::Timer) -> AnyTimer<M, G> {
+                Either::$Side(timer)
+            }
+
+            fn wrap_observation(observation: $Q::Observation) -> AnyObservation<M, G> {
+                Either::$Side(observation)
+            }
+
+            fn is_heartbeat_timer(timer: $Q::Timer) -> bool {
+                $Q::is_heartbeat_timer(timer)
+            }
+        }
+    };
+}
+
+member_kind!(MapMember: M as First);
+member_kind!(DataMember: G as Second);
 
 impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> MemberHost<M, G> {
-    pub(super) const MAP: Wrappers<M, G, M> = Wrappers {
-        message: Either::First,
-        record: Either::First,
-        timer: Either::First,
-        observation: Either::First,
-        is_heartbeat_timer: M::is_heartbeat_timer,
-    };
-
-    pub(super) const DATA: Wrappers<M, G, G> = Wrappers {
-        message: Either::Second,
-        record: Either::Second,
-        timer: Either::Second,
-        observation: Either::Second,
-        is_heartbeat_timer: G::is_heartbeat_timer,
-    };
-
     pub(super) fn new(layout: Arc<Layout>, shares_heartbeats: bool) -> Self {
         MemberHost {
             layout,
@@ -100,24 +118,21 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> MemberHost<M, G> 
         }
     }
 
-    /// Calls `handler` with the context of a member. The caller must send the returned responses.
-    pub(super) fn run_member<Q: Process, T>(
+    /// Calls `handler` with the context of a member. The caller must send `slot.responses`.
+    pub(super) fn run_member<Q: Process, K: MemberKind<M, G, Q>, T>(
         &mut self,
         slot: &mut MemberSlot<Q>,
-        wrappers: &Wrappers<M, G, Q>,
+        kind: K,
         ctx: &mut Context<ShardedNode<M, G>>,
         handler: impl FnOnce(&mut Context<Q>) -> T,
-    ) -> (T, Responses<Q>) {
-        let mut inner = MemberContext {
+    ) -> T {
+        slot.responses.clear();
+        handler(&mut MemberContext {
             outer: ctx,
             host: self,
             slot,
-            wrappers,
-            responses: Vec::new(),
-        };
-        let result = handler(&mut inner);
-
-        (result, inner.responses)
+            _kind: kind,
+        })
     }
 
     pub(super) fn start_batches(&mut self) {
@@ -131,18 +146,22 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> MemberHost<M, G> 
 }
 
 /// The context of one member during one handler. It translates each output for the server.
-struct MemberContext<'a, 'b, M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process> {
+struct MemberContext<
+    'a,
+    'b,
+    M: GroupProtocol<ShardMap>,
+    G: GroupProtocol<ShardStore>,
+    Q: Process,
+    K,
+> {
     outer: &'a mut Context<'b, ShardedNode<M, G>>,
     host: &'a mut MemberHost<M, G>,
     slot: &'a mut MemberSlot<Q>,
-    wrappers: &'a Wrappers<M, G, Q>,
-    /// Responses wait here until the handler ends, so that the server can first report the events
-    /// of the store.
-    responses: Responses<Q>,
+    _kind: K,
 }
 
-impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process>
-    MemberContext<'_, '_, M, G, Q>
+impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process, K: MemberKind<M, G, Q>>
+    MemberContext<'_, '_, M, G, Q, K>
 {
     fn find_server(&self, member: NodeId) -> NodeId {
         self.host.layout.find_server(ReplicaId {
@@ -152,7 +171,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process>
     }
 
     fn is_shared(&self, timer: Q::Timer) -> bool {
-        self.host.shares_heartbeats && (self.wrappers.is_heartbeat_timer)(timer)
+        self.host.shares_heartbeats && K::is_heartbeat_timer(timer)
     }
 
     fn remember_write(&mut self, write: Ticket) -> Ticket {
@@ -161,8 +180,8 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process>
     }
 }
 
-impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process> ProcessHost<Q>
-    for MemberContext<'_, '_, M, G, Q>
+impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process, K: MemberKind<M, G, Q>>
+    ProcessHost<Q> for MemberContext<'_, '_, M, G, Q, K>
 {
     fn now(&self) -> SimTime {
         self.outer.now()
@@ -182,7 +201,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process> Proce
         let message = GroupMessage {
             from,
             to,
-            message: (self.wrappers.message)(message),
+            message: K::wrap_message(message),
         };
 
         match &mut self.host.batches {
@@ -194,13 +213,13 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process> Proce
     }
 
     fn reply(&mut self, client: ClientId, id: RequestId, response: Q::Response) {
-        self.responses.push((client, id, response));
+        self.slot.responses.push((client, id, response));
     }
 
     fn write_record(&mut self, journal: JournalId, record: Q::Record, barrier: bool) -> Ticket {
         assert_eq!(journal, JournalId::default(), "a member has one journal");
 
-        let record = (self.wrappers.record)(record);
+        let record = K::wrap_record(record);
         let write = self.outer.write_record(self.slot.journal, record, barrier);
         self.remember_write(write)
     }
@@ -208,14 +227,14 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process> Proce
     fn compact_journal(&mut self, journal: JournalId, records: Vec<Q::Record>) -> Ticket {
         assert_eq!(journal, JournalId::default(), "a member has one journal");
 
-        let records = records.into_iter().map(self.wrappers.record).collect();
+        let records = records.into_iter().map(K::wrap_record).collect();
         let write = self.outer.compact_journal(self.slot.journal, records);
         self.remember_write(write)
     }
 
     fn set_timer(&mut self, timer: Q::Timer, after: SimDuration) {
         if !self.is_shared(timer) {
-            let timer = Timer::Replica(self.slot.id, (self.wrappers.timer)(timer));
+            let timer = Timer::Replica(self.slot.id, K::wrap_timer(timer));
             self.outer.set_timer(timer, after);
         } else if !self.slot.heartbeat_timers.contains(&timer) {
             self.slot.heartbeat_timers.push(timer);
@@ -225,7 +244,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process> Proce
     fn cancel_timer(&mut self, timer: Q::Timer) {
         self.slot.heartbeat_timers.retain(|other| *other != timer);
 
-        let timer = Timer::Replica(self.slot.id, (self.wrappers.timer)(timer));
+        let timer = Timer::Replica(self.slot.id, K::wrap_timer(timer));
         self.outer.cancel_timer(timer);
     }
 
@@ -238,7 +257,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process> Proce
     }
 
     fn observe(&mut self, observation: Q::Observation) {
-        let observation = (self.wrappers.observation)(observation);
+        let observation = K::wrap_observation(observation);
         self.outer
             .observe(Observation::Replica(self.slot.id, observation));
     }

@@ -12,7 +12,7 @@ use super::shard_map::MapVersion;
 use super::store::{SessionOperation, StoreAnswer};
 use super::{GroupId, Layout, ReplicaId};
 use crate::balancing::{BalancedRequest, Balancer};
-use crate::base::{ClientId, Draw, NodeId, SimTime};
+use crate::base::{ClientId, Draw, HashTable, NodeId, SimTime};
 use crate::process::RequestId;
 use crate::workload::Reply;
 
@@ -29,7 +29,7 @@ pub(super) struct Router {
     balancer: Option<Balancer>,
     /// The latest unanswered operation of each client and [`RequestId::lane`]. An entry stays until
     /// a group answers, or until a retry or a later operation of the lane replaces it.
-    pending: BTreeMap<(ClientId, u32), PendingOperation>,
+    pending: HashTable<(ClientId, u32), PendingOperation>,
     /// The caller must send and remove these outputs after each call.
     pub(super) outbox: Vec<RouterOutput>,
 }
@@ -77,7 +77,7 @@ impl Router {
             map,
             leaders: BTreeMap::new(),
             balancer,
-            pending: BTreeMap::new(),
+            pending: HashTable::new(),
             outbox: Vec::new(),
         }
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::admin::Admin;
 use super::config::{ACTIVATED, FROZEN};
 use super::controller::{Controller, ControllerOutput};
-use super::host::{AnyMessage, AnyRecord, AnyTimer, MemberHost, MemberSlot};
+use super::host::{AnyMessage, AnyRecord, AnyTimer, DataMember, MapMember, MemberHost, MemberSlot};
 use super::message::{GroupMessage, Message, Observation, Origin, Request, Response, Timer};
 use super::node::{NodeConfig, ShardedNode};
 use super::shard_map::MapCommand;
@@ -117,9 +117,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         let map_config = M::create_config(&config.for_map_group());
         let map = ShardMap::new(layout, config);
         let start = |ctx: &mut Context<M>| M::start_member(&map_config, map, boot, ctx);
-        let (process, _) = self
-            .host
-            .run_member(&mut slot, &MemberHost::MAP, ctx, start);
+        let process = self.host.run_member(&mut slot, MapMember, ctx, start);
 
         self.map = Some(Member { slot, process });
     }
@@ -169,9 +167,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         let store = ShardStore::new(served, self.config.bugs, ctx.has_monitors());
 
         let start = |ctx: &mut Context<G>| G::start_member(group_config, store, boot, ctx);
-        let (process, _) = self
-            .host
-            .run_member(&mut slot, &MemberHost::DATA, ctx, start);
+        let process = self.host.run_member(&mut slot, DataMember, ctx, start);
         self.members.push(Member { slot, process });
 
         // The member has applied its committed entries again, and reports their events.
@@ -474,9 +470,8 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
             }
         }
 
-        let ((), responses) = self
-            .host
-            .run_member(slot, &MemberHost::DATA, ctx, |ctx| handler(process, ctx));
+        self.host
+            .run_member(slot, DataMember, ctx, |ctx| handler(process, ctx));
 
         if let Some(store) = process.state_machine()
             && let Some(events) = &mut store.events
@@ -487,7 +482,12 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
             }
         }
 
-        for (client, id, response) in responses {
+        // Most handlers send no response, and even an empty `drain` takes time.
+        if slot.responses.is_empty() {
+            return;
+        }
+
+        for (client, id, response) in slot.responses.drain(..) {
             let origin = Origin::decode(client);
             let response = match response {
                 LogResponse::Done(answer) => Response::Answer(answer),
@@ -520,7 +520,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
     ) {
         let Member { slot, process } = self.map.as_mut().expect("the layout names this server");
         self.host
-            .run_member(slot, &MemberHost::MAP, ctx, |ctx| handler(process, ctx));
+            .run_member(slot, MapMember, ctx, |ctx| handler(process, ctx));
         self.update_controller(ctx);
     }
 
@@ -570,12 +570,11 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
                 Controller::new(self.config.clone(), self.host.layout.clone(), term, map)
             });
 
-            let outputs = std::mem::take(&mut controller.outbox);
-            if outputs.is_empty() {
+            if controller.outbox.is_empty() {
                 return;
             }
 
-            for output in outputs {
+            for output in std::mem::take(&mut controller.outbox) {
                 Self::execute_controller_output(output, &mut self.host, member, ctx);
             }
         }
@@ -604,7 +603,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
             }
             ControllerOutput::Propose(command) => {
                 let request = LogRequest::Propose(command);
-                host.run_member(&mut map.slot, &MemberHost::MAP, ctx, |ctx| {
+                host.run_member(&mut map.slot, MapMember, ctx, |ctx| {
                     map.process.on_request(client, RequestId(0), request, ctx);
                 });
             }
