@@ -251,6 +251,10 @@ impl CheckInput {
         &self.operations
     }
 
+    pub(crate) fn into_operations(self) -> Vec<HistoryOperation> {
+        self.operations
+    }
+
     #[doc(hidden)]
     pub fn create_empty_report(&self) -> Report {
         Report::new(self.counts, self.partitions.len(), self.has_constraints)

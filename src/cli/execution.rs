@@ -19,7 +19,7 @@ use crate::run::{LIVENESS, NodeRoles, Outcome, TraceLine};
 use crate::scenario::Scenario;
 use crate::sweep::{
     EventDigestRecorder, Interrupt, Interrupted, Record, RunDifference, RunFunction, Stopwatch,
-    has_exhausted_memory, has_panicked, run_guarded_with, run_twice_and_record_digests,
+    has_exhausted_memory, has_panicked, run_guarded, run_twice_and_record_digests,
 };
 use crate::timeline::{MAX_EVENTS, PageNotes, Timeline};
 
@@ -79,7 +79,7 @@ impl FinishedRun {
         };
         let (outcome, mismatch, trail) = if verification == Verification::Never {
             let mut recorder = EventDigestRecorder::default();
-            let outcome = run_guarded_with(runner, scenario, seed, &mut recorder, interrupt)?;
+            let outcome = run_guarded(runner, scenario, seed, &mut recorder, interrupt)?;
             (outcome, None, recorder.trail)
         } else {
             run_twice_and_record_digests(runner, scenario, seed, interrupt, &must_repeat)?
@@ -102,9 +102,10 @@ impl FinishedRun {
         })
     }
 
-    pub(super) fn new(scenario: &Scenario, outcome: Outcome, watch: Stopwatch) -> Self {
+    pub(super) fn new(scenario: &Scenario, mut outcome: Outcome, watch: Stopwatch) -> Self {
         // The run has already checked that the history is well-formed.
-        let operations = outcome.history.operations().unwrap_or_default();
+        let paired = outcome.paired_operations.take();
+        let operations = paired.unwrap_or_else(|| outcome.history.operations().unwrap_or_default());
         let mut results = RunResults::new(scenario, &outcome, &operations);
         results.wall_seconds = Some(watch.elapsed_seconds());
         results.memory_exhausted = has_exhausted_memory(&outcome);
@@ -342,7 +343,7 @@ pub(super) fn repeat_and_find_cause_time(
 ) -> Option<(Outcome, SimTime)> {
     let scenario = scenario.with_forks(seed);
     let (runner, interrupt) = (session.runner, &session.interrupt);
-    let outcome = run_guarded_with(runner, &scenario, seed.seed, &mut (), interrupt).ok()?;
+    let outcome = run_guarded(runner, &scenario, seed.seed, &mut (), interrupt).ok()?;
 
     let violation = outcome.violation()?.at;
     if !is_in_timeline(outcome.counters.events, violation, outcome.ended) {

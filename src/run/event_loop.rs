@@ -79,6 +79,8 @@ pub(super) fn execute_run<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
         }
     };
 
+    observer.report_remaining_events();
+
     // After `on_check_step`, the watcher attributes a panic to the checks, not to an event.
     observer.watcher.on_check_step();
     ending
@@ -187,7 +189,7 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
             return Some(RunEnd::Violation);
         }
 
-        if !observer.watcher.on_event(world.digest()) {
+        if !observer.report_event(world.digest()) {
             let Some(limit) = observer.watcher.describe_reached_limit() else {
                 return Some(RunEnd::Stopped);
             };

@@ -46,8 +46,8 @@ pub(super) struct LivenessChecker {
     /// Time at which the workload ends. Afterwards, clients at most read the keys back.
     workload_end: SimTime,
     clients: Vec<ClientWaitState>,
-    /// The pending operations of each client, by process.
-    pending: Vec<BTreeMap<u64, PendingOperation>>,
+    /// The pending operations of each client.
+    pending: Vec<PendingOperations>,
     /// The groups `Reads` and `Writes` contain only clients that got a response after the end of
     /// faults.
     groups: [ClientWaitState; 3],
@@ -156,7 +156,7 @@ impl LivenessChecker {
                 .map(|until| SimTime::ZERO + until),
             workload_end: scenario.end_of_workload(),
             clients: vec![ClientWaitState::default(); clients.clients as usize],
-            pending: vec![BTreeMap::new(); clients.clients as usize],
+            pending: vec![PendingOperations::default(); clients.clients as usize],
             groups: [
                 ClientWaitState::default(),
                 ClientWaitState::default(),
@@ -214,7 +214,7 @@ impl LivenessChecker {
             ..self.clone()
         };
         checker.late = Default::default();
-        checker.pending.fill(BTreeMap::new());
+        checker.pending.fill(PendingOperations::default());
 
         for state in checker.clients.iter_mut().chain(&mut checker.groups) {
             let max_attempt_duration = state.max_attempt_duration;
@@ -266,11 +266,11 @@ impl LivenessChecker {
                 invocation: event.clone(),
                 group,
             };
-            self.pending[client].insert(event.process, operation);
+            self.pending[client].insert(operation);
             return;
         }
 
-        let operation = self.pending[client].remove(&event.process);
+        let operation = self.pending[client].remove(event.process);
         let is_aborted = self.is_abort(event);
         let waiters = [group, ReadWriteFilter::Anything].map(LivenessScope::All);
         for waiter in [LivenessScope::Client(client), waiters[0], waiters[1]] {
@@ -333,7 +333,7 @@ impl LivenessChecker {
     /// Returns the start of the pending operation that `completion` completes.
     pub(super) fn find_invocation_time(&self, completion: &Event) -> Option<SimTime> {
         self.pending[self.find_client(completion)]
-            .get(&completion.process)?
+            .get(completion.process)?
             .invocation
             .time
     }
@@ -344,7 +344,9 @@ impl LivenessChecker {
     }
 
     pub(super) fn has_pending_operation(&self) -> bool {
-        self.pending.iter().any(|operations| !operations.is_empty())
+        self.pending
+            .iter()
+            .any(|operations| operations.iter().next().is_some())
     }
 
     pub(super) fn bound(&self) -> SimDuration {
@@ -358,7 +360,7 @@ impl LivenessChecker {
         };
         let own = clients
             .iter()
-            .flat_map(BTreeMap::values)
+            .flat_map(PendingOperations::iter)
             .filter(|operation| operation.belongs_to(waiter));
 
         own.map(|operation| &operation.invocation)
@@ -629,6 +631,43 @@ impl LivenessChecker {
             is_in_extra_time,
             has_transactions: self.has_transactions,
         }
+    }
+}
+
+/// The pending operations of one client. Most clients have at most one, which needs no map.
+#[derive(Clone, Default, Debug)]
+struct PendingOperations {
+    latest: Option<PendingOperation>,
+    earlier_by_process: BTreeMap<u64, PendingOperation>,
+}
+
+impl PendingOperations {
+    #[inline]
+    fn insert(&mut self, operation: PendingOperation) {
+        if let Some(earlier) = self.latest.replace(operation) {
+            self.earlier_by_process
+                .insert(earlier.invocation.process, earlier);
+        }
+    }
+
+    #[inline]
+    fn remove(&mut self, process: u64) -> Option<PendingOperation> {
+        let latest = self
+            .latest
+            .take_if(|latest| latest.invocation.process == process);
+        latest.or_else(|| self.earlier_by_process.remove(&process))
+    }
+
+    fn get(&self, process: u64) -> Option<&PendingOperation> {
+        let latest = self
+            .latest
+            .as_ref()
+            .filter(|latest| latest.invocation.process == process);
+        latest.or_else(|| self.earlier_by_process.get(&process))
+    }
+
+    fn iter(&self) -> impl Iterator<Item = &PendingOperation> {
+        self.earlier_by_process.values().chain(&self.latest)
     }
 }
 
@@ -958,7 +997,7 @@ mod tests {
             clients_stop: None,
             workload_end: SimTime::MAX,
             clients: vec![ClientWaitState::default(); 2],
-            pending: vec![BTreeMap::new(); 2],
+            pending: vec![PendingOperations::default(); 2],
             groups: Default::default(),
             late: Default::default(),
             last_write: None,

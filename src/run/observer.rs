@@ -8,7 +8,7 @@ use super::liveness::LivenessChecker;
 use super::node_roles::{NamedRole, NodeRoles};
 use super::states::StateRecorder;
 use super::trace::{TraceLine, Watcher, format_event};
-use crate::base::{JournalId, LinkId, NodeId, Seed, SimDuration, SimTime};
+use crate::base::{Digest, JournalId, LinkId, NodeId, Seed, SimDuration, SimTime};
 use crate::check::{Online, ReportedOperation, SelectedModel};
 use crate::engine::{Happening, LossCause, Observer, World};
 use crate::faults::MessageEffect;
@@ -19,17 +19,21 @@ use crate::scenario::{CheckSettings, Scenario, sections};
 
 /// Limits the memory of the consistency check during a run to a few tens of megabytes.
 const MAX_STATES: usize = 1 << 16;
+const MAX_EVENTS_PER_CALL: usize = 64;
 
 pub(super) struct RunObserver<'w, M> {
     pub(super) monitor: M,
     pub(super) recorder: Recorder,
     pub(super) faults: FaultRecorder,
     pub(super) watcher: &'w mut dyn Watcher,
+    /// The digests after the events that the watcher has not received yet.
+    unreported_events: Vec<Digest>,
+    events_per_call: usize,
     /// True if the watcher needs trace lines or details.
     pub(super) traces: bool,
     forwards_lines: bool,
     pub(super) details: Option<Box<DetailReporter>>,
-    /// True if a trace or `leaders` needs the frequent events, such as messages and timers.
+    /// True if a trace, `leaders` or `states` needs the frequent events, such as messages.
     needs_frequent_events: bool,
     /// `None` if the monitor itself reports the leaders.
     pub(super) leaders: Option<Box<LeaderTracker>>,
@@ -99,10 +103,15 @@ impl<'w, M> RunObserver<'w, M> {
             monitor,
             recorder: Recorder::default(),
             faults: FaultRecorder::default(),
+            unreported_events: Vec::new(),
+            events_per_call: watcher.events_per_call().min(MAX_EVENTS_PER_CALL),
             traces: watcher.traces() || needs_details,
             forwards_lines: watcher.traces(),
             details: needs_details.then(|| Box::new(DetailReporter::new(scenario.nodes))),
-            needs_frequent_events: watcher.traces() || needs_details || tracks_leaders,
+            needs_frequent_events: watcher.traces()
+                || needs_details
+                || tracks_leaders
+                || scenario.records_states,
             leaders: tracks_leaders.then(create_tracker),
             active_nodes: Vec::new(),
             leases: checks_leases.then(|| Box::new(LeaseMonitor::new(&scenario.role_starts))),
@@ -139,6 +148,8 @@ impl<'w, M> RunObserver<'w, M> {
             recorder: Recorder::default(),
             faults: FaultRecorder::default(),
             watcher: unwatched,
+            unreported_events: Vec::new(),
+            events_per_call: 1,
             traces: false,
             forwards_lines: false,
             details: None,
@@ -157,6 +168,24 @@ impl<'w, M> RunObserver<'w, M> {
             states: None,
             extra_operations: Some(Vec::new()),
         }
+    }
+
+    /// `digest` includes the completed event. Returns false if the watcher ends the run.
+    #[inline(always)]
+    pub(super) fn report_event(&mut self, digest: Digest) -> bool {
+        self.unreported_events.push(digest);
+        self.unreported_events.len() < self.events_per_call || self.report_remaining_events()
+    }
+
+    /// Returns false if the watcher ends the run.
+    pub(super) fn report_remaining_events(&mut self) -> bool {
+        // If the watcher panics, it must not receive these events again.
+        let mut digests = std::mem::take(&mut self.unreported_events);
+        let goes_on = digests.is_empty() || self.watcher.on_events(&digests);
+
+        digests.clear();
+        self.unreported_events = digests;
+        goes_on
     }
 
     #[cold]
@@ -349,7 +378,7 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
     /// Most runs do not need the most frequent events, so the engine makes no call for them.
     #[inline(always)]
     fn on_happening(&mut self, at: SimTime, happening: &Happening<P>) {
-        use Happening::{ClientTimer, Durable, Lost, Message, Request, Response, Timer};
+        use Happening::{ClientTimer, Durable, Lost, Message, Moment, Request, Response, Timer};
 
         // `on_lost_message` reports the loss together with the content.
         if matches!(happening, Lost { .. }) {
@@ -364,6 +393,7 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
                 | Timer { .. }
                 | ClientTimer { .. }
                 | Durable { .. }
+                | Moment { .. }
         );
 
         if self.needs_frequent_events || !is_frequent {

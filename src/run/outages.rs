@@ -107,6 +107,8 @@ struct Attempt {
     is_read: bool,
     invoked: SimTime,
     ended: SimTime,
+    /// The index of the completion in the history, or 0 for a pending operation.
+    completion: usize,
     result: AttemptResult,
 }
 
@@ -149,18 +151,21 @@ impl OutageMeter<'_> {
             return None;
         }
 
-        let cluster = self.view_cluster(&attempts);
+        let cluster = self.view_cluster(&attempts, list_answers_in_history(history, &attempts));
         let since = cluster.since;
-        let summarize = |of_reads: bool| {
-            let (own, others): (Vec<Attempt>, Vec<Attempt>) =
-                attempts.iter().partition(|one| one.is_read == of_reads);
-            let all_keys = seen_keys.len() as u64;
-            (!own.is_empty())
-                .then(|| self.summarize([own, others], &cluster, &keys_of_part, all_keys))
-        };
 
-        let (writes, write_outages) = summarize(false).unzip();
-        let (reads, read_outages) = summarize(true).unzip();
+        let (reads, writes): (Vec<Attempt>, Vec<Attempt>) =
+            attempts.iter().partition(|one| one.is_read);
+        let summarize = |own: &[Attempt], others: &[Attempt]| {
+            let all_keys = seen_keys.len() as u64;
+            let answers = list_answers_in_history(history, own);
+            (!own.is_empty())
+                .then(|| self.summarize([own, others], &answers, &cluster, &keys_of_part, all_keys))
+        };
+        let [(writes, write_outages), (reads, read_outages)] = [
+            summarize(&writes, &reads).unzip(),
+            summarize(&reads, &writes).unzip(),
+        ];
 
         let account = OutageAccount {
             part_name: self.part_name,
@@ -203,12 +208,12 @@ impl OutageMeter<'_> {
             is_read: operation.f.is_read(),
             invoked,
             ended,
+            completion: operation.returned.unwrap_or(0),
             result,
         })
     }
 
-    fn view_cluster(&self, attempts: &[Attempt]) -> ClusterView {
-        let answers = list_answers(attempts);
+    fn view_cluster(&self, attempts: &[Attempt], answers: Vec<SimTime>) -> ClusterView {
         let since = answers
             .first()
             .map_or(SimTime::ZERO, |at| self.first_fault.unwrap_or(*at).min(*at));
@@ -230,17 +235,19 @@ impl OutageMeter<'_> {
     /// If `attempts` are the reads, `others` are the writes, and vice versa.
     fn summarize(
         &self,
-        [mut attempts, mut others]: [Vec<Attempt>; 2],
+        [attempts, others]: [&[Attempt]; 2],
+        answers: &[SimTime],
         cluster: &ClusterView,
         keys_of_part: &HashTable<u32, u64>,
         all_keys: u64,
     ) -> (OutageSummary, Vec<OutagePeriod>) {
-        let of_cluster = self.find_outages([&attempts, &others], cluster, None);
+        let of_cluster = self.find_outages([attempts, others], || answers.to_vec(), cluster, None);
         let mut of_parts = Vec::new();
         let mut brief_failures = Vec::new();
         if self.part_name.is_some() && !cluster.delays.is_empty() {
             // The sort is stable, so the attempts of each part stay in the order of their
             // invocations.
+            let [mut attempts, mut others] = [attempts.to_vec(), others.to_vec()];
             attempts.sort_by_key(|attempt| attempt.part);
             others.sort_by_key(|attempt| attempt.part);
 
@@ -248,7 +255,13 @@ impl OutageMeter<'_> {
                 let part = own[0].part;
                 let range = others.partition_point(|one| one.part < part)
                     ..others.partition_point(|one| one.part <= part);
-                of_parts.extend(self.find_outages([own, &others[range]], cluster, Some(part)));
+                let answers = || list_answers(own);
+                of_parts.extend(self.find_outages(
+                    [own, &others[range]],
+                    answers,
+                    cluster,
+                    Some(part),
+                ));
                 brief_failures.extend(self.find_brief_failures(own));
             }
         }
@@ -278,13 +291,12 @@ impl OutageMeter<'_> {
             }
         }
 
-        let asked = attempts
-            .iter()
-            .filter(|one| overlaps(&during_outages, (one.invoked, one.invoked)));
-        let asked: BTreeSet<u32> = asked
-            .map(|attempt| attempt.part)
-            .chain(affected.iter().copied())
-            .collect();
+        let mut asked = affected.clone();
+        for one in attempts {
+            if !asked.contains(&one.part) && overlaps(&during_outages, (one.invoked, one.invoked)) {
+                asked.insert(one.part);
+            }
+        }
 
         let count_keys =
             |parts: &BTreeSet<u32>| parts.iter().filter_map(|part| keys_of_part.get(part)).sum();
@@ -334,6 +346,7 @@ impl OutageMeter<'_> {
     fn find_outages(
         &self,
         [attempts, others]: [&[Attempt]; 2],
+        list_own_answers: impl FnOnce() -> Vec<SimTime>,
         cluster: &ClusterView,
         part: Option<u32>,
     ) -> Vec<OutagePeriod> {
@@ -342,7 +355,7 @@ impl OutageMeter<'_> {
             return Vec::new();
         }
 
-        let answers = list_answers(attempts);
+        let answers = list_own_answers();
         let pieces = split_at_answers(&waits, &answers);
 
         let mut outages = Vec::new();
@@ -448,6 +461,24 @@ fn list_answers(attempts: &[Attempt]) -> Vec<SimTime> {
         .iter()
         .filter_map(Attempt::find_time_of_answer)
         .collect();
+    answers.sort_unstable();
+    answers
+}
+
+/// Like [`list_answers`], but faster for a large share of the attempts in `history`. The steps of a
+/// transaction share one answer.
+fn list_answers_in_history(history: &History, attempts: &[Attempt]) -> Vec<SimTime> {
+    let mut is_answer = vec![false; history.events.len()];
+    for attempt in attempts {
+        is_answer[attempt.completion] |= attempt.result == AttemptResult::Answered;
+    }
+
+    let events = history.events.iter().zip(is_answer);
+    let mut answers: Vec<SimTime> = events
+        .filter_map(|(event, is_answer)| event.time.filter(|_| is_answer))
+        .collect();
+
+    // The times of a history rarely decrease, and then the sort needs only one pass.
     answers.sort_unstable();
     answers
 }

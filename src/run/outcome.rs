@@ -14,7 +14,7 @@ use crate::check::{
     CheckInput, Durability, Measure, Outage, Report, SelectedModel, Staleness, Verdict,
 };
 use crate::engine::{Counters, InjectionLog};
-use crate::history::{History, OutcomeCounts};
+use crate::history::{History, HistoryOperation, OutcomeCounts};
 use crate::monitor::{Election, ProtocolEvents};
 use crate::scenario::Scenario;
 
@@ -79,6 +79,9 @@ pub struct Outcome {
     pub operations: OutcomeCounts,
     /// All invocations and completions that clients recorded.
     pub history: History,
+    /// The result of [`History::operations`], if the run has kept it.
+    #[doc(hidden)]
+    pub paired_operations: Option<Vec<HistoryOperation>>,
     /// The details of the check of linearizability.
     pub report: Report,
     /// One example of each type of anomaly that violates the first invalid isolation level.

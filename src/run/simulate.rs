@@ -378,7 +378,10 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             catch_panic_in_sweep(|| execute_run(scenario, seed, quorum, &mut world, &mut observer));
         let (ending, panic) = match executed {
             Ok(ending) => (ending, None),
-            Err(panic) => (RunEnd::Violation, Some(panic)),
+            Err(panic) => {
+                observer.report_remaining_events();
+                (RunEnd::Violation, Some(panic))
+            }
         };
         let limit = match &ending {
             RunEnd::Limit(why) => Some(why.clone()),
@@ -489,6 +492,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             node_faults: faults.node_faults,
             operations,
             history,
+            paired_operations: Some(case.into_operations()),
             report,
             anomalies,
             measures,

@@ -55,6 +55,19 @@ pub trait Watcher {
         true
     }
 
+    /// A watcher that never needs to end a run at an exact event can save calls. The run then passes
+    /// this many events at a time to [`on_events`](Watcher::on_events), and the rest at its end.
+    #[doc(hidden)]
+    fn events_per_call(&self) -> usize {
+        1
+    }
+
+    /// Has the effect of [`on_event`](Watcher::on_event) for each digest.
+    #[doc(hidden)]
+    fn on_events(&mut self, digests: &[Digest]) -> bool {
+        digests.iter().all(|digest| self.on_event(*digest))
+    }
+
     /// If the watcher has ended the run because of a limit, describes the limit. The verdict is
     /// then `unknown`.
     fn describe_reached_limit(&self) -> Option<String> {
@@ -68,7 +81,11 @@ pub trait Watcher {
     }
 }
 
-impl Watcher for () {}
+impl Watcher for () {
+    fn events_per_call(&self) -> usize {
+        usize::MAX
+    }
+}
 
 /// A line of the trace of a run, as `atropos replay` prints it.
 #[derive(Clone, PartialEq, Eq, Debug)]

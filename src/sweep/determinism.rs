@@ -229,6 +229,7 @@ impl<L: FnMut(TraceLine), E: FnMut(Digest) -> bool> Watcher for TraceWatcher<L, 
 }
 
 const MAX_TRAIL_BYTES: usize = 1 << 25;
+const BYTES_PER_EVENT: usize = 2;
 
 /// Records 16 bits of the digest after each event, and finds the first difference from an earlier
 /// run.
@@ -257,20 +258,36 @@ impl EventDigestRecorder {
     /// If both runs have the same events, returns the number of events plus one.
     pub fn find_first_different_event(&self) -> Option<u64> {
         (!self.earlier.is_empty() && self.equal < MAX_TRAIL_BYTES)
-            .then_some(self.equal as u64 / 2 + 1)
+            .then_some((self.equal / BYTES_PER_EVENT) as u64 + 1)
     }
 }
 
 impl Watcher for EventDigestRecorder {
-    #[inline]
     fn on_event(&mut self, digest: Digest) -> bool {
-        if self.trail.len() < MAX_TRAIL_BYTES {
-            let event = (digest.value() as u16).to_le_bytes();
-            if self.has_equal_events() && self.earlier[self.equal..].starts_with(&event) {
-                self.equal += event.len();
-            }
-            self.trail.extend_from_slice(&event);
+        self.on_events(&[digest])
+    }
+
+    fn events_per_call(&self) -> usize {
+        usize::MAX
+    }
+
+    fn on_events(&mut self, digests: &[Digest]) -> bool {
+        let start = self.trail.len();
+        let room = MAX_TRAIL_BYTES.saturating_sub(start) / BYTES_PER_EVENT;
+        let recorded = &digests[..digests.len().min(room)];
+        self.trail.extend(
+            recorded
+                .iter()
+                .flat_map(|digest| (digest.value() as u16).to_le_bytes()),
+        );
+
+        if self.equal == start {
+            let [old, new] =
+                [&self.earlier, &self.trail].map(|trail| trail[start..].chunks(BYTES_PER_EVENT));
+            self.equal +=
+                BYTES_PER_EVENT * old.zip(new).take_while(|(old, new)| old == new).count();
         }
+
         true
     }
 }
@@ -333,6 +350,39 @@ mod tests {
             digest.hash_u64(word);
             Some(*digest)
         })
+    }
+
+    #[test]
+    fn batches_of_events_give_the_trail_of_single_events() {
+        let scenario = read_test_scenario();
+        let interrupt = Interrupt::default();
+
+        // The runs end at different positions within a batch.
+        for seed in (0..10).map(Seed) {
+            let mut batched = EventDigestRecorder::default();
+            let outcome =
+                run_guarded(registry::run, &scenario, seed, &mut batched, &interrupt).unwrap();
+            let (_, _, single) =
+                run_twice_and_record_digests(&registry::run, &scenario, seed, &interrupt, &|_| {
+                    false
+                })
+                .unwrap();
+
+            assert_eq!(batched.trail, single);
+            assert_eq!(single.len() as u64, 2 * outcome.counters.events);
+        }
+    }
+
+    #[test]
+    fn batch_shows_first_different_event() {
+        let mut first = EventDigestRecorder::default();
+        first.on_events(&Vec::from_iter(create_digests(&[1, 2, 3, 4, 5])));
+
+        let mut second = EventDigestRecorder::new(first.trail);
+        second.on_events(&Vec::from_iter(create_digests(&[1, 2, 9])));
+        second.on_events(&Vec::from_iter(create_digests(&[1, 2, 3, 4, 5]).skip(3)));
+
+        assert_eq!(second.find_first_different_event(), Some(3));
     }
 
     #[test]

@@ -5,7 +5,7 @@
 use std::fmt;
 
 use super::determinism::TraceWatcher;
-use super::memory::MemoryGuard;
+use super::memory::{EVENTS_PER_CLOCK_READING, MemoryGuard};
 use super::{Interrupt, Interrupted};
 use crate::base::{Digest, Seed, SimTime};
 use crate::check::Verdict;
@@ -30,19 +30,26 @@ pub fn run_guarded(
     watcher: &mut dyn Watcher,
     interrupt: &Interrupt,
 ) -> Result<Outcome, Interrupted> {
-    run_guarded_with(&run, scenario, seed, watcher, interrupt)
+    run_with_guard(&run, scenario, seed, watcher, interrupt)
 }
 
-/// Like [`run_guarded`]. If the type of the watcher is known, each event needs one dynamic call
-/// less.
-pub(crate) fn run_guarded_with<W: Watcher + ?Sized>(
+/// Not generic, so that the compiler generates the code once.
+fn run_with_guard(
     run: &dyn Fn(&Scenario, Seed, &mut dyn Watcher) -> Outcome,
     scenario: &Scenario,
     seed: Seed,
-    watcher: &mut W,
+    watcher: &mut dyn Watcher,
     interrupt: &Interrupt,
 ) -> Result<Outcome, Interrupted> {
+    // An event of a program can take long, and the user waits for it after an interrupt.
+    let is_batched =
+        watcher.events_per_call() >= EVENTS_PER_CLOCK_READING && scenario.maelstrom().is_none();
     let mut progress = RunInterrupter {
+        events_per_call: if is_batched {
+            EVENTS_PER_CLOCK_READING
+        } else {
+            1
+        },
         watcher,
         interrupt,
         memory: MemoryGuard::new(scenario.limits.memory_bytes),
@@ -162,10 +169,11 @@ pub fn has_panicked(outcome: &Outcome) -> bool {
     outcome.checks.iter().any(|check| check.name == PANIC)
 }
 
-struct RunInterrupter<'w, W: ?Sized> {
-    watcher: &'w mut W,
+struct RunInterrupter<'w> {
+    watcher: &'w mut dyn Watcher,
     interrupt: &'w Interrupt,
     memory: MemoryGuard,
+    events_per_call: usize,
     /// An interrupted run has an incomplete outcome, which must not count as a result.
     is_interrupted: bool,
     is_checking: bool,
@@ -173,7 +181,7 @@ struct RunInterrupter<'w, W: ?Sized> {
     digest: Digest,
 }
 
-impl<W: Watcher + ?Sized> Watcher for RunInterrupter<'_, W> {
+impl Watcher for RunInterrupter<'_> {
     fn traces(&self) -> bool {
         self.watcher.traces()
     }
@@ -195,10 +203,19 @@ impl<W: Watcher + ?Sized> Watcher for RunInterrupter<'_, W> {
     }
 
     fn on_event(&mut self, digest: Digest) -> bool {
-        self.events += 1;
-        self.digest = digest;
+        self.on_events(&[digest])
+    }
+
+    fn events_per_call(&self) -> usize {
+        self.events_per_call
+    }
+
+    fn on_events(&mut self, digests: &[Digest]) -> bool {
+        self.events += digests.len() as u64;
+        self.digest = digests.last().copied().unwrap_or(self.digest);
         self.is_interrupted |= self.interrupt.is_interrupted();
-        self.watcher.on_event(digest)
+
+        self.watcher.on_events(digests)
             && !self.is_interrupted
             && !self.memory.is_exhausted(self.events)
     }

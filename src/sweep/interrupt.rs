@@ -118,7 +118,7 @@ impl Interrupt {
     #[doc(hidden)]
     pub fn end_process_by_signal(&self) {}
 
-    /// Sets the flag for good. Each run that uses this interrupt ends after its current event.
+    /// Sets the flag for good. Each run that uses this interrupt ends within a few events.
     pub fn stop_tasks(&self) {
         self.is_set.store(true, Ordering::Relaxed);
     }

@@ -16,13 +16,15 @@ use crate::run::{Cause, LIMITS, Outcome};
 pub(crate) const MEMORY_LIMIT_HINT: &str = "see `limits.memory_bytes`";
 const OUT_OF_MEMORY: &str = "memory";
 /// Reading the clock after each event would slow down the run.
-const EVENTS_PER_CLOCK_READING: u64 = 16;
+pub(super) const EVENTS_PER_CLOCK_READING: usize = 16;
 const SECONDS_PER_MEASUREMENT: f64 = 0.005;
 
 pub(super) struct MemoryGuard {
     /// In bytes.
     limit: u64,
     last_measurement: Stopwatch,
+    /// The number of events at which the guard next reads the clock.
+    next_clock_reading: u64,
     /// The memory of the process at the last measurement, in bytes.
     resident: Option<u64>,
     is_exhausted: bool,
@@ -36,6 +38,7 @@ impl MemoryGuard {
         MemoryGuard {
             limit,
             last_measurement: Stopwatch::start(),
+            next_clock_reading: EVENTS_PER_CLOCK_READING as u64,
             resident: None,
             is_exhausted: false,
             has_ended_checks: false,
@@ -45,7 +48,8 @@ impl MemoryGuard {
     /// `events` is the number of events of the run so far.
     #[inline]
     pub(super) fn is_exhausted(&mut self, events: u64) -> bool {
-        if events.is_multiple_of(EVENTS_PER_CLOCK_READING) {
+        if events >= self.next_clock_reading {
+            self.next_clock_reading = events + EVENTS_PER_CLOCK_READING as u64;
             self.measure_if_due();
         }
         self.is_exhausted
@@ -95,6 +99,17 @@ impl MemoryGuard {
 
 pub(crate) fn has_exhausted_memory(outcome: &Outcome) -> bool {
     outcome.causes.contains(&Cause::new(LIMITS, OUT_OF_MEMORY))
+}
+
+/// Lets the allocator keep the memory of a run for the next run, which saves page faults.
+///
+/// glibc returns free memory to the system if it exceeds twice the largest block that the program
+/// has freed, and counts only blocks below 32 MiB (`mallopt(3)`). The block is never touched.
+pub(crate) fn keep_memory_between_runs() {
+    let mut block: Vec<u8> = Vec::new();
+    // Without the block, runs are only slower.
+    let _ = block.try_reserve_exact(31 << 20);
+    std::hint::black_box(&block);
 }
 
 /// Returns 0 if the peak is unknown.

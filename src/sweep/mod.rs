@@ -36,14 +36,13 @@ pub(crate) use determinism::run_twice_and_record_digests;
 pub use determinism::{RunDifference, run_twice};
 #[doc(hidden)]
 pub use failures::{FailureKind, FailureKinds, RegressionSeed, RegressionsFile};
-pub(crate) use guard::run_guarded_with;
 pub use guard::{has_panicked, run_guarded};
 #[doc(hidden)]
 pub use guide::{Guide, StateCoverage};
 #[doc(hidden)]
 pub use interrupt::INTERRUPTED_CODE;
 pub use interrupt::{Interrupt, Interrupted};
-pub(crate) use memory::{has_exhausted_memory, read_peak_memory};
+pub(crate) use memory::{has_exhausted_memory, keep_memory_between_runs, read_peak_memory};
 pub(crate) use pool::{MAX_UNDELIVERED, in_order_with_window};
 pub use pool::{Stopwatch, count_available_threads, in_order};
 pub use record::{Ending, Record};

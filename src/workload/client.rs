@@ -342,8 +342,10 @@ impl<S> ServiceClient<S> {
         ctx.cancel_timer(lane.calculate_timer_id(RETRY));
         ctx.cancel_timer(lane.calculate_timer_id(TIMEOUT));
 
-        let unknown = (Kind::Info, operation.invocation_value());
-        let (kind, value) = answer.map_or(unknown, |answer| operation.completion_event(answer));
+        let (kind, value) = match answer {
+            Some(answer) => operation.completion_event(answer),
+            None => (Kind::Info, operation.invocation_value()),
+        };
         let completion = create_history_event(lane.process, operation, kind, value, ctx.now());
         ctx.record(completion);
 

@@ -27,7 +27,7 @@ use crate::run::Outcome;
 use crate::scenario::{ProtocolSpec, Scenario};
 use crate::sweep::{
     Guide, Interrupted, MAX_UNDELIVERED, RegressionSeed, Stopwatch, count_available_threads,
-    in_order_with_window,
+    in_order_with_window, keep_memory_between_runs,
 };
 
 /// Run many seeds, group the failures and report which faults took effect
@@ -480,6 +480,8 @@ fn run_all_seeds(
 
         Ok(Some(Box::new(run.discard_history_unless_failed())))
     };
+
+    keep_memory_between_runs();
 
     let mut failed = 0;
     let deliver = |index, execution: Result<Option<Box<FinishedRun>>, Interrupted>| {
