@@ -119,11 +119,13 @@ impl<K: Hash + Eq, V> HashTable<K, V> {
     }
 
     /// Returns the value of `key`, if it has one.
+    #[inline]
     pub fn get(&self, key: &K) -> Option<&V> {
         self.0.get(key)
     }
 
     /// Returns the value of `key` for modification, if it has one.
+    #[inline]
     pub fn get_mut(&mut self, key: &K) -> Option<&mut V> {
         self.0.get_mut(key)
     }
@@ -138,6 +140,11 @@ impl<K: Hash + Eq, V> HashTable<K, V> {
     #[inline]
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         self.0.insert(key, value)
+    }
+
+    /// Adds all entries of `other`, which replace those with the same key.
+    pub(crate) fn merge(&mut self, other: Self) {
+        self.0.extend(other.0);
     }
 
     /// Removes the entry of `key`, and returns its value.

@@ -137,7 +137,13 @@ impl HistoryFile {
         let config = self.apply_options(config);
         let (format, mut bytes, mut rest) = self.open()?;
 
-        let read = if format != Format::Jsonl || bytes.len() < BLOCK_BYTES {
+        let is_large = bytes.len() >= BLOCK_BYTES;
+        let is_edn = matches!(format, Format::Edn | Format::Porcupine);
+        let read = if is_large && is_edn && !config.packs_transactions {
+            rest.read_to_end(&mut bytes).map(|_| {
+                create_parallel_reader(config).read_edn(&bytes, format == Format::Porcupine)
+            })
+        } else if format != Format::Jsonl || !is_large {
             rest.read_to_end(&mut bytes)
                 .map(|_| read_history_with_config(&bytes, Some(format), config))
         } else if config.packs_transactions {

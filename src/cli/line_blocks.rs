@@ -1,12 +1,12 @@
-//! Cuts a file of JSON Lines into blocks of whole lines, and parses the blocks on all cores.
+//! Cuts a history file into blocks of whole lines, and parses the blocks on all cores.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::sync::{Mutex, PoisonError};
 
 use crate::history::{
-    History, HistoryError, HistoryOperation, JsonLines, MAX_LINE_BYTES, NeedsEvents,
-    OperationReader, ParsedLines, ReaderConfig,
+    EdnReader, EdnSource, History, HistoryError, HistoryOperation, JsonLines, MAX_LINE_BYTES,
+    NeedsEvents, OperationReader, ParsedLines, ReaderConfig, decode_history_text,
 };
 use crate::sweep::in_order_with_window;
 
@@ -16,7 +16,7 @@ const BLOCKS_PER_THREAD: usize = 3;
 /// One thread receives all events, and more parsers would wait for it.
 const MAX_THREADS: usize = 8;
 
-/// Gives the same results as [`JsonLines`], with any number of threads.
+/// Gives the same results as the readers of whole files, with any number of threads.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ParallelReader {
     pub(super) config: ReaderConfig,
@@ -57,6 +57,38 @@ impl ParallelReader {
         Ok(read.and_then(|()| reader.finish()))
     }
 
+    /// If `requires_keys` is set, each event of a client must have a key.
+    pub(super) fn read_edn(
+        self,
+        file: &[u8],
+        requires_keys: bool,
+    ) -> Result<History, HistoryError> {
+        let text = decode_history_text(file)?;
+        let source = EdnSource {
+            text: &text,
+            requires_keys,
+            config: self.config,
+        };
+        let blocks = source.split_into_blocks(self.block_bytes);
+
+        let mut reader = EdnReader::new(source);
+        let parse = |index: u64| source.parse_block(blocks[index as usize].clone());
+        let deliver = |_, block: Option<_>| {
+            reader.push_block(block.ok_or(Stop::Rejected(()))?);
+            Ok::<_, Stop<()>>(())
+        };
+
+        // If a block has an error or ends within an event, the reader parses the rest by itself.
+        let (threads, window) = self.choose_threads_and_window();
+        let _ = in_order_with_window(blocks.len() as u64, threads, window, parse, deliver);
+        reader.finish()
+    }
+
+    fn choose_threads_and_window(self) -> (usize, usize) {
+        let threads = self.threads.clamp(1, MAX_THREADS);
+        (threads, BLOCKS_PER_THREAD * threads)
+    }
+
     /// Passes the blocks to `receive` in the order of the file, until it fails.
     fn parse_blocks<E>(
         self,
@@ -80,8 +112,7 @@ impl ParallelReader {
             receive(block?.ok_or(Stop::EndOfFile)?).map_err(Stop::Rejected)
         };
 
-        let threads = self.threads.clamp(1, MAX_THREADS);
-        let window = BLOCKS_PER_THREAD * threads;
+        let (threads, window) = self.choose_threads_and_window();
         match in_order_with_window(u64::MAX, threads, window, parse, deliver) {
             Ok(()) | Err(Stop::EndOfFile) => Ok(Ok(())),
             Err(Stop::Rejected(error)) => Ok(Err(error)),
@@ -170,7 +201,7 @@ mod tests {
 
     use super::*;
     use crate::base::check_property;
-    use crate::history::{Format, KeyDetection, read_history_with_config};
+    use crate::history::{Format, KeyDetection, read_history_with_config, write_edn};
 
     /// Each of these lines needs a special step of a reader.
     const ODD_LINES: [&str; 13] = [
@@ -260,6 +291,82 @@ mod tests {
         }
 
         check_property(1_000, property as fn(_, _));
+    }
+
+    /// Some of these lines end with `}` within an event.
+    const EDN_LINES: [&str; 16] = [
+        "{:process 0, :type :invoke, :f :write, :key \"a\", :value :x, :time 1}",
+        "{:process 0, :type :ok, :f :write, :key \"a\", :value #{2 1}, :index 7}",
+        "#jepsen.history.Op{:process 1, :type :invoke, :f :read, :key \"ü\"}",
+        "{:process :nemesis, :type :info, :f :kill, :value 1.5}",
+        "{:process \"a\", :type :invoke, :f :read, :key \"a\", :value 1.5}",
+        "{:process 2, :type :invoke, :f :write, :key \"a\", :value {:a 1}\n}",
+        "{:process 3, :type :invoke, :f :write, :key \"a\", :value \"}\n{:type :ok}\n\"}",
+        "{:process 4, :type :invoke, :f :read}",
+        "{:process 5, :type :okk, :f :read}",
+        "; {:process 6}",
+        "#_ ; {}",
+        "#_{}",
+        "",
+        "[",
+        "]",
+        "[{:process 7, :type :invoke, :f :read, :key \"a\"}]",
+    ];
+
+    #[test]
+    fn parallel_reader_of_edn_agrees_with_the_reader_of_whole_files() {
+        fn property(choices: Vec<u8>, size: u8, requires_keys: bool, is_of_windows: bool) {
+            // A file with many odd lines would fail at one of its first lines.
+            let choose = |choice: u8| {
+                let usual = EDN_LINES[usize::from(choice % 3)];
+                *EDN_LINES.get(usize::from(choice % 48)).unwrap_or(&usual)
+            };
+            let lines: Vec<&str> = choices
+                .into_iter()
+                .take(usize::from(size % 9))
+                .map(choose)
+                .collect();
+            let text = lines.join(if is_of_windows { "\r\n" } else { "\n" });
+
+            let reader = create_reader(usize::from(size) / 2);
+            let format = if requires_keys {
+                Format::Porcupine
+            } else {
+                Format::Edn
+            };
+            let expected = read_history_with_config(text.as_bytes(), Some(format), reader.config);
+            let found = reader.read_edn(text.as_bytes(), requires_keys);
+            assert_eq!(found, expected);
+
+            // Only the writer shows which texts were keywords, and which lists were sets.
+            let [found, expected] = [found, expected].map(|history| {
+                let mut written = Vec::new();
+                let history = history.unwrap_or_default();
+                write_edn(&history, &mut written).unwrap();
+                (written, history.file_warnings().clone())
+            });
+            assert_eq!(found, expected);
+        }
+
+        check_property(2_000, property as fn(_, _, _, _));
+    }
+
+    #[test]
+    fn each_event_of_edn_can_be_a_block() {
+        let text = EDN_LINES[..4].join("\n");
+        let source = EdnSource {
+            text: &text,
+            requires_keys: false,
+            config: ReaderConfig::default(),
+        };
+
+        let blocks = source.split_into_blocks(1);
+        assert_eq!(blocks.len(), 4);
+        assert!(
+            blocks
+                .into_iter()
+                .all(|block| source.parse_block(block).is_some())
+        );
     }
 
     #[test]

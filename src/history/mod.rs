@@ -26,8 +26,8 @@ pub use format::{
     read_history_with_config, read_jsonl, write_edn, write_jsonl,
 };
 pub(crate) use format::{
-    MAX_LINE_BYTES, NeedsEvents, OperationReader, ParsedLines, write_edn_for_checkers,
-    write_elle_json,
+    EdnReader, EdnSource, MAX_LINE_BYTES, NeedsEvents, OperationReader, ParsedLines,
+    decode_history_text, write_edn_for_checkers, write_elle_json,
 };
 pub use operation::{Completion, HistoryOperation};
 pub(crate) use packed::{Atom, ListPrefix, PackedStep, PackedSteps, StepAction};

@@ -9,9 +9,10 @@
 //! and `##NaN`.
 
 use std::borrow::Cow;
+use std::ops::Range;
 
 use super::ReaderConfig;
-use super::builder::HistoryBuilder;
+use super::builder::{HistoryBuilder, apply_config};
 use super::fields::{
     Field, FieldParser, ParsedEvent, ProcessId, parse_decimal_number, parse_event_type, wrap_number,
 };
@@ -30,26 +31,143 @@ pub(super) fn read(
     requires_keys: bool,
     config: ReaderConfig,
 ) -> Result<History, HistoryError> {
-    let mut builder = HistoryBuilder::new(text.len()).with_config(config);
-    let mut find_place = create_position_finder(text);
-    let mut parser = EdnParser::new(text, "the end of the file");
-    parser.accepts_all_numbers = config.accepts_all_numbers;
+    EdnReader::new(EdnSource {
+        text,
+        requires_keys,
+        config,
+    })
+    .finish()
+}
 
-    let events = parser.parse_events(|parser| {
-        let parsed = parser.parse_event(builder.packed_steps())?;
+/// The text of a file, and how to parse its events.
+#[derive(Clone, Copy)]
+pub(crate) struct EdnSource<'a> {
+    pub(crate) text: &'a str,
+    /// If true, each event of a client must have a key.
+    pub(crate) requires_keys: bool,
+    pub(crate) config: ReaderConfig,
+}
+
+/// The events of some whole lines. Parsing needs no earlier lines, so any thread can do it.
+pub(crate) struct EdnBlock {
+    events: Vec<ParsedEvent>,
+    notation: EdnTypeHints,
+    end: usize,
+}
+
+impl<'a> EdnSource<'a> {
+    /// Cuts the text after lines that end with `}`, and thus probably end an event.
+    pub(crate) fn split_into_blocks(&self, min_bytes: usize) -> Vec<Range<usize>> {
+        let bytes = self.text.as_bytes();
+        let ends_event =
+            |end: &usize| bytes[..*end].ends_with(b"}\n") || bytes[..*end].ends_with(b"}\r\n");
+
+        let mut blocks = Vec::new();
+        let mut start = 0;
+        while start < bytes.len() {
+            let end = (start + min_bytes.max(1)..bytes.len())
+                .find(ends_event)
+                .unwrap_or(bytes.len());
+            blocks.push(start..end);
+            start = end;
+        }
+
+        blocks
+    }
+
+    /// Returns `None` unless `range` contains only whole events without errors.
+    pub(crate) fn parse_block(&self, range: Range<usize>) -> Option<EdnBlock> {
+        let mut parser = self.create_parser(range.clone());
+        let mut events = Vec::new();
+        while parser.peek().ok()?.is_some() {
+            events.push(self.parse_event(&mut parser, None).ok()?);
+        }
+
+        Some(EdnBlock {
+            events,
+            notation: parser.notation,
+            end: range.end,
+        })
+    }
+
+    fn create_parser(&self, range: Range<usize>) -> EdnParser<'a> {
+        let mut parser = EdnParser::new(&self.text[..range.end], "the end of the file");
+        parser.at = range.start;
+        parser.accepts_all_numbers = self.config.accepts_all_numbers;
+        parser
+    }
+
+    #[inline]
+    fn parse_event(
+        &self,
+        parser: &mut EdnParser<'_>,
+        packed: Option<&mut PackedSteps>,
+    ) -> ParseResult<ParsedEvent> {
+        let parsed = parser.parse_event(packed)?;
         let may_be_client = parsed.process_name.is_none() || parsed.is_known_client_event();
-        if requires_keys && may_be_client && parsed.event.key.is_none() {
+        if self.requires_keys && may_be_client && parsed.event.key.is_none() {
             return reject_at(parsed.start, Field::Key.describe_missing_field());
         }
-        builder.push(text, find_place(parsed.start), parsed);
-        Ok(())
-    });
 
-    events.map_err(|error| error.into_history_error(text))?;
-    Ok(History {
-        notation: parser.notation,
-        ..builder.finish()?
-    })
+        Ok(parsed)
+    }
+}
+
+/// Builds a history from the first blocks of a file, if there are any, and parses the rest itself.
+pub(crate) struct EdnReader<'a> {
+    source: EdnSource<'a>,
+    builder: HistoryBuilder,
+    find_place: Box<dyn FnMut(usize) -> FilePosition + 'a>,
+    /// Its position is the end of the last block.
+    parser: EdnParser<'a>,
+}
+
+impl<'a> EdnReader<'a> {
+    pub(crate) fn new(source: EdnSource<'a>) -> Self {
+        EdnReader {
+            source,
+            builder: HistoryBuilder::new(source.text.len()).with_config(source.config),
+            find_place: Box::new(create_position_finder(source.text)),
+            parser: source.create_parser(0..source.text.len()),
+        }
+    }
+
+    /// `block` must follow the previous block, or begin the file.
+    pub(crate) fn push_block(&mut self, block: EdnBlock) {
+        debug_assert!(self.builder.packed_steps().is_none());
+
+        // The first event decides whether the file is a list, so a block of comments does not count.
+        if block.events.is_empty() && self.parser.at == 0 {
+            return;
+        }
+
+        for parsed in block.events {
+            let place = (self.find_place)(parsed.start);
+            self.builder.push(self.source.text, place, parsed);
+        }
+
+        self.parser.notation.keywords.merge(block.notation.keywords);
+        self.parser.notation.sets.merge(block.notation.sets);
+        self.parser.at = block.end;
+    }
+
+    /// Reads the rest of the file, and returns the history.
+    pub(crate) fn finish(mut self) -> Result<History, HistoryError> {
+        let source = self.source;
+        let events = self.parser.parse_events(|parser| {
+            let parsed = source.parse_event(parser, self.builder.packed_steps())?;
+            self.builder
+                .push(source.text, (self.find_place)(parsed.start), parsed);
+            Ok(())
+        });
+        events.map_err(|error| error.into_history_error(source.text))?;
+
+        let history = History {
+            notation: self.parser.notation,
+            ..self.builder.finish()?
+        };
+        apply_config(history, source.config)
+    }
 }
 
 /// A history stores EDN keywords as texts and EDN sets as lists. The EDN writer restores keywords
@@ -87,12 +205,13 @@ impl<'a> EdnParser<'a> {
         &mut self,
         mut push_event: impl FnMut(&mut Self) -> ParseResult,
     ) -> ParseResult {
+        let is_start_of_file = self.at == 0;
         self.peek()?;
         let start = self.at;
 
         // The first tag of an EDN file belongs to the list of events, or to the first event.
         self.skip_tag();
-        if matches!(self.peek()?, Some(b'[' | b'(')) {
+        if is_start_of_file && matches!(self.peek()?, Some(b'[' | b'(')) {
             self.parse_items(push_event)?;
         } else {
             self.at = start;

@@ -21,6 +21,7 @@ use std::{fmt, io};
 
 pub use builder::DecreasingTimeStats;
 pub(super) use edn::EdnTypeHints;
+pub(crate) use edn::{EdnReader, EdnSource};
 pub use edn_writer::write_edn;
 pub(crate) use edn_writer::write_edn_for_checkers;
 pub(super) use json::parse_json_key;
@@ -121,14 +122,12 @@ pub fn read_history_with_config(
     format: Option<Format>,
     config: ReaderConfig,
 ) -> Result<History, HistoryError> {
-    let text = || {
-        decode_utf8(strip_byte_order_mark(file), FilePosition::START).map(replace_unicode_spaces)
-    };
+    let text = || decode_history_text(file);
     let history = match format.or_else(|| Format::detect(file)).unwrap_or_default() {
         Format::Jsonl => return jsonl::read(file, config),
-        Format::Edn => edn::read(&text()?, false, config),
+        Format::Edn => return edn::read(&text()?, false, config),
         Format::JepsenLog => jepsen_log::read(&text()?),
-        Format::Porcupine => edn::read(&text()?, true, config),
+        Format::Porcupine => return edn::read(&text()?, true, config),
         Format::ElleJson => json::read(&text()?, config),
         Format::PorcupineJson => porcupine_json::read(&text()?),
     };
@@ -218,6 +217,11 @@ impl Format {
     }
 }
 
+/// Returns the text that the parsers of all formats except JSON Lines read.
+pub(crate) fn decode_history_text(file: &[u8]) -> Result<Cow<'_, str>, HistoryError> {
+    decode_utf8(strip_byte_order_mark(file), FilePosition::START).map(replace_unicode_spaces)
+}
+
 fn strip_byte_order_mark(bytes: &[u8]) -> &[u8] {
     bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes)
 }
@@ -241,7 +245,7 @@ fn replace_unicode_spaces(text: &str) -> Cow<'_, str> {
         )
     };
 
-    if !text.contains(is_special) {
+    if text.is_ascii() || !text.contains(is_special) {
         return Cow::Borrowed(text);
     }
 
