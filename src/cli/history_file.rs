@@ -24,6 +24,8 @@ use crate::sweep::count_available_threads;
 const MAX_MESSAGE_LENGTH: usize = 1000;
 const MAX_LISTED_PROCESSES: usize = 3;
 const MAX_LISTED_FIELDS: usize = 10;
+/// The limit of all formats except JSON Lines. Their whole history may be one line.
+const MAX_LINE_BYTES_OF_WHOLE_FILE: usize = 512 << 20;
 
 #[derive(Debug, Args)]
 pub(super) struct HistoryFile {
@@ -139,13 +141,15 @@ impl HistoryFile {
 
         let is_large = bytes.len() >= BLOCK_BYTES;
         let is_edn = matches!(format, Format::Edn | Format::Porcupine);
-        let read = if is_large && is_edn && !config.packs_transactions {
-            rest.read_to_end(&mut bytes).map(|_| {
-                create_parallel_reader(config).read_edn(&bytes, format == Format::Porcupine)
+        let read = if format != Format::Jsonl || !is_large {
+            read_all_lines(&mut rest, &mut bytes, MAX_LINE_BYTES_OF_WHOLE_FILE).map(|read| {
+                read?;
+                if is_large && is_edn && !config.packs_transactions {
+                    create_parallel_reader(config).read_edn(&bytes, format == Format::Porcupine)
+                } else {
+                    read_history_with_config(&bytes, Some(format), config)
+                }
             })
-        } else if format != Format::Jsonl || !is_large {
-            rest.read_to_end(&mut bytes)
-                .map(|_| read_history_with_config(&bytes, Some(format), config))
         } else if config.packs_transactions {
             // The packed steps of an event refer to those of earlier events.
             read_blocks_in_turn(bytes, rest, config)
@@ -266,6 +270,41 @@ fn create_parallel_reader(config: ReaderConfig) -> ParallelReader {
 
 fn read_block(source: &mut dyn Read, block: &mut Vec<u8>) -> io::Result<usize> {
     source.take(BLOCK_BYTES as u64).read_to_end(block)
+}
+
+/// Appends the rest of a file to `bytes`. Fails soon after a line has exceeded `max_line_bytes`.
+fn read_all_lines(
+    source: &mut dyn Read,
+    bytes: &mut Vec<u8>,
+    max_line_bytes: usize,
+) -> io::Result<Result<(), HistoryError>> {
+    let mut line_start = 0;
+    let mut block_start = 0;
+    loop {
+        // `contains` is much faster than `rposition` on a block without a line feed.
+        if bytes[block_start..].contains(&b'\n')
+            && let Some(newline) = bytes.iter().rposition(|&byte| byte == b'\n')
+        {
+            line_start = newline + 1;
+        }
+
+        if bytes.len() - line_start > max_line_bytes {
+            let earlier_lines = bytes[..line_start].iter().filter(|&&byte| byte == b'\n');
+            return Ok(Err(HistoryError {
+                line: earlier_lines.count() + 1,
+                column: Some(1),
+                message: format!(
+                    "this line is longer than the limit of {} MiB: put each event on its own line",
+                    max_line_bytes >> 20
+                ),
+            }));
+        }
+
+        block_start = bytes.len();
+        if read_block(source, bytes)? == 0 {
+            return Ok(Ok(()));
+        }
+    }
 }
 
 /// `block` is the start of the file.
@@ -482,4 +521,34 @@ pub(super) fn suggest_initial_value(
     Some(format!(
         "{shown} is read before any write: if it is the initial value, add --initial {quoted}"
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn endless_line_is_refused_with_its_number() {
+        let mut source = b"b\n\n".chain(io::repeat(b'x'));
+        let read = read_all_lines(&mut source, &mut b"a\n".to_vec(), 1 << 20);
+        let error = read.unwrap().unwrap_err().to_string();
+
+        assert!(
+            error.starts_with("line 4, column 1: this line is longer than the limit of 1 MiB"),
+            "{error}"
+        );
+    }
+
+    #[test]
+    fn file_of_short_lines_may_exceed_the_limit_of_a_line() {
+        let file = b"line\n".repeat(1 << 19);
+        let mut bytes = Vec::new();
+
+        assert!(
+            read_all_lines(&mut &file[..], &mut bytes, 1 << 20)
+                .unwrap()
+                .is_ok()
+        );
+        assert!(bytes == file);
+    }
 }

@@ -244,14 +244,27 @@ impl<'a> EdnParser<'a> {
             };
             let end = parser.at;
             if matches!(parser.peek()?, None | Some(b'}' | b']' | b')')) {
-                let name = excerpt(&parser.text[start..end]);
-                return parser.reject_next(&format!("the value of `{name}`"));
+                return parser.reject_field_without_value(parsed.start, start..end);
             }
 
             parsed.read_or_pack(field, start, parser, packed.as_deref_mut())
         })?;
 
         parsed.validate_event()
+    }
+
+    /// If an event lacks its `}`, the later events look like its fields, so the error also names the
+    /// start of the event.
+    #[cold]
+    fn reject_field_without_value(&self, event_start: usize, name: Range<usize>) -> ParseResult {
+        let name = &self.text[name];
+        let mut expected = format!("the value of `{}`", excerpt(name));
+        if !name.starts_with(':') {
+            let line = FilePosition::START.advance_past_text(&self.text.as_bytes()[..event_start]);
+            expected += &format!(", or an earlier `}}` for the `{{` of {line}");
+        }
+
+        self.reject_next(&expected)
     }
 
     /// Skips white space, comments and discarded values.
@@ -990,6 +1003,10 @@ mod tests {
             ),
             (format!("[[{ok}]]"), "column 2: expected an operation"),
             ("#a".into(), "column 3: expected an operation"),
+            (
+                "{:process 0\n{:process 1}".into(),
+                "or an earlier `}` for the `{` of line 1, column 1, found the end of the file",
+            ),
             (
                 "{:process 0 :type".into(),
                 "column 18: expected the value of `:type`, found the end of the file",
