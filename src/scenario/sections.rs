@@ -95,7 +95,8 @@ settings! {
         /// default is three quarters of the memory of the machine or container, and at most half of
         /// `ulimit -v`. This limit works only on Linux. The program measures its memory every few
         /// milliseconds, so two runs of a seed can end at different events. If a sweep exceeds the
-        /// limit, other runs in progress can end too.
+        /// limit, other runs in progress can end too. The history of an ended run is still checked,
+        /// which can take half as much memory again.
         pub memory_bytes: Option<u64> = None, BYTES;
     }
     pub(super) fn from_settings(settings: &Settings, nodes: u32) -> Self;

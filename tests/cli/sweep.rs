@@ -519,3 +519,26 @@ fn interrupted_shard_does_not_replace_a_complete_one() {
     assert!(matches!(signal, None | Some(15)), "{signal:?}");
     assert_eq!(folder.read("whole/cut/shards/0-of-2.shard"), whole);
 }
+
+#[cfg(target_os = "linux")]
+#[test]
+fn sweep_names_the_memory_limit_once() {
+    let folder = Folder::new("memory-limit");
+    let clients = "clients = { count = 50, think = \"1ms\" }";
+    folder.write(
+        "long.toml",
+        format!("protocol = \"raft\"\nduration = \"1h\"\nlimits.memory_bytes = 1\n{clients}\n"),
+    );
+
+    let swept = folder
+        .atropos("sweep long.toml --seeds 0..2 --threads 1")
+        .with(3);
+
+    assert_eq!(
+        swept.err.matches("`limits.memory_bytes`").count(),
+        1,
+        "{}",
+        swept.err
+    );
+    assert!(swept.err.contains("cut seed 0x0 short"), "{}", swept.err);
+}

@@ -15,7 +15,7 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use super::execution::{FinishedRun, Verification};
 use super::run_options::{MAX_SEEDS, RunOptions, SeedRange, Shard, parse_simulated_time};
-use super::warnings::{add_new_mistakes, fail_at_errors, report_mistakes};
+use super::warnings::{add_new_mistakes, fail_at_errors, report_memory_limit, report_mistakes};
 use super::{
     CommandContext, CommandError, ExitCode, Result, regressions, results_folder, scenario_file,
 };
@@ -484,6 +484,7 @@ fn run_all_seeds(
     keep_memory_between_runs();
 
     let mut failed = 0;
+    let mut has_reported_memory_limit = false;
     let deliver = |index, execution: Result<Option<Box<FinishedRun>>, Interrupted>| {
         let Some(mut execution) = execution? else {
             return Err(SweepEarlyStop::default());
@@ -494,6 +495,12 @@ fn run_all_seeds(
         fail_at_errors(mistakes)?;
         if add_new_mistakes(&mut sweeps[task.subject].warnings, mistakes) {
             bar.suspend(|| report_mistakes(mistakes))?;
+        }
+
+        if execution.results.memory_exhausted && !has_reported_memory_limit {
+            has_reported_memory_limit = true;
+            let seed = execution.outcome.forked_seed();
+            bar.suspend(|| report_memory_limit(&seed));
         }
 
         let is_regression = task.regression.is_some();
