@@ -24,8 +24,8 @@ use crate::sweep::count_available_threads;
 const MAX_MESSAGE_LENGTH: usize = 1000;
 const MAX_LISTED_PROCESSES: usize = 3;
 const MAX_LISTED_FIELDS: usize = 10;
-/// The limit of all formats except JSON Lines. Their whole history may be one line.
-const MAX_LINE_BYTES_OF_WHOLE_FILE: usize = 512 << 20;
+/// Higher than in JSON Lines, because a whole history may be one line.
+const MAX_LINE_BYTES_OUTSIDE_JSONL: usize = 512 << 20;
 
 #[derive(Debug, Args)]
 pub(super) struct HistoryFile {
@@ -142,7 +142,7 @@ impl HistoryFile {
         let is_large = bytes.len() >= BLOCK_BYTES;
         let is_edn = matches!(format, Format::Edn | Format::Porcupine);
         let read = if format != Format::Jsonl || !is_large {
-            read_all_lines(&mut rest, &mut bytes, MAX_LINE_BYTES_OF_WHOLE_FILE).map(|read| {
+            read_all_lines(&mut rest, &mut bytes, MAX_LINE_BYTES_OUTSIDE_JSONL).map(|read| {
                 read?;
                 if is_large && is_edn && !config.packs_transactions {
                     create_parallel_reader(config).read_edn(&bytes, format == Format::Porcupine)

@@ -5,7 +5,6 @@ use std::io::Write;
 use std::sync::{Mutex, PoisonError};
 
 use super::{CommandError, EscapingWriter, Result};
-use crate::base::ForkedSeed;
 use crate::report::palette::{WARNING, style_text};
 use crate::run::{MistakeKind, ProtocolMistake};
 use crate::scenario::LocatedError;
@@ -49,13 +48,6 @@ pub(super) fn print_warning(warning: &LocatedError) {
         // A closed stderr must not stop the command.
         let _ = writeln!(EscapingWriter::for_terminal(anstream::stderr()), "{line}");
     }
-}
-
-/// The summary of a sweep counts such runs only as `unknown`.
-pub(super) fn report_memory_limit(seed: &ForkedSeed) {
-    let note = format!("`limits.memory_bytes` cut seed {seed} short, and may end later runs too");
-    // A closed stderr must not stop the command.
-    let _ = writeln!(anstream::stderr(), "note: {note}");
 }
 
 pub(super) fn format_warning(warning: &LocatedError) -> String {

@@ -15,7 +15,7 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use super::execution::{FinishedRun, Verification};
 use super::run_options::{MAX_SEEDS, RunOptions, SeedRange, Shard, parse_simulated_time};
-use super::warnings::{add_new_mistakes, fail_at_errors, report_memory_limit, report_mistakes};
+use super::warnings::{add_new_mistakes, fail_at_errors, report_mistakes};
 use super::{
     CommandContext, CommandError, ExitCode, Result, regressions, results_folder, scenario_file,
 };
@@ -497,10 +497,14 @@ fn run_all_seeds(
             bar.suspend(|| report_mistakes(mistakes))?;
         }
 
+        // The summary counts such runs only as `unknown`.
         if execution.results.memory_exhausted && !has_reported_memory_limit {
             has_reported_memory_limit = true;
             let seed = execution.outcome.forked_seed();
-            bar.suspend(|| report_memory_limit(&seed));
+            let note =
+                format!("`limits.memory_bytes` cut seed {seed} short, and may end later runs too");
+            // A closed stderr must not stop the sweep.
+            let _ = bar.suspend(|| writeln!(session.err, "note: {note}"));
         }
 
         let is_regression = task.regression.is_some();
