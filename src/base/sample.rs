@@ -4,6 +4,8 @@
 //! affect later choices. The crate `rand` does not guarantee the same random numbers in every
 //! version.
 
+use super::cold_path;
+
 /// A source of random numbers that are the same on every platform.
 ///
 /// Each method consumes exactly one number, so a changed bound or probability does not affect later
@@ -25,7 +27,10 @@ pub trait Draw {
     fn between(&mut self, low: u64, high: u64) -> u64 {
         debug_assert!(low <= high);
         match high - low {
-            u64::MAX => self.next_u64(),
+            u64::MAX => {
+                cold_path();
+                self.next_u64()
+            }
             span => low + self.below(span + 1),
         }
     }

@@ -4,27 +4,28 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::counters::{Counters, increase_counter};
 use super::event::{CorruptedMessage, CriticalMomentNodes, Event, FaultEvent};
-use super::faults::{ActiveMessageFault, find_message_fault_effect};
+use super::faults::{ActiveMessageFault, find_message_fault_effect, is_selected_by_message_fault};
 use super::held_messages::HeldMessages;
 use super::injections::InjectionLog;
 use super::node::{NodeState, SentMessageCounter};
 use super::observer::Observer;
 use super::pins::{DrawPurpose, Pinner};
-use super::queue::{EmptySlot, Entry, EventQueue, Slab};
+use super::queue::{Entry, EventQueue};
+use super::slab::{EmptySlot, Slab};
 use super::timers::{PoppedTimer, Timers};
 use super::world::WorldConfig;
 use crate::base::keys::Moment;
 use crate::base::keys::used_names::{NameRecorder, NameUse, collects_used_names};
 use crate::base::{
     Address, ClientId, Digest, Draw, LinkId, NodeId, Probability, RandomStreamId, SimDuration,
-    SimTime,
+    SimTime, cold_path,
 };
 use crate::clocks::ClockConfig;
 use crate::faults::{DamagedDisks, FaultTrigger, MessageEffect};
 use crate::network::{Arrival, Delivery, Loss, Network, SentMessage};
 use crate::process::{
     ClientTimer, DEFAULT_MESSAGE_KIND, DEFAULT_PAYLOAD_SIZE, Payload, Process, RandomDraws,
-    RequestId, SharedAnswers, count_hashed_bytes,
+    SharedAnswers, count_hashed_bytes,
 };
 use crate::storage::DiskConfig;
 
@@ -96,12 +97,23 @@ pub(super) struct EngineState<P: Process> {
 /// The code that a sent message tries first. If a fault hits the message, it takes the slow path.
 /// All paths give the same run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[repr(u8)]
 pub(super) enum SendPath {
+    /// All messages have this latency, and no link has a fault or a state.
+    Constant(SimDuration),
     /// Links can only lose and duplicate messages.
     Plain,
     /// All links have the same settings, and can have any fault.
     Uniform,
     Slow,
+}
+
+/// Tells the sender where to move its payload.
+pub(super) enum Route<'a, P: Process> {
+    /// The arrival is scheduled, and the event belongs into this slot.
+    Fast(EmptySlot<'a, Event<P>>),
+    /// The event goes to `send_on_slow_path`.
+    Slow(SentMessage),
 }
 
 /// A flag that a shared reference can set. With a `Cell`, a world would not be `Sync`.
@@ -341,18 +353,19 @@ impl<P: Process> EngineState<P> {
         self.all_links_open = self.network.partitions.is_empty()
             && !self.network.link_faults.has_stalled_link
             && self.held.is_idle();
-        self.inspects_sends = self.reports_sends
-            || self.injections.is_some()
-            || self.pinner.is_some()
-            || !self.message_faults.is_empty();
+        let needs_all_sends =
+            self.reports_sends || self.injections.is_some() || self.pinner.is_some();
+        self.inspects_sends = needs_all_sends || !self.message_faults.is_empty();
 
-        let needs_slow_path = self.inspects_sends
+        let needs_slow_path = needs_all_sends
             || self.decisions.has_random_number_overrides()
             || !self.network.has_uniform_links();
         self.send_path = if needs_slow_path {
             SendPath::Slow
-        } else if self.network.has_plain_links() {
-            SendPath::Plain
+        } else if self.network.has_plain_links() && self.message_faults.is_empty() {
+            self.network
+                .find_constant_latency()
+                .map_or(SendPath::Plain, SendPath::Constant)
         } else {
             SendPath::Uniform
         };
@@ -361,14 +374,19 @@ impl<P: Process> EngineState<P> {
     /// Returns true if no fault stops a message that arrives on `link`.
     #[inline(always)]
     pub(super) fn is_link_open(&self, link: LinkId) -> bool {
-        self.all_links_open || (self.held.is_idle() && self.network.is_link_open(link))
+        self.all_links_open || self.is_link_open_despite_faults(link)
+    }
+
+    #[inline(never)]
+    fn is_link_open_despite_faults(&self, link: LinkId) -> bool {
+        self.held.is_idle() && self.network.is_link_open(link)
     }
 
     /// Returns true if the node can handle an event at once.
     #[inline(always)]
     pub(super) fn is_node_idle(&self, node: NodeId) -> bool {
         let flags = &self.nodes[node.index()].flags;
-        !(flags.is_down || flags.may_be_busy)
+        !(flags.is_down | flags.may_be_busy)
     }
 
     /// `event` equals the event of `entry`. The caller knows its kind, which saves a second dispatch.
@@ -425,9 +443,12 @@ impl<P: Process> EngineState<P> {
     /// measures its content.
     #[inline(always)]
     pub(super) fn measure_payload_size(&mut self, payload: &impl Payload, copies: u64) -> u32 {
-        // For a type without kinds, the compiler removes the whole condition.
-        if self.records_names && payload.kind() != DEFAULT_MESSAGE_KIND {
-            self.sent_kinds.record(payload.kind());
+        // For a type without kinds, the compiler removes both conditions.
+        if self.records_names {
+            cold_path();
+            if payload.kind() != DEFAULT_MESSAGE_KIND {
+                self.sent_kinds.record(payload.kind());
+            }
         }
 
         let size = payload.size();
@@ -453,55 +474,34 @@ impl<P: Process> EngineState<P> {
     }
 
     #[inline(always)]
-    pub(super) fn send_message(
+    pub(super) fn route_message(
         &mut self,
         from: NodeId,
         to: NodeId,
-        message: P::Message,
-        observer: &mut impl Observer<P>,
-    ) {
+        message: &P::Message,
+    ) -> Route<'_, P> {
         self.check_receiver(from, to);
 
-        let size = self.measure_message_size(&message, 1);
+        let size = self.measure_message_size(message, 1);
         let sent = self.number_message_of_node(from, to, size);
-        match self.reserve_arrival(&sent) {
-            Some(slot) => slot.fill(Event::Message { from, to, message }),
-            None => self.send_on_slow_path(&sent, Event::Message { from, to, message }, observer),
-        }
+        self.reserve_arrival(sent, message)
     }
 
     #[inline(always)]
-    pub(super) fn send_response(
+    pub(super) fn route_response(
         &mut self,
         from: NodeId,
-        (client, id): (ClientId, RequestId),
-        response: P::Response,
-        observer: &mut impl Observer<P>,
-    ) {
+        client: ClientId,
+        response: &P::Response,
+    ) -> Route<'_, P> {
         assert!(
             client.index() < self.clients.len(),
             "{from} sends a response to {client}, which is not a client"
         );
 
-        let size = self.measure_payload_size(&response, 1);
+        let size = self.measure_payload_size(response, 1);
         let sent = self.number_message_of_node(from, client, size);
-        match self.reserve_arrival(&sent) {
-            Some(slot) => slot.fill(Event::Response {
-                from,
-                client,
-                id,
-                response,
-            }),
-            None => {
-                let event = Event::Response {
-                    from,
-                    client,
-                    id,
-                    response,
-                };
-                self.send_on_slow_path(&sent, event, observer);
-            }
-        }
+        self.reserve_arrival(sent, response)
     }
 
     #[inline(always)]
@@ -520,45 +520,76 @@ impl<P: Process> EngineState<P> {
         }
     }
 
-    /// Schedules the arrival of a message. Returns `None` if the message needs the slow path.
+    /// Schedules the arrival of a message, unless it needs the slow path.
     #[inline(always)]
     pub(super) fn reserve_arrival(
         &mut self,
-        sent: &SentMessage,
-    ) -> Option<EmptySlot<'_, Event<P>>> {
-        let at = self.find_message_arrival_time(sent)?;
+        sent: SentMessage,
+        payload: &impl Payload,
+    ) -> Route<'_, P> {
+        increase_counter(&mut self.counters.messages_sent, 1);
+        increase_counter(&mut self.counters.bytes_sent, u64::from(sent.size));
+
+        // The latency of the network never changes during a run.
+        if let SendPath::Constant(latency) = self.send_path {
+            let sequence = self.queue.take_sequence_number();
+            let slot = self.events.reserve();
+            self.queue
+                .push_in_order(sent.now + latency, sequence, slot.number);
+            return Route::Fast(slot);
+        }
+
+        let Some(at) = self.find_message_arrival_time(sent, payload) else {
+            cold_path();
+            return Route::Slow(sent);
+        };
+
         let sequence = self.queue.take_sequence_number();
-        Some(self.reserve_event(at, sequence))
+        Route::Fast(self.reserve_event(at, sequence))
     }
 
     #[inline(always)]
-    fn find_message_arrival_time(&mut self, sent: &SentMessage) -> Option<SimTime> {
+    fn find_message_arrival_time(
+        &mut self,
+        sent: SentMessage,
+        payload: &impl Payload,
+    ) -> Option<SimTime> {
         let SentMessage {
             link,
             now,
             size,
             nth,
-        } = *sent;
-        increase_counter(&mut self.counters.messages_sent, 1);
-        increase_counter(&mut self.counters.bytes_sent, u64::from(size));
+        } = sent;
 
-        match self.send_path {
-            SendPath::Plain => {
-                debug_assert!(
-                    self.network.has_plain_links(),
-                    "each change of a link updates `send_path`"
-                );
-                let mut draws = self.decisions.create_seeded_message_rng(link, now, nth);
-                self.network.find_arrival_on_plain_link(*sent, &mut draws)
-            }
-            SendPath::Uniform => find_arrival_on_uniform_link(
-                &mut self.network,
-                &self.decisions,
-                &mut self.counters,
-                sent,
-            ),
-            SendPath::Slow => None,
+        if self.send_path == SendPath::Plain {
+            debug_assert!(
+                self.network.has_plain_links(),
+                "each change of a link updates `send_path`"
+            );
+            let mut draws = self.decisions.create_seeded_message_rng(link, now, nth);
+            return self.network.find_arrival_on_plain_link(sent, &mut draws);
         }
+
+        cold_path();
+        let is_selected = !self.message_faults.is_empty()
+            && is_selected_by_message_fault(&self.message_faults, link, payload.kind());
+        if is_selected || self.send_path == SendPath::Slow {
+            return None;
+        }
+
+        // A reference to `sent` itself would keep it in memory on the plain path too.
+        let copy = SentMessage {
+            link,
+            now,
+            size,
+            nth,
+        };
+        find_arrival_on_uniform_link(
+            &mut self.network,
+            &self.decisions,
+            &mut self.counters,
+            &copy,
+        )
     }
 
     /// Has the same effect as sending `message` to one receiver after the other, but counts all
@@ -796,7 +827,7 @@ impl<P: Process> EngineState<P> {
         purpose.select_stream(owner)
     }
 
-    #[inline]
+    #[inline(never)]
     pub(super) fn start_disk_syncs(&mut self, node: NodeId) {
         let stream = self.prepare_draws(node, DrawPurpose::Disk);
         let state = &mut self.nodes[node.index()];

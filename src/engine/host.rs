@@ -3,21 +3,22 @@
 //! Each call first finds the place of a payload, and then moves the payload there. If the payload
 //! passed through another function, the compiler would copy it on the stack.
 
-use super::core::{EngineState, SendPath};
+use super::core::{EngineState, Route, SendPath};
 use super::event::{CriticalMomentNodes, Event};
-use super::node::{DelayedOutput, NodeState};
+use super::node::{DelayedOutput, DelayedOutputs, NodeState};
 use super::observer::{Happening, Observer};
 use super::pins::DrawPurpose;
 use crate::base::keys::Moment;
 use crate::base::{
-    ClientId, Draw, JournalId, LinkId, NodeId, Probability, SimDuration, SimTime, Ticket,
+    ClientId, Draw, JournalId, LinkId, NodeId, Probability, PushInPlace, SimDuration, SimTime,
+    Ticket, cold_path,
 };
 use crate::history;
 use crate::network::SentMessage;
 use crate::process::{
     ClientHost, ClientTimer, Process, ProcessHost, RequestId, SendTiming, SharedAnswers,
 };
-use crate::storage::Write;
+use crate::storage::{Write, WriteSlot};
 
 pub(super) struct NodeOutputHandler<'a, P: Process, O> {
     pub(super) core: &'a mut EngineState<P>,
@@ -31,36 +32,34 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
         self.core.nodes[self.node.index()].flags.has_write_barrier
     }
 
+    /// Returns the write for which a new output must wait, and the waiting outputs.
     #[inline(always)]
-    fn delay_output_until_sync(&mut self, output: DelayedOutput<P>) {
+    fn find_write_barrier(&mut self) -> (Ticket, &mut DelayedOutputs<P>) {
         let writes = self.core.nodes[self.node.index()].writes.get_or_init();
         let &(newest, _) = writes
             .barrier
             .back()
             .expect("an effect waits for at least one write");
-        writes.delayed.push_back((newest, output));
+        (newest, &mut writes.delayed)
     }
 
     #[inline(always)]
-    fn write_to_disk(
+    fn begin_write(
         &mut self,
         journal: JournalId,
-        write: Write<P::Record>,
         barrier: bool,
-    ) -> Ticket {
+    ) -> (Ticket, WriteSlot<'_, P::Record>) {
         let NodeState { flags, writes, .. } = &mut self.core.nodes[self.node.index()];
         let writes = writes.get_or_init();
         let ticket = Ticket(writes.next_ticket);
         writes.next_ticket += 1;
 
         if !flags.writes_need_sync {
-            writes.disk.write_durably(journal, write);
             writes.completed.push_back((ticket, Ok(())));
             flags.has_completed_writes = true;
-            return ticket;
+            return (ticket, writes.disk.reserve_durable_write(journal));
         }
 
-        writes.disk.write(self.core.now, journal, write, ticket);
         flags.has_unsynced_writes = true;
 
         if barrier {
@@ -72,7 +71,33 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
             flags.has_write_barrier = true;
         }
 
-        ticket
+        let slot = writes.disk.reserve_write(self.core.now, journal, ticket);
+        (ticket, slot)
+    }
+
+    /// Sends a response past the write barrier.
+    #[inline(never)]
+    pub(super) fn reply_now(&mut self, client: ClientId, id: RequestId, response: P::Response) {
+        let from = self.node;
+
+        match self.core.route_response(from, client, &response) {
+            Route::Fast(slot) => slot.fill(Event::Response {
+                from,
+                client,
+                id,
+                response,
+            }),
+            Route::Slow(sent) => self.core.send_on_slow_path(
+                &sent,
+                Event::Response {
+                    from,
+                    client,
+                    id,
+                    response,
+                },
+                self.observer,
+            ),
+        }
     }
 }
 
@@ -89,11 +114,20 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
     #[inline(always)]
     fn send_message(&mut self, to: NodeId, message: P::Message, when: SendTiming) {
         if when == SendTiming::Durable && self.has_write_barrier() {
-            return self.delay_output_until_sync(DelayedOutput::Message { to, message });
+            let (write, delayed) = self.find_write_barrier();
+            return delayed.push_in_place((write, DelayedOutput::Message { to, message }));
         }
 
-        self.core
-            .send_message(self.node, to, message, self.observer);
+        let from = self.node;
+
+        match self.core.route_message(from, to, &message) {
+            Route::Fast(slot) => slot.fill(Event::Message { from, to, message }),
+            Route::Slow(sent) => self.core.send_on_slow_path(
+                &sent,
+                Event::Message { from, to, message },
+                self.observer,
+            ),
+        }
     }
 
     fn send_to_each(&mut self, receivers: &[NodeId], message: &P::Message, when: SendTiming) {
@@ -116,24 +150,29 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
     #[inline]
     fn reply(&mut self, client: ClientId, id: RequestId, response: P::Response) {
         if self.has_write_barrier() {
-            return self.delay_output_until_sync(DelayedOutput::Reply {
+            let (write, delayed) = self.find_write_barrier();
+            let reply = DelayedOutput::Reply {
                 client,
                 id,
                 response,
-            });
+            };
+            return delayed.push_in_place((write, reply));
         }
 
-        self.core
-            .send_response(self.node, (client, id), response, self.observer);
+        self.reply_now(client, id, response);
     }
 
     fn write_record(&mut self, journal: JournalId, record: P::Record, barrier: bool) -> Ticket {
         if self.core.reports_sends {
+            cold_path();
             let records = std::slice::from_ref(&record);
             self.observer
                 .on_write(self.core.now, self.node, journal, records, false);
         }
-        self.write_to_disk(journal, Write::Append(record), barrier)
+
+        let (ticket, slot) = self.begin_write(journal, barrier);
+        slot.fill(Write::Append(record));
+        ticket
     }
 
     fn compact_journal(&mut self, journal: JournalId, records: Vec<P::Record>) -> Ticket {
@@ -141,7 +180,10 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
             self.observer
                 .on_write(self.core.now, self.node, journal, &records, true);
         }
-        self.write_to_disk(journal, Write::Replace(records), true)
+
+        let (ticket, slot) = self.begin_write(journal, true);
+        slot.fill(Write::Replace(records));
+        ticket
     }
 
     #[inline(always)]
@@ -182,6 +224,7 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
     #[inline]
     fn report_moment(&mut self, moment: &'static Moment, peer: Option<NodeId>) {
         if self.core.records_names {
+            cold_path();
             self.core.reported_moments.record(moment.name);
         }
 
@@ -201,7 +244,8 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
             return;
         }
         if self.has_write_barrier() {
-            self.delay_output_until_sync(DelayedOutput::Observation(observation));
+            let (write, delayed) = self.find_write_barrier();
+            delayed.push_in_place((write, DelayedOutput::Observation(observation)));
         } else {
             self.observer
                 .on_observation(self.core.now, self.node, &observation);
@@ -244,14 +288,14 @@ impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O>
             nth,
         };
 
-        match core.reserve_arrival(&sent) {
-            Some(slot) => slot.fill(Event::Request {
+        match core.reserve_arrival(sent, &request) {
+            Route::Fast(slot) => slot.fill(Event::Request {
                 client,
                 to,
                 id,
                 request,
             }),
-            None => core.send_on_slow_path(
+            Route::Slow(sent) => core.send_on_slow_path(
                 &sent,
                 Event::Request {
                     client,

@@ -78,7 +78,7 @@ impl<P: Process, C> World<P, C> {
 
     /// Returns the node or client that handles the next message, timer or sync.
     pub(crate) fn find_next_receiver(&self) -> Option<Address> {
-        let slot = self.core.queue.peek_event_slot(0)?;
+        let slot = self.core.queue.peek_next_slot()?;
         match self.core.events.peek_value(slot)? {
             Event::ClientTimer { client, .. } => Some((*client).into()),
             Event::Timer { node, .. } | Event::SyncEnd { node, .. } | Event::Wake { node, .. } => {

@@ -1,12 +1,11 @@
 //! Simulates a cluster, independently of its protocol. `ARCHITECTURE.md` describes the path of a
 //! message.
 //!
-//! Fast paths skip the code for faults. `find_message_arrival_time` and `send_to_each_on_fast_path`
+//! Fast paths skip the code for faults. `reserve_arrival` and `send_to_each_on_fast_path`
 //! send a message that no fault hits, and `execute_queued_event` delivers it to an idle receiver.
 //!
 //! `tests/engine/message_fast_path.rs` compares the fast paths with the slow paths. All messages are
-//! sent on the slow path while a fault selects single messages, and in runs with a topology or with
-//! settings for single links.
+//! sent on the slow path in runs with a topology or with settings for single links.
 //!
 //! If syncs take no time and no disk has a fault, writes are durable immediately. The engine then
 //! calls `on_durable` directly after the handler.
@@ -30,6 +29,7 @@ mod node;
 mod observer;
 mod pins;
 mod queue;
+mod slab;
 mod timers;
 mod world;
 

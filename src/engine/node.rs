@@ -157,23 +157,26 @@ pub(super) struct DiskWrites<P: Process> {
     /// Invariant: [`NodeFlags::has_write_barrier`] is true while `barrier` is not empty.
     pub(super) barrier: VecDeque<(Ticket, bool)>,
     /// The ticket identifies the last write that must be durable before the node sends the message.
-    pub(super) delayed: VecDeque<(Ticket, DelayedOutput<P>)>,
+    pub(super) delayed: DelayedOutputs<P>,
     /// Write results that the process has not received yet.
     pub(super) completed: VecDeque<(Ticket, Result<(), DiskError>)>,
     pub(super) next_ticket: u64,
 }
 
+pub(super) type DelayedOutputs<P> = VecDeque<(Ticket, DelayedOutput<P>)>;
+
+/// As in an event, no padding precedes a payload.
 #[derive(Clone, Debug)]
-#[repr(u32)]
+#[repr(u64)]
 pub(super) enum DelayedOutput<P: Process> {
     Message {
-        to: NodeId,
         message: P::Message,
+        to: NodeId,
     },
     Reply {
-        client: ClientId,
-        id: RequestId,
         response: P::Response,
+        id: RequestId,
+        client: ClientId,
     },
     Observation(P::Observation),
 }

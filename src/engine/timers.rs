@@ -10,7 +10,7 @@ use std::hash::Hash;
 
 use super::core::EngineState;
 use super::event::{Event, FaultEvent};
-use crate::base::{Draw, HashTable, NodeId, RandomStreamId, SimDuration, SimTime};
+use crate::base::{Draw, HashTable, NodeId, RandomStreamId, SimDuration, SimTime, cold_path};
 use crate::clocks::Clock;
 use crate::process::{ClientTimer, Process};
 
@@ -158,7 +158,7 @@ impl<T: Copy + Eq + Hash> Timers<T> {
     #[inline]
     fn find_timer_slot(&self, timer: T) -> Option<u32> {
         match &self.lookup {
-            Some(lookup) => lookup.index.get(&timer).copied(),
+            Some(lookup) => lookup.find_slot(timer),
             None => {
                 let is_used =
                     |slot: &TimerSlot<T>| slot.timer == timer && slot.is_timer_slot_used();
@@ -219,8 +219,7 @@ impl<T: Copy + Eq + Hash> Timers<T> {
         if let Some(lookup) = &mut self.lookup {
             let slot = &self.slots[index as usize];
             if !slot.is_timer_slot_used() {
-                lookup.index.remove(&slot.timer);
-                lookup.free.push(index);
+                lookup.free_slot(slot.timer, index);
             }
         }
     }
@@ -248,6 +247,7 @@ impl Timers<ClientTimer> {
             let must_push = self.change_timer_deadline(timer.0, deadline, sequence);
             (timer.0, must_push)
         } else {
+            cold_path();
             self.set(timer, deadline, sequence)
         }
     }
@@ -257,6 +257,7 @@ impl Timers<ClientTimer> {
         if self.has_slot_of_its_number(timer) {
             self.slots[timer.0 as usize].state = TimerState::Idle;
         } else {
+            cold_path();
             self.cancel_timer(timer);
         }
     }
@@ -267,6 +268,20 @@ impl Timers<ClientTimer> {
     fn has_slot_of_its_number(&self, timer: ClientTimer) -> bool {
         let slot = self.slots.get(timer.0 as usize);
         self.lookup.is_none() && slot.is_some_and(|slot| slot.timer == timer)
+    }
+}
+
+/// Few nodes have so many timers, so this code stays out of the event loop.
+impl<T: Copy + Eq + Hash> TimerSlotMap<T> {
+    #[inline(never)]
+    fn find_slot(&self, timer: T) -> Option<u32> {
+        self.index.get(&timer).copied()
+    }
+
+    #[inline(never)]
+    fn free_slot(&mut self, timer: T, index: u32) {
+        self.index.remove(&timer);
+        self.free.push(index);
     }
 }
 

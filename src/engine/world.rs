@@ -16,13 +16,14 @@ use super::queue::Entry;
 use crate::base::keys::Moment;
 use crate::base::{
     ClientId, Digest, Draw, Fork, JournalId, LinkId, NodeId, Probability, RandomStreamId, Seed,
-    SimDuration, SimTime, prefetch_memory,
+    SimDuration, SimTime, cold_path, prefetch_memory,
 };
 use crate::clocks::ClockConfig;
 use crate::faults::{Action, Fault, FaultTrigger, Healing, NodeChange};
 use crate::network::{Loss, NetworkConfig};
 use crate::process::{
-    Boot, BootKind, Client, Context, NoClient, Process, RandomDrawId, RequestId, SharedAnswers,
+    Boot, BootKind, Client, Context, NoClient, Process, ProcessHost, RandomDrawId, RequestId,
+    SendTiming, SharedAnswers,
 };
 use crate::storage::{DiskConfig, SyncResult};
 
@@ -181,6 +182,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
     }
 
     /// Returns the time of the next event, or `None` if no event is pending.
+    #[inline(always)]
     pub fn next_due_time(&mut self) -> Option<SimTime> {
         self.core.queue.next_time()
     }
@@ -361,6 +363,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
             };
 
             if self.core.queue.len() >= MIN_PENDING_FOR_PREFETCH {
+                cold_path();
                 self.prefetch_next_events();
             }
 
@@ -372,11 +375,11 @@ impl<P: Process, C: Client<P>> World<P, C> {
 
     #[inline]
     fn prefetch_next_events(&self) {
-        if let Some(slot) = self.core.queue.peek_event_slot(PREFETCH_EVENT_AHEAD) {
+        if let Some(slot) = self.core.queue.guess_later_slot(PREFETCH_EVENT_AHEAD) {
             self.core.events.prefetch_value(slot);
         }
 
-        let slot = self.core.queue.peek_event_slot(PREFETCH_NODE_AHEAD);
+        let slot = self.core.queue.guess_later_slot(PREFETCH_NODE_AHEAD);
         let next = slot.and_then(|slot| self.core.events.peek_value(slot));
         if let Some(Event::Message { to, .. } | Event::Timer { node: to, .. }) = next {
             self.core
@@ -403,7 +406,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
                 core.count_delivery(entry.time);
 
                 let process = self.processes[to.index()].as_mut().expect("the node is up");
-                let message = core.events.take(entry.slot).into_message();
+                let message = core.events.take_part(entry.slot, Event::into_message);
                 let mut host = NodeOutputHandler {
                     core,
                     observer,
@@ -419,7 +422,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
                 core.count_delivery(entry.time);
 
                 let process = self.processes[to.index()].as_mut().expect("the node is up");
-                let request = core.events.take(entry.slot).into_request();
+                let request = core.events.take_part(entry.slot, Event::into_request);
                 let mut host = NodeOutputHandler {
                     core,
                     observer,
@@ -435,7 +438,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
                 core.count_delivery(entry.time);
 
                 let receiver = &mut self.clients[client.index()];
-                let response = core.events.take(entry.slot).into_response();
+                let response = core.events.take_part(entry.slot, Event::into_response);
                 let mut host = ClientOutputHandler {
                     core,
                     observer,
@@ -484,7 +487,10 @@ impl<P: Process, C: Client<P>> World<P, C> {
                     self.handle_disk_sync_end(node, journal, observer);
                 }
             }
-            _ => self.execute_on_slow_path(entry, observer),
+            _ => {
+                cold_path();
+                self.execute_on_slow_path(entry, observer);
+            }
         }
 
         true
@@ -886,6 +892,7 @@ impl<P: Process, C> World<P, C> {
         }
 
         if flags.is_role_watched {
+            cold_path();
             self.notice_new_role(node, observer);
         }
     }
@@ -1004,9 +1011,16 @@ impl<P: Process, C> World<P, C> {
                 return;
             }
 
-            match writes.delayed.pop_front() {
+            let output = writes.delayed.pop_front();
+            let mut host = NodeOutputHandler {
+                core: &mut self.core,
+                observer,
+                node,
+            };
+
+            match output {
                 Some((_, DelayedOutput::Message { to, message })) => {
-                    self.core.send_message(node, to, message, observer);
+                    host.send_message(to, message, SendTiming::Now);
                 }
                 Some((
                     _,
@@ -1015,10 +1029,7 @@ impl<P: Process, C> World<P, C> {
                         id,
                         response,
                     },
-                )) => {
-                    self.core
-                        .send_response(node, (client, id), response, observer);
-                }
+                )) => host.reply_now(client, id, response),
                 other => report_unexpected_kind(other),
             }
         }

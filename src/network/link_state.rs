@@ -190,7 +190,13 @@ impl<T: Clone + Default> LinkMap<T> {
 
         self.array
             .get_mut(index)
-            .unwrap_or_else(|| self.table.get_or_insert_with(link, T::default))
+            .unwrap_or_else(|| Self::find_in_table(&mut self.table, link))
+    }
+
+    /// Every path of a message would otherwise have a copy of the table's code.
+    #[inline(never)]
+    fn find_in_table(table: &mut HashTable<LinkId, T>, link: LinkId) -> &mut T {
+        table.get_or_insert_with(link, T::default)
     }
 }
 

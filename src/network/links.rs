@@ -12,7 +12,7 @@ use super::link_state::{LinkMap, LinkTransmitter, LossBurstState};
 use super::partitions::Partitions;
 use super::topology::Topology;
 use super::{LinkConfig, LinkOverride, NetworkConfig};
-use crate::base::{Draw, LinkId, SimDuration, SimTime, SkipAhead};
+use crate::base::{Draw, Latency, LinkId, SimDuration, SimTime, SkipAhead};
 
 /// Indices into the list of random numbers that a message uses. Each network setting has its own
 /// indices.
@@ -156,8 +156,19 @@ impl Network {
         self.has_uniform_links() && is_plain && !has_faults
     }
 
+    /// Returns the latency of plain links, if a message on them needs no random number. FIFO links
+    /// have none, because a message can wait for one that a fault has delayed.
+    pub(crate) fn find_constant_latency(&self) -> Option<SimDuration> {
+        let links = &self.config.links;
+        let Latency::Constant(latency) = links.latency else {
+            return None;
+        };
+
+        (links.loss.is_zero() && links.duplicate.is_zero() && !self.config.fifo).then_some(latency)
+    }
+
     /// Returns true if `link` is neither blocked nor stalled.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn is_link_open(&self, link: LinkId) -> bool {
         !self.partitions.blocks_link(link) && !self.link_faults.is_link_stalled(link)
     }

@@ -8,7 +8,10 @@
 
 use std::collections::VecDeque;
 
-use crate::base::{Damaged, DiskError, Draw, JournalId, Latency, SimDuration, SimTime, Ticket};
+use crate::base::{
+    Damaged, DiskError, Draw, JournalId, Latency, PushInPlace, SimDuration, SimTime, Ticket,
+    cold_path,
+};
 use crate::storage::DiskConfig;
 
 #[derive(Clone, Debug)]
@@ -29,12 +32,33 @@ struct Journal<R> {
     sync_size: usize,
 }
 
+/// If the tag were inside the record, the compiler would copy the record in unaligned pieces.
 #[derive(Clone, Debug)]
+#[repr(u64)]
 pub(crate) enum Write<R> {
     Append(R),
     Replace(Vec<R>),
     // The process receives the error of a rejected write after the results of all earlier writes.
     Refused(DiskError),
+}
+
+/// The place of a new write. Finding it first lets the record move only once.
+#[must_use]
+pub(crate) enum WriteSlot<'a, R> {
+    Durable(&'a mut Vec<Result<R, Damaged>>),
+    Pending(&'a mut VecDeque<(Ticket, Write<R>)>, Ticket),
+    Refused,
+}
+
+impl<R> WriteSlot<'_, R> {
+    #[inline(always)]
+    pub(crate) fn fill(self, write: Write<R>) {
+        match self {
+            WriteSlot::Durable(records) => make_write_durable(records, write),
+            WriteSlot::Pending(writes, ticket) => writes.push_in_place((ticket, write)),
+            WriteSlot::Refused => drop(write),
+        }
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
@@ -65,32 +89,35 @@ impl<R: Clone> Disk<R> {
     }
 
     #[inline(always)]
-    pub(crate) fn write(
+    pub(crate) fn reserve_write(
         &mut self,
         now: SimTime,
         journal: JournalId,
-        write: Write<R>,
         ticket: Ticket,
-    ) {
+    ) -> WriteSlot<'_, R> {
         if now < self.faults.full_until {
             self.faults.broken = self.faults.broken.or(Some(DiskError::Full));
         }
         let broken = self.faults.broken;
         let pending = &mut self.find_or_create_journal(journal).pending;
-        match broken {
-            None => pending.push_back((ticket, write)),
-            Some(error) => pending.push_back((ticket, Write::Refused(error))),
+
+        if let Some(error) = broken {
+            cold_path();
+            pending.push_back((ticket, Write::Refused(error)));
+            return WriteSlot::Refused;
         }
+
+        WriteSlot::Pending(pending, ticket)
     }
 
     #[inline(always)]
-    pub(crate) fn write_durably(&mut self, journal: JournalId, write: Write<R>) {
+    pub(crate) fn reserve_durable_write(&mut self, journal: JournalId) -> WriteSlot<'_, R> {
         let journal = self.find_or_create_journal(journal);
         debug_assert!(
             journal.pending.is_empty(),
             "a durable write must not overtake a pending one"
         );
-        make_write_durable(&mut journal.durable, write);
+        WriteSlot::Durable(&mut journal.durable)
     }
 
     /// Calls `started` for each new sync. Returns the number of syncs that a fault slows down.
@@ -134,6 +161,7 @@ impl<R: Clone> Disk<R> {
         }
 
         if let Some(draws) = fails {
+            cold_path();
             self.faults.had_fault = true;
             self.faults.broken = Some(DiskError::SyncFailed);
             let journal = self.find_or_create_journal(journal);
@@ -174,6 +202,7 @@ impl<R: Clone> Disk<R> {
 
         let reported = journal.false_reports;
         if is_lying {
+            cold_path();
             journal.false_reports += covered;
             for (ticket, write) in journal.pending.range(reported..reported + covered) {
                 report(*ticket, write);
@@ -183,13 +212,15 @@ impl<R: Clone> Disk<R> {
             // durable.
             journal.false_reports = 0;
             for place in 0..reported + covered {
-                let (ticket, write) = journal
+                if place >= reported {
+                    let (ticket, write) = &journal.pending[0];
+                    report(*ticket, write);
+                }
+
+                let (_, write) = journal
                     .pending
                     .pop_front()
                     .expect("a sync covers pending writes");
-                if place >= reported {
-                    report(ticket, &write);
-                }
                 make_write_durable(&mut journal.durable, write);
             }
         }
@@ -349,7 +380,7 @@ impl<R: Clone> Disk<R> {
 #[inline(always)]
 fn make_write_durable<R>(durable: &mut Vec<Result<R, Damaged>>, write: Write<R>) {
     match write {
-        Write::Append(record) => durable.push(Ok(record)),
+        Write::Append(record) => durable.push_in_place(Ok(record)),
         Write::Replace(records) => replace_records(durable, records),
         Write::Refused(_) => {}
     }

@@ -14,6 +14,12 @@ const NOW: SimTime = SimTime::ZERO;
 const LATER: SimTime = SimTime::from_ns(1_000);
 const MUCH_LATER: SimTime = SimTime::from_ns(1_000_000);
 
+impl<R: Clone> Disk<R> {
+    fn write(&mut self, now: SimTime, journal: JournalId, write: Write<R>, ticket: Ticket) {
+        self.reserve_write(now, journal, ticket).fill(write);
+    }
+}
+
 fn create_random_stream(seed: u64) -> RandomStream {
     RandomStream::new(Seed(seed), RandomStreamId::Network)
 }

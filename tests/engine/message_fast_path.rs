@@ -83,6 +83,20 @@ fn fault(draws: &mut RandomStream, nodes: u32) -> Fault {
 
 /// Golden digests depend on the worlds of lower seeds.
 const FIRST_SEED_WITH_LINK_FAULTS: u64 = 40;
+const FIRST_SEED_WITH_CONSTANT_LINKS: u64 = 60;
+
+/// Only scheduled faults affect these links. One of them ignores most kinds of message.
+fn use_constant_links(config: &mut WorldConfig<Raft>, draws: &mut RandomStream) {
+    config.network = NetworkConfig::default();
+    config.faults.push(Fault {
+        action: Action::Messages(MessageFault {
+            message: Some("Appended".to_owned()),
+            nth: 5,
+            ..MessageFault::new(MessageEffect::Delay(US(3_000)))
+        }),
+        ..fault(draws, config.nodes)
+    });
+}
 
 /// Adds all other faults of links.
 fn add_link_faults(config: &mut WorldConfig<Raft>, draws: &mut RandomStream) {
@@ -189,7 +203,9 @@ fn world(seed: u64) -> RaftWorld {
         ..WorldConfig::new(Seed(seed), nodes)
     };
 
-    if seed >= FIRST_SEED_WITH_LINK_FAULTS {
+    if seed >= FIRST_SEED_WITH_CONSTANT_LINKS {
+        use_constant_links(&mut config, &mut draws);
+    } else if seed >= FIRST_SEED_WITH_LINK_FAULTS {
         add_link_faults(&mut config, &mut draws);
     }
 
@@ -215,7 +231,7 @@ fn run_to_end(mut world: RaftWorld) -> (u64, Counters) {
 
 #[test]
 fn all_execution_paths_produce_the_same_digest() {
-    for seed in 0..FIRST_SEED_WITH_LINK_FAULTS + 20 {
+    for seed in 0..FIRST_SEED_WITH_CONSTANT_LINKS + 8 {
         let fast = run_to_end(world(seed));
         let mut slow = world(seed);
         disable_fast_path(&mut slow);

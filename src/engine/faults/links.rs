@@ -242,6 +242,17 @@ impl ActiveMessageFault {
     pub(super) fn count_matches(&self, entry: u32) -> Option<u64> {
         (self.entry == entry).then_some(self.match_count)
     }
+
+    #[inline]
+    fn selects(&self, link: LinkId, kind: &str) -> bool {
+        let [from, to] = &self.ends;
+        let is_end = |nodes: &[NodeId], end: Address| {
+            nodes.is_empty() || end.as_node().is_some_and(|node| nodes.contains(&node))
+        };
+        let is_kind = self.fault.message.as_deref().is_none_or(|own| own == kind);
+
+        is_kind && is_end(from, link.from) && is_end(to, link.to)
+    }
 }
 
 /// Returns the effect of the first fault that affects the message. All matching faults count the
@@ -252,33 +263,30 @@ pub(crate) fn find_message_fault_effect(
     kind: &str,
 ) -> Option<MessageEffect> {
     let mut effect = None;
-    active.retain_mut(
-        |ActiveMessageFault {
-             ends: [from, to],
-             fault,
-             match_count,
-             ..
-         }| {
-            let is_end = |nodes: &[NodeId], end: Address| {
-                nodes.is_empty() || end.as_node().is_some_and(|node| nodes.contains(&node))
-            };
-            let is_kind = fault
-                .message
-                .as_deref()
-                .is_none_or(|message| message == kind);
-            if !(is_end(from, link.from) && is_end(to, link.to) && is_kind) {
-                return true;
-            }
+    active.retain_mut(|active| {
+        if !active.selects(link, kind) {
+            return true;
+        }
 
-            *match_count += 1;
-            if *match_count >= fault.nth {
-                effect = effect.or(Some(fault.effect));
-            }
-            *match_count < fault.nth.saturating_add(fault.count - 1)
-        },
-    );
+        let fault = &active.fault;
+        active.match_count += 1;
+        if active.match_count >= fault.nth {
+            effect = effect.or(Some(fault.effect));
+        }
+        active.match_count < fault.nth.saturating_add(fault.count - 1)
+    });
 
     effect
+}
+
+/// Returns true if a fault must count or affect the message.
+#[inline(never)]
+pub(crate) fn is_selected_by_message_fault(
+    active: &[ActiveMessageFault],
+    link: LinkId,
+    kind: &str,
+) -> bool {
+    active.iter().any(|fault| fault.selects(link, kind))
 }
 
 #[cfg(test)]

@@ -5,9 +5,13 @@ mod max_down;
 mod node_changes;
 mod nodes;
 
+use std::borrow::Cow;
 use std::hash::Hash;
+use std::sync::Arc;
 
-pub(super) use links::{ActiveMessageFault, find_message_fault_effect};
+pub(super) use links::{
+    ActiveMessageFault, find_message_fault_effect, is_selected_by_message_fault,
+};
 pub(crate) use max_down::ExceededMaxDown;
 
 use super::event::{CorruptedMessage, CriticalMomentNodes, Event, FaultEvent};
@@ -24,7 +28,8 @@ use crate::process::Process;
 
 #[derive(Clone, Debug)]
 pub(super) struct FaultSchedule<P: Process> {
-    faults: Vec<Fault>,
+    /// Shared, so that a fault can be read while it changes the world.
+    faults: Arc<[Fault]>,
     /// How often each of `faults` has occurred.
     occurrences: Vec<u64>,
     sequences: Vec<CrashSequence>,
@@ -58,7 +63,7 @@ impl<P: Process> FaultSchedule<P> {
     pub(super) fn new(config: WorldConfig<P>) -> Self {
         FaultSchedule {
             occurrences: vec![0; config.faults.len()],
-            faults: config.faults,
+            faults: config.faults.into(),
             sequences: Vec::new(),
             moment: None,
             roles: vec![None; config.nodes as usize],
@@ -130,22 +135,25 @@ impl<P: Process, C> World<P, C> {
     }
 
     fn inject_fault<O: Observer<P>>(&mut self, fault: u32, observer: &mut O) {
+        let faults = Arc::clone(&self.schedule.faults);
         let Fault {
             when,
-            mut action,
+            action,
             lasts,
             max_down,
-        } = self.schedule.faults[fault as usize].clone();
+        } = &faults[fault as usize];
+        let mut action = Cow::Borrowed(action);
+
         let mut draws = self
             .core
             .decisions
             .random_stream(RandomStreamId::Nemesis(fault));
         let mut next = when.next(self.core.now, &mut draws);
-        let lasts = lasts.map(|lasts| lasts.sample(&mut draws));
+        let lasts = lasts.as_ref().map(|lasts| lasts.sample(&mut draws));
 
-        if action == Action::Partition(PartitionShape::Drawn) {
+        if matches!(*action, Action::Partition(PartitionShape::Drawn)) {
             let nodes = self.core.nodes.len() as u32;
-            action = Action::Partition(PartitionShape::draw(nodes, &mut draws));
+            action = Cow::Owned(Action::Partition(PartitionShape::draw(nodes, &mut draws)));
             next = next
                 .map(|next| next + lasts.unwrap_or_default())
                 .filter(|next| *next < when.until);
@@ -165,8 +173,8 @@ impl<P: Process, C> World<P, C> {
         };
 
         // A rolling restart checks `max_down` before each crash.
-        if !matches!(action, Action::RollingRestart { .. }) {
-            if let Some(max_down) = max_down {
+        if !matches!(*action, Action::RollingRestart { .. }) {
+            if let Some(max_down) = *max_down {
                 self.limit_unavailable_nodes(max_down, action.target(), &mut targets);
             }
             self.apply_max_down(fault, &mut targets);
@@ -178,6 +186,7 @@ impl<P: Process, C> World<P, C> {
             return;
         }
 
+        let mut action = action.into_owned();
         action.resolve_link_endpoints(|word, _| self.select_fault_targets(word, fault));
         self.continue_burst(fault, &action, &targets);
         targets.hash(&mut self.core.digest);
@@ -598,7 +607,7 @@ impl<P: Process, C> World<P, C> {
         }
 
         let mut actions = Vec::new();
-        for fault in &self.schedule.faults {
+        for fault in self.schedule.faults.iter() {
             let recurs = fault.when.every.is_some() || fault.when.first.is_none();
             if recurs && fault.when.until > self.core.now {
                 actions.push(fault.action.clone());

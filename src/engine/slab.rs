@@ -1,0 +1,159 @@
+//! Stores the pending events. The queue orders only the numbers of their slots.
+
+use super::EventQueue;
+use crate::base::prefetch_memory;
+
+/// Stores values in numbered slots, and reuses the latest free slot first.
+#[derive(Clone, Debug)]
+pub(super) struct Slab<T> {
+    slots: Vec<Slot<T>>,
+    /// The start of the list of free slots, which ends with the number `slots.len()`.
+    first_free: u32,
+}
+
+#[derive(Clone, Debug)]
+enum Slot<T> {
+    Used(T),
+    /// The value has just left. The slot is not in the list yet.
+    Emptied,
+    Free {
+        next: u32,
+    },
+}
+
+/// A slot for a value that does not exist yet. No code that can panic runs between the creation of
+/// the value and `fill`, so the compiler creates the value in place.
+#[must_use]
+pub(super) struct EmptySlot<'a, T> {
+    pub(super) number: u32,
+    slot: &'a mut Slot<T>,
+}
+
+impl<T> EmptySlot<'_, T> {
+    #[inline(always)]
+    pub(super) fn fill(self, value: T) {
+        // `forget` saves the call of a destructor, and leaks nothing, because the slot is empty.
+        std::mem::forget(std::mem::replace(self.slot, Slot::Used(value)));
+    }
+}
+
+impl<T> Slab<T> {
+    pub(super) fn new() -> Self {
+        Slab {
+            slots: Vec::new(),
+            first_free: 0,
+        }
+    }
+
+    #[inline(always)]
+    pub(super) fn insert(&mut self, value: T) -> u32 {
+        let slot = self.reserve();
+        let number = slot.number;
+        slot.fill(value);
+        number
+    }
+
+    #[inline(always)]
+    pub(super) fn reserve(&mut self) -> EmptySlot<'_, T> {
+        let number = self.first_free;
+        while number as usize >= self.slots.len() {
+            self.add_slot();
+        }
+
+        let slot = &mut self.slots[number as usize];
+        let Slot::Free { next } = *slot else {
+            unreachable!("the list of free slots has no used slot")
+        };
+        self.first_free = next;
+
+        EmptySlot { number, slot }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn add_slot(&mut self) {
+        assert!(
+            self.slots.len() < EventQueue::MAX_LEN,
+            "more than 2^24 events pending at once"
+        );
+
+        let next = self.slots.len() as u32 + 1;
+        self.slots.push(Slot::Free { next });
+    }
+
+    #[inline(always)]
+    pub(super) fn peek_value(&self, slot: u32) -> Option<&T> {
+        match self.slots.get(slot as usize)? {
+            Slot::Used(value) => Some(value),
+            Slot::Emptied | Slot::Free { .. } => None,
+        }
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &T> {
+        (0..self.slots.len() as u32).filter_map(|slot| self.peek_value(slot))
+    }
+
+    #[inline(always)]
+    pub(super) fn prefetch_value(&self, slot: u32) {
+        if let Some(slot) = self.slots.get(slot as usize) {
+            prefetch_memory(slot);
+        }
+    }
+
+    /// Panics if the slot is empty.
+    #[inline(always)]
+    pub(super) fn get(&self, slot: u32) -> &T {
+        self.peek_value(slot)
+            .unwrap_or_else(|| report_empty_slot(slot))
+    }
+
+    /// Frees the slot of a value that owns no memory, and thus needs no destructor.
+    #[inline(always)]
+    pub(super) fn forget(&mut self, slot: u32) {
+        self.take_part(slot, std::mem::forget);
+    }
+
+    #[inline(always)]
+    pub(super) fn take(&mut self, slot: u32) -> T {
+        self.take_part(slot, |value| value)
+    }
+
+    /// Frees the slot, and returns what `select` takes from its value.
+    ///
+    /// The link to the next free slot overwrites bytes of the value. It is written last, so that
+    /// the compiler can copy the part directly from the slot.
+    #[inline(always)]
+    pub(super) fn take_part<U>(&mut self, slot: u32, select: impl FnOnce(T) -> U) -> U {
+        let stored = &mut self.slots[slot as usize];
+        let Slot::Used(value) = std::mem::replace(stored, Slot::Emptied) else {
+            report_empty_slot(slot)
+        };
+        let part = select(value);
+
+        let next = std::mem::replace(&mut self.first_free, slot);
+        std::mem::forget(std::mem::replace(stored, Slot::Free { next }));
+        part
+    }
+}
+
+#[cold]
+fn report_empty_slot(slot: u32) -> ! {
+    panic!("the slot {slot} is empty");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn slab_reuses_free_slots() {
+        let mut slab = Slab::new();
+        let a = slab.insert('a');
+        let b = slab.insert('b');
+        assert_eq!(slab.take(a), 'a');
+        let c = slab.insert('c');
+        assert_eq!(c, a);
+        assert_ne!(c, b);
+        assert_eq!((slab.take(b), slab.take(c)), ('b', 'c'));
+    }
+}
