@@ -16,7 +16,7 @@ use crate::check::workloads::WorkloadModel;
 use crate::check::{ModelName, ReportedOperation, Specification};
 use crate::history::{
     Completion, Event, Format, FormatAssumptions, History, HistoryError, HistoryOperation,
-    JsonLines, KeyDetection, Kind, ReaderConfig, read_history_with_config, shorten_text,
+    KeyDetection, Kind, ReaderConfig, read_history_with_config, shorten_text,
 };
 use crate::report::summary_line::pluralize;
 use crate::sweep::count_available_threads;
@@ -142,17 +142,14 @@ impl HistoryFile {
         let is_large = bytes.len() >= BLOCK_BYTES;
         let is_edn = matches!(format, Format::Edn | Format::Porcupine);
         let read = if format != Format::Jsonl || !is_large {
-            read_all_lines(&mut rest, &mut bytes, MAX_LINE_BYTES_OUTSIDE_JSONL).map(|read| {
+            read_all_lines(&mut rest, &mut bytes, b"\n", MAX_LINE_BYTES_OUTSIDE_JSONL).map(|read| {
                 read?;
-                if is_large && is_edn && !config.packs_transactions {
+                if is_large && is_edn {
                     create_parallel_reader(config).read_edn(&bytes, format == Format::Porcupine)
                 } else {
                     read_history_with_config(&bytes, Some(format), config)
                 }
             })
-        } else if config.packs_transactions {
-            // The packed steps of an event refer to those of earlier events.
-            read_blocks_in_turn(bytes, rest, config)
         } else {
             create_parallel_reader(config).read_events(&mut bytes.chain(rest))
         };
@@ -176,11 +173,16 @@ impl HistoryFile {
             source = Box::new(io::empty());
         }
 
-        let has_old_line_ends = bytes.contains(&b'\r') && !bytes.contains(&b'\n');
-        if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") || has_old_line_ends {
-            source.read_to_end(&mut bytes).map_err(unreadable)?;
-            // PowerShell writes redirected output as UTF-16. Classic Mac OS ends lines with a
-            // carriage return.
+        let line_end = find_line_end(&bytes);
+        if line_end != b"\n" {
+            read_all_lines(
+                &mut source,
+                &mut bytes,
+                &line_end,
+                MAX_LINE_BYTES_OUTSIDE_JSONL,
+            )
+            .map_err(unreadable)?
+            .map_err(|error| self.describe_history_error(&error))?;
             bytes = decode_text(&bytes)
                 .map_err(|why| format!("{}: {why}", self.file))?
                 .into_bytes();
@@ -272,24 +274,43 @@ fn read_block(source: &mut dyn Read, block: &mut Vec<u8>) -> io::Result<usize> {
     source.take(BLOCK_BYTES as u64).read_to_end(block)
 }
 
+/// Returns the bytes that end a line. PowerShell writes redirected output as UTF-16, and classic
+/// Mac OS ends lines with a carriage return.
+fn find_line_end(start: &[u8]) -> Vec<u8> {
+    let is_classic = start.contains(&b'\r') && !start.contains(&b'\n');
+    let character = if is_classic { b'\r' } else { b'\n' };
+
+    match start {
+        [0xff, 0xfe, ..] => vec![character, 0],
+        [0xfe, 0xff, ..] => vec![0, character],
+        _ => vec![character],
+    }
+}
+
 /// Appends the rest of a file to `bytes`. Fails soon after a line has exceeded `max_line_bytes`.
 fn read_all_lines(
     source: &mut dyn Read,
     bytes: &mut Vec<u8>,
+    line_end: &[u8],
     max_line_bytes: usize,
 ) -> io::Result<Result<(), HistoryError>> {
     let mut line_start = 0;
     let mut block_start = 0;
     loop {
-        // `contains` is much faster than `rposition` on a block without a line feed.
-        if bytes[block_start..].contains(&b'\n')
-            && let Some(newline) = bytes.iter().rposition(|&byte| byte == b'\n')
+        // `contains` is much faster than `rposition` on a block without the end of a line.
+        let block = &bytes[block_start..];
+        if line_end.iter().all(|byte| block.contains(byte))
+            && let Some(last) = block
+                .chunks(line_end.len())
+                .rposition(|unit| unit == line_end)
         {
-            line_start = newline + 1;
+            line_start = block_start + (last + 1) * line_end.len();
         }
 
         if bytes.len() - line_start > max_line_bytes {
-            let earlier_lines = bytes[..line_start].iter().filter(|&&byte| byte == b'\n');
+            let earlier_lines = bytes[..line_start]
+                .chunks(line_end.len())
+                .filter(|unit| *unit == line_end);
             return Ok(Err(HistoryError {
                 line: earlier_lines.count() + 1,
                 column: Some(1),
@@ -305,25 +326,6 @@ fn read_all_lines(
             return Ok(Ok(()));
         }
     }
-}
-
-/// `block` is the start of the file.
-fn read_blocks_in_turn(
-    mut block: Vec<u8>,
-    mut rest: impl Read,
-    config: ReaderConfig,
-) -> io::Result<Result<History, HistoryError>> {
-    let mut lines = JsonLines::with_reader_config(config);
-    while !block.is_empty() {
-        if let Err(error) = lines.push(&block) {
-            return Ok(Err(error));
-        }
-
-        block.clear();
-        read_block(&mut rest, &mut block)?;
-    }
-
-    Ok(lines.finish())
 }
 
 fn describe_decreasing_times(history: &History) -> Option<String> {
@@ -530,7 +532,7 @@ mod tests {
     #[test]
     fn endless_line_is_refused_with_its_number() {
         let mut source = b"b\n\n".chain(io::repeat(b'x'));
-        let read = read_all_lines(&mut source, &mut b"a\n".to_vec(), 1 << 20);
+        let read = read_all_lines(&mut source, &mut b"a\n".to_vec(), b"\n", 1 << 20);
         let error = read.unwrap().unwrap_err().to_string();
 
         assert!(
@@ -539,13 +541,32 @@ mod tests {
         );
     }
 
+    /// In UTF-16, the character U+0A0A consists of the bytes of two line feeds.
+    #[test]
+    fn endless_line_is_refused_in_every_encoding() {
+        for (start, filler) in [
+            (&b"\xff\xfea\0\n\0\n\0"[..], b'\n'),
+            (b"\xfe\xff\0a\0\n\0\n", b'\n'),
+            (b"a\r\r", b'x'),
+        ] {
+            let line_end = find_line_end(start);
+            let read = read_all_lines(
+                &mut io::repeat(filler),
+                &mut start.to_vec(),
+                &line_end,
+                1 << 20,
+            );
+            assert_eq!(read.unwrap().unwrap_err().line, 3, "{start:?}");
+        }
+    }
+
     #[test]
     fn file_of_short_lines_may_exceed_the_limit_of_a_line() {
         let file = b"line\n".repeat(1 << 19);
         let mut bytes = Vec::new();
 
         assert!(
-            read_all_lines(&mut &file[..], &mut bytes, 1 << 20)
+            read_all_lines(&mut &file[..], &mut bytes, b"\n", 1 << 20)
                 .unwrap()
                 .is_ok()
         );

@@ -351,6 +351,59 @@ mod tests {
         check_property(2_000, property as fn(_, _, _, _));
     }
 
+    /// Valid as JSON and as EDN. The last two are no micro-operations.
+    const STEPS: [&str; 10] = [
+        r#"["append",1,2]"#,
+        r#"["append","x","a"]"#,
+        r#"["w",-5,4000000000]"#,
+        r#"["r",1,"b"]"#,
+        r#"["r","x",[]]"#,
+        r#"["r","x",["a"]]"#,
+        r#"["r","x",["a",-1,3]]"#,
+        r#"["r","x",["b",3]]"#,
+        r#"["r","y"]"#,
+        "7",
+    ];
+
+    #[test]
+    fn parallel_readers_keep_the_steps_of_transactions() {
+        fn property(choices: Vec<(u8, u8)>, size: u8, is_edn: bool) {
+            let mut text = String::new();
+            for (first, second) in choices {
+                let steps = [first, second]
+                    .map(|choice| STEPS[usize::from(choice) % STEPS.len()])
+                    .join(",");
+                text += &if is_edn {
+                    format!("{{:process 0, :type :ok, :f :txn, :value [{steps}]}}")
+                } else {
+                    format!(r#"{{"process":0,"type":"ok","f":"txn","value":[{steps}]}}"#)
+                };
+                text.push('\n');
+            }
+
+            let mut reader = create_reader(usize::from(size) + 1);
+            reader.config.keys = KeyDetection::Plain;
+            let format = if is_edn { Format::Edn } else { Format::Jsonl };
+            let plain = read_history_with_config(text.as_bytes(), Some(format), reader.config);
+
+            reader.config.packs_transactions = true;
+            let packed = match format {
+                Format::Edn => reader.read_edn(text.as_bytes(), false).unwrap(),
+                _ => reader.read_events(&mut text.as_bytes()).unwrap().unwrap(),
+            };
+
+            let found = (0..packed.events.len()).map(|index| packed.unpack_value(index));
+            let expected = plain.unwrap().events.into_iter().map(|event| event.value);
+            assert_eq!(found.collect::<Vec<_>>(), expected.collect::<Vec<_>>());
+            assert!(
+                packed.packed_steps().unwrap().count_keys() <= 4,
+                "a key has one number in all blocks"
+            );
+        }
+
+        check_property(300, property as fn(_, _, _));
+    }
+
     #[test]
     fn each_event_of_edn_can_be_a_block() {
         let text = EDN_LINES[..4].join("\n");

@@ -150,6 +150,44 @@ impl PackedSteps {
         Ok(start..self.steps.len() as u32)
     }
 
+    /// Adds the steps of a later part of the file, which another thread has packed. Keys and atoms
+    /// get the numbers that a single reader gives them. Returns the index of the first step.
+    pub(super) fn append(&mut self, part: &PackedSteps) -> u32 {
+        let atoms: Vec<Atom> = part
+            .interned
+            .iter()
+            .map(|value| self.intern(value))
+            .collect();
+        let keys: Vec<u32> = (0..part.keys.len() as u32)
+            .map(|key| self.number_key(&part.unpack_key(key)))
+            .collect();
+        let convert = |atom: Atom| match atom.0.checked_sub(Atom::FIRST_INTERNED) {
+            Some(index) if atom != Atom::NIL => atoms[index as usize],
+            _ => atom,
+        };
+
+        let start = self.steps.len() as u32;
+        for step in &part.steps {
+            let key = keys[step.key as usize];
+            let action = match step.action {
+                StepAction::Read(atom) => StepAction::Read(convert(atom)),
+                StepAction::Write(atom) => StepAction::Write(convert(atom)),
+                StepAction::Append(atom) => StepAction::Append(convert(atom)),
+                StepAction::ReadList(prefix) => {
+                    let elements = part.list_elements(prefix).iter().copied();
+                    self.elements.clear();
+                    self.elements.extend(elements.map(convert));
+                    self.push_list_read(key);
+                    continue;
+                }
+            };
+
+            self.steps.push(PackedStep { key, action });
+        }
+
+        start
+    }
+
     #[inline]
     pub(super) fn number_key(&mut self, key: &Value) -> u32 {
         let name = self.intern(key);

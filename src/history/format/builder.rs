@@ -50,16 +50,22 @@ impl HistoryBuilder {
 
     /// Call this before the first event.
     pub(super) fn with_config(mut self, config: ReaderConfig) -> Self {
-        // The values of independent tests are needed to find their keys.
-        if config.packs_transactions && config.keys != KeyDetection::Independent {
-            self.history.packed = Some(Box::default());
-        }
+        self.history.packed = config.create_packed_steps().map(Box::new);
         self
     }
 
     #[inline]
     pub(super) fn packed_steps(&mut self) -> Option<&mut PackedSteps> {
         self.history.packed.as_deref_mut()
+    }
+
+    /// Takes over the steps that another thread has packed. The events of that thread need the
+    /// result for [`ParsedEvent::move_steps`].
+    pub(super) fn append_steps(&mut self, part: Option<&PackedSteps>) -> u32 {
+        match (self.packed_steps(), part) {
+            (Some(packed), Some(part)) => packed.append(part),
+            _ => 0,
+        }
     }
 
     /// Adds an event that has a numbered process, and needs nothing but its position.

@@ -51,6 +51,7 @@ pub(crate) struct EdnSource<'a> {
 /// The events of some whole lines. Parsing needs no earlier lines, so any thread can do it.
 pub(crate) struct EdnBlock {
     events: Vec<ParsedEvent>,
+    packed: Option<PackedSteps>,
     notation: EdnTypeHints,
     end: usize,
 }
@@ -79,12 +80,14 @@ impl<'a> EdnSource<'a> {
     pub(crate) fn parse_block(&self, range: Range<usize>) -> Option<EdnBlock> {
         let mut parser = self.create_parser(range.clone());
         let mut events = Vec::new();
+        let mut packed = self.config.create_packed_steps();
         while parser.peek().ok()?.is_some() {
-            events.push(self.parse_event(&mut parser, None).ok()?);
+            events.push(self.parse_event(&mut parser, packed.as_mut()).ok()?);
         }
 
         Some(EdnBlock {
             events,
+            packed,
             notation: parser.notation,
             end: range.end,
         })
@@ -134,14 +137,14 @@ impl<'a> EdnReader<'a> {
 
     /// `block` must follow the previous block, or begin the file.
     pub(crate) fn push_block(&mut self, block: EdnBlock) {
-        debug_assert!(self.builder.packed_steps().is_none());
-
         // The first event decides whether the file is a list, so a block of comments does not count.
         if block.events.is_empty() && self.parser.at == 0 {
             return;
         }
 
-        for parsed in block.events {
+        let first_step = self.builder.append_steps(block.packed.as_ref());
+        for mut parsed in block.events {
+            parsed.move_steps(first_step);
             let place = (self.find_place)(parsed.start);
             self.builder.push(self.source.text, place, parsed);
         }

@@ -171,6 +171,14 @@ impl ParsedEvent {
         }
     }
 
+    /// The packed steps of the event's block now begin at the index `start`.
+    #[inline]
+    pub(super) fn move_steps(&mut self, start: u32) {
+        if let Some(steps) = &mut self.steps {
+            *steps = start + steps.start..start + steps.end;
+        }
+    }
+
     /// Like [`ParsedEvent::read`], but stores a value of micro-operations in `packed`.
     #[inline]
     pub(super) fn read_or_pack(

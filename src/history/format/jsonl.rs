@@ -98,17 +98,22 @@ impl JsonLines {
 
     /// Like [`JsonLines::push`], for lines that follow a complete line.
     pub(crate) fn push_parsed_lines(&mut self, parsed: ParsedLines) {
-        debug_assert!(self.rest.is_empty() && self.builder.packed_steps().is_none());
+        debug_assert!(self.rest.is_empty());
 
+        let first_step = self.builder.append_steps(parsed.packed.as_ref());
+        let mut others = parsed.others.into_iter();
         for content in parsed.lines {
             self.lines += 1;
             match content {
                 ParsedLine::Empty => {}
                 ParsedLine::Usual(event) => self.builder.push_usual_event(self.lines, event),
-                ParsedLine::Other { column, event } => {
+                ParsedLine::Other { column } => {
+                    let mut event = others.next().expect("each such line has an event");
+                    event.move_steps(first_step);
+
                     let line = self.lines;
                     self.builder
-                        .push(&parsed.text, FilePosition { line, column }, *event);
+                        .push(&parsed.text, FilePosition { line, column }, event);
                 }
             }
         }
@@ -148,15 +153,15 @@ impl JsonLines {
 pub(crate) struct ParsedLines {
     text: String,
     pub(super) lines: Vec<ParsedLine>,
+    /// The event of each [`ParsedLine::Other`]. These are too large for the list of all lines.
+    pub(super) others: Vec<ParsedEvent>,
+    packed: Option<PackedSteps>,
 }
 
 pub(super) enum ParsedLine {
     Empty,
     Usual(Event),
-    Other {
-        column: usize,
-        event: Box<ParsedEvent>,
-    },
+    Other { column: usize },
 }
 
 impl ParsedLines {
@@ -171,13 +176,18 @@ impl ParsedLines {
         let has_byte_order_mark = is_start_of_file && text.starts_with('\u{feff}');
         let start = if has_byte_order_mark { 3 } else { 0 };
 
-        let mut lines = Vec::with_capacity(text.len().min(1 << 20) / 64);
-        if parse_lines(&text[start..], 0, config, &mut lines).is_err() {
+        let mut parsed = ParsedLines {
+            text: String::new(),
+            lines: Vec::with_capacity(text.len().min(1 << 20) / 64),
+            others: Vec::new(),
+            packed: config.create_packed_steps(),
+        };
+        if parse_lines(&text[start..], 0, config, &mut parsed).is_err() {
             return Err(text.into_bytes());
         }
 
         text.drain(..start);
-        Ok(ParsedLines { text, lines })
+        Ok(ParsedLines { text, ..parsed })
     }
 }
 
@@ -207,26 +217,26 @@ impl LineSink for HistoryBuilder {
     }
 }
 
-impl LineSink for Vec<ParsedLine> {
+impl LineSink for ParsedLines {
     #[inline]
     fn packed_steps(&mut self) -> Option<&mut PackedSteps> {
-        None
+        self.packed.as_mut()
     }
 
     fn add_empty_line(&mut self) {
-        self.push(ParsedLine::Empty);
+        self.lines.push(ParsedLine::Empty);
     }
 
     #[inline]
     fn add_usual_line(&mut self, _: usize, event: Event) {
-        self.push(ParsedLine::Usual(event));
+        self.lines.push(ParsedLine::Usual(event));
     }
 
     fn add_other_line(&mut self, _: &str, place: FilePosition, event: ParsedEvent) {
-        self.push(ParsedLine::Other {
+        self.lines.push(ParsedLine::Other {
             column: place.column,
-            event: Box::new(event),
         });
+        self.others.push(event);
     }
 }
 

@@ -29,6 +29,7 @@ pub use jsonl::{JsonLines, read_jsonl, write_jsonl};
 pub(crate) use jsonl::{MAX_LINE_BYTES, ParsedLines, write_elle_json};
 pub(crate) use operation_reader::{NeedsEvents, OperationReader};
 
+use super::packed::PackedSteps;
 use super::place::{FilePosition, HistoryError};
 use super::{Event, History, suggest_valid_names};
 use crate::base::keys::choices;
@@ -87,6 +88,15 @@ pub struct ReaderConfig {
     /// If true, a fraction or an integer beyond 64 bits is no error in JSON or EDN. It becomes a
     /// map such as `{"number": "1.5"}`, which differs from the string `"1.5"`.
     pub accepts_all_numbers: bool,
+}
+
+impl ReaderConfig {
+    /// Returns `None` if events keep their values.
+    fn create_packed_steps(self) -> Option<PackedSteps> {
+        // The values of independent tests are needed to find their keys.
+        let packs = self.packs_transactions && self.keys != KeyDetection::Independent;
+        packs.then(PackedSteps::default)
+    }
 }
 
 impl From<ReadOptions> for ReaderConfig {

@@ -44,12 +44,16 @@ impl OperationReader {
     }
 
     pub(crate) fn push_parsed_lines(&mut self, parsed: &ParsedLines) -> Result<(), NeedsEvents> {
+        let mut others = parsed.others.iter();
         for line in &parsed.lines {
             self.lines += 1;
             match line {
                 ParsedLine::Empty => {}
                 ParsedLine::Usual(event) => self.add_client_event(event, 1, None)?,
-                ParsedLine::Other { column, event } => self.add_other_event(event, *column)?,
+                ParsedLine::Other { column } => {
+                    let event = others.next().expect("each such line has an event");
+                    self.add_other_event(event, *column)?;
+                }
             }
         }
 
