@@ -264,7 +264,10 @@ impl<R> Boot<R> {
                 Ok(outer) => record(outer).map(Ok),
                 Err(damaged) => Some(Err(*damaged)),
             });
-            journals.push((inner_id, selected.collect()));
+
+            let mut own = Vec::with_capacity(records.len());
+            own.extend(selected);
+            journals.push((inner_id, own));
         }
 
         Boot::new(self.kind, self.incarnation, journals)

@@ -301,11 +301,11 @@ impl ClientSessions {
             sequence,
             ..
         } = *command;
-        let Some(&position) = self.positions.get(&id) else {
+        let Some(position) = self.find_position(id) else {
             return Some(KvResponse::SessionEnded);
         };
 
-        let session = &mut self.open[position as usize];
+        let session = &mut self.open[position];
         self.uses += 1;
         session.last_use = self.uses;
 
@@ -318,6 +318,17 @@ impl ClientSessions {
         }
 
         (sequence == session.latest).then_some(KvResponse::Done(session.answer))
+    }
+
+    #[inline(always)]
+    fn find_position(&self, id: SessionId) -> Option<usize> {
+        // Until a session ends, the sessions are in the order of their ids.
+        let usual = (id.0 as usize).wrapping_sub(1);
+        if self.open.get(usual).is_some_and(|session| session.id == id) {
+            return Some(usual);
+        }
+
+        self.positions.get(&id).map(|position| *position as usize)
     }
 
     #[doc(hidden)]

@@ -2,7 +2,6 @@
 //! §2.5).
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 
 use super::{
     Bug, Command, DiskRecord, Message, MessageOf, MultiPaxos, Proposal, ReadMode, Role, Slot,
@@ -45,14 +44,14 @@ impl<M: StateMachine> MultiPaxos<M> {
 
         self.arm_election_timer(ctx);
 
-        let accepted: Arc<[Proposal<M::Command>]> = self
-            .log
-            .proposals_after_slot(chosen.max(self.applied))
-            .collect();
+        let known = chosen.max(self.applied);
+        let mut accepted = Vec::with_capacity(self.log.last_slot().entries_since(known) as usize);
+        accepted.extend(self.log.proposals_after_slot(known));
+
         let promise = Message::Promise {
             ballot,
             chosen: self.applied,
-            accepted,
+            accepted: accepted.into(),
         };
         ctx.send(from, promise);
         ctx.report_moment(&moments::VOTED, Some(from));

@@ -702,7 +702,7 @@ impl<C: Clone> ReceivedPromises<C> {
             let best = self
                 .accepted
                 .entry(proposal.slot)
-                .or_insert((proposal.ballot, proposal.command.clone()));
+                .or_insert_with(|| (proposal.ballot, proposal.command.clone()));
             if proposal.ballot > best.0 && !keeps_first {
                 *best = (proposal.ballot, proposal.command.clone());
             }

@@ -75,7 +75,7 @@ impl<C: Clone> Log<C> {
         self.entries.get(index.position_after(self.base.0)?)
     }
 
-    #[inline]
+    #[inline(always)]
     pub fn entries_from(&self, first: LogIndex, max: usize) -> &[Entry<C>] {
         let rest = first
             .position_after(self.base.0)

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Entries, LogIndex, Snapshot, Term};
+use super::{Command, Entries, LogIndex, Snapshot, Term};
 use crate::base::NodeId;
 use crate::concat_slices;
 use crate::process::Payload;
@@ -187,12 +187,13 @@ const VOTE_RESPONSE_BYTES: u32 = 10;
 #[doc(hidden)]
 pub const VOTE_BYTES: u64 = (REQUEST_VOTE_BYTES + VOTE_RESPONSE_BYTES) as u64;
 
+#[inline]
 fn count_entry_bytes<C: Payload>(entries: &Entries<C>) -> u32 {
-    entries
-        .as_slice()
-        .iter()
-        .map(|entry| ENTRY_BYTES + entry.command.count_extra_bytes())
-        .sum()
+    // If commands have a fixed size, the compiler removes the loop.
+    let commands = entries.as_slice().iter().map(|entry| &entry.command);
+    let extra_bytes: u32 = commands.map(Command::count_extra_bytes).sum();
+
+    entries.len() as u32 * ENTRY_BYTES + extra_bytes
 }
 
 payload_sizes! { impl[M: StateMachine] MessageOf<M> as Message, Message::RequestVote { ballot: VoteKind::PreVote, .. } => "PreVote":

@@ -13,7 +13,7 @@
 use std::collections::VecDeque;
 
 use super::{Bug, LeaderState, LogIndex, Message, Raft, ReadMode, Role};
-use crate::base::{NodeId, SimTime};
+use crate::base::{NodeId, SimTime, cold_path};
 use crate::process::Context;
 use crate::protocols::kv_log::Read;
 use crate::protocols::moments;
@@ -251,7 +251,7 @@ impl<M: StateMachine> Raft<M> {
         self.answer_forwarded_reads(ctx);
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn answer_forwarded_reads(&mut self, ctx: &mut Context<Self>) {
         let is_ready = |(index, _): &mut (LogIndex, Read)| *index <= self.last_applied;
         let confirmed = &mut self.forwarded_reads.confirmed_reads;
@@ -259,6 +259,7 @@ impl<M: StateMachine> Raft<M> {
             return;
         }
 
+        cold_path();
         for (_, read) in confirmed.extract_if(.., is_ready) {
             read.send_value(&self.machine, ctx);
         }
