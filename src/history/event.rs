@@ -260,6 +260,7 @@ impl OutcomeCounts {
 
 impl Recorder {
     /// Appends an event, which must not be earlier than the previous one.
+    #[inline]
     pub fn push(&mut self, event: Event) {
         match event.kind {
             Kind::Invoke => self.invoked += 1,
@@ -268,6 +269,10 @@ impl Recorder {
             Kind::Info => self.completed.info += 1,
         }
         self.history.events.push(event);
+    }
+
+    pub(crate) fn events(&self) -> &[Event] {
+        &self.history.events
     }
 
     /// Counts the operations so far. An operation without a completion counts as `info`.

@@ -81,7 +81,8 @@ impl OperationPairer {
     /// The history may have more than `expected_events` events.
     pub(super) fn new(expected_events: usize) -> Self {
         OperationPairer {
-            operations: Vec::with_capacity(expected_events / 2),
+            // Without room for the operations that never return, the last ones would move the list.
+            operations: Vec::with_capacity(expected_events / 2 + 64),
             open: OpenOperations {
                 vector_end: expected_events as u64,
                 ..OpenOperations::default()

@@ -4,7 +4,7 @@ use super::limits::{RunLimitChecker, RunProgress};
 use super::observer::RunObserver;
 use super::outcome::{CheckResult, LIVENESS};
 use super::recovery::create_passed_check;
-use crate::base::{ClientId, Seed, SimDuration, SimTime};
+use crate::base::{ClientId, Seed, SimDuration, SimTime, cold_path};
 use crate::engine::World;
 use crate::monitor::{CONVERGENCE, Monitor};
 use crate::process::{Client, Process};
@@ -103,7 +103,7 @@ fn find_first_recovery_check(scenario: &Scenario) -> Option<SimTime> {
 
 fn check_recovery<P: Process, C, M: Monitor<P::Observation>>(
     world: &World<P, C>,
-    observer: &RunObserver<'_, M>,
+    observer: &mut RunObserver<'_, M>,
     quorum: usize,
     [now, end]: [SimTime; 2],
 ) -> Option<RunEnd> {
@@ -122,6 +122,7 @@ fn check_recovery<P: Process, C, M: Monitor<P::Observation>>(
         .as_ref()
         .is_none_or(|result| result.is_ok() && !connected.is_empty());
 
+    observer.update_liveness();
     if !has_converged
         || !observer
             .liveness
@@ -172,6 +173,7 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
         }
 
         if observer.inspects_world {
+            cold_path();
             observer.inspect_world(world);
             if observer.has_overlapping_leases() {
                 return Some(RunEnd::Violation);

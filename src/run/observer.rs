@@ -49,7 +49,10 @@ pub(super) struct RunObserver<'w, M> {
     /// The first node of each role that numbers its nodes from 0.
     pub(super) role_starts: &'w [NodeId],
     pub(super) event: u64,
+    /// Call `update_liveness` before asking the checker about operations.
     pub(super) liveness: LivenessChecker,
+    /// The number of events of the history that `liveness` has observed.
+    events_in_liveness: usize,
     /// The backlog is the time that a node needs to serve all waiting requests.
     pub(super) backlog: Option<(SimDuration, NodeId)>,
     /// Checks each operation as soon as it completes.
@@ -124,6 +127,7 @@ impl<'w, M> RunObserver<'w, M> {
             role_starts: &scenario.role_starts,
             event: 0,
             liveness,
+            events_in_liveness: 0,
             backlog: None,
             online: scenario
                 .stops_at_violation
@@ -162,6 +166,7 @@ impl<'w, M> RunObserver<'w, M> {
             role_starts: &[],
             event: 0,
             liveness,
+            events_in_liveness: 0,
             backlog: None,
             online: None,
             impossible: None,
@@ -186,6 +191,16 @@ impl<'w, M> RunObserver<'w, M> {
         digests.clear();
         self.unreported_events = digests;
         goes_on
+    }
+
+    /// Shows the new events of the history to `liveness`. In batches, the code of the checker does
+    /// not displace that of the protocol from the processor's cache.
+    pub(super) fn update_liveness(&mut self) {
+        let events = self.recorder.events();
+        for event in &events[self.events_in_liveness..] {
+            self.liveness.observe(event);
+        }
+        self.events_in_liveness = events.len();
     }
 
     #[cold]
@@ -487,7 +502,6 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
             self.forward_operation(&event);
         }
 
-        self.liveness.observe(&event);
         if let Some(online) = &mut self.online {
             // If the history is malformed, the check after the run reports the error.
             self.impossible = self

@@ -468,15 +468,14 @@ fn list_answers(attempts: &[Attempt]) -> Vec<SimTime> {
 /// Like [`list_answers`], but faster for a large share of the attempts in `history`. The steps of a
 /// transaction share one answer.
 fn list_answers_in_history(history: &History, attempts: &[Attempt]) -> Vec<SimTime> {
-    let mut is_answer = vec![false; history.events.len()];
+    // No run reaches the time `MAX`, so it can mark the other events.
+    let mut answers = vec![SimTime::MAX; history.events.len()];
     for attempt in attempts {
-        is_answer[attempt.completion] |= attempt.result == AttemptResult::Answered;
+        if let Some(time) = attempt.find_time_of_answer() {
+            answers[attempt.completion] = time;
+        }
     }
-
-    let events = history.events.iter().zip(is_answer);
-    let mut answers: Vec<SimTime> = events
-        .filter_map(|(event, is_answer)| event.time.filter(|_| is_answer))
-        .collect();
+    answers.retain(|time| *time != SimTime::MAX);
 
     // The times of a history rarely decrease, and then the sort needs only one pass.
     answers.sort_unstable();

@@ -397,6 +397,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             world.now()
         };
 
+        observer.update_liveness();
         observer.monitor.on_end(ended);
         let RunObserver {
             monitor,

@@ -51,6 +51,7 @@ mod variants;
 mod warnings;
 
 use std::borrow::Cow;
+use std::fmt::Write as _;
 use std::hash::Hasher;
 use std::panic::Location;
 use std::sync::Arc;
@@ -285,6 +286,7 @@ impl Scenario {
         }
 
         let mut digest = Digest::new();
+        let mut line = String::new();
         for table in self
             .tables
             .iter()
@@ -305,7 +307,9 @@ impl Scenario {
                     continue;
                 }
 
-                digest.write(format!("{key} = {value}").as_bytes());
+                line.clear();
+                let _ = write!(line, "{key} = {value}");
+                digest.write(line.as_bytes());
 
                 // Files with the same name can have different contents.
                 if let Some(content) = value.file_digest() {

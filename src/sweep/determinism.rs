@@ -275,11 +275,11 @@ impl Watcher for EventDigestRecorder {
         let start = self.trail.len();
         let room = MAX_TRAIL_BYTES.saturating_sub(start) / BYTES_PER_EVENT;
         let recorded = &digests[..digests.len().min(room)];
-        self.trail.extend(
-            recorded
-                .iter()
-                .flat_map(|digest| (digest.value() as u16).to_le_bytes()),
-        );
+        self.trail.reserve(BYTES_PER_EVENT * recorded.len());
+        for digest in recorded {
+            let bits = digest.value() as u16;
+            self.trail.extend_from_slice(&bits.to_le_bytes());
+        }
 
         if self.equal == start {
             let [old, new] =

@@ -7,8 +7,8 @@
 use std::fs;
 use std::path::Path;
 use std::sync::LazyLock;
+use std::time::Duration;
 
-use super::Stopwatch;
 use crate::run::{Cause, LIMITS, Outcome};
 
 /// Saved results have no causes. In them, this text in the check `limits` shows that the memory
@@ -17,12 +17,13 @@ pub(crate) const MEMORY_LIMIT_HINT: &str = "see `limits.memory_bytes`";
 const OUT_OF_MEMORY: &str = "memory";
 /// Reading the clock after each event would slow down the run.
 pub(super) const EVENTS_PER_CLOCK_READING: usize = 16;
-const SECONDS_PER_MEASUREMENT: f64 = 0.005;
+/// The clock advances in ticks of the kernel, which last 1 to 10 ms.
+const MIN_MEASUREMENT_INTERVAL: Duration = Duration::from_micros(3_500);
 
 pub(super) struct MemoryGuard {
     /// In bytes.
     limit: u64,
-    last_measurement: Stopwatch,
+    next_measurement: Duration,
     /// The number of events at which the guard next reads the clock.
     next_clock_reading: u64,
     /// The memory of the process at the last measurement, in bytes.
@@ -37,7 +38,7 @@ impl MemoryGuard {
         let limit = limit.unwrap_or_else(|| *DEFAULT_LIMIT);
         MemoryGuard {
             limit,
-            last_measurement: Stopwatch::start(),
+            next_measurement: read_coarse_clock() + MIN_MEASUREMENT_INTERVAL,
             next_clock_reading: EVENTS_PER_CLOCK_READING as u64,
             resident: None,
             is_exhausted: false,
@@ -67,8 +68,9 @@ impl MemoryGuard {
 
     #[cold]
     fn measure_if_due(&mut self) {
-        if self.last_measurement.elapsed_seconds() >= SECONDS_PER_MEASUREMENT {
-            self.last_measurement = Stopwatch::start();
+        let now = read_coarse_clock();
+        if now >= self.next_measurement {
+            self.next_measurement = now + MIN_MEASUREMENT_INTERVAL;
             self.add_measurement(read_process_status("VmRSS:"));
         }
     }
@@ -110,6 +112,19 @@ pub(crate) fn keep_memory_between_runs() {
     // Without the block, runs are only slower.
     let _ = block.try_reserve_exact(31 << 20);
     std::hint::black_box(&block);
+}
+
+/// Unlike the precise clock, this one does not wait for the processor to finish earlier work.
+#[cfg(target_os = "linux")]
+fn read_coarse_clock() -> Duration {
+    let time = rustix::time::clock_gettime(rustix::time::ClockId::MonotonicCoarse);
+    Duration::try_from(time).unwrap_or_default()
+}
+
+/// Other systems do not report the memory, so no measurement is ever due.
+#[cfg(not(target_os = "linux"))]
+fn read_coarse_clock() -> Duration {
+    Duration::ZERO
 }
 
 /// Returns 0 if the peak is unknown.
