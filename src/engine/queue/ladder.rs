@@ -13,7 +13,9 @@
 //! 4. If all buckets are empty, the queue distributes the unsorted events in `top` over new
 //!    buckets.
 
-use super::{NONE, due_time, event_index_in_slab};
+use std::hint::select_unpredictable;
+
+use super::{NONE, SLOT_BITS, due_time, event_index_in_slab};
 
 /// Limits for the number of entries that the queue tries to move to `bottom` at once.
 const BATCH: [usize; 2] = [16, 128];
@@ -37,8 +39,9 @@ pub(super) struct Ladder {
     pub(super) depth: usize,
     top: Vec<u128>,
     top_start: u64,
-    /// `previous[slot]` is the next older entry in the same bucket, or [`NONE`].
-    previous: Vec<u128>,
+    /// The entries of all buckets, by slot. In place of its slot, each has the slot of the next
+    /// older entry of its bucket. The oldest entry keeps its own slot.
+    linked: Vec<u128>,
 }
 
 impl Ladder {
@@ -70,7 +73,7 @@ impl Ladder {
             let Some(rung) = rung else {
                 unreachable!("the outermost rung ends where top begins")
             };
-            rung.insert(entry, &mut self.previous);
+            rung.insert(entry, &mut self.linked);
         }
     }
 
@@ -164,7 +167,7 @@ impl Ladder {
         while self.depth > 0 {
             let rung = &mut self.rungs[self.depth - 1];
             let wanted = (pending / 64).clamp(BATCH[0], BATCH[1]);
-            match rung.take_next_buckets(wanted, &mut self.bottom, &self.previous) {
+            match rung.take_next_buckets(wanted, &mut self.bottom, &self.linked) {
                 EventBatch::Empty => self.depth -= 1,
                 EventBatch::Until(end) => {
                     debug_assert!(self.bottom.is_sorted(), "`bottom` is sorted after a refill");
@@ -216,7 +219,7 @@ impl Ladder {
         self.bottom_end = min;
 
         for entry in entries {
-            rung.insert(*entry, &mut self.previous);
+            rung.insert(*entry, &mut self.linked);
         }
     }
 }
@@ -227,8 +230,8 @@ impl Ladder {
 struct LadderRung {
     /// Each bit shows whether a bucket has entries.
     occupied: Vec<u64>,
-    /// The newest entry of each bucket. [`Ladder::previous`] links to the older entries.
-    latest: Vec<u128>,
+    /// The slot of the newest entry of each bucket, in [`Ladder::linked`].
+    latest: Vec<u32>,
     start: u64,
     end: u64,
     shift: u32,
@@ -256,14 +259,14 @@ impl LadderRung {
         self.occupied.resize(buckets / 64, 0);
 
         // Old buckets are not cleared, because the queue reads only buckets that `occupied` marks.
-        self.latest.resize(buckets.max(self.latest.len()), NONE);
+        self.latest.resize(buckets.max(self.latest.len()), 0);
         self.start = min;
         self.end = max + 1;
         self.current = 0;
     }
 
     #[inline(always)]
-    fn insert(&mut self, entry: u128, previous: &mut Vec<u128>) {
+    fn insert(&mut self, entry: u128, linked: &mut Vec<u128>) {
         debug_assert!(
             (self.start..self.end).contains(&due_time(entry)),
             "the entry belongs to another rung"
@@ -274,17 +277,15 @@ impl LadderRung {
         let bit = 1 << (bucket % 64);
         let latest = &mut self.latest[bucket];
 
-        // A branch would be slow, because the processor cannot predict whether the bucket is empty.
-        let is_empty = u128::from(*occupied & bit == 0);
-        let before = *latest | is_empty.wrapping_neg();
+        let slot = event_index_in_slab(entry);
+        let older = select_unpredictable(*occupied & bit == 0, slot, *latest);
         *occupied |= bit;
-        *latest = entry;
+        *latest = slot;
 
-        let slot = event_index_in_slab(entry) as usize;
-        if previous.len() <= slot {
-            grow_linked_list(previous, slot);
+        if linked.len() <= slot as usize {
+            grow_linked_list(linked, slot as usize);
         }
-        previous[slot] = before;
+        linked[slot as usize] = replace_slot(entry, older);
     }
 
     /// Moves buckets to `bottom` until `bottom` has at least `count` entries.
@@ -292,7 +293,7 @@ impl LadderRung {
         &mut self,
         count: usize,
         bottom: &mut Vec<u128>,
-        previous: &[u128],
+        linked: &[u128],
     ) -> EventBatch {
         let mut last = None;
         let mut word = self.current / 64;
@@ -304,10 +305,16 @@ impl LadderRung {
 
             let bucket = word * 64 + occupied.trailing_zeros() as usize;
             let from = bottom.len();
-            let mut entry = self.latest[bucket];
-            while entry != NONE {
-                bottom.push(entry);
-                entry = previous[event_index_in_slab(entry) as usize];
+            let mut slot = self.latest[bucket];
+            loop {
+                let entry = linked[slot as usize];
+                bottom.push(replace_slot(entry, slot));
+
+                let older = event_index_in_slab(entry);
+                if older == slot {
+                    break;
+                }
+                slot = older;
             }
 
             if bottom.len() - from > 1 {
@@ -346,9 +353,13 @@ impl LadderRung {
     }
 }
 
+const fn replace_slot(entry: u128, slot: u32) -> u128 {
+    entry >> SLOT_BITS << SLOT_BITS | slot as u128
+}
+
 #[cold]
-fn grow_linked_list(previous: &mut Vec<u128>, slot: usize) {
-    previous.resize((slot + 1).next_power_of_two(), NONE);
+fn grow_linked_list(linked: &mut Vec<u128>, slot: usize) {
+    linked.resize((slot + 1).next_power_of_two(), NONE);
 }
 
 fn min_and_max_event_time(entries: &[u128]) -> (u64, u64) {
