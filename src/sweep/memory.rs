@@ -71,7 +71,7 @@ impl MemoryGuard {
         let now = read_coarse_clock();
         if now >= self.next_measurement {
             self.next_measurement = now + MIN_MEASUREMENT_INTERVAL;
-            self.add_measurement(read_process_status("VmRSS:"));
+            self.add_measurement(read_resident_memory().unwrap_or(0));
         }
     }
 
@@ -127,13 +127,31 @@ fn read_coarse_clock() -> Duration {
     Duration::ZERO
 }
 
-/// Returns 0 if the peak is unknown.
-pub(crate) fn read_peak_memory() -> u64 {
-    read_process_status("VmHWM:")
+/// Returns bytes. The file stays open, because a sweep reads it hundreds of times a second.
+#[cfg(target_os = "linux")]
+fn read_resident_memory() -> Option<u64> {
+    use std::os::unix::fs::FileExt;
+
+    static STATM: LazyLock<Option<fs::File>> =
+        LazyLock::new(|| fs::File::open("/proc/self/statm").ok());
+
+    let mut line = [0; 64];
+    let len = STATM.as_ref()?.read_at(&mut line, 0).ok()?;
+
+    // The second number counts the resident pages (`proc_pid_statm(5)`).
+    let mut numbers = str::from_utf8(&line[..len]).ok()?.split(' ');
+    let pages: u64 = numbers.nth(1)?.parse().ok()?;
+    Some(pages * rustix::param::page_size() as u64)
 }
 
-fn read_process_status(label: &str) -> u64 {
-    find_number(&read_file("/proc/self/status"), label).unwrap_or(0) * 1024
+#[cfg(not(target_os = "linux"))]
+fn read_resident_memory() -> Option<u64> {
+    None
+}
+
+/// Returns 0 if the peak is unknown.
+pub(crate) fn read_peak_memory() -> u64 {
+    find_number(&read_file("/proc/self/status"), "VmHWM:").unwrap_or(0) * 1024
 }
 
 fn read_file(path: &str) -> String {
@@ -194,6 +212,16 @@ mod tests {
         };
         assert_eq!(exhausts([50, 100, 101]), [false, false, true]);
         assert_eq!(exhausts([200, 200, 150]), [false; 3]);
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn resident_memory_includes_a_block_written_after_the_first_reading() {
+        assert!(read_resident_memory().is_some());
+
+        let block = std::hint::black_box(vec![1u8; 64 << 20]);
+        let resident = read_resident_memory().unwrap();
+        assert!((block.len() as u64..2 * read_peak_memory()).contains(&resident));
     }
 
     #[test]

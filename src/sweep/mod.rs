@@ -43,7 +43,7 @@ pub use guide::{Guide, StateCoverage};
 pub use interrupt::INTERRUPTED_CODE;
 pub use interrupt::{Interrupt, Interrupted};
 pub(crate) use memory::{has_exhausted_memory, keep_memory_between_runs, read_peak_memory};
-pub(crate) use pool::{MAX_UNDELIVERED, in_order_with_window};
+pub(crate) use pool::{MAX_UNDELIVERED, in_batches, in_order_with_window};
 pub use pool::{Stopwatch, count_available_threads, in_order};
 pub use record::{Ending, Record};
 pub use statistics::Statistics;

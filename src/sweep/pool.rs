@@ -10,12 +10,14 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::sync::{Mutex, MutexGuard, PoisonError, mpsc};
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError, mpsc};
 use std::thread::{self, Builder, available_parallelism};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// The maximum number of undelivered results for each thread.
 pub(crate) const MAX_UNDELIVERED: usize = 32;
+/// The time after which the results of an incomplete batch are delivered one by one.
+const MAX_BATCH_DELAY: Duration = Duration::from_millis(100);
 const STACK_BYTES: usize = 8 << 20;
 
 /// Returns the number of threads that this process can run in parallel, or 1 if it is unknown.
@@ -47,6 +49,76 @@ pub(crate) fn in_order_with_window<T: Send, E: From<io::Error>>(
     threads: usize,
     window: usize,
     work: impl Fn(u64) -> T + Sync,
+    deliver: impl FnMut(u64, T) -> Result<(), E>,
+) -> Result<(), E> {
+    let schedule = Schedule {
+        count,
+        threads,
+        window,
+        batch: 1,
+    };
+    run_tasks(schedule, work, deliver)
+}
+
+/// Like [`in_order_with_window`], but a result can wait up to [`MAX_BATCH_DELAY`] for later ones.
+/// A thread that wakes for each result of a short task interrupts the workers, and has cold caches.
+pub(crate) fn in_batches<T: Send, E: From<io::Error>>(
+    count: u64,
+    threads: usize,
+    window: usize,
+    work: impl Fn(u64) -> T + Sync,
+    deliver: impl FnMut(u64, T) -> Result<(), E>,
+) -> Result<(), E> {
+    // The rest of the window keeps the workers busy.
+    let batch = (window / threads.max(1)).clamp(2, MAX_UNDELIVERED) / 2;
+
+    let schedule = Schedule {
+        count,
+        threads,
+        window,
+        batch: batch as u64,
+    };
+    run_tasks(schedule, work, deliver)
+}
+
+#[derive(Clone, Copy)]
+struct Schedule {
+    count: u64,
+    threads: usize,
+    window: usize,
+    /// The number of results for which the current thread wakes once. At most `window`.
+    batch: u64,
+}
+
+/// Lets a thread sleep until the last task of a batch has finished.
+#[derive(Default)]
+struct BatchSignal {
+    latest_finished: Mutex<Option<u64>>,
+    changed: Condvar,
+}
+
+impl BatchSignal {
+    fn announce(&self, batch: u64) {
+        let mut latest = lock(&self.latest_finished);
+        *latest = latest.max(Some(batch));
+        drop(latest);
+
+        self.changed.notify_one();
+    }
+
+    fn wait_for(&self, batch: u64) {
+        let latest = lock(&self.latest_finished);
+        let is_pending = |latest: &mut Option<u64>| *latest < Some(batch);
+        drop(
+            self.changed
+                .wait_timeout_while(latest, MAX_BATCH_DELAY, is_pending),
+        );
+    }
+}
+
+fn run_tasks<T: Send, E: From<io::Error>>(
+    schedule: Schedule,
+    work: impl Fn(u64) -> T + Sync,
     mut deliver: impl FnMut(u64, T) -> Result<(), E>,
 ) -> Result<(), E> {
     let results = Mutex::new(Vec::new());
@@ -66,7 +138,7 @@ pub(crate) fn in_order_with_window<T: Send, E: From<io::Error>>(
         delivery.is_ok()
     };
 
-    schedule_tasks(count, threads, window, &run_task, &mut deliver_task)?;
+    schedule_tasks(schedule, &run_task, &mut deliver_task)?;
     delivery
 }
 
@@ -78,18 +150,23 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 /// Calls `deliver` for each finished task in order, until it returns false. The function is not
 /// generic, because channels and threads are expensive to compile.
 fn schedule_tasks(
-    count: u64,
-    threads: usize,
-    window: usize,
+    schedule: Schedule,
     work: &(dyn Fn(u64) + Sync),
     deliver: &mut dyn FnMut(u64) -> bool,
 ) -> io::Result<()> {
+    let Schedule {
+        count,
+        threads,
+        window,
+        batch,
+    } = schedule;
     let threads = threads
         .max(1)
         .min(usize::try_from(count).unwrap_or(usize::MAX));
     let (add_index, indices) = mpsc::channel();
     let (send_result, results) = mpsc::channel();
     let indices = Mutex::new(indices);
+    let signal = (batch > 1).then(BatchSignal::default);
 
     let next_index = || lock(&indices).recv().ok();
 
@@ -98,6 +175,11 @@ fn schedule_tasks(
             let result = catch_unwind(AssertUnwindSafe(|| work(index)));
             if send_result.send((index, result)).is_err() {
                 break;
+            }
+
+            let ends_batch = (index + 1) % batch == 0 || index + 1 == count;
+            if ends_batch && let Some(signal) = &signal {
+                signal.announce(index / batch);
             }
         }
     };
@@ -133,6 +215,12 @@ fn schedule_tasks(
         add_indices(window);
         let mut finished = BTreeMap::new();
         for index in 0..count {
+            if index % batch == 0
+                && let Some(signal) = &signal
+            {
+                signal.wait_for(index / batch);
+            }
+
             let result = loop {
                 match finished.remove(&index) {
                     Some(result) => break result,
@@ -189,6 +277,41 @@ mod tests {
         }
 
         in_order(0, 2, |_| (), |_, ()| -> io::Result<()> { unreachable!() }).unwrap();
+    }
+
+    #[test]
+    fn batches_keep_the_order_and_the_window() {
+        for (count, threads, window) in [(5, 1, 32), (100, 2, 64), (101, 3, 20), (9, 7, 1)] {
+            let seen = Mutex::new(Vec::new());
+            let work = |index: u64| {
+                assert!(index < (lock(&seen).len() + window) as u64);
+                index
+            };
+
+            in_batches(count, threads, window, work, |_, result| {
+                lock(&seen).push(result);
+                Ok::<_, io::Error>(())
+            })
+            .unwrap();
+
+            assert_eq!(*lock(&seen), (0..count).collect::<Vec<_>>());
+        }
+    }
+
+    #[test]
+    fn long_task_does_not_hold_back_earlier_results_of_its_batch() {
+        let (send, delivered) = mpsc::channel();
+        let delivered = Mutex::new(delivered);
+        let work = |index| {
+            if index == 1 {
+                assert_eq!(lock(&delivered).recv(), Ok(0));
+            }
+        };
+
+        in_batches(3, 1, MAX_UNDELIVERED, work, |index, ()| {
+            send.send(index).map_err(io::Error::other)
+        })
+        .unwrap();
     }
 
     #[test]

@@ -2,6 +2,7 @@
 //! give the same report as a single sweep.
 
 use std::borrow::Cow;
+use std::fmt::Write;
 
 use crate::base::keys::choices;
 use crate::base::{Fork, ForkedSeed, NodeId, Seed, SimDuration, SimTime};
@@ -355,8 +356,14 @@ fn name_kind_without_cause(failing_check: &str, ending: Ending, verdict: Verdict
 }
 
 fn format_numbers(numbers: impl IntoIterator<Item = Option<u64>>) -> String {
-    let field = |number: Option<u64>| number.map_or(",".to_owned(), |number| format!(",{number}"));
-    numbers.into_iter().map(field).collect()
+    let mut fields = String::new();
+    for number in numbers {
+        fields.push(',');
+        if let Some(number) = number {
+            write!(fields, "{number}").expect("a string accepts all text");
+        }
+    }
+    fields
 }
 
 /// A field is empty if its number is unknown.

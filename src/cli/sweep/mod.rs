@@ -27,7 +27,7 @@ use crate::run::Outcome;
 use crate::scenario::{ProtocolSpec, Scenario};
 use crate::sweep::{
     Guide, Interrupted, MAX_UNDELIVERED, RegressionSeed, Stopwatch, count_available_threads,
-    in_order_with_window, keep_memory_between_runs,
+    in_batches, keep_memory_between_runs,
 };
 
 /// Run many seeds, group the failures and report which faults took effect
@@ -556,7 +556,7 @@ fn run_all_seeds(
     };
 
     bar.inc_length(first.len() as u64);
-    in_order_with_window(count, threads, window, work, deliver)
+    in_batches(count, threads, window, work, deliver)
 }
 
 fn format_progress(plan: &SweepPlan, failed: u64, watch: Stopwatch) -> String {
