@@ -149,11 +149,16 @@ pub(super) fn check_transaction_file(
     // The page shows all transactions, so it needs their values in the events.
     let watch = Stopwatch::start();
     let history = args.source.read_transactions(args.html.is_none())?;
-    let remarks = args.source.list_parser_assumptions(&history);
+    let mut remarks = args.source.list_parser_assumptions(&history);
     let load_seconds = watch.elapsed_seconds();
 
     let watch = Stopwatch::start();
     let report = check_transactions(&history, &check).map_err(invalid)?;
+    remarks.extend(describe_altered_completions(
+        &history,
+        &report.altered_completions,
+    ));
+
     let results = IsolationCheckResults {
         file: &args.source.file,
         history: &history,
@@ -182,6 +187,15 @@ pub(super) fn check_transaction_file(
     }
 
     write_results(&results, args.json, session)
+}
+
+fn describe_altered_completions(history: &History, events: &[usize]) -> Option<String> {
+    let first = history.file_positions().locate_event(*events.iter().min()?);
+    Some(format!(
+        "completions with other keys or writes than their invocations: {}, the first in {first}; \
+         the check uses the completions",
+        events.len()
+    ))
 }
 
 fn create_check(args: &CheckArguments, model: TransactionModel) -> Result<IsolationCheck> {

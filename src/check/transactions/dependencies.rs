@@ -112,7 +112,7 @@ pub(super) fn check_dependencies(
 
     Ok(IsolationReport {
         search_steps: searches.steps,
-        ..IsolationReport::new(check, counts, findings, assess)
+        ..IsolationReport::new(check, transactions, findings, assess)
     })
 }
 

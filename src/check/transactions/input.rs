@@ -19,6 +19,8 @@ pub(super) struct Transactions<'h> {
     pub(super) packed: Cow<'h, PackedSteps>,
     pub(super) all: Vec<Transaction>,
     pub(super) counts: OutcomeCounts,
+    /// Indices into the history. As in Elle, such a completion overrules its invocation.
+    pub(super) altered_completions: Vec<usize>,
 }
 
 pub(super) struct Transaction {
@@ -77,6 +79,7 @@ impl<'h> Transactions<'h> {
                 .map_or_else(Cow::default, Cow::Borrowed),
             all: Vec::with_capacity(operations.len()),
             counts: Completion::count_by_outcome(&operations),
+            altered_completions: Vec::new(),
         };
 
         for operation in &operations {
@@ -125,6 +128,10 @@ impl<'h> Transactions<'h> {
             )
         };
         if let Some(steps) = results? {
+            if !self.repeats_invocation(transaction.steps.clone(), steps.clone()) {
+                self.altered_completions.push(returned);
+            }
+
             transaction.steps = steps;
             transaction.has_results = true;
         } else if operation.outcome == Completion::Ok
@@ -135,6 +142,17 @@ impl<'h> Transactions<'h> {
         }
 
         Ok(())
+    }
+
+    /// A completion may only add the results of reads, unless the invocation lists no steps.
+    fn repeats_invocation(&self, invoked: Range<u32>, completed: Range<u32>) -> bool {
+        let omit_result = |step| {
+            let PackedStep { key, action } = self.step(step);
+            let is_write = matches!(action, StepAction::Write(_) | StepAction::Append(_));
+            (key, is_write.then_some(action))
+        };
+
+        invoked.is_empty() || invoked.map(omit_result).eq(completed.map(omit_result))
     }
 
     /// Returns `None` if the value of the event is nil. The keys of different independent tests

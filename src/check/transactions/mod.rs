@@ -90,10 +90,7 @@ pub fn check_transactions(
         0 => Certainty::NoReads,
         _ => Certainty::PartialModel,
     };
-    Ok(IsolationReport::new(
-        check,
-        transactions.counts,
-        findings,
-        |_| certainty,
-    ))
+    Ok(IsolationReport::new(check, &transactions, findings, |_| {
+        certainty
+    }))
 }

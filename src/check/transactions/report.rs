@@ -1,6 +1,7 @@
 //! The question to the checker of transactions, and its answer.
 
 use super::findings::Findings;
+use super::input::Transactions;
 use super::{Anomaly, AnomalyType, IsolationLevel};
 use crate::base::keys::choices;
 use crate::check::Verdict;
@@ -81,6 +82,8 @@ pub struct IsolationReport {
     pub levels: Vec<IsolationResult>,
     /// The steps that all searches for an order of versions took together.
     pub search_steps: u64,
+    /// The index of each completion whose micro-operations contradict those of its invocation.
+    pub(crate) altered_completions: Vec<usize>,
 }
 
 /// The verdict for one isolation level.
@@ -108,7 +111,7 @@ choices! {
         PartialModel = "partial-model",
         /// No transaction succeeded.
         NothingSucceeded = "nothing-succeeded",
-        /// All transactions but one failed, so there is no isolation to check.
+        /// Only one transaction can have committed, so there is no isolation to check.
         SingleTransaction = "single-transaction",
         /// No read succeeded.
         NoReads = "no-reads",
@@ -119,7 +122,7 @@ impl IsolationReport {
     /// `assess` gives the certainty for a level that no anomaly violates.
     pub(super) fn new(
         check: &IsolationCheck,
-        transactions: OutcomeCounts,
+        transactions: &Transactions,
         findings: Findings,
         assess: impl Fn(IsolationLevel) -> Certainty,
     ) -> Self {
@@ -162,11 +165,12 @@ impl IsolationReport {
         IsolationReport {
             verdict: requested.verdict,
             certainty: requested.certainty,
-            transactions,
+            transactions: transactions.counts,
             counts,
             anomalies,
             levels,
             search_steps: 0,
+            altered_completions: transactions.altered_completions.clone(),
         }
     }
 

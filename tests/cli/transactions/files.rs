@@ -50,6 +50,32 @@ fn text_has_the_anomaly_and_the_lines_of_the_file() {
 }
 
 #[test]
+fn completion_that_contradicts_its_invocation_gets_a_remark() {
+    let folder = create_folder();
+    let list_remarks = |invoked: &str| {
+        folder.write(
+            "skew.edn",
+            WRITE_SKEW.replace("[[:r :y nil] [:append :x 2]]", invoked),
+        );
+        check_as_json(&folder, "", 1)["remarks"].to_string()
+    };
+
+    for invoked in ["[[:r :y nil] [:append :x 2]]", "nil"] {
+        assert_eq!(list_remarks(invoked), "[]");
+    }
+
+    for invoked in [
+        "[[:r :z nil] [:append :x 2]]",
+        "[[:r :y nil] [:append :x 3]]",
+        "[[:r :y nil] [:r :x nil]]",
+        "[[:r :y nil]]",
+    ] {
+        let remarks = list_remarks(invoked);
+        assert!(remarks.contains(": 1, the first in line 4"), "{remarks}");
+    }
+}
+
+#[test]
 fn json_has_anomalies_beside_the_usual_fields() {
     let json = check_as_json(&create_folder(), "--level :PL-3", 1);
     assert_eq!(json["level"], "serializable");
