@@ -214,7 +214,7 @@ fn extend_to_place<T: Default>(list: &mut Vec<T>, place: usize) {
 /// The check whose result [`Monitor::convergence`](super::Monitor::convergence) returns.
 pub const CONVERGENCE: CheckSpec = CheckSpec {
     name: "convergence-after-heal",
-    doc: "After all faults end, every running replica catches up with the other replicas. In the sharded service, every move ends.",
+    doc: "After all faults end, every running replica catches up with the other replicas in time (`liveness.within`). In the sharded service, every move ends.",
 };
 
 /// By the end of a run, each replica must have applied all entries that any replica had applied at

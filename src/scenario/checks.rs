@@ -56,7 +56,8 @@ pub const LIVENESS: Section = Section {
     doc: "After the last fault, every client must get a response before the time limit `within` \
           expires. At least one read and one write must also complete before the time limit \
           expires. If the run ends too early for that, it goes on without faults, outside its \
-          digest, history and figures. Without a quorum of connected nodes, `liveness` expects no \
+          digest, history and figures. If the scenario sets `within` or `after`, `duration` must \
+          leave time for them. Without a quorum of connected nodes, `liveness` expects no \
           responses and passes.",
     keys: LivenessSettings::KEYS,
 };
