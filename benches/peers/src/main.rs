@@ -158,7 +158,8 @@ fn format_rate(rates: &[f64]) -> String {
 
 /// Prints three significant digits.
 fn format_figure(value: f64) -> String {
-    let decimals = (2.0 - value.log10().floor()).max(0.0) as usize;
+    // From 0.9995 on, rounding adds a digit before the point.
+    let decimals = (2.0 - (value / 0.9995).log10().floor()).max(0.0) as usize;
     format!("{value:.decimals$}")
 }
 
@@ -172,6 +173,12 @@ mod tests {
         let after = simulation(4_000);
         let time = after.simulated_time - before.simulated_time;
         (after.units - before.units) as f64 / time.as_secs_f64()
+    }
+
+    #[test]
+    fn figures_have_three_significant_digits() {
+        let figures = [0.013_74, 0.9994, 0.9996, 57.94, 99.96].map(format_figure);
+        assert_eq!(figures, ["0.0137", "0.999", "1.00", "57.9", "100"]);
     }
 
     /// A peer with other latencies, or with fewer messages in flight, would do other work.
