@@ -177,8 +177,8 @@ mod tests {
 
     #[test]
     fn figures_have_three_significant_digits() {
-        let figures = [0.013_74, 0.9994, 0.9996, 57.94, 99.96].map(format_figure);
-        assert_eq!(figures, ["0.0137", "0.999", "1.00", "57.9", "100"]);
+        let figures = [0.013_74, 0.9994, 0.9996, 57.94, 99.96, 123.4].map(format_figure);
+        assert_eq!(figures, ["0.0137", "0.999", "1.00", "57.9", "100", "123"]);
     }
 
     /// A peer with other latencies, or with fewer messages in flight, would do other work.
@@ -204,11 +204,5 @@ mod tests {
                 assert!(allowed.contains(&ratio), "{name}, {workload}: {ratio}");
             }
         }
-    }
-
-    #[test]
-    fn figures_have_three_significant_digits() {
-        let figures = [123.4, 12.34, 1.234, 0.012_34].map(format_figure);
-        assert_eq!(figures, ["123", "12.3", "1.23", "0.0123"]);
     }
 }
