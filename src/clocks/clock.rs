@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::base::{SimDuration, SimTime};
+use crate::base::{SimDuration, SimTime, cold_path};
 
 /// Deviation of a clock from the true rate, in parts per billion. A slow clock has a negative
 /// deviation.
@@ -58,6 +58,8 @@ pub(crate) struct Clock {
     max_drift: Option<u64>,
     /// The combined effect of the fields above on the rate. Each of their changes updates it.
     deviation: DriftRate,
+    /// `u64::MAX` divided by the rate, if the clock runs and has a deviation.
+    reciprocal: u64,
 }
 
 const BILLION: i64 = 1_000_000_000;
@@ -84,30 +86,50 @@ impl Clock {
     }
 
     /// `now` must not be earlier than `since`.
+    #[inline]
     pub(crate) fn calculate_clock_reading(&self, now: SimTime) -> SimTime {
         let passed = now.since(self.since).as_ns();
-        let rate = self.rate();
 
-        // Whole seconds and the rest each fit into 64 bits, unless the clock is extremely fast.
-        let billion = BILLION as u64;
-        let (seconds, rest) = (passed / billion, passed % billion);
-        let advance = match seconds.checked_mul(rate).zip(rest.checked_mul(rate)) {
-            Some((whole, part)) => SimDuration::from_ns(whole.saturating_add(part / billion)),
-            None => convert_ns_to_duration(u128::from(passed) * u128::from(rate) / BILLION as u128),
+        // Unlike the product with the rate, the product with the deviation usually fits into 64 bits.
+        let deviation = i64::try_from(passed)
+            .ok()
+            .and_then(|passed| passed.checked_mul(self.deviation.0));
+        let advance = match deviation {
+            Some(scaled) => {
+                SimDuration::from_ns(passed.wrapping_add_signed(scaled.div_euclid(BILLION)))
+            }
+            None => {
+                cold_path();
+                let scaled = u128::from(passed) * u128::from(self.rate());
+                convert_ns_to_duration(scaled / BILLION as u128)
+            }
         };
 
         self.reading + advance
     }
 
     /// Returns the simulated time at which the clock will reach `reading` at its current rate.
+    #[inline]
     pub(crate) fn find_time_of_clock_reading(&self, reading: SimTime) -> SimTime {
         let missing = reading.since(self.reading).as_ns();
         let never = SimTime::from_ns(NEVER_IN_A_RUN);
 
-        let wait = match (self.rate(), missing.checked_mul(BILLION as u64)) {
-            (0, _) => return never,
-            (rate, Some(scaled)) => SimDuration::from_ns(scaled.div_ceil(rate)),
-            (rate, None) => {
+        let rate = self.rate();
+        if rate == 0 {
+            return never;
+        }
+
+        // missing · BILLION / rate = missing - missing · deviation / rate, rounded up.
+        let wait = match missing.checked_mul(self.deviation.0.unsigned_abs()) {
+            Some(scaled) if self.deviation.0 >= 0 => {
+                SimDuration::from_ns(missing - self.divide_by_rate(scaled).0)
+            }
+            Some(scaled) => {
+                let (delay, remainder) = self.divide_by_rate(scaled);
+                SimDuration::from_ns(missing.saturating_add(delay + u64::from(remainder > 0)))
+            }
+            None => {
+                cold_path();
                 let scaled = u128::from(missing) * BILLION as u128;
                 convert_ns_to_duration(scaled.div_ceil(u128::from(rate)))
             }
@@ -116,7 +138,25 @@ impl Clock {
         (self.since + wait).min(never)
     }
 
+    /// Returns the quotient and the remainder. Each timer needs them, and on many processors a
+    /// division takes as long as twenty multiplications.
+    #[inline(always)]
+    fn divide_by_rate(&self, dividend: u64) -> (u64, u64) {
+        let rate = self.rate();
+
+        // The estimate is the quotient, or one less.
+        let estimate = ((u128::from(dividend) * u128::from(self.reciprocal)) >> 64) as u64;
+        let rest = dividend.wrapping_sub(estimate.wrapping_mul(rate));
+
+        if rest < rate {
+            (estimate, rest)
+        } else {
+            (estimate + 1, rest - rate)
+        }
+    }
+
     /// Returns how many nanoseconds the clock advances in one second of simulated time.
+    #[inline]
     fn rate(&self) -> u64 {
         debug_assert_eq!(BILLION + self.deviation.0, self.calculate_rate());
         BILLION.wrapping_add(self.deviation.0) as u64
@@ -219,6 +259,7 @@ impl Clock {
 
     fn update_rate(&mut self) {
         self.deviation = DriftRate(self.calculate_rate() - BILLION);
+        self.reciprocal = u64::MAX / self.rate().max(1);
     }
 
     fn calculate_rate(&self) -> i64 {
