@@ -5,7 +5,7 @@
 //! error, both round to the same nanosecond. Otherwise `libm` decides (Ziv, 1991).
 
 use std::array;
-use std::f64::consts::{LN_2, PI};
+use std::f64::consts::{LN_2, PI, SQRT_2};
 use std::sync::LazyLock;
 
 /// No duration exceeds a day.
@@ -16,7 +16,7 @@ pub(super) const LONGEST_NS: f64 = 86_400.0 * 1e9;
 const MAX_ERROR: f64 = 1e-10;
 
 /// Near 0, the square root would magnify the error of the logarithm too much.
-const MIN_RADIUS: f64 = 0.05;
+const MIN_ROOT: f64 = 0.036;
 
 /// With a larger `sigma`, the exponent can leave the range of the estimate.
 const MAX_SIGMA: f64 = 8.0;
@@ -24,7 +24,7 @@ const MAX_SIGMA: f64 = 8.0;
 /// The mean of the samples is `min_ns + scale_ns`.
 pub(super) fn sample_exponential(min_ns: u64, scale_ns: u64, fraction: f64) -> u64 {
     let (min, scale) = (min_ns as f64, scale_ns as f64);
-    let estimate = min - scale * TABLES.estimate_log(fraction);
+    let estimate = min + scale * TABLES.estimate_negative_log(fraction);
 
     round_if_certain(estimate, (min + scale) * MAX_ERROR)
         .unwrap_or_else(|| define_exponential(min, scale, fraction))
@@ -66,8 +66,7 @@ fn estimate_lognormal(median: f64, sigma: f64, fractions: [f64; 2]) -> Option<u6
         return None;
     }
 
-    let tables = &*TABLES;
-    let estimate = median * tables.estimate_exp(sigma * tables.estimate_normal(fractions)?);
+    let estimate = TABLES.estimate_lognormal(median, sigma, fractions)?;
     round_if_certain(estimate, estimate * (1.0 + sigma) * MAX_ERROR)
 }
 
@@ -119,25 +118,34 @@ impl Tables {
         }
     }
 
+    /// The next event waits for the result, so all other factors join the chain from the logarithm
+    /// to the power in as few steps as possible.
     #[inline(always)]
-    fn estimate_normal(&self, [first, second]: [f64; 2]) -> Option<f64> {
+    fn estimate_lognormal(
+        &self,
+        median: f64,
+        sigma: f64,
+        [first, second]: [f64; 2],
+    ) -> Option<f64> {
         // IEEE 754 defines the square root exactly, so it is the same on every platform.
-        let radius = (-2.0 * self.estimate_log(first)).sqrt();
-        (radius > MIN_RADIUS).then_some(radius * self.estimate_cos_of_turns(second))
+        let root = self.estimate_negative_log(first).sqrt();
+        let factor = sigma * (SQRT_2 / (LN_2 * STEP)) * self.estimate_cos_of_turns(second);
+
+        (root > MIN_ROOT).then(|| self.estimate_power(median, root * factor))
     }
 
     #[inline(always)]
-    fn estimate_log(&self, fraction: f64) -> f64 {
+    fn estimate_negative_log(&self, fraction: f64) -> f64 {
         let bits = fraction.to_bits();
-        let exponent = (bits >> MANTISSA_BITS) as i32 - 1023;
+        let halvings = 1023 - (bits >> MANTISSA_BITS) as i32;
         let mantissa = f64::from_bits(bits & ((1 << MANTISSA_BITS) - 1) | 1f64.to_bits());
         let index = (bits >> (MANTISSA_BITS - TABLE_BITS)) as usize % TABLE_LEN;
         let [inverse, log] = self.logarithms[index];
 
         let x = mantissa * inverse - 1.0;
         let square = x * x;
-        let series = x + square * (-0.5 + x * (1.0 / 3.0) - square * 0.25);
-        f64::from(exponent) * LN_2 + log + series
+        let linear = f64::from(halvings) * LN_2 - log - x;
+        linear + square * (0.5 - x * (1.0 / 3.0) + square * 0.25)
     }
 
     #[inline(always)]
@@ -153,16 +161,19 @@ impl Tables {
         cos * cos_x - sin * sin_x
     }
 
-    /// The magnitude of `exponent` must be below 700.
+    /// Estimates `scale · 2^(steps · STEP)`. The power must be a normal float.
     #[inline(always)]
-    fn estimate_exp(&self, exponent: f64) -> f64 {
-        let (rounded, steps) = round_to_nearest(exponent * (1.0 / (LN_2 * STEP)));
-        let doublings = (steps >> TABLE_BITS << MANTISSA_BITS).cast_unsigned();
-        let power = self.powers[steps as usize % TABLE_LEN];
+    fn estimate_power(&self, scale: f64, steps: f64) -> f64 {
+        const UNIT: f64 = LN_2 * STEP;
 
-        let x = exponent - rounded * (LN_2 * STEP);
-        let series = 1.0 + x + x * x * (0.5 + x * (1.0 / 6.0));
-        f64::from_bits(power.to_bits().wrapping_add(doublings)) * series
+        let (rounded, whole) = round_to_nearest(steps);
+        let doublings = (whole >> TABLE_BITS << MANTISSA_BITS).cast_unsigned();
+        let power = self.powers[whole as usize % TABLE_LEN];
+        let nearest = scale * f64::from_bits(power.to_bits().wrapping_add(doublings));
+
+        let x = steps - rounded;
+        let higher = UNIT * UNIT / 2.0 + x * (UNIT * UNIT * UNIT / 6.0);
+        nearest * (1.0 + x * UNIT + x * x * higher)
     }
 }
 
@@ -201,16 +212,15 @@ mod tests {
     fn errors_of_estimates_are_far_below_their_bound() {
         let bound = MAX_ERROR / 10.0;
         for [first, second] in list_pairs() {
-            let log_error = TABLES.estimate_log(first) - libm::log(first);
+            let log_error = TABLES.estimate_negative_log(first) + libm::log(first);
             assert!(log_error.abs() < bound, "log {first}: {log_error}");
 
-            let exponent = (2.0 * second - 1.0) * MAX_SIGMA * 8.6;
-            let exp_error = TABLES.estimate_exp(exponent) / libm::exp(exponent) - 1.0;
-            assert!(exp_error.abs() < bound, "exp {exponent}: {exp_error}");
-
-            if let Some(normal) = TABLES.estimate_normal([first, second]) {
-                let error = normal - define_standard_normal([first, second]);
-                assert!(error.abs() < bound, "normal {first} {second}: {error}");
+            for sigma in [0.0, 0.5, MAX_SIGMA] {
+                let defined = libm::exp(sigma * define_standard_normal([first, second]));
+                if let Some(estimate) = TABLES.estimate_lognormal(1.0, sigma, [first, second]) {
+                    let error = (estimate / defined - 1.0) / (1.0 + sigma);
+                    assert!(error.abs() < bound, "{sigma} {first} {second}: {error}");
+                }
             }
         }
     }

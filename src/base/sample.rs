@@ -16,14 +16,14 @@ pub trait Draw {
 
     /// Returns a random number in `0..bound`. The bias is at most `bound / 2^64`. Panics if `bound`
     /// is 0.
-    #[inline]
+    #[inline(always)]
     fn below(&mut self, bound: u64) -> u64 {
         assert!(bound > 0, "`below(0)` has no result");
         ((u128::from(self.next_u64()) * u128::from(bound)) >> 64) as u64
     }
 
     /// Returns a random number in `low..=high`. `low` must not exceed `high`.
-    #[inline]
+    #[inline(always)]
     fn between(&mut self, low: u64, high: u64) -> u64 {
         debug_assert!(low <= high);
         match high - low {
