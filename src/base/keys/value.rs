@@ -1,7 +1,5 @@
 //! The parsed values of a scenario section.
 
-use std::collections::BTreeMap;
-
 use super::used_names::{NameUse, record_used_name};
 use super::{MomentCondition, ProgramFile, Target, format_exact_duration};
 use crate::base::{Digest, ForkedSeed, Latency, NodeId, Probability, Seed, SimDuration};
@@ -80,11 +78,18 @@ impl SettingValue {
 /// [`Settings::duration`] read a single key.
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
-    /// Contains the value of each key, and true if the value is a default.
-    values: BTreeMap<&'static str, (SettingValue, bool)>,
+    /// Sorted by key. Each seed of a swarm copies and reads hundreds of settings.
+    values: Vec<Setting>,
     /// True if these are the values of a protocol's section. Reading an undeclared key of this
     /// section is a mistake in the protocol.
     belongs_to_protocol: bool,
+}
+
+#[derive(Clone, PartialEq, Debug)]
+struct Setting {
+    key: &'static str,
+    value: SettingValue,
+    is_default: bool,
 }
 
 impl PartialEq for Settings {
@@ -169,34 +174,42 @@ macro_rules! getters {
 impl Settings {
     /// Sets `key` as if the scenario contained it. The value is not validated.
     pub fn insert_setting(&mut self, key: &'static str, value: SettingValue) {
-        self.values.insert(key, (value, false));
+        self.store(Setting {
+            key,
+            value,
+            is_default: false,
+        });
     }
 
     #[doc(hidden)]
     pub fn set_default_value(&mut self, key: &'static str, value: SettingValue) {
-        self.values.insert(key, (value, true));
+        self.store(Setting {
+            key,
+            value,
+            is_default: true,
+        });
     }
 
     #[doc(hidden)]
     pub fn remove_setting(&mut self, key: &str) {
-        self.values.remove(key);
+        self.values.retain(|setting| setting.key != key);
     }
 
     /// Returns false if the key is unset or has its value only by default.
     pub fn is_set_by_scenario(&self, key: &str) -> bool {
-        self.values
-            .get(key)
-            .is_some_and(|(_, is_default)| !is_default)
+        self.find(key).is_some_and(|setting| !setting.is_default)
     }
 
     /// Returns true if the key has a value or a default.
     pub fn has_key(&self, key: &str) -> bool {
-        self.values.contains_key(key)
+        self.find(key).is_some()
     }
 
     /// Lists all keys that have a value or a default, in alphabetical order.
     pub fn iter(&self) -> impl Iterator<Item = (&'static str, &SettingValue)> {
-        self.values.iter().map(|(key, (value, _))| (*key, value))
+        self.values
+            .iter()
+            .map(|setting| (setting.key, &setting.value))
     }
 
     /// Returns the value of a key of the kind [`KeyKind::Seed`](super::KeyKind::Seed).
@@ -216,7 +229,7 @@ impl Settings {
     /// Its other keys have their defaults, and reading them is no mistake.
     pub(crate) fn select_values(&self, keys: &[&str]) -> Self {
         let mut values = self.values.clone();
-        values.retain(|key, _| keys.contains(key));
+        values.retain(|setting| keys.contains(&setting.key));
 
         Settings {
             values,
@@ -224,13 +237,28 @@ impl Settings {
         }
     }
 
+    /// Most keys differ in length, so a scan compares fewer texts than a binary search.
+    fn find(&self, key: &str) -> Option<&Setting> {
+        self.values.iter().find(|setting| setting.key == key)
+    }
+
+    fn store(&mut self, new: Setting) {
+        // The first bytes usually decide, before a call of `memcmp` would begin.
+        let compare = |setting: &Setting| setting.key.bytes().cmp(new.key.bytes());
+
+        match self.values.binary_search_by(compare) {
+            Ok(position) => self.values[position] = new,
+            Err(position) => self.values.insert(position, new),
+        }
+    }
+
     fn find_value(&self, key: &str) -> Option<&SettingValue> {
-        let found = self.values.get(key);
+        let found = self.find(key);
         if found.is_none() && self.belongs_to_protocol {
             record_used_name(NameUse::UnsetKey, key, None);
         }
 
-        found.map(|(value, _)| value)
+        found.map(|setting| &setting.value)
     }
 
     getters! {
@@ -255,5 +283,42 @@ impl Settings {
             SettingValue::Program(file) => Some(file.clone()),
             _ => None,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::base::check_property;
+
+    /// Fingerprints depend on the order of the keys.
+    #[test]
+    fn settings_equal_a_sorted_map() {
+        const KEYS: [&str; 6] = ["loss", "", "lost", "a", "loss_of", "loss-of"];
+
+        fn property(steps: Vec<(u8, u64)>) {
+            let mut settings = Settings::default();
+            let mut map = BTreeMap::new();
+
+            for (choice, count) in steps {
+                let key = KEYS[usize::from(choice) % KEYS.len()];
+                if count % 4 == 0 {
+                    settings.remove_setting(key);
+                    map.remove(key);
+                } else {
+                    settings.insert_setting(key, SettingValue::Count(count));
+                    map.insert(key, count);
+                }
+
+                assert!(settings.iter().map(|(key, _)| key).eq(map.keys().copied()));
+                for key in KEYS {
+                    assert_eq!(settings.count(key), map.get(key).copied());
+                }
+            }
+        }
+
+        check_property(100, property as fn(_));
     }
 }
