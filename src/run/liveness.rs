@@ -271,23 +271,35 @@ impl LivenessChecker {
         }
 
         let operation = self.pending[client].remove(event.process);
-        let is_aborted = self.is_abort(event);
-        let waiters = [group, ReadWriteFilter::Anything].map(LivenessScope::All);
-        for waiter in [LivenessScope::Client(client), waiters[0], waiters[1]] {
-            let own = operation
-                .as_ref()
-                .filter(|operation| operation.belongs_to(waiter));
-            let invocation = own.map(|operation| &operation.invocation);
-            let bound = self.bound;
-            let kind = match waiter {
-                LivenessScope::All(_) if is_aborted => Kind::Info,
-                _ => event.kind,
-            };
+        let operation = operation.as_ref();
+        let for_cluster = if self.is_abort(event) {
+            Kind::Info
+        } else {
+            event.kind
+        };
 
-            let state = self.get_client_wait_state(waiter);
-            if let Some(wait) = state.end_operation(invocation, kind, [from, now], bound) {
-                self.record_late_response(waiter, &wait, invocation, [from, now]);
-            }
+        let times = [from, now];
+        let anything = LivenessScope::All(ReadWriteFilter::Anything);
+        self.end_operation(LivenessScope::Client(client), operation, event.kind, times);
+        self.end_operation(LivenessScope::All(group), operation, for_cluster, times);
+        self.end_operation(anything, operation, for_cluster, times);
+    }
+
+    #[inline(always)]
+    fn end_operation(
+        &mut self,
+        waiter: LivenessScope,
+        operation: Option<&PendingOperation>,
+        kind: Kind,
+        [from, now]: [SimTime; 2],
+    ) {
+        let own = operation.filter(|operation| operation.belongs_to(waiter));
+        let invocation = own.map(|operation| &operation.invocation);
+        let bound = self.bound;
+
+        let state = self.get_client_wait_state(waiter);
+        if let Some(wait) = state.end_operation(invocation, kind, [from, now], bound) {
+            self.record_late_response(waiter, &wait, invocation, [from, now]);
         }
     }
 
@@ -368,6 +380,7 @@ impl LivenessChecker {
             .cloned()
     }
 
+    #[inline(always)]
     fn get_client_wait_state(&mut self, waiter: LivenessScope) -> &mut ClientWaitState {
         match waiter {
             LivenessScope::Client(client) => &mut self.clients[client],
@@ -737,6 +750,7 @@ impl ClientWait {
 }
 
 impl ClientWaitState {
+    #[inline(always)]
     fn start_operation(&mut self, now: SimTime) {
         self.pending += 1;
         self.wait
@@ -747,7 +761,7 @@ impl ClientWaitState {
 
     /// `invocation` is `None` if `start_operation` did not count the operation. Returns the wait if
     /// the response is late.
-    #[inline]
+    #[inline(always)]
     fn end_operation(
         &mut self,
         invocation: Option<&Event>,
@@ -757,23 +771,38 @@ impl ClientWaitState {
     ) -> Option<ClientWait> {
         self.pending -= u64::from(invocation.is_some());
         if kind == Kind::Info {
-            if self.pending == 0 {
-                self.add_waiting_time(from, bound, now);
-                self.given_up = invocation.cloned().or(self.given_up.take());
-            }
+            self.give_up(invocation, [from, now], bound);
             return None;
         }
 
         if now >= from {
-            self.add_waiting_time(from, bound, now);
+            // A wait within both limits needs no sums, because the response ends it.
+            let shortest = self.max_attempt_duration.unwrap_or(bound).min(bound);
+            let is_long = |wait: &ClientWait| now.since(wait.since) > shortest;
+            if self.wait.as_ref().is_some_and(is_long) {
+                self.add_waiting_time(from, bound, now);
+            }
             self.is_served = true;
         }
 
-        let wait = std::mem::replace(
-            &mut self.wait,
-            (self.pending > 0).then(|| ClientWait::new(now)),
-        );
-        wait.filter(|wait| wait.limit.is_some() && invocation.is_some())
+        let late = self
+            .wait
+            .take_if(|wait| wait.limit.is_some() && invocation.is_some());
+        self.wait = (self.pending > 0).then(|| ClientWait::new(now));
+        late
+    }
+
+    #[cold]
+    fn give_up(
+        &mut self,
+        invocation: Option<&Event>,
+        [from, now]: [SimTime; 2],
+        bound: SimDuration,
+    ) {
+        if self.pending == 0 {
+            self.add_waiting_time(from, bound, now);
+            self.given_up = invocation.cloned().or(self.given_up.take());
+        }
     }
 
     /// Time without a pending operation does not count as waiting time.
@@ -942,12 +971,63 @@ fn find_loss_probability_after_faults(scenario: &Scenario) -> Probability {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::check_property;
     use crate::base::keys::{MomentCondition, SettingValue, Settings, Target};
     use crate::check::Verdict;
     use crate::history::{Function, Value};
 
     fn time_from_secs(secs: u64) -> SimTime {
         SimTime::ZERO + SimDuration::from_secs(secs)
+    }
+
+    /// The oracle adds the waiting time before each response, however short the wait is.
+    #[test]
+    fn response_is_late_exactly_if_its_sums_exceed_a_limit() {
+        fn property(steps: Vec<(u8, u8)>, limits: (u8, Option<u8>)) {
+            let to_duration = |secs: u8| SimDuration::from_secs(u64::from(secs % 8));
+            let from = time_from_secs(6);
+            let bound = to_duration(limits.0);
+            let invocation = Event {
+                process: 0,
+                kind: Kind::Invoke,
+                f: Function::Read,
+                key: None,
+                value: Value::Nil,
+                time: None,
+            };
+
+            let mut state = ClientWaitState {
+                max_attempt_duration: limits.1.map(to_duration),
+                ..ClientWaitState::default()
+            };
+            let mut now = SimTime::ZERO;
+            for (action, pause) in steps {
+                now += to_duration(pause % 4);
+                if state.pending == 0 || action % 4 == 0 {
+                    state.start_operation(now);
+                    continue;
+                }
+
+                let mut oracle = state.clone();
+                if now >= from {
+                    oracle.add_waiting_time(from, bound, now);
+                }
+
+                let kind = if action % 4 == 1 {
+                    Kind::Info
+                } else {
+                    Kind::Ok
+                };
+                let late = state.end_operation(Some(&invocation), kind, [from, now], bound);
+                let expected = oracle.wait.filter(|_| kind == Kind::Ok);
+                assert_eq!(
+                    late.and_then(|wait| wait.limit),
+                    expected.and_then(|wait| wait.limit)
+                );
+            }
+        }
+
+        check_property(300, property as fn(_, _));
     }
 
     #[test]
