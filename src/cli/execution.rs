@@ -8,7 +8,7 @@ use super::replay::ReplayDifference;
 use super::results_folder::{EarlierRun, TIMELINE};
 use super::{CommandContext, ExitCode};
 use crate::base::long_text::{shorten_to_difference, shorten_trace_text};
-use crate::base::{ForkedSeed, SimDuration, SimTime};
+use crate::base::{Digest, ForkedSeed, SimDuration, SimTime};
 use crate::check::Verdict;
 use crate::history::{History, HistoryOperation};
 use crate::report::palette::{BAD, HEADING, style_text};
@@ -70,8 +70,21 @@ impl FinishedRun {
         verification: Verification,
         interrupt: &Interrupt,
     ) -> Result<Self, Interrupted> {
+        let known = (scenario, scenario.fingerprint());
+        FinishedRun::run_one_of_many_seeds(runner, known, seed, verification, interrupt)
+    }
+
+    /// The caller calculates the fingerprint of the scenario once. Variants and forks keep it.
+    pub(super) fn run_one_of_many_seeds(
+        runner: RunFunction<'_>,
+        (scenario, fingerprint): (&Scenario, Digest),
+        seed: &ForkedSeed,
+        verification: Verification,
+        interrupt: &Interrupt,
+    ) -> Result<Self, Interrupted> {
         let watch = Stopwatch::start();
         let scenario = &*scenario.with_forks(seed);
+        debug_assert_eq!(scenario.fingerprint(), fingerprint);
         let seed = seed.seed;
 
         let must_repeat = |first: &Outcome| {
@@ -86,7 +99,7 @@ impl FinishedRun {
         };
 
         let is_repeated = verification != Verification::Never && must_repeat(&outcome);
-        let mut run = FinishedRun::new(scenario, outcome, watch);
+        let mut run = FinishedRun::with_fingerprint(scenario, fingerprint, outcome, watch);
         run.results.deterministic = is_repeated.then_some(mismatch.is_none());
         let code = if mismatch.is_some() {
             ExitCode::Mismatch
@@ -102,11 +115,21 @@ impl FinishedRun {
         })
     }
 
-    pub(super) fn new(scenario: &Scenario, mut outcome: Outcome, watch: Stopwatch) -> Self {
+    pub(super) fn new(scenario: &Scenario, outcome: Outcome, watch: Stopwatch) -> Self {
+        FinishedRun::with_fingerprint(scenario, scenario.fingerprint(), outcome, watch)
+    }
+
+    fn with_fingerprint(
+        scenario: &Scenario,
+        fingerprint: Digest,
+        mut outcome: Outcome,
+        watch: Stopwatch,
+    ) -> Self {
         // The run has already checked that the history is well-formed.
         let paired = outcome.paired_operations.take();
         let operations = paired.unwrap_or_else(|| outcome.history.operations().unwrap_or_default());
-        let mut results = RunResults::new(scenario, &outcome, &operations);
+        let mut results =
+            RunResults::with_fingerprint(scenario, fingerprint, &outcome, &operations);
         results.wall_seconds = Some(watch.elapsed_seconds());
         results.memory_exhausted = has_exhausted_memory(&outcome);
 

@@ -7,6 +7,7 @@ use super::figures::{RunFigures, combine_protocol_counters};
 use super::measures::convert_measures_to_json;
 use super::program::convert_program_figures_to_json;
 use super::{Latencies, LatencySummary};
+use crate::base::Digest;
 use crate::base::SimDuration;
 use crate::base::keys::Target;
 use crate::engine::{COUNTERS, Counters};
@@ -191,6 +192,16 @@ impl RunResults {
     ///
     /// Fields that the outcome does not determine, such as `wall_seconds`, have their defaults.
     pub fn new(scenario: &Scenario, outcome: &Outcome, operations: &[HistoryOperation]) -> Self {
+        RunResults::with_fingerprint(scenario, scenario.fingerprint(), outcome, operations)
+    }
+
+    /// Like [`Self::new`], for a caller that knows the fingerprint of `scenario`.
+    pub(crate) fn with_fingerprint(
+        scenario: &Scenario,
+        fingerprint: Digest,
+        outcome: &Outcome,
+        operations: &[HistoryOperation],
+    ) -> Self {
         let meets =
             |want: &ExpectedVerdict| has_verdict(outcome, want.check.as_deref(), &want.verdict);
         let sometimes = scenario
@@ -210,7 +221,7 @@ impl RunResults {
             protocol: outcome.protocol.clone(),
             seed: outcome.forked_seed().to_string(),
             set: scenario.overrides.clone(),
-            settings: scenario.fingerprint().to_string(),
+            settings: fingerprint.to_string(),
             verdict: outcome.verdict.to_string(),
             expected: scenario.expect.as_ref().map(meets),
             sometimes: sometimes.collect(),

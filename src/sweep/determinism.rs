@@ -275,13 +275,10 @@ impl Watcher for EventDigestRecorder {
         let start = self.trail.len();
         let room = MAX_TRAIL_BYTES.saturating_sub(start) / BYTES_PER_EVENT;
         let recorded = &digests[..digests.len().min(room)];
-        self.trail.reserve(BYTES_PER_EVENT * recorded.len());
-        for digest in recorded {
-            let bits = digest.value() as u16;
-            self.trail.extend_from_slice(&bits.to_le_bytes());
-        }
+        let to_bytes = |digest: &Digest| (digest.value() as u16).to_le_bytes();
+        self.trail.extend(recorded.iter().flat_map(to_bytes));
 
-        if self.equal == start {
+        if self.equal == start && start < self.earlier.len() {
             let [old, new] =
                 [&self.earlier, &self.trail].map(|trail| trail[start..].chunks(BYTES_PER_EVENT));
             self.equal +=

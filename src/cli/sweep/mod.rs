@@ -458,6 +458,9 @@ fn run_all_seeds(
         .threads
         .map_or_else(count_available_threads, usize::from);
 
+    let scenarios = plan.scenarios.iter();
+    let fingerprints: Vec<_> = scenarios.map(|one| one.scenario.fingerprint()).collect();
+
     let work = |index| {
         // After the time limit, started runs still finish, so that the seeds in the table have no
         // gap.
@@ -476,7 +479,9 @@ fn run_all_seeds(
         let scenario = &plan.scenarios[task.subject].scenario;
         let is_first = task.seed == plan.seeds.seed(0);
         let verification = Verification::select(scenario, plan.options.check_determinism, is_first);
-        let run = FinishedRun::run_seed(runner, scenario, &seed, verification, &interrupt)?;
+        let known = (scenario, fingerprints[task.subject]);
+        let run =
+            FinishedRun::run_one_of_many_seeds(runner, known, &seed, verification, &interrupt)?;
 
         Ok(Some(Box::new(run.discard_history_unless_failed())))
     };
