@@ -1,6 +1,5 @@
 //! Helps the compiler with the code of frequent events.
 
-use std::collections::VecDeque;
 use std::mem::ManuallyDrop;
 
 /// Marks a rare branch, which the compiler then moves out of the way of the frequent code.
@@ -17,28 +16,26 @@ pub(crate) trait PushInPlace<T> {
     fn push_in_place(&mut self, value: T);
 }
 
-macro_rules! implement_push_in_place {
-    ($List:ident, $push:ident) => {
-        impl<T> PushInPlace<T> for $List<T> {
-            #[inline(always)]
-            fn push_in_place(&mut self, value: T) {
-                #[cold]
-                #[inline(never)]
-                fn grow<T>(list: &mut $List<T>) {
-                    list.reserve(1);
-                }
+impl<T> PushInPlace<T> for Vec<T> {
+    #[inline(always)]
+    fn push_in_place(&mut self, value: T) {
+        let value = ManuallyDrop::new(value);
 
-                let value = ManuallyDrop::new(value);
-
-                // After a loop, unlike after an `if`, the compiler knows that the list has room.
-                while self.len() == self.capacity() {
-                    grow(self);
-                }
-                self.$push(ManuallyDrop::into_inner(value));
-            }
+        // After a loop, unlike after an `if`, the compiler knows that the list has room.
+        while self.len() == self.capacity() {
+            grow(self);
         }
-    };
+        self.push(ManuallyDrop::into_inner(value));
+    }
 }
 
-implement_push_in_place!(Vec, push);
-implement_push_in_place!(VecDeque, push_back);
+/// The logs of each seed begin empty, so a short list grows fourfold, which saves most reallocations.
+#[cold]
+#[inline(never)]
+fn grow<T>(list: &mut Vec<T>) {
+    const SHORT_LIST_BYTES: usize = 1 << 16;
+
+    let is_short = size_of_val(list.as_slice()) < SHORT_LIST_BYTES;
+    let spare = if is_short { 3 * list.len() } else { 0 };
+    list.reserve(spare.max(1));
+}

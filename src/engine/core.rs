@@ -1,5 +1,6 @@
 //! Schedules events, and decides when messages arrive.
 
+use std::mem::ManuallyDrop;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::counters::{Counters, increase_counter};
@@ -50,9 +51,14 @@ pub(super) struct EngineState<P: Process> {
     pub(super) has_default_message_size: Option<bool>,
     pub(super) nodes: Vec<NodeState<P>>,
     pub(super) clients: Vec<ClientState>,
+    /// The path of messages between nodes.
     pub(super) send_path: SendPath,
-    /// True if no link is blocked or stalled, and no fault holds messages.
-    all_links_open: bool,
+    /// The path of requests and responses, which most faults of links do not affect.
+    pub(super) client_send_path: SendPath,
+    /// True if no link between nodes is blocked or stalled, and no fault holds messages.
+    all_node_links_open: bool,
+    /// True if no link of a client is blocked, and no fault holds messages.
+    all_client_links_open: bool,
     pub(super) message_faults: Vec<ActiveMessageFault>,
     pub(super) held: HeldMessages,
     /// True if the observer needs each sent message. All messages then take the slow path.
@@ -65,6 +71,8 @@ pub(super) struct EngineState<P: Process> {
     /// unless `reports_lost_contents` is true.
     pub(super) corrupted_originals: Slab<Event<P>>,
     pub(super) moment_faults: Vec<CriticalMomentFault>,
+    /// The union of [`select_moment_bit`] for `moment_faults`. It saves most comparisons of names.
+    awaited_moments: u64,
     /// True if faults or an observer need critical moments.
     pub(super) reports_moments: bool,
     pub(super) latest_moment: CriticalMomentNodes,
@@ -222,7 +230,9 @@ impl<P: Process> EngineState<P> {
                 })
                 .collect(),
             send_path: SendPath::Slow,
-            all_links_open: false,
+            client_send_path: SendPath::Slow,
+            all_node_links_open: false,
+            all_client_links_open: false,
             message_faults: Vec::new(),
             held: HeldMessages::default(),
             reports_sends: false,
@@ -235,6 +245,9 @@ impl<P: Process> EngineState<P> {
                 .cloned()
                 .map(CriticalMomentFault::new)
                 .collect(),
+            awaited_moments: world.triggers.iter().fold(0, |bits, trigger| {
+                bits | select_moment_bit(&trigger.condition.moment)
+            }),
             reports_moments: !world.triggers.is_empty(),
             latest_moment: CriticalMomentNodes {
                 node: NodeId(0),
@@ -284,13 +297,20 @@ impl<P: Process> EngineState<P> {
         }
     }
 
-    #[cold]
+    #[inline]
     pub(super) fn schedule_faults_of_critical_moment(
         &mut self,
         moment: &str,
         nodes: CriticalMomentNodes,
     ) {
         self.latest_moment = nodes;
+        if self.awaited_moments & select_moment_bit(moment) != 0 {
+            self.schedule_faults_that_await(moment, nodes);
+        }
+    }
+
+    #[inline(never)]
+    fn schedule_faults_that_await(&mut self, moment: &str, nodes: CriticalMomentNodes) {
         for index in 0..self.moment_faults.len() {
             if self.moment_faults[index].trigger.condition.moment == moment {
                 self.schedule_fault_at_moment(index, nodes);
@@ -350,9 +370,18 @@ impl<P: Process> EngineState<P> {
 
     /// Call this function after each change of links, message faults or overridden random numbers.
     pub(super) fn update_link_fault_flags(&mut self) {
-        self.all_links_open = self.network.partitions.is_empty()
-            && !self.network.link_faults.has_stalled_link
-            && self.held.is_idle();
+        let Network {
+            partitions,
+            link_faults,
+            ..
+        } = &self.network;
+        let has_node_link_faults = !partitions.is_empty() || !link_faults.is_empty();
+        let separates_clients = partitions.separates_clients();
+
+        self.all_node_links_open =
+            partitions.is_empty() && !link_faults.has_stalled_link && self.held.is_idle();
+        self.all_client_links_open = !separates_clients && self.held.is_idle();
+
         let needs_all_sends =
             self.reports_sends || self.injections.is_some() || self.pinner.is_some();
         self.inspects_sends = needs_all_sends || !self.message_faults.is_empty();
@@ -360,21 +389,32 @@ impl<P: Process> EngineState<P> {
         let needs_slow_path = needs_all_sends
             || self.decisions.has_random_number_overrides()
             || !self.network.has_uniform_links();
-        self.send_path = if needs_slow_path {
-            SendPath::Slow
-        } else if self.network.has_plain_links() && self.message_faults.is_empty() {
-            self.network
-                .find_constant_latency()
-                .map_or(SendPath::Plain, SendPath::Constant)
-        } else {
-            SendPath::Uniform
+        let is_plain = self.network.has_plain_settings() && self.message_faults.is_empty();
+        let latency = self.network.find_constant_latency();
+
+        let choose_path = |has_faults: bool| {
+            if needs_slow_path {
+                SendPath::Slow
+            } else if is_plain && !has_faults {
+                latency.map_or(SendPath::Plain, SendPath::Constant)
+            } else {
+                SendPath::Uniform
+            }
         };
+        self.send_path = choose_path(has_node_link_faults);
+        self.client_send_path = choose_path(separates_clients);
     }
 
     /// Returns true if no fault stops a message that arrives on `link`.
     #[inline(always)]
-    pub(super) fn is_link_open(&self, link: LinkId) -> bool {
-        self.all_links_open || self.is_link_open_despite_faults(link)
+    pub(super) fn is_node_link_open(&self, link: LinkId) -> bool {
+        self.all_node_links_open || self.is_link_open_despite_faults(link)
+    }
+
+    /// Returns true if no fault stops a request or a response that arrives on `link`.
+    #[inline(always)]
+    pub(super) fn is_client_link_open(&self, link: LinkId) -> bool {
+        self.all_client_links_open || self.is_link_open_despite_faults(link)
     }
 
     #[inline(never)]
@@ -391,7 +431,10 @@ impl<P: Process> EngineState<P> {
 
     /// `event` equals the event of `entry`. The caller knows its kind, which saves a second dispatch.
     #[inline(always)]
-    pub(super) fn begin_event_without_payload(&mut self, entry: Entry, event: &Event<P>) {
+    pub(super) fn begin_event_without_payload(&mut self, entry: Entry, event: Event<P>) {
+        // The event owns no memory, but the compiler would call the destructor of all kinds.
+        let event = ManuallyDrop::new(event);
+
         event.add_to_digest(entry.time, &mut self.digest);
         self.count_event(entry.time);
         self.events.forget(entry.slot);
@@ -412,31 +455,23 @@ impl<P: Process> EngineState<P> {
         increase_counter(&mut self.counters.messages_delivered, 1);
     }
 
-    /// Returns false if the timer is not due, and thus no event.
+    /// Removes or postpones the entry of a timer that is not due, and thus no event.
     #[inline(always)]
-    pub(super) fn begin_timer_event(
-        &mut self,
-        entry: Entry,
-        event: &Event<P>,
-        timer: PoppedTimer,
-    ) -> bool {
+    pub(super) fn skip_timer(&mut self, entry: Entry, timer: PoppedTimer) {
         match timer {
-            PoppedTimer::Due => self.begin_event_without_payload(entry, event),
             PoppedTimer::Obsolete => self.events.forget(entry.slot),
             PoppedTimer::Postponed { deadline, sequence } => {
                 self.queue.push(deadline, sequence, entry.slot);
             }
+            PoppedTimer::Due => unreachable!("a due timer is an event"),
         }
-
-        timer == PoppedTimer::Due
     }
 
     /// Advances the time and the digest. The event stays in its slot.
     #[inline(always)]
-    pub(super) fn advance_to_event(&mut self, entry: Entry) {
-        let event = self.events.get(entry.slot);
-        event.add_to_digest(entry.time, &mut self.digest);
-        self.count_event(entry.time);
+    pub(super) fn advance_to_event(&mut self, at: SimTime, slot: u32) {
+        self.events.get(slot).add_to_digest(at, &mut self.digest);
+        self.count_event(at);
     }
 
     /// Returns the size that the payload declares. If the payload declares no size, the engine also
@@ -484,7 +519,7 @@ impl<P: Process> EngineState<P> {
 
         let size = self.measure_message_size(message, 1);
         let sent = self.number_message_of_node(from, to, size);
-        self.reserve_arrival(sent, message)
+        self.reserve_arrival(self.send_path, sent, message)
     }
 
     #[inline(always)]
@@ -501,7 +536,7 @@ impl<P: Process> EngineState<P> {
 
         let size = self.measure_payload_size(response, 1);
         let sent = self.number_message_of_node(from, client, size);
-        self.reserve_arrival(sent, response)
+        self.reserve_arrival(self.client_send_path, sent, response)
     }
 
     #[inline(always)]
@@ -524,6 +559,7 @@ impl<P: Process> EngineState<P> {
     #[inline(always)]
     pub(super) fn reserve_arrival(
         &mut self,
+        path: SendPath,
         sent: SentMessage,
         payload: &impl Payload,
     ) -> Route<'_, P> {
@@ -531,7 +567,7 @@ impl<P: Process> EngineState<P> {
         increase_counter(&mut self.counters.bytes_sent, u64::from(sent.size));
 
         // The latency of the network never changes during a run.
-        if let SendPath::Constant(latency) = self.send_path {
+        if let SendPath::Constant(latency) = path {
             let sequence = self.queue.take_sequence_number();
             let slot = self.events.reserve();
             self.queue
@@ -539,7 +575,7 @@ impl<P: Process> EngineState<P> {
             return Route::Fast(slot);
         }
 
-        let Some(at) = self.find_message_arrival_time(sent, payload) else {
+        let Some(at) = self.find_message_arrival_time(path, sent, payload) else {
             cold_path();
             return Route::Slow(sent);
         };
@@ -551,6 +587,7 @@ impl<P: Process> EngineState<P> {
     #[inline(always)]
     fn find_message_arrival_time(
         &mut self,
+        path: SendPath,
         sent: SentMessage,
         payload: &impl Payload,
     ) -> Option<SimTime> {
@@ -561,10 +598,10 @@ impl<P: Process> EngineState<P> {
             nth,
         } = sent;
 
-        if self.send_path == SendPath::Plain {
+        if path == SendPath::Plain {
             debug_assert!(
-                self.network.has_plain_links(),
-                "each change of a link updates `send_path`"
+                self.network.has_plain_settings() && !self.network.has_fault_on_link(link),
+                "each change of a link updates the paths"
             );
             let mut draws = self.decisions.create_seeded_message_rng(link, now, nth);
             return self.network.find_arrival_on_plain_link(sent, &mut draws);
@@ -573,7 +610,7 @@ impl<P: Process> EngineState<P> {
         cold_path();
         let is_selected = !self.message_faults.is_empty()
             && is_selected_by_message_fault(&self.message_faults, link, payload.kind());
-        if is_selected || self.send_path == SendPath::Slow {
+        if is_selected || path == SendPath::Slow {
             return None;
         }
 
@@ -849,6 +886,13 @@ impl<P: Process> EngineState<P> {
 
         self.counters.syncs_slowed += slowed;
     }
+}
+
+/// Hashes the name of a moment to one bit of a word.
+#[inline(always)]
+fn select_moment_bit(name: &str) -> u64 {
+    let first = name.bytes().next().unwrap_or(0);
+    1 << ((name.len() as u8).wrapping_mul(5).wrapping_add(first) % 64)
 }
 
 #[cold]

@@ -4,14 +4,13 @@
 //! passed through another function, the compiler would copy it on the stack.
 
 use super::core::{EngineState, Route, SendPath};
-use super::event::{CriticalMomentNodes, Event};
+use super::event::{CriticalMomentNodes, Event, report_unexpected_kind};
 use super::node::{DelayedOutput, DelayedOutputs, NodeState};
 use super::observer::{Happening, Observer};
 use super::pins::DrawPurpose;
 use crate::base::keys::Moment;
 use crate::base::{
-    ClientId, Draw, JournalId, LinkId, NodeId, Probability, PushInPlace, SimDuration, SimTime,
-    Ticket, cold_path,
+    ClientId, Draw, JournalId, LinkId, NodeId, Probability, SimDuration, SimTime, Ticket, cold_path,
 };
 use crate::history;
 use crate::network::SentMessage;
@@ -77,7 +76,7 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
 
     /// Sends a response past the write barrier.
     #[inline(never)]
-    pub(super) fn reply_now(&mut self, client: ClientId, id: RequestId, response: P::Response) {
+    fn reply_now(&mut self, client: ClientId, id: RequestId, response: P::Response) {
         let from = self.node;
 
         match self.core.route_response(from, client, &response) {
@@ -101,6 +100,72 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
     }
 }
 
+impl<P: Process> EngineState<P> {
+    /// Sends the outputs of `node` that wait for no write any more.
+    #[inline(never)]
+    pub(super) fn release_delayed_outputs<O: Observer<P>>(
+        &mut self,
+        node: NodeId,
+        observer: &mut O,
+    ) {
+        let state = &mut self.nodes[node.index()];
+        let writes = state.writes.get_or_init();
+        let oldest_write = writes.barrier.front().map(|(ticket, _)| *ticket);
+        state.flags.has_write_barrier = oldest_write.is_some();
+
+        // While the list is outside the engine, routing can borrow a message that is still in it.
+        let mut delayed = std::mem::take(&mut writes.delayed);
+        while let Some((write, output)) = delayed.front()
+            && oldest_write.is_none_or(|oldest| *write < oldest)
+        {
+            match *output {
+                DelayedOutput::Observation(ref observation) => {
+                    observer.on_observation(self.now, node, observation);
+                    match delayed.pop_front() {
+                        Some((_, DelayedOutput::Observation(observation))) => drop(observation),
+                        other => report_unexpected_kind(other),
+                    }
+                }
+                DelayedOutput::Message { to, ref message } => {
+                    match self.route_message(node, to, message) {
+                        Route::Fast(slot) => slot.fill(take_message(&mut delayed, node)),
+                        Route::Slow(sent) => {
+                            let event = take_message(&mut delayed, node);
+                            self.send_on_slow_path(&sent, event, observer);
+                        }
+                    }
+                }
+                DelayedOutput::Reply { client, id, .. } => {
+                    let response = match delayed.pop_front() {
+                        Some((_, DelayedOutput::Reply { response, .. })) => response,
+                        other => report_unexpected_kind(other),
+                    };
+
+                    let mut host = NodeOutputHandler {
+                        core: self,
+                        observer,
+                        node,
+                    };
+                    host.reply_now(client, id, response);
+                }
+            }
+        }
+
+        // The list in its place is empty and has no memory, so it needs no destructor.
+        let place = &mut self.nodes[node.index()].writes.get_or_init().delayed;
+        std::mem::forget(std::mem::replace(place, delayed));
+    }
+}
+
+/// The oldest output must be a message.
+#[inline(always)]
+fn take_message<P: Process>(delayed: &mut DelayedOutputs<P>, from: NodeId) -> Event<P> {
+    match delayed.pop_front() {
+        Some((_, DelayedOutput::Message { to, message })) => Event::Message { from, to, message },
+        other => report_unexpected_kind(other),
+    }
+}
+
 impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> {
     fn now(&self) -> SimTime {
         self.core.reads_clocks.set();
@@ -115,7 +180,7 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
     fn send_message(&mut self, to: NodeId, message: P::Message, when: SendTiming) {
         if when == SendTiming::Durable && self.has_write_barrier() {
             let (write, delayed) = self.find_write_barrier();
-            return delayed.push_in_place((write, DelayedOutput::Message { to, message }));
+            return delayed.push_back((write, DelayedOutput::Message { to, message }));
         }
 
         let from = self.node;
@@ -156,7 +221,7 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
                 id,
                 response,
             };
-            return delayed.push_in_place((write, reply));
+            return delayed.push_back((write, reply));
         }
 
         self.reply_now(client, id, response);
@@ -245,7 +310,7 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
         }
         if self.has_write_barrier() {
             let (write, delayed) = self.find_write_barrier();
-            delayed.push_in_place((write, DelayedOutput::Observation(observation)));
+            delayed.push_back((write, DelayedOutput::Observation(observation)));
         } else {
             self.observer
                 .on_observation(self.core.now, self.node, &observation);
@@ -288,7 +353,7 @@ impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O>
             nth,
         };
 
-        match core.reserve_arrival(sent, &request) {
+        match core.reserve_arrival(core.client_send_path, sent, &request) {
             Route::Fast(slot) => slot.fill(Event::Request {
                 client,
                 to,

@@ -84,7 +84,7 @@ impl<P: Process> EngineState<P> {
         }
 
         if let Some(writes) = state.writes.as_mut() {
-            for (position, (_, output)) in writes.delayed.drain(..).enumerate() {
+            for (position, (_, output)) in (0..).zip(writes.delayed.split_off(0)) {
                 if let Some(event) = convert_delayed_output(node, output) {
                     messages.push((event, LossCause::SenderCrashed { position }));
                 }
@@ -107,11 +107,12 @@ impl<P: Process> DiskWrites<P> {
         observer: Option<&mut impl Observer<P>>,
     ) {
         let kept = self.abandon_failed_writes(ticket);
+        let discarded = self.delayed.split_off(kept);
         let Some(observer) = observer else {
-            return self.delayed.truncate(kept);
+            return;
         };
 
-        for (position, (_, output)) in (kept..).zip(self.delayed.drain(kept..)) {
+        for (position, (_, output)) in (kept..).zip(discarded) {
             if let Some(event) = convert_delayed_output(node, output) {
                 let cause = LossCause::WriteFailed { position };
                 observer.on_lost_message(now, &event.as_happening(), cause);

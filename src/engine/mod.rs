@@ -45,7 +45,7 @@ pub use observer::{DiskFaultEffect, Happening, Observer};
 pub use pins::Pins;
 pub(crate) use pins::{DrawPurpose, ModelRun, Pin, PinSubject, PinnedOperation};
 pub(crate) use queue::EventQueue;
-pub(crate) use world::NodeConfig;
+pub(crate) use world::{LAST_TIME, NodeConfig, Step};
 pub use world::{World, WorldConfig};
 
 #[allow(deprecated)]

@@ -2,9 +2,8 @@
 
 use std::collections::VecDeque;
 
-use super::event::report_unexpected_kind;
 use super::timers::{NodeClock, Timers};
-use crate::base::{ClientId, DiskError, NodeId, SimDuration, SimTime, Ticket};
+use crate::base::{ClientId, DiskError, Fifo, NodeId, SimDuration, SimTime, Ticket};
 use crate::process::{Process, RequestId};
 use crate::storage::Disk;
 
@@ -155,15 +154,15 @@ pub(super) struct DiskWrites<P: Process> {
     /// write.
     ///
     /// Invariant: [`NodeFlags::has_write_barrier`] is true while `barrier` is not empty.
-    pub(super) barrier: VecDeque<(Ticket, bool)>,
+    pub(super) barrier: Fifo<(Ticket, bool)>,
     /// The ticket identifies the last write that must be durable before the node sends the message.
     pub(super) delayed: DelayedOutputs<P>,
     /// Write results that the process has not received yet.
-    pub(super) completed: VecDeque<(Ticket, Result<(), DiskError>)>,
+    pub(super) completed: Fifo<(Ticket, Result<(), DiskError>)>,
     pub(super) next_ticket: u64,
 }
 
-pub(super) type DelayedOutputs<P> = VecDeque<(Ticket, DelayedOutput<P>)>;
+pub(super) type DelayedOutputs<P> = Fifo<(Ticket, DelayedOutput<P>)>;
 
 /// As in an event, no padding precedes a payload.
 #[derive(Clone, Debug)]
@@ -183,14 +182,11 @@ pub(super) enum DelayedOutput<P: Process> {
 
 impl<P: Process> Default for DiskWrites<P> {
     fn default() -> Self {
-        let barrier = VecDeque::new();
-        let delayed = VecDeque::new();
-        let completed = VecDeque::new();
         DiskWrites {
             disk: Disk::new(),
-            barrier,
-            delayed,
-            completed,
+            barrier: Fifo::default(),
+            delayed: Fifo::default(),
+            completed: Fifo::default(),
             next_ticket: 0,
         }
     }
@@ -211,8 +207,9 @@ impl<P: Process> DiskWrites<P> {
 
         let mut kept = self.delayed.len();
         for ticket in failed {
-            if self.barrier.contains(&(ticket, false)) {
-                kept = kept.min(self.delayed.partition_point(|(newest, _)| *newest < ticket));
+            if self.barrier.iter().any(|write| *write == (ticket, false)) {
+                let outputs = self.delayed.iter();
+                kept = kept.min(outputs.take_while(|(newest, _)| *newest < ticket).count());
                 self.complete_write(ticket);
             }
         }
@@ -229,36 +226,14 @@ impl<P: Process> DiskWrites<P> {
             .is_some_and(|(oldest, _)| *oldest == ticket)
         {
             self.barrier.pop_front();
-        } else if let Ok(position) = self
-            .barrier
-            .binary_search_by_key(&ticket, |(write, _)| *write)
+        } else if let Some((_, is_durable)) = self.barrier.find_mut(|(write, _)| write.cmp(&ticket))
         {
-            self.barrier[position].1 = true;
+            *is_durable = true;
         }
+
         while let Some((_, true)) = self.barrier.front() {
             self.barrier.pop_front();
         }
-    }
-
-    /// Drops the oldest waiting output, which must be an observation.
-    #[inline(always)]
-    pub(super) fn remove_observation(&mut self) {
-        match self.delayed.pop_front() {
-            Some((_, DelayedOutput::Observation(observation))) => drop(observation),
-            other => report_unexpected_kind(other),
-        }
-    }
-
-    /// Returns the oldest waiting output if all earlier writes are durable.
-    #[inline(always)]
-    pub(super) fn peek_output_if_writes_are_durable(&self) -> Option<&DelayedOutput<P>> {
-        let (newest, output) = self.delayed.front()?;
-        let must_wait = self
-            .barrier
-            .front()
-            .is_some_and(|(oldest, _)| oldest <= newest);
-
-        (!must_wait).then_some(output)
     }
 }
 

@@ -212,6 +212,15 @@ pub enum Happening<'a, P: Process> {
     },
 }
 
+/// `derive(Clone)` would require `P: Clone`.
+impl<P: Process> Clone for Happening<'_, P> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<P: Process> Copy for Happening<'_, P> {}
+
 /// The effect of a disk fault.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum DiskFaultEffect {

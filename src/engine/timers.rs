@@ -17,6 +17,8 @@ use crate::process::{ClientTimer, Process};
 #[derive(Clone, Debug)]
 pub(super) struct Timers<T> {
     slots: Vec<TimerSlot<T>>,
+    /// The slot that `set` has used last. Most nodes postpone one timer again and again.
+    latest: u32,
     /// With more than [`MAX_SCANNED`] slots, a hash table replaces the linear search for a timer.
     lookup: Option<Box<TimerSlotMap<T>>>,
 }
@@ -62,6 +64,7 @@ impl<T> Default for Timers<T> {
     fn default() -> Self {
         Timers {
             slots: Vec::new(),
+            latest: 0,
             lookup: None,
         }
     }
@@ -71,10 +74,19 @@ impl<T: Copy + Eq + Hash> Timers<T> {
     /// Returns the slot of the timer, and true if the timer needs a new queue entry.
     #[inline(always)]
     pub(super) fn set(&mut self, timer: T, deadline: SimTime, sequence: u64) -> (u32, bool) {
-        let index = self
-            .find_timer_slot(timer)
-            .unwrap_or_else(|| self.allocate_timer_slot(timer));
+        let latest = self.slots.get(self.latest as usize);
+        if !latest.is_some_and(|slot| slot.is_used_by(timer)) {
+            self.latest = self.find_or_allocate_timer_slot(timer);
+        }
+
+        let index = self.latest;
         (index, self.change_timer_deadline(index, deadline, sequence))
+    }
+
+    #[inline(never)]
+    fn find_or_allocate_timer_slot(&mut self, timer: T) -> u32 {
+        self.find_timer_slot(timer)
+            .unwrap_or_else(|| self.allocate_timer_slot(timer))
     }
 
     /// Returns true if the timer needs a new queue entry.
@@ -106,6 +118,24 @@ impl<T: Copy + Eq + Hash> Timers<T> {
             self.slots[index as usize].state = TimerState::Idle;
             self.free_unused_timer_slot(index);
         }
+    }
+
+    /// If the timer is due, has the effect of `pop` and `take_due_timer`. Otherwise it has none.
+    #[inline(always)]
+    pub(super) fn fire(&mut self, index: u32, sequence: u64) -> Option<T> {
+        let slot = self.slots.get_mut(index as usize)?;
+        let is_due = slot.entry_sequence == sequence
+            && slot.sequence == sequence
+            && slot.state == TimerState::Armed;
+        if !is_due {
+            return None;
+        }
+
+        slot.state = TimerState::Idle;
+        slot.entry_sequence = NOT_QUEUED;
+        let timer = slot.timer;
+        self.free_unused_timer_slot(index);
+        Some(timer)
     }
 
     #[inline]
@@ -160,12 +190,8 @@ impl<T: Copy + Eq + Hash> Timers<T> {
         match &self.lookup {
             Some(lookup) => lookup.find_slot(timer),
             None => {
-                let is_used =
-                    |slot: &TimerSlot<T>| slot.timer == timer && slot.is_timer_slot_used();
-                self.slots
-                    .iter()
-                    .position(is_used)
-                    .map(|index| index as u32)
+                let index = self.slots.iter().position(|slot| slot.is_used_by(timer));
+                index.map(|index| index as u32)
             }
         }
     }
@@ -231,7 +257,7 @@ impl Timers<ClientTimer> {
     pub(super) fn for_client() -> Self {
         Timers {
             slots: (0..3).map(ClientTimer).map(TimerSlot::new).collect(),
-            lookup: None,
+            ..Timers::default()
         }
     }
 
@@ -303,6 +329,14 @@ impl<T> TimerSlot<T> {
 
     fn is_timer_slot_used(&self) -> bool {
         self.state != TimerState::Idle || self.is_queued()
+    }
+
+    #[inline(always)]
+    fn is_used_by(&self, timer: T) -> bool
+    where
+        T: Copy + Eq,
+    {
+        self.timer == timer && self.is_timer_slot_used()
     }
 }
 
@@ -485,12 +519,20 @@ mod tests {
         fn fire_next_timer(&mut self) -> Option<(u64, u8)> {
             loop {
                 let entry = self.queue.pop()?;
+
+                // An idle node fires its timer at once. A busy node takes two steps.
+                let is_idle = entry.sequence.is_multiple_of(2);
+                if is_idle && let Some(timer) = self.timers.fire(entry.slot, entry.sequence) {
+                    return Some((entry.time.as_ns(), timer.0 as u8));
+                }
+
                 match self.timers.pop(entry.slot, entry.sequence) {
                     PoppedTimer::Obsolete => {}
                     PoppedTimer::Postponed { deadline, sequence } => {
                         self.queue.push(deadline, sequence, entry.slot);
                     }
                     PoppedTimer::Due => {
+                        assert!(!is_idle, "`fire` has missed a due timer");
                         let timer = self.timers.take_due_timer(entry.slot, entry.sequence)?;
                         return Some((entry.time.as_ns(), timer.0 as u8));
                     }

@@ -5,14 +5,15 @@ use std::sync::Arc;
 
 use super::core::EngineState;
 use super::counters::{Counters, increase_counter};
-use super::event::{Event, FaultEvent, report_unexpected_kind};
+use super::event::{Event, FaultEvent};
 use super::faults::FaultSchedule;
 use super::host::{ClientOutputHandler, NodeOutputHandler};
 use super::injections::InjectionLog;
-use super::node::{DelayedOutput, DiskWrites, InboxItem, NodeState};
+use super::node::{DiskWrites, InboxItem, NodeState};
 use super::observer::{Happening, Observer};
 use super::pins::{Pinner, Pins};
 use super::queue::Entry;
+use super::timers::PoppedTimer;
 use crate::base::keys::Moment;
 use crate::base::{
     ClientId, Digest, Draw, Fork, JournalId, LinkId, NodeId, Probability, RandomStreamId, Seed,
@@ -22,8 +23,8 @@ use crate::clocks::ClockConfig;
 use crate::faults::{Action, Fault, FaultTrigger, Healing, NodeChange};
 use crate::network::{Loss, NetworkConfig};
 use crate::process::{
-    Boot, BootKind, Client, Context, NoClient, Process, ProcessHost, RandomDrawId, RequestId,
-    SendTiming, SharedAnswers,
+    Boot, BootKind, Client, ClientTimer, Context, NoClient, Process, RandomDrawId, RequestId,
+    SharedAnswers,
 };
 use crate::storage::{DiskConfig, SyncResult};
 
@@ -75,11 +76,20 @@ impl<P: Process> WorldConfig<P> {
 }
 
 /// Deadlines that overflow become [`SimTime::MAX`]. Events at [`SimTime::MAX`] never occur.
-const LAST_TIME: SimTime = SimTime::from_ns(u64::MAX - 2);
+pub(crate) const LAST_TIME: SimTime = SimTime::from_ns(u64::MAX - 2);
 /// Small simulations fit into the processor cache, and need no prefetching.
 const MIN_PENDING_FOR_PREFETCH: usize = 2_048;
 const PREFETCH_NODE_AHEAD: usize = 4;
 const PREFETCH_EVENT_AHEAD: usize = 12;
+
+/// The result of [`World::execute_next_event`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Step {
+    Event,
+    /// All due entries were cancelled or postponed timers.
+    SkippedTimers,
+    NothingDue,
+}
 
 /// The nodes in `nodes` use `config` if they start at the time `since` or later. An empty list
 /// selects all nodes.
@@ -357,20 +367,35 @@ impl<P: Process, C: Client<P>> World<P, C> {
         end: SimTime,
         observer: &mut O,
     ) -> bool {
-        loop {
-            let Some(entry) = self.core.queue.pop_entry_if_due(end) else {
-                return false;
-            };
+        self.execute_next_event([end, end], observer) == Step::Event
+    }
 
+    /// Begins only if an entry of the queue is due until `end`. If that entry is a cancelled or
+    /// postponed timer, looks for an event until `hard_end`.
+    #[inline(always)]
+    pub(crate) fn execute_next_event<O: Observer<P>>(
+        &mut self,
+        [end, hard_end]: [SimTime; 2],
+        observer: &mut O,
+    ) -> Step {
+        let mut until = end;
+        let mut step = Step::NothingDue;
+
+        while let Some(entry) = self.core.queue.pop_entry_if_due(until) {
             if self.core.queue.len() >= MIN_PENDING_FOR_PREFETCH {
                 cold_path();
                 self.prefetch_next_events();
             }
 
             if self.execute_queued_event(entry, observer) {
-                return true;
+                return Step::Event;
             }
+
+            until = hard_end;
+            step = Step::SkippedTimers;
         }
+
+        step
     }
 
     #[inline]
@@ -400,7 +425,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
         let event = core.events.get(entry.slot);
         match *event {
             Event::Message { from, to, .. }
-                if core.is_node_idle(to) && core.is_link_open(LinkId::new(from, to)) =>
+                if core.is_node_idle(to) && core.is_node_link_open(LinkId::new(from, to)) =>
             {
                 event.report_arrival(entry.time, &mut core.digest, observer);
                 core.count_delivery(entry.time);
@@ -416,7 +441,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
                 self.finish_node_event(to, observer);
             }
             Event::Request { client, to, id, .. }
-                if core.is_node_idle(to) && core.is_link_open(LinkId::new(client, to)) =>
+                if core.is_node_idle(to) && core.is_client_link_open(LinkId::new(client, to)) =>
             {
                 event.report_arrival(entry.time, &mut core.digest, observer);
                 core.count_delivery(entry.time);
@@ -433,7 +458,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
             }
             Event::Response {
                 from, client, id, ..
-            } if core.is_link_open(LinkId::new(from, client)) => {
+            } if core.is_client_link_open(LinkId::new(from, client)) => {
                 event.report_arrival(entry.time, &mut core.digest, observer);
                 core.count_delivery(entry.time);
 
@@ -447,29 +472,35 @@ impl<P: Process, C: Client<P>> World<P, C> {
                 receiver.on_response(from, id, response, &mut host);
             }
             Event::Timer { node, index } => {
+                let is_idle = core.is_node_idle(node);
                 let timers = core.nodes[node.index()].timers.get_or_init();
-                let popped = timers.pop(index, entry.sequence);
-                if !core.begin_timer_event(entry, &Event::Timer { node, index }, popped) {
-                    return false;
+                if is_idle && let Some(timer) = timers.fire(index, entry.sequence) {
+                    core.begin_event_without_payload(entry, Event::Timer { node, index });
+                    self.handle_timer(node, timer, observer);
+                    return true;
                 }
 
                 let sequence = entry.sequence;
-                if core.is_node_idle(node) {
-                    self.handle_timer(node, index, sequence, observer);
-                } else {
-                    let timer = InboxItem::Timer { index, sequence };
-                    self.deliver_through_inbox(node, timer, observer);
-                }
-            }
-            Event::ClientTimer { client, index } => {
-                let popped = core.clients[client.index()]
-                    .timers
-                    .pop(index, entry.sequence);
-                if !core.begin_timer_event(entry, &Event::ClientTimer { client, index }, popped) {
+                let popped = timers.pop(index, sequence);
+                if popped != PoppedTimer::Due {
+                    core.skip_timer(entry, popped);
                     return false;
                 }
 
-                self.handle_client_timer(client, index, entry.sequence, observer);
+                cold_path();
+                core.begin_event_without_payload(entry, Event::Timer { node, index });
+                self.deliver_through_inbox(node, InboxItem::Timer { index, sequence }, observer);
+            }
+            Event::ClientTimer { client, index } => {
+                let timers = &mut core.clients[client.index()].timers;
+                let Some(timer) = timers.fire(index, entry.sequence) else {
+                    let popped = timers.pop(index, entry.sequence);
+                    core.skip_timer(entry, popped);
+                    return false;
+                };
+
+                core.begin_event_without_payload(entry, Event::ClientTimer { client, index });
+                self.handle_client_timer(client, timer, observer);
             }
             Event::SyncEnd {
                 node,
@@ -481,7 +512,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
                     journal,
                     incarnation,
                 };
-                core.begin_event_without_payload(entry, &event);
+                core.begin_event_without_payload(entry, event);
 
                 if core.nodes[node.index()].is_incarnation_running(incarnation) {
                     self.handle_disk_sync_end(node, journal, observer);
@@ -489,21 +520,28 @@ impl<P: Process, C: Client<P>> World<P, C> {
             }
             _ => {
                 cold_path();
-                self.execute_on_slow_path(entry, observer);
+                self.execute_on_slow_path(entry.time, entry.sequence, entry.slot, observer);
             }
         }
 
         true
     }
 
+    /// A whole [`Entry`] is passed through memory, so the event loop would store it for every event.
     #[inline(never)]
-    fn execute_on_slow_path<O: Observer<P>>(&mut self, entry: Entry, observer: &mut O) {
-        self.core.advance_to_event(entry);
-        let mut event = self.core.events.take(entry.slot);
+    fn execute_on_slow_path<O: Observer<P>>(
+        &mut self,
+        time: SimTime,
+        sequence: u64,
+        slot: u32,
+        observer: &mut O,
+    ) {
+        self.core.advance_to_event(time, slot);
+        let mut event = self.core.events.take(slot);
 
         if let Some(link) = event.find_network_link() {
             if !self.core.held.is_idle() {
-                match self.pass_hold_faults(event, link, entry.sequence, observer) {
+                match self.pass_hold_faults(event, link, sequence, observer) {
                     Some(passed) => event = passed,
                     None => return,
                 }
@@ -618,15 +656,9 @@ impl<P: Process, C: Client<P>> World<P, C> {
     fn handle_client_timer<O: Observer<P>>(
         &mut self,
         client: ClientId,
-        index: u32,
-        sequence: u64,
+        timer: ClientTimer,
         observer: &mut O,
     ) {
-        let timers = &mut self.core.clients[client.index()].timers;
-        let Some(timer) = timers.take_due_timer(index, sequence) else {
-            return;
-        };
-
         timer.hash(&mut self.core.digest);
         observer.on_happening(self.core.now, &Happening::ClientTimer { client, timer });
 
@@ -775,7 +807,10 @@ impl<P: Process, C> World<P, C> {
                 self.handle_request(client, node, id, request, observer);
             }
             InboxItem::Timer { index, sequence } => {
-                self.handle_timer(node, index, sequence, observer);
+                let timers = self.core.nodes[node.index()].timers.get_or_init();
+                if let Some(timer) = timers.take_due_timer(index, sequence) {
+                    self.handle_timer(node, timer, observer);
+                }
             }
             InboxItem::Durable { writes } => self.handle_durable_writes(node, writes, observer),
             InboxItem::Admin { command } => {
@@ -833,18 +868,7 @@ impl<P: Process, C> World<P, C> {
     }
 
     #[inline(always)]
-    fn handle_timer<O: Observer<P>>(
-        &mut self,
-        node: NodeId,
-        index: u32,
-        sequence: u64,
-        observer: &mut O,
-    ) {
-        let timers = self.core.nodes[node.index()].timers.get_or_init();
-        let Some(timer) = timers.take_due_timer(index, sequence) else {
-            return;
-        };
-
+    fn handle_timer<O: Observer<P>>(&mut self, node: NodeId, timer: P::Timer, observer: &mut O) {
         increase_counter(&mut self.core.counters.timers, 1);
         timer.hash(&mut self.core.digest);
         observer.on_happening(self.core.now, &Happening::Timer { node, timer });
@@ -946,7 +970,13 @@ impl<P: Process, C> World<P, C> {
             );
         }
 
-        self.core.start_disk_syncs(node);
+        // A pin applies at each attempt to draw, even if no sync starts.
+        let state = &mut self.core.nodes[node.index()];
+        state.flags.has_unsynced_writes = false;
+        if state.writes.get_or_init().disk.needs_sync() || self.core.pinner.is_some() {
+            self.core.start_disk_syncs(node);
+        }
+
         if self.core.is_node_idle(node) {
             self.handle_durable_writes(node, writes, observer);
         } else {
@@ -977,7 +1007,7 @@ impl<P: Process, C> World<P, C> {
 
             if state.flags.has_write_barrier {
                 writes.complete_write(ticket);
-                self.send_waiting_messages(node, observer);
+                self.core.release_delayed_outputs(node, observer);
             }
 
             let Some(process) = &mut self.processes[node.index()] else {
@@ -990,48 +1020,6 @@ impl<P: Process, C> World<P, C> {
                 node,
             };
             process.on_durable(ticket, result, &mut host);
-        }
-    }
-
-    #[inline(never)]
-    fn send_waiting_messages<O: Observer<P>>(&mut self, node: NodeId, observer: &mut O) {
-        loop {
-            let state = &mut self.core.nodes[node.index()];
-            let writes = state.writes.get_or_init();
-            state.flags.has_write_barrier = !writes.barrier.is_empty();
-
-            // The monitor reads an observation in place, which saves a copy.
-            while let Some(DelayedOutput::Observation(observation)) =
-                writes.peek_output_if_writes_are_durable()
-            {
-                observer.on_observation(self.core.now, node, observation);
-                writes.remove_observation();
-            }
-            if writes.peek_output_if_writes_are_durable().is_none() {
-                return;
-            }
-
-            let output = writes.delayed.pop_front();
-            let mut host = NodeOutputHandler {
-                core: &mut self.core,
-                observer,
-                node,
-            };
-
-            match output {
-                Some((_, DelayedOutput::Message { to, message })) => {
-                    host.send_message(to, message, SendTiming::Now);
-                }
-                Some((
-                    _,
-                    DelayedOutput::Reply {
-                        client,
-                        id,
-                        response,
-                    },
-                )) => host.reply_now(client, id, response),
-                other => report_unexpected_kind(other),
-            }
         }
     }
 }

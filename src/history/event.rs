@@ -7,8 +7,8 @@ use super::format::EdnTypeHints;
 use super::packed::PackedSteps;
 use super::place::{FilePosition, HistoryError, SourceMap};
 use super::{Text, Value};
-use crate::base::SimTime;
 use crate::base::keys::choices;
+use crate::base::{PushInPlace, SimTime};
 
 /// Lists invocations and completions in the order in which they occurred.
 #[derive(Clone, Debug, Default)]
@@ -236,8 +236,8 @@ impl fmt::Display for Function {
 #[derive(Clone, Debug, Default)]
 pub struct Recorder {
     history: History,
-    pub(crate) invoked: u64,
-    completed: OutcomeCounts,
+    /// The number of events of each [`Kind`]. An index needs no branch on the kind.
+    counts: [u64; 4],
 }
 
 /// The number of operations with each [`Completion`](super::Completion).
@@ -262,13 +262,12 @@ impl Recorder {
     /// Appends an event, which must not be earlier than the previous one.
     #[inline]
     pub fn push(&mut self, event: Event) {
-        match event.kind {
-            Kind::Invoke => self.invoked += 1,
-            Kind::Ok => self.completed.ok += 1,
-            Kind::Fail => self.completed.fail += 1,
-            Kind::Info => self.completed.info += 1,
-        }
-        self.history.events.push(event);
+        self.counts[event.kind as usize] += 1;
+        self.history.events.push_in_place(event);
+    }
+
+    pub(crate) fn count_events(&self, kind: Kind) -> u64 {
+        self.counts[kind as usize]
     }
 
     pub(crate) fn events(&self) -> &[Event] {
@@ -277,10 +276,16 @@ impl Recorder {
 
     /// Counts the operations so far. An operation without a completion counts as `info`.
     pub fn counts(&self) -> OutcomeCounts {
-        let open = self.invoked.saturating_sub(self.completed.total());
+        let completed = OutcomeCounts {
+            ok: self.count_events(Kind::Ok),
+            fail: self.count_events(Kind::Fail),
+            info: self.count_events(Kind::Info),
+        };
+        let invoked = self.count_events(Kind::Invoke);
+
         OutcomeCounts {
-            info: self.completed.info + open,
-            ..self.completed
+            info: completed.info + invoked.saturating_sub(completed.total()),
+            ..completed
         }
     }
 

@@ -146,14 +146,19 @@ impl Network {
         self.config.overrides.is_empty() && self.config.topology.is_none()
     }
 
-    /// Returns true if the links are uniform, and can only lose and duplicate messages.
-    pub(crate) fn has_plain_links(&self) -> bool {
+    /// Returns true if the links are uniform. Without faults, they can only lose and duplicate
+    /// messages.
+    pub(crate) fn has_plain_settings(&self) -> bool {
         let links = &self.config.links;
-        let has_faults = !self.partitions.is_empty() || !self.link_faults.is_empty();
         let is_plain =
             links.corrupt.is_zero() && links.reorder.is_zero() && !links.needs_link_state();
 
-        self.has_uniform_links() && is_plain && !has_faults
+        self.has_uniform_links() && is_plain
+    }
+
+    #[inline(always)]
+    pub(crate) fn has_fault_on_link(&self, link: LinkId) -> bool {
+        self.partitions.blocks_link(link) || self.link_faults.affects_link(link)
     }
 
     /// Returns the latency of plain links, if a message on them needs no random number. FIFO links
@@ -216,8 +221,7 @@ impl Network {
         let config = &self.config.links;
         let occurs = |draw, chance| draws.skip_draws(draw).chance(chance);
 
-        let is_hit = self.partitions.blocks_link(link)
-            || self.link_faults.affects_link(link)
+        let is_hit = self.has_fault_on_link(link)
             || occurs(draws::LOSS, config.loss)
             || occurs(draws::DUPLICATE, config.duplicate)
             || occurs(draws::COPIES, config.corrupt)

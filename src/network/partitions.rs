@@ -143,6 +143,12 @@ impl Partitions {
         self.active.is_empty()
     }
 
+    /// Returns true if a partition may block a link of a client.
+    pub(crate) fn separates_clients(&self) -> bool {
+        let has_clients = |partition: &Partition| matches!(&partition.shape, Shape::Groups { clients, .. } if clients.is_some());
+        self.active.iter().any(has_clients)
+    }
+
     #[inline]
     pub(crate) fn blocks_link(&self, link: LinkId) -> bool {
         self.active

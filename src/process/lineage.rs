@@ -4,6 +4,8 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
+use crate::base::PushInPlace;
+
 /// The writes from which a value, a shard or a whole state machine descends.
 ///
 /// Store a lineage beside the data, and let it travel with the data: in messages, snapshots and
@@ -41,7 +43,7 @@ impl Lineage {
     #[inline]
     pub fn add_write(&mut self, key: u32, value: i64) {
         if let Some(latest) = self.0.as_mut().and_then(Arc::get_mut) {
-            return latest.rest.push((key, value));
+            return latest.rest.push_in_place((key, value));
         }
 
         let earlier = std::mem::take(self);

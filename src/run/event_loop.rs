@@ -5,7 +5,8 @@ use super::observer::RunObserver;
 use super::outcome::{CheckResult, LIVENESS};
 use super::recovery::create_passed_check;
 use crate::base::{ClientId, Seed, SimDuration, SimTime, cold_path};
-use crate::engine::World;
+use crate::engine::{LAST_TIME, Step, World};
+use crate::history::Kind;
 use crate::monitor::{CONVERGENCE, Monitor};
 use crate::process::{Client, Process};
 use crate::scenario::{LivenessSettings, Scenario, sections};
@@ -63,7 +64,7 @@ pub(super) fn execute_run<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
 
         // If the last event of a run is a cancelled timer, the next event runs instead. Digests
         // depend on this.
-        let hard_end = if until == end { SimTime::MAX } else { until };
+        let hard_end = if until == end { LAST_TIME } else { until };
         if let Some(ending) = execute_events(world, observer, &mut limits, [until, hard_end]) {
             break ending;
         }
@@ -156,20 +157,29 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
     limits: &mut RunLimitChecker,
     [end, hard_end]: [SimTime; 2],
 ) -> Option<RunEnd> {
-    while let Some(next) = world.next_due_time().filter(|time| *time <= end) {
+    loop {
         if limits.is_check_due(
             world.counters().events,
             world.pending(),
             world.count_sent_bytes(),
-        ) && let Some(limit) = check_limits(world, limits, next, observer.recorder.invoked)
-        {
-            return Some(RunEnd::Limit(limit));
+        ) {
+            cold_path();
+            let next = world.next_due_time().filter(|time| *time <= end)?;
+            let operations = observer.recorder.count_events(Kind::Invoke);
+            if let Some(limit) = check_limits(world, limits, next, operations) {
+                return Some(RunEnd::Limit(limit));
+            }
         }
 
         observer.event += 1;
-        if !world.step_until(hard_end, observer) && end == hard_end {
-            observer.event -= 1;
-            break;
+        match world.execute_next_event([end, hard_end], observer) {
+            Step::Event => {}
+            // Trails count the timers that empty the queue as one event.
+            Step::SkippedTimers if end != hard_end => {}
+            Step::SkippedTimers | Step::NothingDue => {
+                observer.event -= 1;
+                return None;
+            }
         }
 
         if observer.inspects_world {
@@ -209,8 +219,6 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
             return Some(RunEnd::WorkloadComplete);
         }
     }
-
-    None
 }
 
 /// Describes the limit that the run has reached. `next` is the time of the next event.

@@ -8,7 +8,7 @@ use super::liveness::LivenessChecker;
 use super::node_roles::{NamedRole, NodeRoles};
 use super::states::StateRecorder;
 use super::trace::{TraceLine, Watcher, format_event};
-use crate::base::{Digest, JournalId, LinkId, NodeId, Seed, SimDuration, SimTime};
+use crate::base::{Digest, JournalId, LinkId, NodeId, Seed, SimDuration, SimTime, cold_path};
 use crate::check::{Online, ReportedOperation, SelectedModel};
 use crate::engine::{Happening, LossCause, Observer, World};
 use crate::faults::MessageEffect;
@@ -412,7 +412,9 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
         );
 
         if self.needs_frequent_events || !is_frequent {
-            self.record_happening(at, happening);
+            // With a reference to the original, the engine would store it for every event.
+            let copy = *happening;
+            self.record_happening(at, &copy);
         }
     }
 
@@ -492,8 +494,10 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
         }
     }
 
+    #[inline]
     fn on_operation(&mut self, event: history::Event) {
         if let Some(operations) = &mut self.extra_operations {
+            cold_path();
             operations.push(event);
             return;
         }
@@ -503,6 +507,7 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
         }
 
         if let Some(online) = &mut self.online {
+            cold_path();
             // If the history is malformed, the check after the run reports the error.
             self.impossible = self
                 .impossible

@@ -6,10 +6,8 @@
 //! repeat the lost writes (Rebello et al., "Can Applications Recover from fsync Failures?", ATC
 //! 2020).
 
-use std::collections::VecDeque;
-
 use crate::base::{
-    Damaged, DiskError, Draw, JournalId, Latency, PushInPlace, SimDuration, SimTime, Ticket,
+    Damaged, DiskError, Draw, Fifo, JournalId, Latency, PushInPlace, SimDuration, SimTime, Ticket,
     cold_path,
 };
 use crate::storage::DiskConfig;
@@ -27,9 +25,16 @@ struct Journal<R> {
     durable: Vec<Result<R, Damaged>>,
     /// The first `false_reports` writes are not durable, although the disk reported them as
     /// durable. The current sync covers the next `sync_size` writes.
-    pending: VecDeque<(Ticket, Write<R>)>,
+    pending: Fifo<(Ticket, Write<R>)>,
     false_reports: usize,
     sync_size: usize,
+}
+
+impl<R> Journal<R> {
+    #[inline(always)]
+    fn needs_sync(&self) -> bool {
+        self.sync_size == 0 && self.pending.len() > self.false_reports
+    }
 }
 
 /// If the tag were inside the record, the compiler would copy the record in unaligned pieces.
@@ -46,7 +51,7 @@ pub(crate) enum Write<R> {
 #[must_use]
 pub(crate) enum WriteSlot<'a, R> {
     Durable(&'a mut Vec<Result<R, Damaged>>),
-    Pending(&'a mut VecDeque<(Ticket, Write<R>)>, Ticket),
+    Pending(&'a mut Fifo<(Ticket, Write<R>)>, Ticket),
     Refused,
 }
 
@@ -55,7 +60,7 @@ impl<R> WriteSlot<'_, R> {
     pub(crate) fn fill(self, write: Write<R>) {
         match self {
             WriteSlot::Durable(records) => make_write_durable(records, write),
-            WriteSlot::Pending(writes, ticket) => writes.push_in_place((ticket, write)),
+            WriteSlot::Pending(writes, ticket) => writes.push_back((ticket, write)),
             WriteSlot::Refused => drop(write),
         }
     }
@@ -114,10 +119,16 @@ impl<R: Clone> Disk<R> {
     pub(crate) fn reserve_durable_write(&mut self, journal: JournalId) -> WriteSlot<'_, R> {
         let journal = self.find_or_create_journal(journal);
         debug_assert!(
-            journal.pending.is_empty(),
+            journal.pending.front().is_none(),
             "a durable write must not overtake a pending one"
         );
         WriteSlot::Durable(&mut journal.durable)
+    }
+
+    /// Returns true if [`start_journal_syncs`](Self::start_journal_syncs) would start a sync.
+    #[inline(always)]
+    pub(crate) fn needs_sync(&self) -> bool {
+        self.journals.iter().any(Journal::needs_sync)
     }
 
     /// Calls `started` for each new sync. Returns the number of syncs that a fault slows down.
@@ -131,7 +142,7 @@ impl<R: Clone> Disk<R> {
     ) -> u64 {
         let mut slowed = 0;
         for journal in &mut self.journals {
-            if journal.sync_size == 0 && journal.pending.len() > journal.false_reports {
+            if journal.needs_sync() {
                 journal.sync_size = journal.pending.len() - journal.false_reports;
                 let sound = sync.sample(draws);
                 let takes = if self.faults.slow.is_empty() {
@@ -154,7 +165,7 @@ impl<R: Clone> Disk<R> {
         now: SimTime,
         journal: JournalId,
         fails: Option<&mut dyn Draw>,
-        results: &mut VecDeque<(Ticket, Result<(), DiskError>)>,
+        results: &mut Fifo<(Ticket, Result<(), DiskError>)>,
     ) -> SyncResult {
         if let Some(until) = self.faults.find_end_of_stall(now) {
             return SyncResult::Stalled(until);
@@ -204,7 +215,7 @@ impl<R: Clone> Disk<R> {
         if is_lying {
             cold_path();
             journal.false_reports += covered;
-            for (ticket, write) in journal.pending.range(reported..reported + covered) {
+            for (ticket, write) in journal.pending.iter().skip(reported).take(covered) {
                 report(*ticket, write);
             }
         } else {
@@ -212,8 +223,9 @@ impl<R: Clone> Disk<R> {
             // durable.
             journal.false_reports = 0;
             for place in 0..reported + covered {
-                if place >= reported {
-                    let (ticket, write) = &journal.pending[0];
+                if place >= reported
+                    && let Some((ticket, write)) = journal.pending.front()
+                {
                     report(*ticket, write);
                 }
 
@@ -238,7 +250,7 @@ impl<R: Clone> Disk<R> {
         self.faults.broken = None;
 
         for journal in &mut self.journals {
-            let pending = std::mem::take(&mut journal.pending);
+            let pending = journal.pending.split_off(0);
             journal.sync_size = 0;
             let false_reports = std::mem::take(&mut journal.false_reports);
             if pending.is_empty() {
@@ -305,7 +317,7 @@ impl<R: Clone> Disk<R> {
         self.journals.push(Journal {
             id,
             durable: Vec::new(),
-            pending: VecDeque::new(),
+            pending: Fifo::default(),
             false_reports: 0,
             sync_size: 0,
         });

@@ -1,12 +1,10 @@
 //! Tests crashes and disk faults.
 
-use std::collections::VecDeque;
-
 use super::Write::{Append, Replace};
 use super::*;
 use crate::base::{
-    Damaged, DiskError, Draw, JournalId, Latency, Probability, RandomStream, RandomStreamId, Seed,
-    SimDuration, SimTime, Ticket,
+    Damaged, DiskError, Draw, Fifo, JournalId, Latency, Probability, RandomStream, RandomStreamId,
+    Seed, SimDuration, SimTime, Ticket,
 };
 
 const LOG: JournalId = JournalId(0);
@@ -26,7 +24,7 @@ fn create_random_stream(seed: u64) -> RandomStream {
 
 fn sync_disk(disk: &mut Disk<u64>) -> Vec<u64> {
     let mut stream = RandomStream::new(Seed(1), RandomStreamId::Network);
-    let mut results = VecDeque::new();
+    let mut results = Fifo::default();
     disk.start_journal_syncs(NOW, &Latency::ZERO, &mut stream, |_, _| ());
     disk.finish_sync(NOW, LOG, None, &mut results);
     results.iter().map(|(ticket, _)| ticket.0).collect()
@@ -49,9 +47,12 @@ fn sync_covers_the_writes_that_waited_at_its_start() {
     disk.start_journal_syncs(NOW, &Latency::ZERO, &mut stream, |_, _| syncs += 1);
     assert_eq!(syncs, 1, "one sync of a journal at a time");
 
-    let mut results = VecDeque::new();
+    let mut results = Fifo::default();
     disk.finish_sync(NOW, LOG, None, &mut results);
-    assert_eq!(results, [(Ticket(0), Ok(())), (Ticket(1), Ok(()))]);
+    assert_eq!(
+        results.split_off(0),
+        [(Ticket(0), Ok(())), (Ticket(1), Ok(()))]
+    );
     assert_eq!(sync_disk(&mut disk), [2]);
     assert_eq!(read_records(&mut disk), [Ok(10), Ok(11), Ok(12)]);
 }
@@ -177,12 +178,13 @@ fn run_disk_sync(
     fails: bool,
     stream: &mut RandomStream,
 ) -> (WriteResults, SyncResult) {
-    let mut results = VecDeque::new();
+    let mut results = Fifo::default();
     disk.start_journal_syncs(now, &Latency::ZERO, stream, |_, _| ());
     let fails: Option<&mut dyn Draw> = if fails { Some(stream) } else { None };
     let end = disk.finish_sync(now, LOG, fails, &mut results);
     (
         results
+            .split_off(0)
             .into_iter()
             .map(|(ticket, result)| (ticket.0, result))
             .collect(),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{AppendResult, Bug, DiskRecord, LogIndex, Membership, Message, MessageOf, Raft, Role};
-use crate::base::{NodeId, debug_as_number};
+use crate::base::{NodeId, PushInPlace, debug_as_number};
 use crate::monitor::LogEvent;
 use crate::process::Context;
 use crate::protocols::kv_log::{self, state_digest};
@@ -95,7 +95,7 @@ impl<C: Clone> Log<C> {
 
         self.entries.truncate(position);
         match entries {
-            [entry] => self.entries.push(entry.clone()),
+            [entry] => self.entries.push_in_place(entry.clone()),
             entries => self.entries.extend_from_slice(entries),
         }
     }

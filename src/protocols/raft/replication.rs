@@ -20,7 +20,7 @@ use super::{
     MessageOf, PendingReads, Raft, RaftConfig, ReadMode, ReadRequester, Role, SnapshotMetadata,
     Term, Timer,
 };
-use crate::base::{NodeId, SimDuration, Ticket};
+use crate::base::{NodeId, PushInPlace, SimDuration, Ticket};
 use crate::monitor::LogEvent;
 use crate::process::Context;
 use crate::protocols::kv_log::{RequestOrigin, state_digest};
@@ -169,7 +169,7 @@ impl<M: StateMachine> Raft<M> {
             term: self.term,
             command,
         };
-        self.log.entries.push(entry.clone());
+        self.log.entries.push_in_place(entry.clone());
 
         let index = self.log.last_index();
         self.membership
