@@ -6,13 +6,17 @@
 
 use std::cell::{Cell, RefCell};
 use std::fmt;
+use std::mem::ManuallyDrop;
 use std::rc::Rc;
 
 use super::NodeId;
 
 thread_local! {
     static FIRST_NODE: Cell<u32> = const { Cell::new(0) };
-    static GROUP: RefCell<Option<GroupNames>> = const { RefCell::new(None) };
+    /// Monitors set the names for each observation, and access is faster without a destructor.
+    /// Outside of [`name_nodes_of_group`] the value is `None`, so nothing leaks.
+    static GROUP: ManuallyDrop<RefCell<Option<GroupNames>>> =
+        const { ManuallyDrop::new(RefCell::new(None)) };
 }
 
 /// The names of the members of a group.
@@ -32,17 +36,22 @@ pub(crate) fn name_nodes_of_role<T>(first: u32, format: impl FnOnce() -> T) -> T
 }
 
 /// Within `format`, each `NodeId` is a member of a group.
-#[inline]
+#[inline(always)]
 pub(crate) fn name_nodes_of_group<T>(names: GroupNames, format: impl FnOnce() -> T) -> T {
     let _role = OuterRole(FIRST_NODE.replace(0));
-    let _group = OuterGroup(GROUP.replace(Some(names)));
+    let _group = OuterGroup(ManuallyDrop::new(replace_group(Some(names))));
     format()
+}
+
+#[inline(always)]
+fn replace_group(names: Option<GroupNames>) -> Option<GroupNames> {
+    GROUP.with(|group| group.replace(names))
 }
 
 pub(super) fn write_node_name(node: NodeId, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     let number = u64::from(node.0) + u64::from(FIRST_NODE.get());
 
-    GROUP.with_borrow(|group| match group {
+    GROUP.with(|group| match &*group.borrow() {
         None => write!(f, "n{number}"),
         Some(GroupNames::Members) => write!(f, "r{number}"),
         Some(GroupNames::Servers(servers)) => {
@@ -61,12 +70,13 @@ impl Drop for OuterRole {
     }
 }
 
-struct OuterGroup(Option<GroupNames>);
+/// `drop` takes the names, so they need no destructor afterwards.
+struct OuterGroup(ManuallyDrop<Option<GroupNames>>);
 
 impl Drop for OuterGroup {
-    #[inline]
+    #[inline(always)]
     fn drop(&mut self) {
-        GROUP.replace(self.0.take());
+        replace_group(self.0.take());
     }
 }
 

@@ -114,6 +114,7 @@ impl<K: Hash + Eq, V> HashTable<K, V> {
     }
 
     /// Returns true if `key` has a value.
+    #[inline]
     pub fn contains(&self, key: &K) -> bool {
         self.0.contains_key(key)
     }

@@ -10,7 +10,7 @@ use super::{
     Violations, ensure,
 };
 use crate::base::keys::CheckSpec;
-use crate::base::{Digest, HashTable, NodeId, SimTime};
+use crate::base::{Digest, HashTable, NodeId, PushInPlace, SimTime};
 
 /// The role of a node in a protocol with elections.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -552,7 +552,7 @@ impl Invariant for LogMatching {
 
         let Some(first) = self.find_first_holder(index, term) else {
             if index == self.first.len() as u64 + 1 {
-                self.first.push(FirstHolder { entry, node });
+                self.first.push_in_place(FirstHolder { entry, node });
             } else {
                 self.later
                     .insert((index, term), FirstHolder { entry, node });
@@ -678,10 +678,11 @@ impl LeaderCompleteness {
                     .with_clash(last_change));
             }
 
-            self.committed.push(entry.map(|entry| CommittedEntry {
-                prefix: entry.prefix,
-                term,
-            }));
+            self.committed
+                .push_in_place(entry.map(|entry| CommittedEntry {
+                    prefix: entry.prefix,
+                    term,
+                }));
         }
 
         if (1..=known).contains(&index) {
@@ -962,7 +963,7 @@ impl NodeLog {
                 prefix.hash_u64(before.map_or(0, |entry| entry.prefix));
                 prefix.hash_u64(term);
                 prefix.hash_u64(digest);
-                self.entries.push(ObservedEntry {
+                self.entries.push_in_place(ObservedEntry {
                     term,
                     prefix: prefix.value(),
                 });

@@ -113,9 +113,10 @@ const MONOTONE_ACCEPTORS: CheckSpec = CheckSpec {
 #[derive(Clone, Default, Debug)]
 pub struct SlotMonitors {
     slots: Vec<SlotState>,
-    /// `promises` has the highest promised ballot of each acceptor and slot. If `promises_by_slot`
-    /// is false, each promise covers all slots and is stored for slot 0.
-    promises: HashTable<(NodeId, u64), Ballot>,
+    /// The highest promised ballot of each acceptor, if a promise covers all slots.
+    promises: Vec<Ballot>,
+    /// The highest promised ballot of each acceptor and slot, if `promises_by_slot` is true.
+    slot_promises: HashTable<(NodeId, u64), Ballot>,
     promises_by_slot: bool,
     safety: StateMachineSafety,
     equality: ReplicaEquality,
@@ -207,6 +208,7 @@ impl SlotMonitors {
         }
     }
 
+    #[inline(always)]
     fn check_promise(
         &mut self,
         at: SimTime,
@@ -215,42 +217,48 @@ impl SlotMonitors {
         ballot: Ballot,
         accepts: bool,
     ) {
-        let slot = if self.promises_by_slot { slot } else { 0 };
-        let before = self
-            .promises
-            .get(&(node, slot))
-            .copied()
-            .unwrap_or_default();
+        let promised = if self.promises_by_slot {
+            self.slot_promises
+                .get_or_insert_with((node, slot), Ballot::default)
+        } else {
+            entry_or_default(&mut self.promises, u64::from(node.0))
+        };
 
+        let before = *promised;
+        *promised = before.max(ballot);
         if ballot < before {
-            let (kind, does) = if accepts {
-                ("lower-acceptance", "accepts in")
-            } else {
-                ("lower-promise", "promises")
-            };
-            let detail =
-                format!("{node} {does} ballot {ballot:?} after it promised ballot {before:?}");
-            let promise = self.earlier.find_first(|acceptor, event| match *event {
-                SlotEvent::Promised { slot: own, ballot }
-                | SlotEvent::Accepted {
-                    slot: own, ballot, ..
-                } => {
-                    acceptor == node && ballot == before && (own == slot || !self.promises_by_slot)
-                }
-                _ => false,
-            });
-            let evidence = Evidence::new(kind, detail)
-                .with_nodes([node])
-                .with_clash(promise);
-
-            return self
-                .violations
-                .record(at, MONOTONE_ACCEPTORS, Err(evidence));
+            self.report_broken_promise(at, node, slot, [before, ballot], accepts);
         }
+    }
 
-        if ballot > before {
-            self.promises.insert((node, slot), ballot);
-        }
+    #[cold]
+    fn report_broken_promise(
+        &mut self,
+        at: SimTime,
+        node: NodeId,
+        slot: u64,
+        [before, ballot]: [Ballot; 2],
+        accepts: bool,
+    ) {
+        let (kind, does) = if accepts {
+            ("lower-acceptance", "accepts in")
+        } else {
+            ("lower-promise", "promises")
+        };
+        let detail = format!("{node} {does} ballot {ballot:?} after it promised ballot {before:?}");
+        let promise = self.earlier.find_first(|acceptor, event| match *event {
+            SlotEvent::Promised { slot: own, ballot }
+            | SlotEvent::Accepted {
+                slot: own, ballot, ..
+            } => acceptor == node && ballot == before && (own == slot || !self.promises_by_slot),
+            _ => false,
+        });
+        let evidence = Evidence::new(kind, detail)
+            .with_nodes([node])
+            .with_clash(promise);
+
+        self.violations
+            .record(at, MONOTONE_ACCEPTORS, Err(evidence));
     }
 
     fn on_value_accepted(

@@ -3,7 +3,7 @@
 use super::log::{Invariant, ObservedEvent};
 use super::{Evidence, LogEvent, Observations};
 use crate::base::keys::CheckSpec;
-use crate::base::{NodeId, SimTime};
+use crate::base::{NodeId, PushInPlace, SimTime};
 
 #[derive(Clone, Default, Debug)]
 pub(super) struct StateMachineSafety {
@@ -203,11 +203,11 @@ pub(super) fn entry_or_default<T: Default>(list: &mut Vec<T>, index: u64) -> &mu
 #[inline(never)]
 fn extend_to_place<T: Default>(list: &mut Vec<T>, place: usize) {
     // An absurd place must fail at once, and not after the loop has filled the memory.
-    list.reserve(place + 1 - list.len());
+    list.reserve(place - list.len());
 
     // The list usually grows by one place, for which `resize` is several times slower.
     while list.len() <= place {
-        list.push(T::default());
+        list.push_in_place(T::default());
     }
 }
 

@@ -51,6 +51,7 @@ pub enum Call<Request, Response, Message = Infallible> {
 }
 
 impl<A, B> Either<A, B> {
+    #[inline(always)]
     fn map_either<T>(&self, first: impl FnOnce(&A) -> T, second: impl FnOnce(&B) -> T) -> T {
         match self {
             Either::First(value) => first(value),
@@ -63,6 +64,7 @@ impl<A: Payload, B: Payload> Payload for Either<A, B> {
     const KINDS: &'static [&'static str] =
         JoinedKinds::list(&const { JoinedKinds::new(&[A::KINDS, B::KINDS]) });
 
+    #[inline]
     fn size(&self) -> u32 {
         self.map_either(A::size, B::size)
     }

@@ -37,7 +37,11 @@ macro_rules! planted_bugs {
             /// Returns true if `bug` is enabled.
             #[inline]
             pub const fn has_bug(self, bug: Bug) -> bool {
-                self.0 >> (bug as u8) & 1 == 1
+                let is_enabled = self.0 >> (bug as u8) & 1 == 1;
+                if is_enabled {
+                    $crate::base::cold_path();
+                }
+                is_enabled
             }
         }
 

@@ -12,6 +12,7 @@ macro_rules! payload_sizes {
         impl<$($generics)*> $crate::process::Payload for $Type {
             const KINDS: &'static [&'static str] = &[$($kind,)? $($(stringify!($Variant),)+)+];
 
+            #[inline]
             fn size(&self) -> u32 {
                 match self {
                     $($($Enum::$Variant { $(0: $first,)? $($($field,)+)? .. })|+ => $size,)+

@@ -142,7 +142,10 @@ impl OutageMeter<'_> {
 
             let part = self.parts.get(index).copied().unwrap_or(0);
             attempts.push(self.describe_attempt(history, operation, part)?);
-            if seen_keys.insert(operation.key.as_ref(), ()).is_none() {
+
+            let key = operation.key.as_ref();
+            if !seen_keys.contains(&key) {
+                seen_keys.insert(key, ());
                 *keys_of_part.get_or_insert_with(part, || 0) += 1;
             }
         }

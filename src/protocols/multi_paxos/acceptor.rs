@@ -2,6 +2,7 @@
 //! §2.5).
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use super::{
     Bug, Command, DiskRecord, Message, MessageOf, MultiPaxos, Proposal, ReadMode, Role, Slot,
@@ -45,13 +46,10 @@ impl<M: StateMachine> MultiPaxos<M> {
         self.arm_election_timer(ctx);
 
         let known = chosen.max(self.applied);
-        let mut accepted = Vec::with_capacity(self.log.last_slot().entries_since(known) as usize);
-        accepted.extend(self.log.proposals_after_slot(known));
-
         let promise = Message::Promise {
             ballot,
             chosen: self.applied,
-            accepted: accepted.into(),
+            accepted: self.log.copy_proposals_after_slot(known),
         };
         ctx.send(from, promise);
         ctx.report_moment(&moments::VOTED, Some(from));
@@ -283,6 +281,16 @@ impl<C: Clone> SlotLog<C> {
             .filter_map(proposal)
     }
 
+    /// An iterator of known length fills the shared list in place.
+    pub(super) fn copy_proposals_after_slot(&self, slot: Slot) -> Arc<[Proposal<C>]> {
+        let skip = slot.entries_since(self.base) as usize;
+        let count = self.slots.iter().skip(skip).flatten().count();
+
+        let mut proposals = self.proposals_after_slot(slot);
+        let take_next = |_| proposals.next().expect("the proposals are counted");
+        (0..count).map(take_next).collect()
+    }
+
     /// Returns at most `max` commands, and none after a gap in the log.
     pub fn commands_in_slots(&self, first: Slot, last: Slot, max: usize) -> Vec<Command<C>> {
         if first > last {
@@ -338,9 +346,8 @@ mod tests {
     }
 
     fn list_slots(log: &SlotLog, after: u64) -> Vec<u64> {
-        log.proposals_after_slot(Slot(after))
-            .map(|proposal| proposal.slot.0)
-            .collect()
+        let proposals = log.copy_proposals_after_slot(Slot(after));
+        proposals.iter().map(|proposal| proposal.slot.0).collect()
     }
 
     #[test]

@@ -163,7 +163,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             ctx.send(peer, Message::Prepare { ballot, chosen });
         }
 
-        let accepted = self.log.proposals_after_slot(chosen).collect();
+        let accepted = self.log.copy_proposals_after_slot(chosen);
         let own_promise = Message::Promise {
             ballot,
             chosen,
@@ -232,10 +232,9 @@ impl<M: StateMachine> MultiPaxos<M> {
             return true;
         }
 
-        let CandidateState {
-            ballot, promises, ..
-        } = (**candidacy).clone();
-        self.become_leader(ballot, promises, ctx);
+        if let Role::Candidate(candidacy) = std::mem::replace(&mut self.role, Role::Follower) {
+            self.become_leader(candidacy.ballot, candidacy.promises, ctx);
+        }
         false
     }
 
@@ -257,7 +256,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             "a leader has promised no ballot above its own"
         );
 
-        let last_reported = promises.accepted.keys().max().copied();
+        let last_reported = promises.accepted.keys().next_back().copied();
         let last_inherited = last_reported.unwrap_or_default().max(self.applied);
         let peer = PeerState {
             has_responded: true,
@@ -362,7 +361,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             let commands = match count {
                 0 => return,
                 1 => new.next().map_or(CommandBatch::None, CommandBatch::One),
-                _ => CommandBatch::from(new.collect::<Vec<_>>().as_slice()),
+                _ => CommandBatch::Many(new.collect()),
             };
 
             self.send_proposals(self.applied.next().advance_by(skip), commands, ctx);
@@ -554,7 +553,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             matches!(&self.role, Role::Leader(leader) if before <= leader.last_inherited);
 
         while let Role::Leader(leader) = &mut self.role
-            && let Some(proposed) = leader.proposals.front().cloned()
+            && let Some(proposed) = leader.proposals.front()
         {
             let slot = self.applied.next();
             let members = self.membership.members_at_slot(slot);
@@ -565,7 +564,10 @@ impl<M: StateMachine> MultiPaxos<M> {
                 break;
             }
 
-            leader.proposals.pop_front();
+            let Some(proposed) = leader.proposals.pop_front() else {
+                break;
+            };
+
             if ctx.has_monitors() {
                 let NodeSet(by) = proposed.accepted_by;
                 let ballot = leader.ballot;

@@ -13,12 +13,13 @@
 use std::collections::VecDeque;
 
 use super::{Bug, Message, MultiPaxos, ReadMode, Role, Slot};
-use crate::base::{NodeId, SimTime};
+use crate::base::SimTime;
 use crate::process::Context;
 use crate::protocols::kv_log::Read;
 use crate::protocols::moments;
 use crate::replication::{
-    CommandBatch, LogResponse, PaxosPhase, ReadQueue, StateMachine, calculate_lease_duration,
+    CommandBatch, LogResponse, NodeSet, PaxosPhase, ReadQueue, StateMachine,
+    calculate_lease_duration,
 };
 
 #[derive(Clone, Debug, Default)]
@@ -115,12 +116,11 @@ impl<M: StateMachine> MultiPaxos<M> {
             return false;
         };
 
-        let has_acknowledged =
-            |node: &NodeId| *node == self.id || leader.peers[node.index()].round >= round;
-        let acceptors = (0..self.config.nodes)
-            .map(NodeId)
-            .filter(has_acknowledged)
-            .collect();
+        // Shifting booleans avoids branches, which the processor would often mispredict.
+        let others = leader.peers.iter().rfold(0, |bits: u64, peer| {
+            bits << 1 | u64::from(peer.round >= round)
+        });
+        let acceptors = NodeSet(others).with_node(self.id);
 
         self.config
             .is_quorum(PaxosPhase::Two, self.members_of_next_slot(), acceptors)

@@ -365,7 +365,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             ballot: self.promised,
         };
         let kept = DiskRecord::Kept {
-            accepted: self.log.proposals_after_slot(base).collect(),
+            accepted: self.log.copy_proposals_after_slot(base),
             chosen,
         };
 

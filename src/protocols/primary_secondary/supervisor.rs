@@ -8,7 +8,7 @@
 
 use super::node::DataNode;
 use super::{Bug, Config, Message, Position, ReplicaStatus, ReplicationMode, Timer};
-use crate::base::{ClientId, NodeId, SimDuration, SimTime, debug_as_number};
+use crate::base::{ClientId, NodeId, SimDuration, SimTime, cold_path, debug_as_number};
 use crate::monitor::PrimarySecondaryEvent;
 use crate::process::{AbstractState, Context, Quorum, RequestId};
 use crate::protocols::moments;
@@ -218,6 +218,7 @@ impl Supervisor {
         }
     }
 
+    #[inline(always)]
     pub(super) fn update_leadership(
         &mut self,
         term: Option<u64>,
@@ -227,6 +228,7 @@ impl Supervisor {
         self.is_leader = term.is_some();
 
         if term.is_some() && self.term < term {
+            cold_path();
             self.register_client.cancel_requests(ctx);
             self.term = term;
             self.leader_since = ctx.now();

@@ -1,5 +1,7 @@
 //! The scenario keys of Raft, their validation, and the planted bugs.
 
+use std::sync::LazyLock;
+
 use crate::base::SimDuration;
 use crate::base::keys::VariedValue::{self, Count, Flag, With, WithFaults, Word};
 use crate::base::keys::{
@@ -130,7 +132,15 @@ impl RaftConfig {
 
     /// Returns the default settings for a cluster of `nodes` voters.
     pub fn with_node_count(nodes: u32) -> Self {
-        RaftConfig::from_settings(&Settings::default(), nodes, &[])
+        // Services create the settings of their groups at each restart, and parsing is slow.
+        static DEFAULTS: LazyLock<RaftConfig> =
+            LazyLock::new(|| RaftConfig::from_settings(&Settings::default(), 1, &[]));
+
+        RaftConfig {
+            nodes,
+            voters: nodes,
+            ..*DEFAULTS
+        }
     }
 
     /// Reads the section `[raft]` of a scenario, with defaults for missing keys. `bugs` names the
@@ -385,6 +395,14 @@ planted_bugs! {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn defaults_equal_those_of_an_empty_section() {
+        for nodes in [1, 3, 100] {
+            let read = RaftConfig::from_settings(&Settings::default(), nodes, &[]);
+            assert_eq!(RaftConfig::with_node_count(nodes), read);
+        }
+    }
 
     #[test]
     fn bug_names_select_planted_bugs() {

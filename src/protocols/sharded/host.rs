@@ -8,7 +8,7 @@
 //! Each member has its own journal. The write barrier belongs to the server: as with a shared
 //! write-ahead log, the messages of a group also wait for earlier writes of other groups.
 
-use std::collections::BTreeMap;
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::config::GROUP_MOMENTS;
@@ -16,14 +16,14 @@ use super::message::{GroupMessage, Message, Observation, Timer};
 use super::node::ShardedNode;
 use super::{GroupProtocol, Layout, ReplicaId, ShardMap, ShardStore};
 use crate::base::keys::Moment;
-use crate::base::{ClientId, HashTable, JournalId, NodeId, SimDuration, SimTime, Ticket};
+use crate::base::{ClientId, JournalId, NodeId, PushInPlace, SimDuration, SimTime, Ticket};
 use crate::process::{Context, Either, Process, ProcessHost, RequestId, SendTiming};
 
 pub(super) type AnyMessage<M, G> = Either<<M as Process>::Message, <G as Process>::Message>;
 pub(super) type AnyRecord<M, G> = Either<<M as Process>::Record, <G as Process>::Record>;
 pub(super) type AnyTimer<M, G> = Either<<M as Process>::Timer, <G as Process>::Timer>;
 type AnyObservation<M, G> = Either<<M as Process>::Observation, <G as Process>::Observation>;
-type Batches<M, G> = BTreeMap<NodeId, Vec<GroupMessage<AnyMessage<M, G>>>>;
+type BatchedMessage<M, G> = GroupMessage<AnyMessage<M, G>>;
 
 /// The state that all members on a server share. `M` is the protocol of the map, and `G` that of
 /// the groups.
@@ -34,11 +34,13 @@ pub(super) struct MemberHost<M: Process, G: Process> {
     /// empty.
     shares_heartbeats: bool,
     /// The member that waits for each disk write. An entry exists from the start of the write until
-    /// the write is durable.
-    pub(super) writes: HashTable<Ticket, ReplicaId>,
-    /// While the server handles heartbeats, it collects the messages for each other server here.
-    /// Between two handlers, this is `None`.
-    batches: Option<Batches<M, G>>,
+    /// the write is durable. Tickets increase.
+    writes: VecDeque<(Ticket, ReplicaId)>,
+    /// True while the server handles heartbeats.
+    collects_batches: bool,
+    /// The collected messages for each other server, sorted by server. Between two handlers, the
+    /// lists are empty, but keep their memory.
+    batches: Vec<(NodeId, Vec<BatchedMessage<M, G>>)>,
 }
 
 /// The state that the server keeps for each member, beside the process.
@@ -113,12 +115,14 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> MemberHost<M, G> 
         MemberHost {
             layout,
             shares_heartbeats,
-            writes: HashTable::new(),
-            batches: None,
+            writes: VecDeque::new(),
+            collects_batches: false,
+            batches: Vec::new(),
         }
     }
 
     /// Calls `handler` with the context of a member. The caller must send `slot.responses`.
+    #[inline(always)]
     pub(super) fn run_member<Q: Process, K: MemberKind<M, G, Q>, T>(
         &mut self,
         slot: &mut MemberSlot<Q>,
@@ -135,13 +139,47 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> MemberHost<M, G> 
         })
     }
 
-    pub(super) fn start_batches(&mut self) {
-        self.batches = Some(BTreeMap::new());
+    /// Returns the member that has waited for `write`.
+    pub(super) fn finish_write(&mut self, write: Ticket) -> Option<ReplicaId> {
+        // Only the writes of different journals can complete out of order.
+        let entry = match self.writes.front() {
+            Some((oldest, _)) if *oldest == write => self.writes.pop_front(),
+            _ => {
+                let found = self.writes.binary_search_by_key(&write, |(own, _)| *own);
+                self.writes.remove(found.ok()?)
+            }
+        };
+
+        entry.map(|(_, member)| member)
     }
 
-    /// Returns the collected messages for each server.
-    pub(super) fn finish_batches(&mut self) -> Batches<M, G> {
-        self.batches.take().unwrap_or_default()
+    pub(super) fn start_batches(&mut self) {
+        self.collects_batches = true;
+    }
+
+    /// Sends the collected messages to each server, as the one message that `wrap` creates.
+    pub(super) fn send_batches(
+        &mut self,
+        wrap: impl Fn(Arc<[BatchedMessage<M, G>]>) -> Message<AnyMessage<M, G>>,
+        ctx: &mut Context<ShardedNode<M, G>>,
+    ) {
+        self.collects_batches = false;
+
+        for (server, messages) in &mut self.batches {
+            if !messages.is_empty() {
+                ctx.send(*server, wrap(messages.drain(..).collect()));
+            }
+        }
+    }
+
+    fn find_batch(&mut self, server: NodeId) -> &mut Vec<BatchedMessage<M, G>> {
+        let found = self.batches.binary_search_by_key(&server, |(own, _)| *own);
+        let position = found.unwrap_or_else(|position| {
+            self.batches.insert(position, (server, Vec::new()));
+            position
+        });
+
+        &mut self.batches[position].1
     }
 }
 
@@ -175,7 +213,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process, K: Me
     }
 
     fn remember_write(&mut self, write: Ticket) -> Ticket {
-        self.host.writes.insert(write, self.slot.id);
+        self.host.writes.push_back((write, self.slot.id));
         write
     }
 }
@@ -204,11 +242,11 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process, K: Me
             message: K::wrap_message(message),
         };
 
-        match &mut self.host.batches {
-            Some(batches) => batches.entry(server).or_default().push(message),
-            None => self
-                .outer
-                .send_message(server, Message::Group(message), when),
+        if self.host.collects_batches {
+            self.host.find_batch(server).push_in_place(message);
+        } else {
+            self.outer
+                .send_message(server, Message::Group(message), when);
         }
     }
 

@@ -90,12 +90,12 @@ impl Router {
         draws: &mut impl Draw,
     ) {
         let lane = (client, id.lane());
-        if self.pending.get(&lane).is_some_and(|later| later.id > id) {
-            return;
-        }
-
         let mut failed = None;
-        if let Some(mut earlier) = self.pending.remove(&lane) {
+        if let Some(mut earlier) = self.pending.get(&lane).copied() {
+            if earlier.id > id {
+                return;
+            }
+
             self.end_balanced_request(&mut earlier, now);
 
             if earlier.state == RoutingState::Sent {

@@ -10,7 +10,7 @@ use super::host::{AnyMessage, AnyRecord, AnyTimer, DataMember, MapMember, Member
 use super::message::{GroupMessage, Message, Observation, Origin, Request, Response, Timer};
 use super::node::{NodeConfig, ShardedNode};
 use super::shard_map::MapCommand;
-use super::store::{SessionOperation, StoreAnswer, StoreCommand};
+use super::store::{SessionOperation, StoreAnswer, StoreCommand, StoreEvent};
 use super::{Bug, Config, GroupId, GroupProtocol, ReplicaId, ShardMap, ShardStore};
 use crate::base::{JournalId, NodeId, Ticket};
 use crate::process::{Boot, BootKind, Context, Either, Process, RequestId};
@@ -195,9 +195,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
                     self.on_group_message(heartbeat.clone(), ctx);
                 }
 
-                for (server, responses) in self.host.finish_batches() {
-                    ctx.send(server, Message::HeartbeatResponses(responses.into()));
-                }
+                self.host.send_batches(Message::HeartbeatResponses, ctx);
             }
             Message::HeartbeatResponses(responses) => {
                 for response in responses.iter() {
@@ -277,10 +275,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
             }
         }
 
-        for (server, heartbeats) in self.host.finish_batches() {
-            ctx.send(server, Message::Heartbeats(heartbeats.into()));
-        }
-
+        self.host.send_batches(Message::Heartbeats, ctx);
         ctx.set_timer(Timer::Heartbeats, self.config.heartbeat_interval);
     }
 
@@ -413,8 +408,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
     pub(super) fn on_durable(&mut self, write: Ticket, ctx: &mut ServerContext<M, G>) {
         let replica = self
             .host
-            .writes
-            .remove(&write)
+            .finish_write(write)
             .expect("each write belongs to a member");
 
         if replica.group == GroupId::MAP {
@@ -473,20 +467,31 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         self.host
             .run_member(slot, DataMember, ctx, |ctx| handler(process, ctx));
 
-        if let Some(store) = process.state_machine()
-            && let Some(events) = &mut store.events
-            && !events.is_empty()
-        {
-            for event in events.drain(..) {
-                ctx.observe(Observation::Store(slot.id.group, event));
-            }
+        let events = process
+            .state_machine()
+            .and_then(|store| store.events.as_mut());
+        if let Some(events) = events.filter(|events| !events.is_empty()) {
+            Self::report_store_events(slot.id.group, events, ctx);
         }
 
-        // Most handlers send no response, and even an empty `drain` takes time.
-        if slot.responses.is_empty() {
-            return;
+        if !slot.responses.is_empty() {
+            Self::send_responses(slot, ctx);
         }
+    }
 
+    #[inline(never)]
+    fn report_store_events(
+        group: GroupId,
+        events: &mut Vec<StoreEvent>,
+        ctx: &mut ServerContext<M, G>,
+    ) {
+        for event in events.drain(..) {
+            ctx.observe(Observation::Store(group, event));
+        }
+    }
+
+    #[inline(never)]
+    fn send_responses(slot: &mut MemberSlot<G>, ctx: &mut ServerContext<M, G>) {
         for (client, id, response) in slot.responses.drain(..) {
             let origin = Origin::decode(client);
             let response = match response {
