@@ -25,6 +25,7 @@ mod models;
 mod online;
 mod partition;
 mod partition_check;
+mod read_evidence;
 mod refutation;
 mod report;
 mod special;
@@ -52,6 +53,7 @@ pub use partition::{CheckInput, HistoryPartition};
 pub use partition_check::{
     ImpossibleOperation, PerObjectCheck, PerObjectResult, Progress, Verbosity,
 };
+pub(crate) use read_evidence::ReadEvidence;
 pub use report::{Report, ReportedOperation, Verdict, ViolationExplanation};
 
 #[allow(deprecated)]
@@ -60,7 +62,7 @@ pub use crate::deprecated::{Case, Promise, Violation, decide};
 use crate::history::{History, HistoryError};
 
 /// Checks whether `history` is linearizable for `model`. The verdict is unknown if no operation
-/// succeeded.
+/// succeeded, or if clients tried to read and no read succeeded.
 ///
 /// ```
 /// use atropos::check::{Budget, Register, Verdict, check};

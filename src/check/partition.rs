@@ -11,7 +11,7 @@ use super::erased::{ErasedModel, StateStore};
 use super::models::{DataType, Effect, Model};
 use super::refutation::{self, ImpossibleResults};
 use super::report::{self, Report, ReportedOperation, Verdict, ViolationExplanation};
-use super::{ImpossibleOperation, PerObjectResult};
+use super::{ImpossibleOperation, PerObjectResult, ReadEvidence};
 use crate::base::{HashTable, keys::shorten_text};
 use crate::history::{
     Completion, Function, History, HistoryError, HistoryOperation, OutcomeCounts, SourceMap, Value,
@@ -228,19 +228,34 @@ impl CheckInput {
         }
     }
 
-    /// A history without a successful operation satisfies every model, so it is no evidence of
-    /// correctness.
+    /// Returns the reason why the history is no evidence of correctness, even without a violation.
     pub(crate) fn explain_missing_evidence(&self) -> Option<&'static str> {
-        (self.counts.ok == 0 && self.counts.total() > 0).then_some("no operation succeeded")
+        match self.judge_evidence() {
+            (Verdict::Unknown, why) => why,
+            _ => None,
+        }
     }
 
-    /// Makes a valid verdict unknown if no operation succeeded.
+    /// Returns the verdict and the note for the case that no check finds a violation.
+    pub(crate) fn judge_evidence(&self) -> (Verdict, Option<&'static str>) {
+        if self.counts.total() == 0 {
+            return (Verdict::Unknown, None);
+        }
+        if self.counts.ok == 0 {
+            return (Verdict::Unknown, Some("no operation succeeded"));
+        }
+
+        let reads = ReadEvidence::of_objects(self);
+        (reads.limit_verdict(Verdict::Valid), reads.describe())
+    }
+
+    /// Applies [`CheckInput::judge_evidence`] to a valid report.
     pub(crate) fn require_evidence(&self, mut report: Report) -> Report {
         if report.verdict == Verdict::Valid
-            && let Some(why) = self.explain_missing_evidence()
+            && let (verdict, Some(note)) = self.judge_evidence()
         {
-            report.verdict = Verdict::Unknown;
-            report.note = Some(why.to_owned());
+            report.verdict = verdict;
+            report.note = Some(note.to_owned());
         }
         report
     }

@@ -546,11 +546,7 @@ fn write_results(
 fn list_notes_on_verdict(results: &HistoryCheckResults, verdict: Verdict) -> Vec<String> {
     let mut notes = Vec::new();
 
-    if verdict == Verdict::Unknown
-        && let Some(why) = results.case.explain_missing_evidence()
-    {
-        notes.push(why.to_owned());
-    }
+    notes.extend(results.describe_evidence(verdict).map(str::to_owned));
 
     if results.level.is_none() && results.report.is_none() {
         notes.push("linearizability not checked".to_owned());

@@ -192,7 +192,7 @@ impl Function {
         matches!(self, Function::Read | Function::Get)
     }
 
-    pub(super) const fn is_write(&self) -> bool {
+    pub(crate) const fn is_write(&self) -> bool {
         use Function::{Add, Append, Enqueue, Push, Put, Write};
         matches!(self, Write | Put | Append | Add | Enqueue | Push)
     }

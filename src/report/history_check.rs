@@ -10,7 +10,7 @@ use super::summary_line::{
 };
 use crate::base::SimDuration;
 use crate::check::{
-    CheckInput, ConsistencyReport, Durability, Level, LevelResult, Quantiles, Report,
+    CheckInput, ConsistencyReport, Durability, Level, LevelResult, Quantiles, ReadEvidence, Report,
     ReportedOperation, Staleness, Verdict,
 };
 use crate::history::{OutcomeCounts, Value};
@@ -47,6 +47,12 @@ impl HistoryCheckResults<'_> {
         }
     }
 
+    /// Returns the note on missing reads or results, if it explains or qualifies `verdict`.
+    pub(crate) fn describe_evidence(&self, verdict: Verdict) -> Option<&'static str> {
+        let (allowed, note) = self.case.judge_evidence();
+        note.filter(|_| allowed == verdict)
+    }
+
     fn summarize_requested_checks(&self) -> (Verdict, String) {
         let count = self.case.counts.total();
         let of_level = self
@@ -62,12 +68,21 @@ impl HistoryCheckResults<'_> {
             self.report
                 .map(|report| (report.verdict, summarize_history(report)))
         };
+        let of_consistency = of_level.or_else(of_report);
+
+        // Without reads, the analyses have nothing to add to the verdict on a level.
+        if let Some(summary) = &of_consistency
+            && ReadEvidence::of_objects(self.case) == ReadEvidence::NoneTried
+        {
+            return summary.clone();
+        }
+
         let durability = self
             .durability
             .as_ref()
             .map(|found| (found.verdict, summarize_durability(found)));
         let staleness = self.staleness.as_ref().map(summarize_staleness);
-        let all = [of_level.or_else(of_report), durability, staleness]
+        let all = [of_consistency, durability, staleness]
             .into_iter()
             .flatten();
 
@@ -171,6 +186,11 @@ impl HistoryCheckResults<'_> {
             }
         }
 
+        let (verdict, _) = self.summarize_history_check();
+        if let Some(note) = self.describe_evidence(verdict) {
+            report.note = Some(note.to_owned());
+        }
+
         let OutcomeCounts { ok, fail, info } = report.operations;
         let operations = vec![
             ("ok", ok.into()),
@@ -184,10 +204,7 @@ impl HistoryCheckResults<'_> {
         let mut fields = vec![
             ("file", self.file.into()),
             ("model", self.model.into()),
-            (
-                "verdict",
-                self.summarize_history_check().0.to_string().into(),
-            ),
+            ("verdict", verdict.to_string().into()),
             ("algorithm", report.algorithm.into()),
             ("operations", Json::Object(operations)),
             ("keys", report.partitions.into()),

@@ -114,8 +114,8 @@ fn summary_line_agrees_with_the_verdict() {
         ),
         (
             "write.jsonl --level sequential --staleness",
-            3,
-            "Inconclusive: no read has a known value.",
+            0,
+            "Satisfied: sequential (1 operation).",
         ),
         (
             "write.jsonl --strongest",
