@@ -20,6 +20,7 @@ mod hints;
 mod ids;
 pub mod keys;
 mod latency;
+mod link_load;
 pub(crate) mod long_text;
 mod numbering;
 mod prefetch;
@@ -42,6 +43,8 @@ pub(crate) use hints::{PushInPlace, cold_path};
 pub(crate) use ids::debug_as_number;
 pub use ids::{Address, ClientId, Damaged, DiskError, JournalId, LinkId, NodeId, Ticket};
 pub use latency::{Latency, LatencySamples};
+pub use link_load::LinkLoad;
+pub(crate) use link_load::PACKET_BYTES;
 pub(crate) use numbering::{GroupNames, name_nodes_of_group, name_nodes_of_role};
 pub(crate) use prefetch::prefetch_memory;
 #[cfg(test)]

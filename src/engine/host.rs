@@ -10,7 +10,8 @@ use super::observer::{Happening, Observer};
 use super::pins::DrawPurpose;
 use crate::base::keys::Moment;
 use crate::base::{
-    ClientId, Draw, JournalId, LinkId, NodeId, Probability, SimDuration, SimTime, Ticket, cold_path,
+    ClientId, Draw, JournalId, LinkId, LinkLoad, NodeId, Probability, SimDuration, SimTime, Ticket,
+    cold_path,
 };
 use crate::history;
 use crate::network::SentMessage;
@@ -277,6 +278,12 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
     }
 
     #[inline(always)]
+    fn link_load(&mut self, peer: NodeId) -> LinkLoad {
+        self.core
+            .network
+            .measure_load(self.node, peer, self.core.now)
+    }
+
     fn draw_random_number(&mut self) -> u64 {
         let stream = self.core.prepare_draws(self.node, DrawPurpose::Protocol);
         self.core.decisions.random_stream(stream).next_u64()

@@ -109,6 +109,10 @@ pub(super) struct LinkTransmitter {
 const NS_PER_S: u64 = 1_000_000_000;
 
 impl LinkTransmitter {
+    pub(super) fn time_until_idle(&self, now: SimTime) -> SimDuration {
+        self.free_at.since(now)
+    }
+
     /// Returns the end of the transmission, and true if the message waited for other messages.
     /// Returns `None` if the buffer is full. `bandwidth` is in bytes per second, and `buffer` is in
     /// bytes.

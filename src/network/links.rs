@@ -12,7 +12,7 @@ use super::link_state::{LinkMap, LinkTransmitter, LossBurstState};
 use super::partitions::Partitions;
 use super::topology::Topology;
 use super::{LinkConfig, LinkOverride, NetworkConfig};
-use crate::base::{Draw, Latency, LinkId, SimDuration, SimTime, SkipAhead};
+use crate::base::{Draw, Latency, LinkId, LinkLoad, NodeId, SimDuration, SimTime, SkipAhead};
 
 /// Indices into the list of random numbers that a message uses. Each network setting has its own
 /// indices.
@@ -248,6 +248,40 @@ impl Network {
 
         let at = sent_at + config.latency.sample(&mut draws.skip_draws(draws::DELAYS));
         Some((self.enforce_fifo_order(link, at), is_queued))
+    }
+
+    pub(crate) fn measure_load(&mut self, node: NodeId, peer: NodeId, now: SimTime) -> LinkLoad {
+        let (bandwidth, send_queue) = self.measure_link(node, peer, now).unzip();
+        let (_, receive_queue) = self.measure_link(peer, node, now).unzip();
+
+        LinkLoad {
+            bandwidth,
+            send_queue: send_queue.unwrap_or_default(),
+            receive_queue: receive_queue.unwrap_or_default(),
+        }
+    }
+
+    /// Returns the bandwidth and the queue of a link, or `None` if it has no limit.
+    fn measure_link(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        now: SimTime,
+    ) -> Option<(u64, SimDuration)> {
+        let link = LinkId {
+            from: from.into(),
+            to: to.into(),
+        };
+        let configured = if self.config.overrides.is_empty() {
+            self.config.links.bandwidth
+        } else {
+            self.find_link_config(link).bandwidth
+        };
+        let degraded = self.link_faults.find_bandwidth_limit(link);
+        let bandwidth = configured.into_iter().chain(degraded).min()?;
+
+        let transmitter = &self.link_states.get_mut(link).transmitter;
+        Some((bandwidth, transmitter.time_until_idle(now)))
     }
 
     /// The caller must pass each arrival time to `enforce_fifo_order`.

@@ -3,7 +3,7 @@
 use super::scope::NestedProcessContext;
 use super::{OutputWrapper, Process, RequestId};
 use crate::base::keys::Moment;
-use crate::base::{ClientId, Draw, JournalId, NodeId, SimDuration, SimTime, Ticket};
+use crate::base::{ClientId, Draw, JournalId, LinkLoad, NodeId, SimDuration, SimTime, Ticket};
 
 /// Gives a process access to the network, the disk, timers and random numbers.
 ///
@@ -60,6 +60,13 @@ pub trait ProcessHost<P: Process> {
     /// `peer` is the other node that is involved, such as the candidate that received a vote.
     fn report_moment(&mut self, moment: &'static Moment, peer: Option<NodeId>) {
         let _ = (moment, peer);
+    }
+
+    /// Returns the bandwidth and the queues of the links to and from `peer`. A process can use them
+    /// to repeat no message that still waits for its link.
+    fn link_load(&mut self, peer: NodeId) -> LinkLoad {
+        let _ = peer;
+        LinkLoad::default()
     }
 }
 

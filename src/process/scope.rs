@@ -6,7 +6,7 @@
 
 use super::{Process, ProcessHost, RequestId, SendTiming};
 use crate::base::keys::Moment;
-use crate::base::{ClientId, JournalId, NodeId, SimDuration, SimTime, Ticket};
+use crate::base::{ClientId, JournalId, LinkLoad, NodeId, SimDuration, SimTime, Ticket};
 
 /// Converts messages, records and timers of an inner process `Q` to those of the outer process `P`.
 pub trait OutputWrapper<P: Process, Q: Process> {
@@ -133,6 +133,10 @@ impl<P: Process, Q: Process, S: OutputWrapper<P, Q>> ProcessHost<Q>
 
     fn cancel_timer(&mut self, timer: Q::Timer) {
         self.outer.cancel_timer(self.scope.wrap_timer(timer));
+    }
+
+    fn link_load(&mut self, peer: NodeId) -> LinkLoad {
+        self.outer.link_load(self.scope.to_cluster_node_id(peer))
     }
 
     fn draw_random_number(&mut self) -> u64 {

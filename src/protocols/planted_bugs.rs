@@ -1,16 +1,27 @@
 //! Declares the planted bugs of a protocol: known mistakes that the checks must find.
 
+/// Programs can match on the public enum `Bug`, so it gains no variant. Further bugs go into the
+/// block `private`, which declares the enum `PrivateBug`. Scenarios and `BUGS` make no difference.
 macro_rules! planted_bugs {
-    ($Bugs:ident { $($(#[doc = $doc:literal])+ $Bug:ident = $name:literal,)+ }) => {
+    (
+        $Bugs:ident { $($(#[doc = $doc:literal])+ $Bug:ident = $name:literal,)+ }
+        $(private { $($(#[doc = $private_doc:literal])+ $Private:ident = $private_name:literal,)+ })?
+    ) => {
         /// A known mistake that a scenario can plant in this protocol, to test the checks.
         #[derive(Clone, Copy, PartialEq, Eq, Debug)]
         pub enum Bug { $($(#[doc = $doc])+ $Bug,)+ }
 
         /// `BUGS[bug as usize]` describes `bug`.
-        pub const BUGS: &[$crate::base::keys::BugSwitch] = &[$($crate::base::keys::BugSwitch {
-            name: $name,
-            doc: $crate::base::keys::declare::strip_leading_space(concat!($($doc),+)),
-        }),+];
+        pub const BUGS: &[$crate::base::keys::BugSwitch] = &[
+            $($crate::base::keys::BugSwitch {
+                name: $name,
+                doc: $crate::base::keys::declare::strip_leading_space(concat!($($doc),+)),
+            },)+
+            $($($crate::base::keys::BugSwitch {
+                name: $private_name,
+                doc: $crate::base::keys::declare::strip_leading_space(concat!($($private_doc),+)),
+            },)+)?
+        ];
 
         impl From<Bug> for &'static str {
             fn from(bug: Bug) -> Self {
@@ -44,6 +55,30 @@ macro_rules! planted_bugs {
                 is_enabled
             }
         }
+
+        $(
+            #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+            pub(super) enum PrivateBug { $($(#[doc = $private_doc])+ $Private,)+ }
+
+            impl PrivateBug {
+                /// The place of the bug in `BUGS`.
+                const fn index(self) -> usize {
+                    BUGS.len() - [$($private_name),+].len() + self as usize
+                }
+            }
+
+            impl From<PrivateBug> for &'static str {
+                fn from(bug: PrivateBug) -> Self {
+                    BUGS[bug.index()].name
+                }
+            }
+
+            impl $Bugs {
+                pub(super) const fn has_private_bug(self, bug: PrivateBug) -> bool {
+                    self.0 >> bug.index() & 1 == 1
+                }
+            }
+        )?
 
         #[test]
         fn planted_bugs_are_named_after_their_variants() {

@@ -3,6 +3,7 @@
 mod machine;
 mod members;
 mod node_set;
+mod pacer;
 mod payload;
 pub mod quorum;
 mod read_queue;
@@ -15,9 +16,11 @@ pub use machine::{
 };
 pub use members::{Configuration, NodeSet};
 pub(crate) use node_set::declare_node_set;
+pub(crate) use pacer::Pacer;
 pub(crate) use payload::payload_sizes;
 pub use quorum::{PaxosPhase, QuorumSystem};
 pub(crate) use read_queue::ReadQueue;
+pub(crate) use snapshot::PieceReceiver;
 pub use snapshot::{CommandBatch, LogIndex, LogTransferMode, Snapshot, SnapshotTransfer};
 pub use state_machine::{LogRequest, LogResponse, StateMachine};
 pub use timeouts::{calculate_lease_duration, estimate_election_time};

@@ -4,8 +4,9 @@ use std::fmt::{self, Debug};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-use super::{KvMachine, StateMachine};
-use crate::base::{NodeId, debug_as_number};
+use super::{KvMachine, Pacer, StateMachine};
+use crate::base::{NodeId, SimDuration, debug_as_number};
+use crate::process::{Context, Process};
 
 /// The first log entry has index 1. Index 0 is before the first entry.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -177,6 +178,46 @@ impl<C, M: StateMachine> LogTransferMode<C, M> {
         let length = snapshot.piece_length(received, max);
         (snapshot, received, length)
     }
+
+    /// Like [`next_piece`](Self::next_piece), but the length is 0 if the leader must wait, and send
+    /// at most a heartbeat: the piece may be on its way, or the receiver may be down.
+    pub(crate) fn next_paced_piece<P: Process>(
+        &mut self,
+        latest: &Arc<Snapshot<C, M>>,
+        to: PieceReceiver,
+        pacer: &mut Pacer,
+        ctx: &mut Context<P>,
+    ) -> (Arc<Snapshot<C, M>>, u64, u32)
+    where
+        C: Hash,
+    {
+        let link = ctx.link_load(to.node);
+        let max = to.max_bytes.min(link.bytes_within(to.heartbeat_interval));
+        let (snapshot, offset, length) = self.next_piece(latest, max);
+
+        if !to.is_responsive && Pacer::is_costly(link, length.into()) {
+            // A receiver that returns to an outdated snapshot would need a second one.
+            if offset == 0 {
+                *self = LogTransferMode::Probe;
+            }
+            return self.next_piece(latest, 0);
+        }
+
+        let is_due = pacer.admits((to.node, &snapshot, offset), to.node, length, ctx);
+        (snapshot, offset, if is_due { length } else { 0 })
+    }
+}
+
+/// The follower to which a leader sends a snapshot.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PieceReceiver {
+    pub(crate) node: NodeId,
+    /// False if the node has missed several heartbeats.
+    pub(crate) is_responsive: bool,
+    /// The largest piece that the settings allow.
+    pub(crate) max_bytes: u32,
+    /// A piece must not occupy the link for longer, or the node would suspect the leader.
+    pub(crate) heartbeat_interval: SimDuration,
 }
 
 /// A follower's progress with the snapshot that it currently receives.

@@ -209,3 +209,38 @@ fn former_leader_with_a_higher_ballot_is_no_later_leader() {
     );
     assert_eq!(outcome.violation(), None);
 }
+
+fn assert_leases_survive_changes_of_members(seeds: u64) {
+    for case in [
+        "leases/raft",
+        "leases/multi-paxos",
+        "runs/lease-and-new-members",
+    ] {
+        let scenario = shipped::scenario(&format!("../tests/cases/{case}"), &[]);
+        let mut changes = 0;
+        let mut runs_with_lease = 0;
+
+        for seed in (0..seeds).map(Seed) {
+            let outcome = registry::run(&scenario, seed, &mut ());
+            assert_eq!(outcome.violation(), None, "{case}, seed {seed}");
+            changes += outcome.protocol_events.member_changes;
+            runs_with_lease += u64::from(outcome.status_of(EXCLUSIVE_LEASES).is_some());
+        }
+
+        assert!(
+            changes > seeds && runs_with_lease == seeds,
+            "{case}: {changes}, {runs_with_lease}"
+        );
+    }
+}
+
+#[test]
+fn leases_survive_changes_of_members() {
+    assert_leases_survive_changes_of_members(60);
+}
+
+#[test]
+#[ignore = "takes a minute"]
+fn leases_survive_changes_of_members_in_20000_seeds() {
+    assert_leases_survive_changes_of_members(20_000);
+}

@@ -117,13 +117,15 @@ pub(crate) const SPECIAL_SCENARIOS: [(&str, &str); 20] = [
     ("zookeeper/truncates-snapshot", "zookeeper-syncs"),
 ];
 
-/// The hunts miss these bugs. `results/reference/deep.csv` has the searches that find them.
-pub(crate) const NOT_HUNTED: [&str; 8] = [
+/// The hunts miss these bugs. `results/reference/deep.csv` has the deep searches for them.
+pub(crate) const NOT_HUNTED: [&str; 10] = [
     "abd/counts-replaced-disks",
+    "multi-paxos/accept-ends-lease",
     "multi-paxos/forgets-granted-lease",
     "primary-secondary/counts-old-incarnations",
     "primary-secondary/follows-without-epoch",
     "primary-secondary/reads-during-handover",
+    "raft/floods-snapshot-chunks",
     "raft/forgets-granted-lease",
     "raft/restarts-read-ids",
     "raft/snapshot-drops-vote",

@@ -163,6 +163,10 @@ impl<const SNAPSHOTS: bool> Process for Node<SNAPSHOTS> {
             }
             Timer::Connections => {
                 for (peer, connection) in (0..).map(NodeId).zip(&mut self.connections) {
+                    if ctx.link_load(peer).send_queue >= CONNECTION_TICK {
+                        connection.postpone_resend();
+                    }
+
                     // After a break, the next heartbeat opens a new connection.
                     let _ = connection.tick(|segment| ctx.send(peer, Packet::Segment(segment)));
                 }

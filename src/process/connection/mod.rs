@@ -3,11 +3,14 @@
 //! A connection has a handshake, delayed acknowledgements, retransmission with back-off, and
 //! resets. It has no congestion control and no flow control.
 
+mod loss_detector;
+
 use std::collections::VecDeque;
 use std::fmt;
 
 use super::messages::JoinedKinds;
 use super::{DEFAULT_PAYLOAD_SIZE, Payload};
+use loss_detector::LossDetector;
 
 /// One end of a connection with one peer. It sends messages of the type `Out`, and receives
 /// messages of the type `In`.
@@ -71,6 +74,7 @@ pub struct Connection<Out, In = Out> {
     /// Messages after a gap, sorted by their numbers, all of which exceed `received + 1`.
     early: VecDeque<(u64, In)>,
     owes_acknowledgement: bool,
+    losses: LossDetector,
 }
 
 /// The connection has ended. Its unacknowledged messages may or may not have arrived.
@@ -117,9 +121,6 @@ const DEFAULT_MAX_RESENDS: u32 = 15;
 /// 100 ms.
 const MAX_DOUBLINGS: u32 = 9;
 
-/// This many segments after a gap indicate a loss, and not only a reordering (RFC 5681, §3.2).
-const FAST_RESEND_THRESHOLD: usize = 3;
-
 impl<Out: Clone, In> Connection<Out, In> {
     /// Creates an end without a connection. `incarnation` must grow with each restart of the node,
     /// as [`Boot::incarnation`](super::Boot::incarnation) does.
@@ -137,6 +138,7 @@ impl<Out: Clone, In> Connection<Out, In> {
             inbox: VecDeque::new(),
             early: VecDeque::new(),
             owes_acknowledgement: false,
+            losses: LossDetector::default(),
         }
     }
 
@@ -217,7 +219,7 @@ impl<Out: Clone, In> Connection<Out, In> {
     ///
     /// Returns [`Broken`] if this end gives up, because the peer has been silent for too long.
     pub fn tick(&mut self, mut emit: impl FnMut(Segment<Out>)) -> Result<(), Broken> {
-        if !self.early.is_empty() {
+        if !self.early.is_empty() && self.losses.on_tick_with_gap(self.received + 1) {
             self.request_missing_messages(&mut emit);
         } else if self.owes_acknowledgement {
             emit(self.create_segment(Content::Acknowledge));
@@ -245,6 +247,18 @@ impl<Out: Clone, In> Connection<Out, In> {
             emit(self.create_segment(Content::Open));
         }
         Ok(())
+    }
+
+    /// Restarts the wait for an acknowledgement. Call it before [`tick`](Self::tick) while the
+    /// [queue of the link](super::ProcessHost::link_load) is longer than a tick. Otherwise, a slow
+    /// link fills up with copies of the messages that wait for it.
+    pub fn postpone_resend(&mut self) {
+        self.waited_ticks = 0;
+
+        // The rest of the queue and the delayed acknowledgement would use up the shortest wait.
+        if !self.unacknowledged.is_empty() {
+            self.resends = self.resends.max(2).min(self.max_resends);
+        }
     }
 
     /// Ends the connection at once. Messages that have not arrived yet may be lost, and
@@ -310,6 +324,10 @@ impl<Out: Clone, In> Connection<Out, In> {
         self.owes_acknowledgement = true;
 
         if number == self.received + 1 {
+            if !self.early.is_empty() {
+                self.losses.on_late_message(number, self.early.len());
+            }
+
             self.received += 1;
             self.inbox.push_back(message);
 
@@ -323,22 +341,29 @@ impl<Out: Clone, In> Connection<Out, In> {
             // Each round trip repairs one gap (RFC 6582). With one gap for each tick, a busy
             // connection would fall behind forever.
             let has_closed_gap = self.received > number;
-            if has_closed_gap && self.early.len() >= FAST_RESEND_THRESHOLD {
+            if has_closed_gap && self.losses.indicates_loss(self.early.len()) {
                 self.request_missing_messages(emit);
             }
         } else if number > self.received
             && let Err(place) = self.early.binary_search_by_key(&number, |(own, _)| *own)
         {
+            self.losses
+                .on_late_message(number, self.early.len() - place);
+
+            let was_requested = self.losses.indicates_loss(self.early.len());
             self.early.insert(place, (number, message));
-            if self.early.len() == FAST_RESEND_THRESHOLD {
+            if !was_requested && self.losses.indicates_loss(self.early.len()) {
                 self.request_missing_messages(emit);
             }
+        } else {
+            self.losses.on_duplicate(number);
         }
     }
 
     fn request_missing_messages(&mut self, emit: &mut dyn FnMut(Segment<Out>)) {
         if let Some(&(first_early, _)) = self.early.front() {
             let last = first_early - 1;
+            self.losses.on_request(last);
             emit(self.create_segment(Content::Resend { last }));
         }
     }
@@ -372,6 +397,7 @@ impl<Out: Clone, In> Connection<Out, In> {
             own_id: self.own_id + 1,
             peer_id: self.peer_id,
             max_resends: self.max_resends,
+            losses: self.losses.for_next_connection(),
             ..Connection::new(0)
         };
     }

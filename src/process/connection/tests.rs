@@ -296,3 +296,55 @@ fn segments_add_headers_only_to_declared_sizes() {
     assert_eq!(measure(Declared), [40, 104]);
     assert_eq!(measure(Undeclared), [DEFAULT_PAYLOAD_SIZE; 2]);
 }
+
+/// Sends `count` messages, of which the first arrives last. Returns the number of answers.
+fn send_reordered(pair: &mut Pair, count: usize) -> usize {
+    for _ in 0..count {
+        pair.send(0);
+    }
+    pair.in_flight[1].rotate_left(1);
+    for segment in std::mem::take(&mut pair.in_flight[1]) {
+        pair.deliver(1, segment);
+    }
+
+    let answers = pair.in_flight[0].len();
+    pair.deliver_all();
+    answers
+}
+
+#[test]
+fn reordering_causes_at_most_one_request() {
+    for (depths, expected) in [([2, 9, 50], [0, 0, 0]), ([4, 9, 50], [1, 0, 0])] {
+        let mut pair = Pair::new(DEFAULT_MAX_RESENDS);
+        pair.send(0);
+        pair.deliver_all();
+
+        assert_eq!(
+            depths.map(|count| send_reordered(&mut pair, count)),
+            expected
+        );
+    }
+}
+
+#[test]
+fn losses_on_a_reordering_path_are_still_repaired() {
+    let mut pair = Pair::new(DEFAULT_MAX_RESENDS);
+    pair.send(0);
+    pair.deliver_all();
+    send_reordered(&mut pair, 2);
+
+    // Only the first loss needs ticks.
+    for ticks in [2, 0] {
+        for _ in 0..10 {
+            pair.send(0);
+        }
+        pair.in_flight[1].remove(0);
+        pair.deliver_all();
+
+        for _ in 0..ticks {
+            pair.tick(1);
+        }
+        pair.deliver_all();
+        assert_eq!(pair.received[1].len(), pair.next_to_send[0].1 as usize);
+    }
+}

@@ -12,9 +12,11 @@ use crate::base::{
     ClientId, DiskError, HashTable, JournalId, NodeId, SimDuration, SimTime, Ticket,
 };
 use crate::monitor::{Incarnation, RegisterEvent, Tag};
-use crate::process::{AbstractState, Boot, BootKind, Context, OnCorruption, Process, RequestId};
+use crate::process::{
+    AbstractState, Boot, BootKind, Context, OnCorruption, Payload, Process, RequestId,
+};
 use crate::protocols::moments;
-use crate::replication::NodeSet;
+use crate::replication::{NodeSet, Pacer};
 
 /// A node of ABD: a replica of all registers, and a coordinator of operations. [`AbdConfig`]
 /// contains its settings.
@@ -47,6 +49,8 @@ pub struct Abd {
     answered: HashTable<Key, Tag>,
     /// The versions that wait for a disk write, in the order of their tickets.
     unsynced: VecDeque<UnsyncedVersion>,
+    /// Holds back copies of the state for a recovering node.
+    pacer: Pacer,
 }
 
 /// Says whether the node can trust its disk.
@@ -154,6 +158,7 @@ impl Process for Abd {
             latest_requests: HashTable::new(),
             answered: HashTable::new(),
             unsynced: VecDeque::new(),
+            pacer: Pacer::new(config.max_retry_interval()),
         };
         ctx.observe(RegisterEvent::Started);
 
@@ -731,7 +736,9 @@ impl Abd {
             registers,
             disks: self.disks.clone(),
         };
-        ctx.send(from, state);
+        if self.pacer.admits((from, disk), from, state.size(), ctx) {
+            ctx.send(from, state);
+        }
     }
 
     /// A node that lost its disk copies the state of a quorum, which contains every completed

@@ -19,6 +19,7 @@ use super::node::{Aerospike, Ctx};
 use super::node_set::NodeSet;
 use super::roles::{Plans, Roles};
 use crate::base::NodeId;
+use crate::replication::Pacer;
 
 /// A rebalance skips a regime, which a final master uses after it has replaced the acting master.
 pub(super) const REGIME_STEP: u32 = 2;
@@ -93,20 +94,26 @@ impl Exchange {
         ctx.send(to, Fabric::Exchange(self.cluster.key, message).into());
     }
 
-    fn send_report(&self, to: NodeId, needs_response: bool, ctx: &mut Ctx) {
+    fn send_report(&self, to: NodeId, needs_response: bool, pacer: &mut Pacer, ctx: &mut Ctx) {
         if let Some(Some(report)) = self.reports.get(ctx.id().index()) {
             let data = ExchangeMessage::Data {
                 report: report.clone(),
                 needs_response,
             };
-            self.send(to, data, ctx);
+            let message = Fabric::Exchange(self.cluster.key, data);
+
+            // All transactions wait for the exchange, so only a slow link justifies a delay.
+            let is_unlimited = ctx.link_load(to).bandwidth.is_none();
+            if is_unlimited || pacer.admits((to, self.cluster.key), to, message.size(), ctx) {
+                ctx.send(to, message.into());
+            }
         }
     }
 
     /// Sends the messages of the current phase that have no response yet.
-    pub(super) fn send_pending_messages(&self, ctx: &mut Ctx) {
+    pub(super) fn send_pending_messages(&self, pacer: &mut Pacer, ctx: &mut Ctx) {
         for node in self.missing_reports.iter() {
-            self.send_report(node, true, ctx);
+            self.send_report(node, true, pacer, ctx);
         }
 
         if let Phase::ReadyToCommit(_) = self.phase
@@ -152,7 +159,7 @@ impl Aerospike {
         };
         self.exchange = Exchange::start(cluster, self.id, self.config.nodes, report);
 
-        self.exchange.send_pending_messages(ctx);
+        self.exchange.send_pending_messages(&mut self.pacer, ctx);
         self.prepare_rebalance(ctx);
     }
 
@@ -184,7 +191,7 @@ impl Aerospike {
                 needs_response,
             } => {
                 if needs_response {
-                    self.exchange.send_report(from, false, ctx);
+                    self.exchange.send_report(from, false, &mut self.pacer, ctx);
                 }
 
                 if self.exchange.missing_reports.contains(from) {
@@ -233,7 +240,7 @@ impl Aerospike {
         });
         ctx.report_moment(&moments::READY_TO_COMMIT, self.exchange.cluster.principal());
 
-        self.exchange.send_pending_messages(ctx);
+        self.exchange.send_pending_messages(&mut self.pacer, ctx);
         self.count_ready_member(self.id, ctx);
     }
 

@@ -71,7 +71,16 @@ impl Heartbeats {
 
         let timeout = config.count_ticks(config.node_timeout());
         let silent = self.list_silent_nodes(tick.saturating_sub(timeout));
-        let departed = (self.adjacent & silent).without_node(id);
+        let mut departed = (self.adjacent & silent).without_node(id);
+
+        // Real heartbeats have their own connection, and do not wait behind a migration.
+        for node in departed.iter() {
+            if ctx.link_load(node).receive_queue >= config.tick() {
+                self.latest[node.index()].1 = tick;
+                departed = departed.without_node(node);
+            }
+        }
+
         self.adjacent = self.adjacent - departed;
         self.changes.departed = self.changes.departed | departed;
 

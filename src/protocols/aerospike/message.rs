@@ -284,7 +284,7 @@ impl Payload for Message {
 
 impl Fabric {
     /// The values of records take no bandwidth here, because `migrate_rate` limits migrations.
-    fn size(&self) -> u32 {
+    pub(super) fn size(&self) -> u32 {
         let items = match self {
             Fabric::Exchange(_, ExchangeMessage::Data { report, .. }) => report.versions.len(),
             Fabric::Migration(

@@ -168,8 +168,33 @@ impl Aerospike {
         running.sent_at_tick = Some(self.tick);
         let partition = self.layout.partitions[running.task.index];
         if !self.stuck_partitions.contains(&partition) {
-            let message = Fabric::Migration(self.cluster.key, partition, running.message.clone());
-            ctx.send(running.task.to, message.into());
+            let to = running.task.to;
+            let message = running.message.clone();
+            self.send_migration_message(to, partition, message, ctx);
+        }
+    }
+
+    fn send_migration_message(
+        &mut self,
+        to: NodeId,
+        partition: PartitionId,
+        message: MigrationMessage,
+        ctx: &mut Ctx,
+    ) {
+        let has_records = matches!(
+            message,
+            MigrationMessage::Records(_) | MigrationMessage::StartAck(Some(_))
+        );
+        let subject = (
+            to,
+            self.cluster.key,
+            partition,
+            std::mem::discriminant(&message),
+        );
+
+        let message = Fabric::Migration(self.cluster.key, partition, message);
+        if !has_records || self.pacer.admits(subject, to, message.size(), ctx) {
+            ctx.send(to, message.into());
         }
     }
 
@@ -219,8 +244,7 @@ impl Aerospike {
             ack => return self.on_migration_ack(index, from, &ack, ctx),
         };
 
-        let response = Fabric::Migration(self.cluster.key, partition, response);
-        ctx.send(from, response.into());
+        self.send_migration_message(from, partition, response, ctx);
     }
 
     fn on_migration_ack(

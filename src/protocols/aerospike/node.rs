@@ -22,6 +22,7 @@ use super::survivors::Lineages;
 use super::transaction::{Transaction, reject};
 use crate::base::{ClientId, Draw, HashTable, NodeId, SimDuration};
 use crate::process::{Boot, BootKind, Context, Process, Quorum, RequestId};
+use crate::replication::Pacer;
 
 /// The incarnation of a process is that of its host times this number, plus the number of `start`
 /// commands since the host has started.
@@ -75,6 +76,8 @@ pub(super) struct Aerospike {
     pub(super) storage: Storage,
     /// The migrations of the current plans. A cluster change discards them.
     pub(super) migrations: Migrations,
+    /// Holds back copies of the reports of exchanges, and of the records of migrations.
+    pub(super) pacer: Pacer,
     /// The transaction of each key that waits for other nodes. The phase of each has started in
     /// `cluster`, because a rebalance starts it again or aborts it.
     pub(super) transactions: BTreeMap<u32, Transaction>,
@@ -270,6 +273,7 @@ impl Aerospike {
             map_changes: 0,
             storage,
             migrations: Migrations::default(),
+            pacer: Pacer::new(config.tick() * RESEND_TICKS * 2),
             transactions: BTreeMap::new(),
             rounds: 0,
             attempts: HashTable::new(),
@@ -411,7 +415,7 @@ impl Aerospike {
         if self.allows_migrations() {
             self.resend_migrations(ctx);
         } else if self.tick.is_multiple_of(RESEND_TICKS) {
-            self.exchange.send_pending_messages(ctx);
+            self.exchange.send_pending_messages(&mut self.pacer, ctx);
         }
 
         let flush_ticks = config.count_ticks(config.flush_interval);

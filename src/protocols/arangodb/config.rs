@@ -15,7 +15,7 @@ use crate::protocols::moments::{
 use crate::protocols::ms;
 use crate::protocols::planted_bugs::planted_bugs;
 use crate::protocols::setting_problems::{check_heartbeat_interval, check_node_count};
-use crate::replication::NodeSet;
+use crate::replication::{NodeSet, Pacer};
 
 pub(super) const SECTION: Section = Section {
     name: "arangodb",
@@ -244,6 +244,10 @@ impl Config {
     /// Interval at which servers repeat lost messages, as TCP would.
     pub(super) fn resend_interval(&self) -> SimDuration {
         self.heartbeat_interval.min(SimDuration::from_ms(200))
+    }
+
+    pub(super) fn create_pacer(&self) -> Pacer {
+        Pacer::new(self.resend_interval() * 3)
     }
 
     /// Time after which a command without a response times out. It covers an election and a

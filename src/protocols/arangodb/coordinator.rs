@@ -13,7 +13,7 @@ use super::message::{Action, Message, Origin, Response, ShardRequest, ShardResul
 use super::store::{AgencyState, Bootstrap, Current, Entry, Mode, Plan, Target, Transaction};
 use super::task::{ClusterConfig, Ctx, Timer};
 use crate::base::{ClientId, NodeId, SimDuration};
-use crate::process::RequestId;
+use crate::process::{Payload, RequestId};
 use crate::workload::Operation;
 
 /// Maximum time between two attempts of a request.
@@ -50,12 +50,19 @@ struct PendingRequest {
 }
 
 impl PendingRequest {
-    fn send_to(&self, leader: ServerId, ctx: &mut Ctx) {
+    /// Returns the time that slow links add to a restore, until the followers have its documents.
+    fn send_to(&self, leader: ServerId, ctx: &mut Ctx) -> SimDuration {
         let message = Message::Forward {
             shard: self.shard,
             request: self.request.clone(),
         };
+        let delay = match self.request.action {
+            Action::Restore(_) => ctx.link_load(leader.node()).time_to_send(message.size()) * 2,
+            Action::Document(_) | Action::Dump => SimDuration::ZERO,
+        };
+
         ctx.send(leader.node(), message);
+        delay
     }
 }
 
@@ -151,25 +158,37 @@ impl Coordinator {
             return;
         };
 
-        if pending.waited >= self.client_timeout {
-            self.pending.remove(&origin);
-            return;
-        }
-
         let state = self
             .cache
             .state()
             .expect("a coordinator with a request knows the Agency's state");
         let current = &state.currents[pending.shard];
-        if current.version > 0 {
-            pending.send_to(current.leader, ctx);
+
+        // A request does not time out while the bytes of its response may be arriving.
+        if matches!(pending.request.action, Action::Dump) && !pending.waited.is_zero() {
+            let interval = self.cache.config.resend_interval();
+            let arriving = ctx.link_load(current.leader.node()).receive_queue;
+            if arriving >= interval {
+                return ctx.set_timer(Timer::Retry(origin), arriving + interval);
+            }
         }
+
+        if pending.waited >= self.client_timeout {
+            self.pending.remove(&origin);
+            return;
+        }
+
+        let delay = if current.version > 0 {
+            pending.send_to(current.leader, ctx)
+        } else {
+            SimDuration::ZERO
+        };
 
         let pause = pending
             .waited
             .clamp(self.cache.config.resend_interval(), MAX_PAUSE);
         pending.waited = pending.waited + pause;
-        ctx.set_timer(Timer::Retry(origin), pause);
+        ctx.set_timer(Timer::Retry(origin), delay + pause);
     }
 
     pub(super) fn on_message(&mut self, message: Message, ctx: &mut Ctx) {

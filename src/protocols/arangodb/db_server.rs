@@ -16,6 +16,8 @@ use super::store::{AgencyState, Mode};
 use super::task::{Ctx, Timer};
 use crate::base::SimTime;
 use crate::history::Value;
+use crate::process::Payload;
+use crate::replication::Pacer;
 use crate::workload::{Answer, Operation};
 
 /// The running task of a DB server or a secondary. Only `storage` survives a stop of the task.
@@ -38,6 +40,8 @@ pub(super) struct DbServer {
     /// after `isolation_limit` without an update. Only a cluster with secondaries maintains this
     /// time.
     agency_contact: SimTime,
+    /// Holds back copies of the responses to a secondary.
+    pacer: Pacer,
 }
 
 /// The part of a DB server in one shard.
@@ -67,6 +71,7 @@ impl DbServer {
         let replicas = vec![Replica::default(); cache.config.shards as usize];
         let last_number = cache.reboot_id;
         DbServer {
+            pacer: cache.config.create_pacer(),
             cache,
             storage,
             release,
@@ -158,7 +163,12 @@ impl DbServer {
             }
             Message::TailLog { poll, after } if self.is_primary() => {
                 let response = answer_poll(&self.cache.config, poll, after, &self.storage, ctx);
-                ctx.send(from.node(), response);
+                if self
+                    .pacer
+                    .admits((from, poll), from.node(), response.size(), ctx)
+                {
+                    ctx.send(from.node(), response);
+                }
             }
             Message::LogTail { .. } | Message::ServerCopy { .. } => {
                 let Some(applier) = &mut self.applier else {
@@ -468,7 +478,7 @@ impl DbServer {
                 && let Some(current) = state.find_established(shard)
             {
                 let is_listed = current.in_sync.contains(self.cache.id);
-                if following.has_timed_out(&self.cache.config, is_listed) {
+                if following.has_timed_out(&self.cache.config, is_listed, ctx) {
                     self.synchronise(&state, shard, ctx);
                 }
             }

@@ -178,14 +178,26 @@ impl Following {
     }
 
     /// Counts one `resend_interval`. Returns true if the follower must synchronise again.
-    pub(super) fn has_timed_out(&mut self, config: &Config, is_listed: bool) -> bool {
+    pub(super) fn has_timed_out(
+        &mut self,
+        config: &Config,
+        is_listed: bool,
+        ctx: &mut Ctx,
+    ) -> bool {
         if is_listed && self.has_copy() {
             self.waited = SimDuration::ZERO;
             self.attempts = 0;
             return false;
         }
 
+        // A request does not time out while the bytes of its response arrive.
         let interval = config.resend_interval();
+        let link = ctx.link_load(self.leader.node());
+        if link.receive_queue + link.send_queue >= interval {
+            self.waited = SimDuration::ZERO;
+            return false;
+        }
+
         let timeout = interval * (3 << self.attempts.min(MAX_DOUBLINGS));
         self.waited = self.waited + interval;
         self.waited > timeout

@@ -19,10 +19,14 @@ use super::store::{AgencyState, Current, Entry, Plan, Transaction};
 use super::task::Ctx;
 use crate::base::SimDuration;
 use crate::process::RequestId;
+use crate::replication::Pacer;
 use crate::workload::{Answer, Operation};
 
 /// Maximum number of unacknowledged entries for each follower.
 const WINDOW: u64 = 64;
+
+/// Behind a longer queue, a message that repeats entries costs more time than it saves.
+const MAX_QUEUE_OF_REPEATS: SimDuration = SimDuration::from_ms(1);
 /// The documents that the leader has at its takeover count as the first tick.
 const TAKEOVER_TICK: u64 = 1;
 
@@ -74,6 +78,8 @@ pub(super) struct Leadership {
     ///
     /// Invariant: there is one for each tick after `committed_tick`, except `TAKEOVER_TICK`.
     pending: VecDeque<PendingRequest>,
+    /// Holds back copies of dumps, which pass through a coordinator.
+    pacer: Pacer,
 }
 
 /// The leader's view of one synchronisation of a follower, and of the replication after it.
@@ -158,6 +164,7 @@ impl Leadership {
             plan: state.plans[shard],
             current: state.currents[shard],
             proposal: None,
+            pacer: cache.config.create_pacer().with_hops(2),
             followers: BTreeMap::new(),
             log: VecDeque::new(),
             last_tick: TAKEOVER_TICK,
@@ -243,6 +250,16 @@ impl Leadership {
         ctx: &mut Ctx,
     ) -> Option<ShardResult> {
         let data = storage.get(self.shard).expect("a leader has its shard");
+
+        if matches!(request.action, Action::Dump) && self.has_taken_over() {
+            let subject = (request.origin, request.id);
+            if !self
+                .pacer
+                .admits(subject, coordinator.node(), data.size(), ctx)
+            {
+                return None;
+            }
+        }
 
         // A read-only shard cannot confirm its leadership, but an operator still needs its
         // documents.
@@ -523,10 +540,17 @@ impl Leadership {
         }
 
         let interval = self.config().resend_interval();
-        for follower in self.followers.values_mut() {
+        for (server, follower) in &mut self.followers {
             let owes_response = follower.acknowledged < self.last_tick
                 || follower.status == FollowerStatus::Copying;
-            if owes_response {
+
+            // A real server has a connection for each request, so the copy of one shard does not
+            // make the followers of other shards time out.
+            let mut is_link_busy = || {
+                let link = ctx.link_load(server.node());
+                link.send_queue + link.receive_queue >= interval
+            };
+            if owes_response && !is_link_busy() {
                 follower.waited = follower.waited + interval;
             }
         }
@@ -570,6 +594,7 @@ impl Leadership {
     /// Each message repeats all unacknowledged entries, so that followers need not reorder
     /// messages.
     fn replicate(&mut self, is_resend: bool, ctx: &mut Ctx) {
+        let interval = self.config().resend_interval();
         let tick_before_log = self.last_tick - self.log.len() as u64;
         for (server, follower) in &mut self.followers {
             let after = follower.acknowledged;
@@ -577,6 +602,17 @@ impl Leadership {
             let is_overdue = is_resend && !follower.waited.is_zero();
             let is_due = end > follower.sent || is_overdue;
             if !is_due || follower.is_dropped() {
+                continue;
+            }
+
+            // On a busy link, the next response or resend collects the new entries.
+            let repeats_entries = follower.sent > after;
+            let max_queue = if is_resend {
+                interval
+            } else {
+                MAX_QUEUE_OF_REPEATS
+            };
+            if repeats_entries && ctx.link_load(server.node()).send_queue >= max_queue {
                 continue;
             }
 

@@ -14,7 +14,7 @@ use super::message::{Message, ShardResult};
 use super::monitor::Event;
 use super::task::{Ctx, Timer};
 use crate::base::SimDuration;
-use crate::process::RequestId;
+use crate::process::{Payload, RequestId};
 
 /// The commands that one node has received in this incarnation. A crash loses them.
 #[derive(Clone, Debug)]
@@ -193,15 +193,24 @@ impl Operator {
             number, command, ..
         } = *first;
 
+        let mut timeout = self.config.resend_interval();
         if let Some((shard, request)) = self.tool.create_request() {
-            ctx.send_now(self.coordinator.node(), Message::Forward { shard, request });
+            let coordinator = self.coordinator.node();
+            let is_restore = request.action.is_write();
+            let message = Message::Forward { shard, request };
+
+            // The documents travel to the coordinator, to the leader, and to its followers.
+            if is_restore {
+                timeout = timeout + ctx.link_load(coordinator).time_to_send(message.size()) * 3;
+            }
+            ctx.send_now(coordinator, message);
         } else {
             for agent in self.config.agent_ids() {
                 ctx.send_now(agent.node(), Message::Operate { number, command });
             }
         }
 
-        ctx.set_timer(Timer::ResendCommand, self.config.resend_interval());
+        ctx.set_timer(Timer::ResendCommand, timeout);
     }
 }
 

@@ -4,12 +4,13 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use super::config::PrivateBug;
 use super::{
     Bug, Command, DiskRecord, Message, MessageOf, MultiPaxos, Proposal, ReadMode, Role, Slot,
 };
-use crate::base::NodeId;
+use crate::base::{NodeId, SimTime};
 use crate::monitor::SlotEvent;
-use crate::process::Context;
+use crate::process::{Context, Payload};
 use crate::protocols::moments;
 use crate::replication::{Ballot, KvCommand, StateMachine};
 
@@ -34,7 +35,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             return self.on_fetch_request(from, &fetch, ctx);
         }
 
-        if ballot > self.promised && self.has_granted_lease(ctx) {
+        if self.has_granted_lease_below(ballot, ctx) {
             return;
         }
 
@@ -51,6 +52,10 @@ impl<M: StateMachine> MultiPaxos<M> {
             chosen: self.applied,
             accepted: self.log.copy_proposals_after_slot(known),
         };
+        if !self.pacer.admits(ballot, from, promise.size(), ctx) {
+            return;
+        }
+
         ctx.send(from, promise);
         ctx.report_moment(&moments::VOTED, Some(from));
     }
@@ -77,8 +82,25 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     pub(super) fn has_granted_lease(&self, ctx: &Context<Self>) -> bool {
+        self.is_lease_running(self.leader_heard_at, ctx)
+    }
+
+    /// Returns true if the leader of a ballot below `ballot` may rely on this node for its lease.
+    fn has_granted_lease_below(&self, ballot: Ballot, ctx: &Context<Self>) -> bool {
+        if ballot > self.promised {
+            return self.has_granted_lease(ctx);
+        }
+
+        self.is_lease_running(self.earlier_leader_heard_at, ctx)
+            && !self
+                .config
+                .bugs
+                .has_private_bug(PrivateBug::AcceptEndsLease)
+    }
+
+    fn is_lease_running(&self, start: Option<SimTime>, ctx: &Context<Self>) -> bool {
         let is_recent = |at| ctx.now().since(at) < self.config.election_timeout_min;
-        self.config.reads == ReadMode::Lease && self.leader_heard_at.is_some_and(is_recent)
+        self.config.reads == ReadMode::Lease && start.is_some_and(is_recent)
     }
 
     #[inline]
@@ -158,6 +180,7 @@ impl<M: StateMachine> MultiPaxos<M> {
 
     fn follow_leader(&mut self, leader: NodeId, ballot: Ballot, ctx: &mut Context<Self>) {
         if ballot > self.promised {
+            self.earlier_leader_heard_at = self.leader_heard_at;
             self.promise_ballot(ballot, ctx);
         }
 

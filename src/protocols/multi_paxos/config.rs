@@ -275,6 +275,12 @@ planted_bugs! {
         /// before the crash.
         ForgetsGrantedLease = "multi-paxos/forgets-granted-lease",
     }
+    private {
+        /// An acceptor that accepts a higher ballot also sends its promise, although the lease that
+        /// it granted to the previous leader lasts. After a change of members, two leaders can
+        /// hold leases.
+        AcceptEndsLease = "multi-paxos/accept-ends-lease",
+    }
 }
 
 #[cfg(test)]

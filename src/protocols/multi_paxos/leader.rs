@@ -655,6 +655,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         let ballot = leader.ballot;
         let round = leader.reads.round;
         let chosen = self.applied;
+        let is_link_busy = ctx.link_load(peer).send_queue * 2 >= self.config.heartbeat_interval;
         if !leader.promises.nodes.contains(peer) {
             ctx.send(peer, Message::Prepare { ballot, chosen });
         }
@@ -669,8 +670,11 @@ impl<M: StateMachine> MultiPaxos<M> {
             .unwrap_or(proposed.len());
         let max = self.config.max_commands;
 
-        // An unresponsive node receives only one message per heartbeat interval.
-        let count = if leader.peers[peer.index()].unanswered == 0 {
+        // Proposals may still wait for a busy link. An unresponsive node receives only one message
+        // per heartbeat interval.
+        let count = if is_link_busy {
+            0
+        } else if leader.peers[peer.index()].unanswered == 0 {
             max.max(MAX_FETCHED)
         } else {
             max

@@ -15,7 +15,7 @@ use crate::process::{
 use crate::protocols::kv_log::Read;
 use crate::protocols::moments;
 use crate::replication::{
-    Ballot, KvMachine, LogRequest, LogResponse, NodeSet, PaxosPhase, StateMachine,
+    Ballot, KvMachine, LogRequest, LogResponse, NodeSet, Pacer, PaxosPhase, StateMachine,
 };
 
 /// A node of Multi-Paxos, which replicates the state machine `M`.
@@ -67,6 +67,11 @@ pub struct MultiPaxos<M: StateMachine = KvMachine> {
     /// The start of the lease that this node has granted: the last `Accept` of a leader, or the
     /// restart. It has an effect only with [`ReadMode::Lease`].
     pub(super) leader_heard_at: Option<SimTime>,
+    /// The start of the latest lease that this node may have granted to a ballot below `promised`.
+    /// While that lease lasts, the node accepts proposals of `promised`, but sends no `Promise`.
+    pub(super) earlier_leader_heard_at: Option<SimTime>,
+    /// Holds back copies of promises, chosen commands and pieces of snapshots.
+    pub(super) pacer: Pacer,
     /// The number of campaigns since the node last led or followed a leader, including a running
     /// campaign. Each one doubles the maximum election timeout, up to a limit.
     pub(super) failed_campaigns: u32,
@@ -359,6 +364,8 @@ impl<M: StateMachine> MultiPaxos<M> {
             catch_up: CatchUpState::default(),
             journal_rewrite: None,
             leader_heard_at: None,
+            earlier_leader_heard_at: None,
+            pacer: Pacer::new(config.election_timeout_min),
             failed_campaigns: 0,
         };
         ctx.observe(SlotEvent::Recovered);
@@ -378,6 +385,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         if boot.kind != BootKind::First && !config.bugs.has_bug(Bug::ForgetsGrantedLease) {
             // The node may have granted a lease just before the crash.
             node.leader_heard_at = Some(ctx.now());
+            node.earlier_leader_heard_at = node.leader_heard_at;
         }
 
         node.emit_restored_event(ctx);

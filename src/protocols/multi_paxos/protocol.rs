@@ -1,6 +1,6 @@
 //! Connects Multi-Paxos to scenarios and the simulator.
 
-use super::config::Bug;
+use super::config::{Bug, PrivateBug};
 use super::{
     Message, MultiPaxos, MultiPaxosAdmin, MultiPaxosConfig, PREPARE_ROUND_BYTES, ReadMode, config,
 };
@@ -91,6 +91,7 @@ fn declare_effects(config: &MultiPaxosConfig, effects: &mut Effects<'_>) {
             "drift_bound",
             Bug::LeaseIgnoresDrift.into(),
             Bug::ForgetsGrantedLease.into(),
+            PrivateBug::AcceptEndsLease.into(),
         ],
     );
 
@@ -108,6 +109,7 @@ fn declare_effects(config: &MultiPaxosConfig, effects: &mut Effects<'_>) {
     );
 
     effects.require_member_change(MultiPaxosAdmin::COMMANDS, [Bug::ConfiguresAtOnce]);
+    effects.require_member_change(MultiPaxosAdmin::COMMANDS, [PrivateBug::AcceptEndsLease]);
     effects.require(
         config.alpha > 1,
         "`alpha` is already 1",

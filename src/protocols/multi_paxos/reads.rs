@@ -9,6 +9,24 @@
 //! to other nodes.
 //!
 //! A new leader answers no reads until it has applied all slots of earlier leaders.
+//!
+//! # Why a lease is safe
+//!
+//! Let `s` be the first slot that the leader has not applied. Nodes apply slots in order, so a read
+//! is stale only if another leader has applied `s`. All quorums below are those of the members of
+//! `s`, which every leader knows before it proposes in `s`.
+//!
+//! 1. A lower ballot has not chosen `s`. The leader has promises of a phase-1 quorum, and has
+//!    applied every slot that they report.
+//! 2. A higher ballot needs a `Promise` from a phase-1 quorum. That includes a node of the phase-2
+//!    quorum that has acknowledged the round of the lease.
+//! 3. This node sent no such `Promise` before its acknowledgement, or it would have sent a `Nack`.
+//! 4. It sends none for `election_timeout_min` afterwards, and does not campaign. This holds even
+//!    if it restarts, or accepts the higher ballot: a leader that was elected by earlier members
+//!    sends `Accept` before it has the promises of later members. The holder of the lease steps
+//!    down before it promises.
+//! 5. The lease counts from the start of the round, and is shortened by `drift_bound`. So it ends
+//!    first, if all nodes have the same timeout, and no clock steps or stops.
 
 use std::collections::VecDeque;
 

@@ -16,18 +16,20 @@ use super::{
 };
 use crate::base::{NodeId, SimDuration};
 use crate::monitor::SlotEvent;
-use crate::process::Context;
+use crate::process::{Context, Payload};
 use crate::protocols::kv_log::state_digest;
 use crate::protocols::moments;
 use crate::protocols::surviving_state::ReplicatedLog;
 use crate::replication::{
-    self, Ballot, CommandBatch, KvMachine, LogResponse, SnapshotTransfer, StateMachine,
+    self, Ballot, CommandBatch, KvMachine, LogResponse, Pacer, SnapshotTransfer, StateMachine,
 };
 
 /// The response to a `Fetch` is a single message, because reordered messages would cause repeated
 /// fetches.
 pub(super) const MAX_FETCHED: usize = 256;
 const MAX_FETCHES: u32 = 3;
+/// The sender of a costly snapshot ignores some repeated fetches, and a new start would waste much.
+const MAX_FETCHES_OF_COSTLY_SNAPSHOT: u32 = 12;
 
 #[derive(Clone, Debug)]
 pub(super) struct CatchUpState<M> {
@@ -179,7 +181,14 @@ impl<M: StateMachine> MultiPaxos<M> {
     /// again.
     pub(super) fn on_fetch_timeout(&mut self, ctx: &mut Context<Self>) {
         let has_progress = self.catch_up.progress != (self.applied, self.received_snapshot_bytes());
-        if !has_progress && self.catch_up.fetches >= MAX_FETCHES {
+        let max_fetches = match self.catch_up.incoming {
+            Some(part) if Pacer::is_costly(ctx.link_load(part.sender), part.received) => {
+                MAX_FETCHES_OF_COSTLY_SNAPSHOT
+            }
+            _ => MAX_FETCHES,
+        };
+
+        if !has_progress && self.catch_up.fetches >= max_fetches {
             self.catch_up.source = None;
             self.catch_up.incoming = None;
             self.catch_up.fetches = 0;
@@ -203,7 +212,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             return;
         };
         if chosen < self.log.base {
-            return self.send_snapshot_piece(to, arrived, ctx);
+            return self.send_snapshot_piece(to, chosen, arrived, ctx);
         }
 
         let first = chosen.next();
@@ -215,7 +224,9 @@ impl<M: StateMachine> MultiPaxos<M> {
                 commands,
                 chosen: self.applied,
             };
-            ctx.send(to, response);
+            if self.pacer.admits((to, first), to, response.size(), ctx) {
+                ctx.send(to, response);
+            }
         }
     }
 
@@ -377,6 +388,7 @@ impl<M: StateMachine> MultiPaxos<M> {
     fn send_snapshot_piece(
         &mut self,
         to: NodeId,
+        chosen: Slot,
         arrived: Option<(Slot, u64)>,
         ctx: &mut Context<Self>,
     ) {
@@ -395,9 +407,17 @@ impl<M: StateMachine> MultiPaxos<M> {
         });
 
         let (snapshot, offset) = started.unwrap_or_else(|| (latest.clone(), 0));
-        sending.retain(|(node, _)| *node != to);
 
-        let length = snapshot.piece_length(offset, self.config.snapshot_chunk);
+        // A longer piece would delay the heartbeats, and the receiver would campaign.
+        let max = ctx
+            .link_load(to)
+            .bytes_within(self.config.heartbeat_interval);
+        let length = snapshot.piece_length(offset, max.min(self.config.snapshot_chunk));
+        if !self.pacer.admits((to, chosen, arrived), to, length, ctx) {
+            return;
+        }
+
+        sending.retain(|(node, _)| *node != to);
         if offset + u64::from(length) < snapshot.size {
             sending.push((to, snapshot.clone()));
         }

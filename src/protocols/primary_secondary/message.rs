@@ -149,7 +149,7 @@ impl Message {
 
 const ENTRY_BYTES: u32 = 45;
 
-fn count_entry_bytes<C: Payload>(entries: &Entries<C>) -> u32 {
+pub(super) fn count_entry_bytes<C: Payload>(entries: &Entries<C>) -> u32 {
     entries
         .as_slice()
         .iter()

@@ -11,6 +11,7 @@
 
 use std::collections::VecDeque;
 
+use super::message::count_entry_bytes;
 use super::{
     AckTimeoutFallback, AppendResult, Bug, Command, Config, Entries, Entry, Handover, Log, Message,
     MessageOf, PendingReads, Position, Replica, ReplicationMode, Role, SnapshotMetadata, Timer,
@@ -20,7 +21,12 @@ use crate::monitor::{self, LogEvent, PrimarySecondaryEvent};
 use crate::process::Context;
 use crate::protocols::kv_log::RequestOrigin;
 use crate::protocols::moments;
-use crate::replication::{LogRequest, LogResponse, LogTransferMode, NodeSet, StateMachine};
+use crate::replication::{
+    LogRequest, LogResponse, LogTransferMode, NodeSet, Pacer, PieceReceiver, StateMachine,
+};
+
+/// A response that takes this many push intervals is taken to be lost.
+const MAX_MISSED_PUSHES: u64 = 3;
 
 #[derive(Clone, Debug)]
 pub(super) struct PrimaryState<M: StateMachine> {
@@ -55,6 +61,8 @@ pub(super) struct PrimaryState<M: StateMachine> {
     /// With the planted bug [`Bug::IgnoresRefusal`], the primary ignores secondaries that know a
     /// later epoch.
     pub(super) ignored: NodeSet,
+    /// Holds back copies of probes and of chunks of snapshots.
+    pacer: Pacer,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -117,6 +125,7 @@ impl<M: StateMachine> Replica<M> {
             has_fallen_back: false,
             assumes_agreement: false,
             ignored: NodeSet::EMPTY,
+            pacer: Pacer::new(self.config.push_interval * MAX_MISSED_PUSHES),
         };
 
         self.role = Role::Primary(Box::new(state));
@@ -254,10 +263,23 @@ impl<M: StateMachine> Replica<M> {
         let progress = &mut primary.progress[node.index()];
         let has_responded = progress.has_responded;
         progress.has_responded = false;
+        progress.missed_pushes = if has_responded {
+            0
+        } else {
+            progress.missed_pushes + 1
+        };
+
+        let has_lost_entries = !has_responded
+            && progress.count_entries_in_flight() > 0
+            && ctx.link_load(node).send_queue < self.config.push_interval;
 
         match progress.sending {
-            LogTransferMode::Snapshot { .. } => self.send_snapshot(node, ctx),
-            LogTransferMode::Stream if !has_responded && progress.count_entries_in_flight() > 0 => {
+            LogTransferMode::Snapshot { .. } => {
+                if let Some(chunk) = self.take_snapshot_chunk(node, ctx) {
+                    ctx.send(node, chunk);
+                }
+            }
+            LogTransferMode::Stream if has_lost_entries => {
                 progress.reset_next_index(progress.matched + 1, &self.config);
                 self.send_append_message(node, ctx);
             }
@@ -293,13 +315,19 @@ impl<M: StateMachine> Replica<M> {
         };
 
         let prev = Position { epoch, index };
-        let entries = Entries::from(
+        let mut entries = Entries::from(
             self.log
                 .entries_from_index(progress.next, self.config.max_entries),
         );
 
         if matches!(progress.sending, LogTransferMode::Stream) {
             progress.next += entries.len() as u64;
+        } else if !entries.is_empty() {
+            // A probe without entries also finds the end of the secondary's log.
+            let bytes = count_entry_bytes(&entries);
+            if !primary.pacer.admits((node, prev), node, bytes, ctx) {
+                entries = Entries::None;
+            }
         }
 
         // Before the first commit of its epoch, the primary does not know the commit index.
@@ -325,21 +353,42 @@ impl<M: StateMachine> Replica<M> {
 
     #[cold]
     fn send_snapshot(&mut self, node: NodeId, ctx: &mut Context<Self>) {
+        if let Some(chunk @ Message::InstallSnapshot { length: 1.., .. }) =
+            self.take_snapshot_chunk(node, ctx)
+        {
+            ctx.send(node, chunk);
+        }
+    }
+
+    /// While the primary must wait, the chunk is empty, and can serve as a heartbeat.
+    #[cold]
+    fn take_snapshot_chunk(
+        &mut self,
+        node: NodeId,
+        ctx: &mut Context<Self>,
+    ) -> Option<MessageOf<M>> {
         let (Some(latest), Role::Primary(primary)) = (&self.snapshot, &mut self.role) else {
-            return;
+            return None;
         };
 
         let progress = &mut primary.progress[node.index()];
-        let (snapshot, offset, length) = progress
-            .sending
-            .next_piece(latest, self.config.snapshot_chunk);
-        let chunk = Message::InstallSnapshot {
+        let receiver = PieceReceiver {
+            node,
+            is_responsive: progress.has_responded || progress.missed_pushes < MAX_MISSED_PUSHES,
+            max_bytes: self.config.snapshot_chunk,
+            heartbeat_interval: self.config.push_interval,
+        };
+        let (snapshot, offset, length) =
+            progress
+                .sending
+                .next_paced_piece(latest, receiver, &mut primary.pacer, ctx);
+
+        Some(Message::InstallSnapshot {
             epoch: self.epoch,
             snapshot,
             offset,
             length,
-        };
-        ctx.send(node, chunk);
+        })
     }
 
     pub(super) fn on_snapshot_received(
@@ -860,6 +909,8 @@ pub(super) struct SecondaryProgress<M> {
     /// True if the secondary has responded since the last push interval. If it has not and entries
     /// are in flight, the primary falls back from `Stream` to `Probe`.
     has_responded: bool,
+    /// The number of consecutive push intervals that ended without a response.
+    missed_pushes: u64,
     /// The earliest start of the next rejoin. The pause after an expired attempt lets writes
     /// proceed.
     retry_rejoin_at: SimTime,
@@ -871,6 +922,7 @@ impl<M> SecondaryProgress<M> {
             next: last + 1,
             window: initial_send_window(config),
             has_responded: true,
+            missed_pushes: 0,
             incarnation: 0,
             has_all_data: false,
             matched: 0,

@@ -216,7 +216,10 @@ impl<M: StateMachine> Replica<M> {
         let piece = (offset, length);
         let received = SnapshotTransfer::receive_piece(&mut self.incoming_snapshot, id, piece);
         if received < snapshot.size {
-            ctx.report_moment(&moments::SNAPSHOT_PART, Some(from));
+            if length > 0 {
+                ctx.report_moment(&moments::SNAPSHOT_PART, Some(from));
+            }
+
             let response = Message::SnapshotReceived {
                 epoch,
                 last: last.index,

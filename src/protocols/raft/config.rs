@@ -390,6 +390,11 @@ planted_bugs! {
         /// can mistake the response to a request from before the crash for a current response.
         RestartsReadIds = "raft/restarts-read-ids",
     }
+    private {
+        /// A leader repeats the current chunk of a snapshot with each heartbeat and each round of
+        /// reads. On a slow link, the copies delay all later messages to the follower.
+        FloodsSnapshotChunks = "raft/floods-snapshot-chunks",
+    }
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::config::PrivateBug;
 use super::{AppendResult, Bug, DiskRecord, LogIndex, Membership, Message, MessageOf, Raft, Role};
 use crate::base::{NodeId, PushInPlace, debug_as_number};
 use crate::monitor::LogEvent;
@@ -11,7 +12,7 @@ use crate::protocols::moments;
 use crate::protocols::surviving_state::ReplicatedLog;
 use crate::replication::{
     ClientSessions, CommandBatch, Configuration, KvCommand, KvMachine, LogTransferMode,
-    SnapshotTransfer, StateMachine,
+    PieceReceiver, SnapshotTransfer, StateMachine,
 };
 
 /// The number of an election. A term has at most one leader (Raft §5.1).
@@ -225,9 +226,39 @@ impl<M: StateMachine> Raft<M> {
             return;
         };
 
+        let config = &self.config;
         let progress = &mut leader.progress[peer.index()];
-        let (snapshot, offset, length) =
-            progress.mode.next_piece(latest, self.config.snapshot_chunk);
+        let silence = config.heartbeat_interval * u64::from(progress.missed_heartbeats);
+        let receiver = PieceReceiver {
+            node: peer,
+            is_responsive: progress.has_responded || silence < config.election_timeout_min,
+            max_bytes: config.snapshot_chunk,
+            heartbeat_interval: config.heartbeat_interval,
+        };
+
+        let mode = &mut progress.mode;
+        let floods = config
+            .bugs
+            .has_private_bug(PrivateBug::FloodsSnapshotChunks);
+        let (snapshot, offset, length) = if floods {
+            mode.next_piece(latest, config.snapshot_chunk)
+        } else {
+            mode.next_paced_piece(latest, receiver, &mut leader.pacer, ctx)
+        };
+
+        if length == 0 {
+            // The response confirms reads. It reports a match if the snapshot is installed.
+            let heartbeat = Message::AppendEntries {
+                term: self.term,
+                prev_index: snapshot.covers.last_index,
+                prev_term: snapshot.covers.last_term,
+                entries: Entries::None,
+                commit: self.commit_index,
+                round: leader.reads.latest_round,
+            };
+            return ctx.send(peer, heartbeat);
+        }
+
         let piece = Message::InstallSnapshot {
             term: self.term,
             snapshot,

@@ -188,7 +188,7 @@ const VOTE_RESPONSE_BYTES: u32 = 10;
 pub const VOTE_BYTES: u64 = (REQUEST_VOTE_BYTES + VOTE_RESPONSE_BYTES) as u64;
 
 #[inline]
-fn count_entry_bytes<C: Payload>(entries: &Entries<C>) -> u32 {
+pub(super) fn count_entry_bytes<C: Payload>(entries: &Entries<C>) -> u32 {
     // If commands have a fixed size, the compiler removes the loop.
     let commands = entries.as_slice().iter().map(|entry| &entry.command);
     let extra_bytes: u32 = commands.map(Command::count_extra_bytes).sum();

@@ -8,6 +8,18 @@
 //! minimum election timeout has passed. During the lease, the leader answers reads without messages
 //! to other nodes.
 //!
+//! A lease is safe if no later leader is elected before it ends. The argument is that of
+//! `multi_paxos/reads.rs`, with votes in place of promises:
+//!
+//! 1. A quorum has responded to a round, and the lease counts from the start of that round. With
+//!    `drift_bound`, it ends before the timeout of any of these followers.
+//! 2. Until that timeout, a follower votes for no node, itself included. `leader_contact` outlasts
+//!    a higher term and a new leader, and a restart sets it. The leader steps down before it votes.
+//! 3. The votes of a later leader include a node of that quorum. Quorums of consecutive
+//!    configurations intersect. A further change needs the commit of the previous one, and the
+//!    responses that commit it restart the timeouts of a quorum.
+//! 4. Only a transfer bypasses step 2, and the leader gives up its lease before `TimeoutNow`.
+//!
 //! **Stale reads** are not linearizable. In etcd, a stale read is called serializable.
 
 use std::collections::VecDeque;

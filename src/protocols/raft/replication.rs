@@ -15,6 +15,7 @@
 
 use std::collections::VecDeque;
 
+use super::message::count_entry_bytes;
 use super::{
     AppendResult, Bug, Command, DiskRecord, Entries, Entry, LogIndex, MembershipChange, Message,
     MessageOf, PendingReads, Raft, RaftConfig, ReadMode, ReadRequester, Role, SnapshotMetadata,
@@ -25,7 +26,9 @@ use crate::monitor::LogEvent;
 use crate::process::Context;
 use crate::protocols::kv_log::{RequestOrigin, state_digest};
 use crate::protocols::moments;
-use crate::replication::{Configuration, LogResponse, LogTransferMode, NodeSet, StateMachine};
+use crate::replication::{
+    Configuration, LogResponse, LogTransferMode, NodeSet, Pacer, StateMachine,
+};
 
 /// The state that a node has only while it leads. Each election creates it anew.
 #[derive(Clone, Debug)]
@@ -54,6 +57,8 @@ pub(super) struct LeaderState<M> {
     /// The nodes that store the removal and have responded to `resign_round` or a later round. When
     /// they form a quorum, the leader steps down. Empty while `resign_round` is `None`.
     pub(super) informed_members: NodeSet,
+    /// Holds back copies of probes and of pieces of snapshots.
+    pub(super) pacer: Pacer,
     /// A buffer for quorum calculations, which avoids allocations. Its content has no meaning.
     pub(super) scratch: Vec<u64>,
 }
@@ -131,6 +136,7 @@ impl<M: StateMachine> LeaderState<M> {
             successor: None,
             resign_round: None,
             informed_members: NodeSet::default(),
+            pacer: Pacer::new(config.election_timeout_min),
             scratch: Vec::new(),
         }
     }
@@ -238,10 +244,16 @@ impl<M: StateMachine> Raft<M> {
             .window
             .saturating_sub(progress.count_unacknowledged_entries());
         let max = self.config.max_entries.min(room as usize);
-        let entries = Entries::from(self.log.entries_from(progress.next_index, max));
+        let mut entries = Entries::from(self.log.entries_from(progress.next_index, max));
 
         if matches!(progress.mode, LogTransferMode::Stream) {
             progress.next_index = progress.next_index.advance_by(entries.len());
+        } else if !entries.is_empty() {
+            // A probe without entries also finds the end of the follower's log.
+            let bytes = count_entry_bytes(&entries);
+            if !leader.pacer.admits((peer, prev_index), peer, bytes, ctx) {
+                entries = Entries::None;
+            }
         }
 
         let append = Message::AppendEntries {

@@ -26,7 +26,7 @@ use super::shard_map::{MapCommand, Move, MoveId, MovePhase, ShardMap};
 use super::store::{StoreAnswer, StoreCommand};
 use super::{Bug, Config, GroupId, KeyRange, Layout, ReplicaId};
 use crate::base::keys::Moment;
-use crate::base::{NodeId, SimDuration};
+use crate::base::{LinkLoad, NodeId, PACKET_BYTES, SimDuration};
 use crate::process::{Payload, RequestId};
 
 #[derive(Clone, Debug)]
@@ -59,7 +59,28 @@ pub(super) enum ControllerOutput {
     },
     Propose(MapCommand),
     SetTimer(MoveId, SimDuration),
+    /// Sets the timer of a move for the response of a server.
+    AwaitResponse(MoveId, NodeId, ResponseTimeout),
     Report(&'static Moment),
+}
+
+/// The time that a group has for a command.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ResponseTimeout {
+    usual: SimDuration,
+    /// The rows that the command or its response carries.
+    bytes: u32,
+    max_delay: SimDuration,
+}
+
+impl ResponseTimeout {
+    /// Rows can cross three links: to a follower that redirects, to the leader, and to its followers.
+    pub(super) fn on_link(self, link: LinkLoad) -> SimDuration {
+        if self.bytes <= PACKET_BYTES {
+            return self.usual;
+        }
+        self.usual + (link.time_to_send(self.bytes) * 3).min(self.max_delay)
+    }
 }
 
 /// The progress of one move within its current phase. A new phase gets a new task.
@@ -299,7 +320,7 @@ impl Controller {
                     self.propose(MapCommand::Abort(id));
                 } else {
                     self.send_current_command(id);
-                    self.set_timer(id, self.config.election_timeout_min);
+                    self.await_response(id);
                 }
             }
         }
@@ -323,7 +344,7 @@ impl Controller {
         };
 
         self.send_current_command(id);
-        self.set_timer(id, self.config.election_timeout_min);
+        self.await_response(id);
     }
 
     fn send_current_command(&mut self, id: MoveId) {
@@ -346,6 +367,24 @@ impl Controller {
             id,
             request,
         });
+    }
+
+    fn await_response(&mut self, id: MoveId) {
+        let MoveStep::AwaitsGroup {
+            replica, command, ..
+        } = &self.tasks[&id].step
+        else {
+            return;
+        };
+
+        let timeout = ResponseTimeout {
+            usual: self.config.election_timeout_min,
+            bytes: command.estimate_row_bytes(),
+            max_delay: self.config.move_timeout,
+        };
+        let server = self.layout.find_server(*replica);
+        self.outbox
+            .push(ControllerOutput::AwaitResponse(id, server, timeout));
     }
 
     fn propose(&mut self, command: MapCommand) {

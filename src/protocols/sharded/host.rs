@@ -16,7 +16,9 @@ use super::message::{GroupMessage, Message, Observation, Timer};
 use super::node::ShardedNode;
 use super::{GroupProtocol, Layout, ReplicaId, ShardMap, ShardStore};
 use crate::base::keys::Moment;
-use crate::base::{ClientId, JournalId, NodeId, PushInPlace, SimDuration, SimTime, Ticket};
+use crate::base::{
+    ClientId, JournalId, LinkLoad, NodeId, PushInPlace, SimDuration, SimTime, Ticket,
+};
 use crate::process::{Context, Either, Process, ProcessHost, RequestId, SendTiming};
 
 pub(super) type AnyMessage<M, G> = Either<<M as Process>::Message, <G as Process>::Message>;
@@ -284,6 +286,11 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process, K: Me
 
         let timer = Timer::Replica(self.slot.id, K::wrap_timer(timer));
         self.outer.cancel_timer(timer);
+    }
+
+    fn link_load(&mut self, peer: NodeId) -> LinkLoad {
+        let server = self.find_server(peer);
+        self.outer.link_load(server)
     }
 
     fn draw_random_number(&mut self) -> u64 {

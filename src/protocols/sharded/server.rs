@@ -613,6 +613,10 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
                 });
             }
             ControllerOutput::SetTimer(id, after) => ctx.set_timer(Timer::Move(id), after),
+            ControllerOutput::AwaitResponse(id, server, timeout) => {
+                let after = timeout.on_link(ctx.link_load(server));
+                ctx.set_timer(Timer::Move(id), after);
+            }
             ControllerOutput::Report(moment) => ctx.report_moment(moment, None),
         }
     }

@@ -194,6 +194,20 @@ fn count_row_bytes(rows: &[(u32, Row)]) -> u32 {
     })
 }
 
+impl StoreCommand {
+    /// Estimates the size of the rows in this command or in its answer.
+    pub(super) fn estimate_row_bytes(&self) -> u32 {
+        match self {
+            StoreCommand::Import { rows, .. } => count_row_bytes(rows),
+            StoreCommand::Export { range, max, .. } | StoreCommand::Freeze { range, max, .. } => {
+                let rows = (range.end - range.start).min(*max);
+                rows.saturating_mul(ROW_BYTES + SESSION_BYTES)
+            }
+            _ => 0,
+        }
+    }
+}
+
 payload_sizes! { StoreCommand:
     Write => 36,
     Import { rows } => count_row_bytes(rows).saturating_add(17),

@@ -227,7 +227,12 @@ impl Server {
         self.replica.clients.tick_connections(ctx);
 
         for peer in (0..self.replica.config.servers()).map(NodeId) {
-            if self.replica.peers[peer.index()].tick(emit_to(peer, ctx)) == Err(Broken) {
+            let connection = &mut self.replica.peers[peer.index()];
+            if ctx.link_load(peer).send_queue >= self.replica.config.connection_tick() {
+                connection.postpone_resend();
+            }
+
+            if connection.tick(emit_to(peer, ctx)) == Err(Broken) {
                 self.on_broken(peer, ctx);
             }
         }

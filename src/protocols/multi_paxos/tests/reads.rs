@@ -223,6 +223,28 @@ fn acceptor_promises_no_other_ballot_during_a_lease() {
 }
 
 #[test]
+fn accepted_ballot_gets_no_promise_during_an_earlier_lease() {
+    let higher = new_ballot(9, 2);
+    let count_promises = |node: &mut TestNode| {
+        node.receive_message(2, new_prepare_message(higher, 0))
+            .len()
+    };
+
+    let mut node = TestNode::new(lease_config());
+    node.set_time_ms(1_000);
+    node.receive_message(1, new_accept_message(new_ballot(1, 1), 0, &[], 0));
+    node.set_time_ms(1_149);
+    node.receive_message(2, new_accept_message(higher, 0, &[], 0));
+    assert_eq!(count_promises(&mut node), 0);
+
+    node.set_time_ms(1_150);
+    assert_eq!(count_promises(&mut node), 1);
+
+    // The disk has the higher ballot, but not the time of the earlier lease.
+    assert_eq!(count_promises(&mut node.restart_node()), 0);
+}
+
+#[test]
 fn restarted_acceptor_respects_an_earlier_lease() {
     let request_promise = |node: &mut TestNode| {
         node.receive_message(2, new_prepare_message(new_ballot(9, 2), 0))
