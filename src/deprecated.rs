@@ -10,7 +10,7 @@ use crate::monitor::Monitor;
 #[doc(hidden)]
 pub use crate::network::LinkEffect as Effect;
 use crate::process::{Client, Process};
-use crate::run::{FaultOccurrence, Outcome, Simulation, Watcher};
+use crate::run::{CheckResult, FaultOccurrence, NOT_JUDGED, Outcome, Simulation, Watcher};
 use crate::scenario::{ContestantSelection, Scenario};
 use crate::storage::DiskFault;
 #[doc(hidden)]
@@ -173,4 +173,15 @@ pub fn simulate<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
         .with_recovery_time(patience)
         .without_extra_time()
         .run(scenario, seed, watcher)
+}
+
+impl CheckResult {
+    /// Returns false for the entries of [`Outcome::not_judged`].
+    #[deprecated(note = "use `Outcome::status_of` or `Outcome::list_checks`")]
+    pub fn was_check_possible(&self) -> bool {
+        !self
+            .detail
+            .as_ref()
+            .is_some_and(|detail| detail.starts_with(NOT_JUDGED))
+    }
 }

@@ -11,6 +11,8 @@ use super::SimDuration;
 pub struct LinkLoad {
     /// Bytes per second on the link to the peer, or `None` without a limit.
     pub bandwidth: Option<u64>,
+    /// Bytes per second on the link from the peer, or `None` without a limit.
+    pub receive_bandwidth: Option<u64>,
     /// The time until the link to the peer has transmitted the messages in its queue.
     pub send_queue: SimDuration,
     /// The time until the link from the peer has transmitted the messages in its queue.

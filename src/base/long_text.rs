@@ -129,6 +129,24 @@ fn omit_nested_values(text: &str, max_depth: usize) -> String {
     short
 }
 
+pub(crate) fn is_terminal_control(c: char) -> bool {
+    c.is_control() && !matches!(c, '\n' | '\t')
+}
+
+/// Makes the escape sequences in the output of a program visible. Lines and tabs stay.
+pub(crate) fn escape_terminal_controls(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for c in text.chars() {
+        if is_terminal_control(c) {
+            escaped.extend(c.escape_unicode());
+        } else {
+            escaped.push(c);
+        }
+    }
+
+    escaped
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

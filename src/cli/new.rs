@@ -8,7 +8,7 @@ use clap::Args;
 
 use super::output::{find_program_name, quote_file_name};
 use super::{CommandContext, CommandError, Result, scenario_file};
-use crate::base::keys::{BugSwitch, quote_input};
+use crate::base::keys::{BugSwitch, quote_for_toml, quote_input};
 use crate::reference::Reference;
 use crate::registry::{Protocol, explain_missing_protocol};
 use crate::report::palette::escape_for_terminal;
@@ -279,7 +279,7 @@ fn format_dependency(library: Option<&str>, source: &str, has_own_folder: bool) 
     };
 
     if address.contains("://") {
-        return Ok(format!("git = {address:?}"));
+        return Ok(format!("git = {}", quote_for_toml(&address)));
     }
 
     if !has_manifest_line(library, "name=\"atropos\"") {
@@ -294,7 +294,10 @@ fn format_dependency(library: Option<&str>, source: &str, has_own_folder: bool) 
         std::path::absolute(library)?
     };
 
-    Ok(format!("path = {:?}", path.to_string_lossy()))
+    Ok(format!(
+        "path = {}",
+        quote_for_toml(&path.to_string_lossy())
+    ))
 }
 
 /// Cargo stores a repository in `git/db/NAME`, and the source of a revision in
@@ -309,7 +312,8 @@ fn find_git_dependency(source: &str) -> Option<String> {
         .find(|word| word.contains("://"))?;
 
     Some(format!(
-        "git = {address:?}, rev = {:?}",
+        "git = {}, rev = {:?}",
+        quote_for_toml(address),
         revision.split('/').next()?
     ))
 }

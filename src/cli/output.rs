@@ -8,6 +8,7 @@ use clap::Args;
 
 use super::{CommandContext, ExitCode, results_folder};
 use crate::base::SimTime;
+use crate::base::long_text::is_terminal_control;
 use crate::check::Verdict;
 use crate::report::palette::{FAINT, HEADING, is_invisible_control_character, style_text};
 use crate::scenario::ExpectedVerdict;
@@ -100,11 +101,27 @@ fn escape_for_json(c: char) -> String {
     format!("\\u{:04x}", u32::from(c))
 }
 
+/// Finds the first character that could control the terminal. Line breaks, tabs and colours pass.
+fn find_control_character(text: &str) -> Option<usize> {
+    let is_colour = |rest: &str| {
+        let after_numbers = rest
+            .strip_prefix("\x1b[")
+            .map(|rest| rest.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';'));
+        after_numbers.is_some_and(|rest| rest.starts_with('m'))
+    };
+
+    let mut controls =
+        text.match_indices(|c| is_terminal_control(c) || is_invisible_control_character(c));
+    controls
+        .find(|(at, _)| !is_colour(&text[*at..]))
+        .map(|(at, _)| at)
+}
+
 impl<W: Write> Write for EscapingWriter<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let chunk = bytes.utf8_chunks().next();
         let (text, invalid) = chunk.map_or(("", &[][..]), |chunk| (chunk.valid(), chunk.invalid()));
-        match text.find(is_invisible_control_character) {
+        match find_control_character(text) {
             // The buffer starts in the middle of a UTF-8 character.
             None if text.is_empty() => self.0.write(invalid),
             None => self.0.write(text.as_bytes()),

@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::execution::{FinishedRun, format_trace_line_with_roles, name_roles_of_line};
 use super::results_folder::{self, EarlierRun};
 use super::run_options::parse_simulated_time;
-use super::warnings::report_mistakes;
+use super::warnings::report_warnings_of_run;
 use super::{CommandContext, CommandError, ExitCode, Result, regressions, scenario_file};
 use crate::base::long_text::shorten_trace_text;
 use crate::base::{Digest, ForkedSeed, NodeId, SimTime};
@@ -268,7 +268,7 @@ fn run_with_trace(
 
     // The flush keeps the messages of stdout and stderr in order. The report finds a closed pipe.
     let _ = session.out.flush();
-    report_mistakes(&run.outcome.mistakes)?;
+    report_warnings_of_run(&run.outcome)?;
 
     run.add_timeline(scenario, session)?;
     let printed_for_viewer = print_trace_for_viewer(args, scenario, &run.outcome, session)?;

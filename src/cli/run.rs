@@ -5,7 +5,7 @@ use clap::Args;
 use super::execution::{FinishedRun, Verification};
 use super::run_options::{RunOptions, SeedRange};
 use super::sweep::{SweepPlan, SweepScenario, run_sweep};
-use super::warnings::report_mistakes;
+use super::warnings::report_warnings_of_run;
 use super::{CommandContext, Result, results_folder, scenario_file};
 use crate::base::ForkedSeed;
 use crate::check::Verdict;
@@ -90,7 +90,7 @@ fn run_one_seed(
         Verification::select(scenario, options.check_determinism, true),
         interrupt,
     )?;
-    report_mistakes(&run.outcome.mistakes)?;
+    report_warnings_of_run(&run.outcome)?;
 
     if run.mismatch.is_none() && (args.timeline || run.outcome.verdict == Verdict::Invalid) {
         run.add_timeline(scenario, session)?;

@@ -15,6 +15,7 @@ use super::run_options::parse_simulated_time;
 use super::scenario_file::{self, ReferencedFiles};
 use super::warnings::{add_new_mistakes, report_mistakes};
 use super::{CommandContext, CommandError, ExitCode, Result, results_folder};
+use crate::base::keys::quote_for_toml;
 use crate::base::{Digest, ForkedSeed, SimTime};
 use crate::report::palette::{FAINT, style_text};
 use crate::report::{FileBatch, convert_warning_to_json};
@@ -416,7 +417,7 @@ fn copy_referenced_files(
     batch: &mut FileBatch,
 ) -> Result<String> {
     for (number, (name, file)) in files.iter().enumerate() {
-        let quoted = format!("{name:?}");
+        let quoted = quote_for_toml(name);
         if text.contains(&quoted) && !text.contains(&format!("bin = {quoted}")) {
             // Files from different folders can have the same name.
             let copy = format!(
@@ -424,7 +425,7 @@ fn copy_referenced_files(
                 Path::new(name).file_name().unwrap_or_default().display()
             );
             batch.write(&copy, |out| out.write_all(&file.text))?;
-            text = text.replace(&quoted, &format!("{copy:?}"));
+            text = text.replace(&quoted, &quote_for_toml(&copy));
         }
     }
 

@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 
 use super::{CommandError, EscapingWriter, Result};
 use crate::report::palette::{WARNING, style_text};
-use crate::run::{MistakeKind, ProtocolMistake};
+use crate::run::{MistakeKind, Outcome, ProtocolMistake};
 use crate::scenario::LocatedError;
 
 /// Fails if one of the `mistakes` is an error, and otherwise prints them as warnings.
@@ -14,6 +14,16 @@ pub(super) fn report_mistakes(mistakes: &[ProtocolMistake]) -> Result<()> {
     fail_at_errors(mistakes)?;
     for mistake in mistakes {
         print_warning(&mistake.to_warning());
+    }
+
+    Ok(())
+}
+
+/// Reports the mistakes that a run has shown, and what had no effect in it.
+pub(super) fn report_warnings_of_run(outcome: &Outcome) -> Result<()> {
+    report_mistakes(&outcome.mistakes)?;
+    for warning in outcome.private().caveats.list_warnings() {
+        print_warning(&warning);
     }
 
     Ok(())

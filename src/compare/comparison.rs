@@ -16,7 +16,8 @@ use crate::base::{Seed, SimDuration, SimTime};
 use crate::monitor::ProtocolEvents;
 use crate::report::FigureStatistics;
 use crate::report::charts::FaultBand;
-use crate::report::figures::{OptionalFigure, RunFigures};
+use crate::report::figures::{FigureField, FigureGroup, OptionalFigure, RunFigures};
+use crate::report::summary_line::LevelsOfLosses;
 use crate::run::FaultOccurrence;
 use crate::scenario::{LocatedError, Scenario};
 
@@ -82,8 +83,7 @@ pub struct ContestantResults {
     pub(crate) figures_by_seed: Vec<RunFigures>,
     events_by_seed: Vec<ProtocolEvents>,
     pub(crate) figures: FigureStatistics,
-    /// The names of the consistency checks.
-    pub(super) levels: Vec<&'static str>,
+    pub(super) levels_of_losses: LevelsOfLosses,
     pub(super) stalled: StalledLatency,
 }
 
@@ -268,11 +268,7 @@ impl ContestantResults {
             protocol: scenario.protocol.clone(),
             settings: scenario.fingerprint().to_string(),
             time_slots: vec![(0, 0); TIME_SLOTS + 1],
-            levels: scenario
-                .promises
-                .iter()
-                .map(|level| level.find_check_name())
-                .collect(),
+            levels_of_losses: LevelsOfLosses::default(),
             ..ContestantResults::default()
         }
     }
@@ -307,6 +303,13 @@ impl ContestantResults {
         self.values.push(observation.values);
         self.figures
             .add(&observation.seed.into(), &observation.figures);
+        if observation
+            .figures
+            .get(FigureGroup::Losses, FigureField::Lost)
+            > Some(0)
+        {
+            self.levels_of_losses.add_run(observation.levels.clone());
+        }
         self.figures_by_seed.push(observation.figures.clone());
         self.events_by_seed.push(observation.protocol_events);
         self.stalled.add_run(&observation.stalled);

@@ -14,6 +14,7 @@ use crate::check::Verdict;
 use crate::history::{Completion, History, HistoryOperation};
 use crate::monitor::{ProtocolEvents, TWO_WRITERS};
 use crate::report::figures::{Figure, FigureField, FigureGroup, OptionalFigure, RunFigures};
+use crate::report::summary_line::list_checked_levels;
 use crate::run::{FaultOccurrence, Outcome};
 use crate::scenario::Scenario;
 use crate::workload::{is_abort, is_read_only};
@@ -142,6 +143,8 @@ pub struct Observation {
     #[doc(hidden)]
     pub violation_time: Option<SimTime>,
     pub(super) figures: RunFigures,
+    /// The consistency checks that have a verdict.
+    pub(super) levels: Vec<&'static str>,
     pub(super) protocol_events: ProtocolEvents,
     pub(super) stalled: StalledLatency,
 }
@@ -177,6 +180,7 @@ impl Observation {
             skipped_faults: run.counters.misses,
             violation_time: run.violation().and_then(|check| check.at),
             figures: RunFigures::new(&run),
+            levels: list_checked_levels(&run),
             protocol_events: run.protocol_events,
             ..Observation::default()
         };

@@ -16,7 +16,7 @@ use crate::report::charts::{
 };
 use crate::report::figures::{NOT_REPORTED, repeats_account};
 use crate::report::palette::{HEADING, escape_for_terminal, style_text};
-use crate::report::summary_line::{describe_checked_levels, pluralize};
+use crate::report::summary_line::pluralize;
 use crate::report::{Table, format_counter_name};
 
 #[doc(hidden)]
@@ -235,7 +235,7 @@ pub(crate) fn describe_losses_and_outages(comparison: &Comparison) -> Vec<String
         if let Some(losses) = contestant.figures.describe_losses() {
             facts.push(format!(
                 "{losses}; {}",
-                describe_checked_levels(&contestant.levels)
+                contestant.levels_of_losses.describe()
             ));
         }
 
@@ -267,7 +267,7 @@ pub(crate) fn summarize_losses_and_outages(comparison: &Comparison) -> String {
     for contestant in &comparison.contestants {
         let name = shorten_text(&contestant.name);
         if contestant.figures.describe_losses().is_some() {
-            let levels = describe_checked_levels(&contestant.levels);
+            let levels = contestant.levels_of_losses.describe();
             text += &format!(" {name} lost acknowledged writes; {levels}.");
         }
         if contestant.figures.describe_ongoing_outages().is_some() {

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::counters::{Counters, increase_counter};
 use super::event::{CorruptedMessage, CriticalMomentNodes, Event, FaultEvent};
+use super::fault_effects::FaultEffects;
 use super::faults::{ActiveMessageFault, find_message_fault_effect, is_selected_by_message_fault};
 use super::held_messages::HeldMessages;
 use super::injections::InjectionLog;
@@ -95,6 +96,7 @@ pub(super) struct EngineState<P: Process> {
     /// Time that each node needs to handle an event, indexed by node id.
     pub(super) service_times: Vec<SimDuration>,
     pub(super) injections: Option<Box<InjectionLog>>,
+    pub(super) effects: FaultEffects,
     pub(super) pinner: Option<Box<Pinner>>,
     /// True if the run compares the kinds of message and the moments with the declared ones.
     pub(super) records_names: bool,
@@ -235,6 +237,7 @@ impl<P: Process> EngineState<P> {
             all_client_links_open: false,
             message_faults: Vec::new(),
             held: HeldMessages::default(),
+            effects: FaultEffects::default(),
             reports_sends: false,
             inspects_sends: false,
             reports_lost_contents: false,
@@ -721,7 +724,11 @@ impl<P: Process> EngineState<P> {
         observer: &mut impl Observer<P>,
     ) {
         // A fault with the key `nth` also counts the messages that the network loses.
-        let effect = find_message_fault_effect(&mut self.message_faults, link, event.kind());
+        let (fault, effect) =
+            find_message_fault_effect(&mut self.message_faults, link, event.kind()).unzip();
+        if let Some(fault) = fault {
+            self.effects.of_fault(fault).hit_message = true;
+        }
         if self.message_faults.is_empty() {
             self.update_link_fault_flags();
         }

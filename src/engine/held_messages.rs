@@ -26,6 +26,8 @@ pub(super) struct HeldMessages {
     occurrences: u64,
     /// The messages that a fault has released since the last report, with their first arrival.
     pub(super) unreported: Vec<LateMessage>,
+    /// The indices of the faults that have held a message.
+    pub(super) effective_faults: BTreeSet<u32>,
 }
 
 #[derive(Clone, Debug)]
@@ -208,6 +210,7 @@ impl HeldMessages {
 
             active.match_count += 1;
             if active.match_count >= fault.nth && hold.is_none() {
+                self.effective_faults.insert(active.entry);
                 hold = Some(Hold {
                     entry: active.entry,
                     occurrence: active.occurrence,

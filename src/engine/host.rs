@@ -16,7 +16,7 @@ use crate::base::{
 use crate::history;
 use crate::network::SentMessage;
 use crate::process::{
-    ClientHost, ClientTimer, Process, ProcessHost, RequestId, SendTiming, SharedAnswers,
+    ClientHost, ClientTimer, CommandId, Process, ProcessHost, RequestId, SendTiming, SharedAnswers,
 };
 use crate::storage::{Write, WriteSlot};
 
@@ -278,6 +278,14 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
     }
 
     #[inline(always)]
+    fn command_id(&self) -> CommandId {
+        self.core.effects.current_command
+    }
+
+    fn abandon_command(&mut self, command: CommandId, reason: &'static str) {
+        self.core.effects.refuse_command(command, reason);
+    }
+
     fn link_load(&mut self, peer: NodeId) -> LinkLoad {
         self.core
             .network

@@ -1,6 +1,7 @@
 //! Records the faults and messages of a run, so that explicit faults can replace its random ones.
 
 use super::ExceededMaxDown;
+use super::fault_effects::FaultEffects;
 use super::pins::TimingLog;
 use crate::base::{LinkId, NodeId, SimDuration, SimTime};
 use crate::faults::Action;
@@ -18,6 +19,7 @@ pub struct InjectionLog {
     /// True if a node has read its clock. Every run records this field and the following ones.
     pub(crate) reads_clocks: bool,
     pub(crate) exceeded_max_down: Option<ExceededMaxDown>,
+    pub(crate) effects: FaultEffects,
     /// No counter of the run includes these events.
     pub(crate) events_of_extra_time: u64,
 }

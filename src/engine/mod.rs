@@ -18,6 +18,7 @@ mod availability;
 mod core;
 mod counters;
 mod event;
+mod fault_effects;
 mod faults;
 mod final_state;
 mod held_messages;
@@ -35,6 +36,7 @@ mod world;
 
 pub(crate) use availability::ClusterView;
 pub use counters::{COUNTERS, CounterSpec, Counters};
+pub(crate) use fault_effects::MissingEffect;
 pub(crate) use faults::ExceededMaxDown;
 pub use injections::InjectionLog;
 pub(crate) use injections::{InjectedFault, RoutedMessage};

@@ -23,8 +23,8 @@ use crate::clocks::ClockConfig;
 use crate::faults::{Action, Fault, FaultTrigger, Healing, NodeChange};
 use crate::network::{Loss, NetworkConfig};
 use crate::process::{
-    Boot, BootKind, Client, ClientTimer, Context, NoClient, Process, RandomDrawId, RequestId,
-    SharedAnswers,
+    Boot, BootKind, Client, ClientTimer, CommandId, Context, NoClient, Process, RandomDrawId,
+    RequestId, SharedAnswers,
 };
 use crate::storage::{DiskConfig, SyncResult};
 
@@ -294,12 +294,26 @@ impl<P: Process, C: Client<P>> World<P, C> {
     pub(crate) fn take_injections(&mut self) -> InjectionLog {
         let pinner = self.core.pinner.take();
 
+        let mut effects = std::mem::take(&mut self.core.effects);
+        for fault in &self.core.held.effective_faults {
+            effects.of_fault(*fault).hit_message = true;
+        }
+
         InjectionLog {
             timing: pinner.map(|pinner| pinner.into_log()).unwrap_or_default(),
+            effects,
             reads_clocks: self.core.reads_clocks.is_set(),
             exceeded_max_down: self.exceeded_max_down().cloned(),
             ..*self.core.injections.take().unwrap_or_default()
         }
+    }
+
+    pub(crate) fn find_longest_detour(&self) -> SimDuration {
+        self.clients
+            .iter()
+            .map(C::longest_detour)
+            .max()
+            .unwrap_or_default()
     }
 
     pub(crate) fn reduce_workload_between_faults(&mut self, share: Probability) {
@@ -819,9 +833,14 @@ impl<P: Process, C> World<P, C> {
                     command: &command,
                 };
                 observer.on_happening(self.core.now, &happening);
+
+                self.core
+                    .effects
+                    .deliver_command(node, Digest::of(&command));
                 self.run_handler(node, observer, |process, ctx| {
                     process.on_admin(command, ctx);
                 });
+                self.core.effects.current_command = CommandId::default();
             }
         }
     }

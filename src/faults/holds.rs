@@ -160,7 +160,10 @@ pub(super) fn parse_hold(table: &Settings, holds_copy: bool) -> Result<Option<Ac
     let Some(release) = release.as_deref().and_then(Release::from_name) else {
         let mut keys = DEPENDENT_KEYS.into_iter();
         return match keys.find(|key| table.has_key(key)) {
-            Some(key) => Err(KeyProblem::new(key, format!("`{key}` needs `{RELEASE}`"))),
+            Some(key) => Err(
+                KeyProblem::new(RELEASE, format!("`{key}` needs `{RELEASE}`"))
+                    .conflicting_with(key),
+            ),
             None => Ok(None),
         };
     };

@@ -144,7 +144,8 @@ pub(super) const KINDS: &[FaultKind] = &[
     FaultKind {
         name: "replace",
         doc: "Crashes a node and removes its disk. The node then starts with an empty disk, and \
-              knows that its previous disk is missing.",
+              knows that its previous disk is missing. A protocol tolerates this only while enough \
+              replicas have the data: single servers do not.",
         keys: &[TARGET, REPLACED_AFTER, MAX_DOWN],
         forms: &[&["target"]],
         matches: |action| matches!(action, Action::Replace(_)),

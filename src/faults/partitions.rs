@@ -216,13 +216,13 @@ fn parse_partition_shape(table: &Settings) -> Result<PartitionShape, KeyProblem>
         (None, None) => None,
         (Some(_), None) => {
             return Err(KeyProblem::new(
-                "one_way_from",
+                "one_way_to",
                 "`one_way_from` needs `one_way_to`",
             ));
         }
         (None, Some(_)) => {
             return Err(KeyProblem::new(
-                "one_way_to",
+                "one_way_from",
                 "`one_way_to` needs `one_way_from`",
             ));
         }

@@ -180,6 +180,13 @@ pub trait Monitor<O> {
         None
     }
 
+    /// Describes work that has long been waiting at the end of the run, such as a transaction in
+    /// doubt. The closing line of a run without a violation ends with this sentence, which needs no
+    /// full stop.
+    fn describe_blocked_work(&self) -> Option<String> {
+        None
+    }
+
     /// Returns the measured election of the run, or `None` if the monitor measures none.
     fn election(&self) -> Option<Election> {
         None

@@ -252,10 +252,11 @@ impl Network {
 
     pub(crate) fn measure_load(&mut self, node: NodeId, peer: NodeId, now: SimTime) -> LinkLoad {
         let (bandwidth, send_queue) = self.measure_link(node, peer, now).unzip();
-        let (_, receive_queue) = self.measure_link(peer, node, now).unzip();
+        let (receive_bandwidth, receive_queue) = self.measure_link(peer, node, now).unzip();
 
         LinkLoad {
             bandwidth,
+            receive_bandwidth,
             send_queue: send_queue.unwrap_or_default(),
             receive_queue: receive_queue.unwrap_or_default(),
         }

@@ -71,6 +71,12 @@ pub trait Client<P: Process> {
     fn on_extra_time(&mut self, ctx: &mut ClientContext<P>) {
         let _ = ctx;
     }
+
+    /// The longest time that one operation has waited because of nodes that never serve clients.
+    #[doc(hidden)]
+    fn longest_detour(&self) -> SimDuration {
+        SimDuration::ZERO
+    }
 }
 
 /// Gives a client access to the network, timers, random numbers and the history.

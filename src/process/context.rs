@@ -68,7 +68,23 @@ pub trait ProcessHost<P: Process> {
         let _ = peer;
         LinkLoad::default()
     }
+
+    /// In [`Process::on_admin`], identifies the command for a later call of
+    /// [`abandon_command`](Self::abandon_command).
+    fn command_id(&self) -> CommandId {
+        CommandId::default()
+    }
+
+    /// Reports that the node has given up an admin command. The run prints `reason` in a warning,
+    /// unless another receiver has executed the command.
+    fn abandon_command(&mut self, command: CommandId, reason: &'static str) {
+        let _ = (command, reason);
+    }
 }
+
+/// Identifies an admin command that a node has received. The default identifies none.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+pub struct CommandId(pub(crate) Option<u32>);
 
 /// The time at which a message is sent.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -80,6 +96,12 @@ pub enum SendTiming {
 }
 
 impl<P: Process> dyn ProcessHost<P> + '_ {
+    /// In [`Process::on_admin`], reports that the node does not execute the command. `reason` is a
+    /// phrase such as `the node is not the leader`.
+    pub fn refuse_command(&mut self, reason: &'static str) {
+        self.abandon_command(self.command_id(), reason);
+    }
+
     /// Sends `message` when the records of all earlier `persist` calls are durable.
     pub fn send(&mut self, to: NodeId, message: P::Message) {
         self.send_message(to, message, SendTiming::Durable);

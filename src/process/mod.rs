@@ -32,7 +32,7 @@ use std::hash::{Hash, Hasher};
 pub use abstract_state::AbstractState;
 pub use client::{Client, ClientContext, ClientHost, ClientTimer, NoClient, RequestId};
 pub use connection::{Broken, Connection, Segment};
-pub use context::{Context, ProcessHost, Random, SendTiming};
+pub use context::{CommandId, Context, ProcessHost, Random, SendTiming};
 pub use decisions::RandomDrawId;
 pub(crate) use decisions::RandomDraws;
 pub use description::StateDescription;
@@ -110,9 +110,11 @@ pub trait Process: Sized {
         ctx: &mut Context<Self>,
     );
 
-    /// Called when an admin command arrives.
+    /// Called when an admin command arrives. A node that does not execute the command should call
+    /// `ctx.refuse_command`.
     fn on_admin(&mut self, command: Self::Admin, ctx: &mut Context<Self>) {
-        let _ = (command, ctx);
+        let _ = command;
+        ctx.refuse_command("the node executes no admin commands");
     }
 
     /// Called when `write` is durable or has failed.

@@ -4,7 +4,7 @@
 //! timers between the two processes. Messages of the inner process also wait for disk writes of the
 //! outer process, and vice versa.
 
-use super::{Process, ProcessHost, RequestId, SendTiming};
+use super::{CommandId, Process, ProcessHost, RequestId, SendTiming};
 use crate::base::keys::Moment;
 use crate::base::{ClientId, JournalId, LinkLoad, NodeId, SimDuration, SimTime, Ticket};
 
@@ -133,6 +133,14 @@ impl<P: Process, Q: Process, S: OutputWrapper<P, Q>> ProcessHost<Q>
 
     fn cancel_timer(&mut self, timer: Q::Timer) {
         self.outer.cancel_timer(self.scope.wrap_timer(timer));
+    }
+
+    fn command_id(&self) -> CommandId {
+        self.outer.command_id()
+    }
+
+    fn abandon_command(&mut self, command: CommandId, reason: &'static str) {
+        self.outer.abandon_command(command, reason);
     }
 
     fn link_load(&mut self, peer: NodeId) -> LinkLoad {

@@ -7,6 +7,17 @@ use crate::replication::NodeSet;
 /// The minimum number of members after a `remove` command that names no node.
 pub(super) const MIN_MEMBERS: usize = 3;
 
+/// The reasons for which Raft and Multi-Paxos refuse a command.
+pub(super) mod refusals {
+    pub(crate) const NOT_LEADER: &str = "the node is not the leader";
+    pub(crate) const FIXED_MEMBERS: &str = "these settings allow no change of members";
+    pub(crate) const NO_NODE: &str = "no node fits the command";
+    pub(crate) const NO_CHANGE: &str = "the members would stay the same";
+    pub(crate) const LAST_VOTER: &str = "the cluster would have no voter left";
+    pub(crate) const NO_QUORUM: &str = "no quorum of the new members responds";
+    pub(crate) const IN_PROGRESS: &str = "another change is in progress";
+}
+
 pub(super) const COMMAND: AdminCommand = AdminCommand {
     name: "",
     doc: "",

@@ -78,6 +78,9 @@ impl Reference {
                 text += "# Your own clients can ignore some of these keys.\n";
             }
             text += "count = 4\nkeys = 3\nthink = \"10ms\"\n";
+            if easy.is_some() {
+                text += "serving_nodes_only = true\n";
+            }
         }
 
         if !roles.is_empty() {

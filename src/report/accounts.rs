@@ -3,8 +3,9 @@
 use std::fmt::Display;
 
 use super::figures::FigureField::{
-    Acknowledged, AffectedKeys, AffectedPercent, Count, DirtyReads, Keys, Longest, LongestOngoing,
-    LongestPart, LongestStart, Lost, LowerBound, MinDuration, Ongoing,
+    Acknowledged, Affected, AffectedKeys, AffectedPercent, Count, DirtyReads, Keys, Longest,
+    LongestId, LongestOngoing, LongestPart, LongestStart, Lost, LowerBound, MinDuration, Observed,
+    OfReads, OfWrites, Ongoing,
 };
 use super::figures::FigureGroup::{self, Losses, Outages};
 use super::figures::{FigureUnit, NOT_REPORTED, RunFigures};
@@ -30,7 +31,78 @@ pub(super) fn format_accounts(figures: &RunFigures) -> String {
         );
     }
 
+    for (group, subject) in FigureGroup::SUBJECTS {
+        if let Some(outage) = describe_partial_outage(figures, group, subject) {
+            text += &format!("  {:17}  {outage}\n", format!("of a {subject}"));
+        }
+    }
+
     text
+}
+
+/// Returns a text such as "50s for writes of key 10, from 9.6s; 2 of 20 keys affected", or `None`
+/// without an outage.
+pub(super) fn describe_partial_outage(
+    figures: &RunFigures,
+    group: FigureGroup,
+    subject: &str,
+) -> Option<String> {
+    let (duration, end, affected) = describe_extent(figures, group, subject)?;
+    let start = SimDuration::from_ns(figures.get(group, LongestStart)?);
+
+    let operations = match [OfReads, OfWrites].map(|field| figures.is_set(group, field)) {
+        [true, false] => "reads of ",
+        [false, true] => "writes of ",
+        _ => "",
+    };
+    let name = match figures.get(group, LongestId) {
+        Some(id) => format!("{subject} {id}"),
+        None => format!("a {subject}"),
+    };
+
+    Some(format!(
+        "{duration} for {operations}{name}, from {start}{end}; {affected} affected"
+    ))
+}
+
+/// Returns the part of the closing line about keys and clients, or `None` without an outage.
+/// `find_run` returns the run with the longest outage of a group.
+pub(super) fn summarize_partial_outages<'a>(
+    find_run: impl Fn(FigureGroup) -> Option<&'a RunFigures>,
+) -> Option<String> {
+    let mut parts = Vec::new();
+    for (group, subject) in FigureGroup::SUBJECTS {
+        if let Some(figures) = find_run(group)
+            && let Some((duration, end, affected)) = describe_extent(figures, group, subject)
+        {
+            parts.push(format!("of a {subject}: {duration}{end} ({affected})"));
+        }
+    }
+
+    (!parts.is_empty()).then(|| format!("longest outage {}", parts.join("; ")))
+}
+
+/// Returns the duration, the end and the affected share of a partial outage.
+fn describe_extent(
+    figures: &RunFigures,
+    group: FigureGroup,
+    subject: &str,
+) -> Option<(String, &'static str, String)> {
+    let ns = figures.get(group, Longest).filter(|ns| *ns > 0)?;
+    let duration = prefix_lower_bound(figures.is_set(group, LowerBound), SimDuration::from_ns(ns));
+    let end = if figures.is_set(group, LongestOngoing) {
+        " to the end of the run"
+    } else {
+        ""
+    };
+
+    let observed = pluralize(
+        figures.get(group, Observed)?,
+        subject,
+        &format!("{subject}s"),
+    );
+    let affected = format!("{} of {observed}", figures.get(group, Affected)?);
+    Some((duration, end, affected))
 }
 
 fn describe_losses_and_dirty_reads(figures: &RunFigures) -> Option<String> {

@@ -2,9 +2,12 @@
 
 use serde_json::{Map, Value, json};
 
-use super::accounts::{NONE_REQUESTED, describe_longest_outage, prefix_lower_bound};
+use super::accounts::{
+    NONE_REQUESTED, describe_longest_outage, describe_partial_outage, prefix_lower_bound,
+    summarize_partial_outages,
+};
 use super::figures::FigureField::{
-    self, Acknowledged, AffectedPercent, Count, DirtyReads, Longest, Lost,
+    self, Acknowledged, Affected, AffectedPercent, Count, DirtyReads, Longest, Lost,
 };
 use super::figures::FigureGroup::{self, Losses, Outages};
 use super::figures::{
@@ -15,13 +18,13 @@ use super::summary_line::pluralize;
 use super::{Json, Table, ValueHistogram, format_counter_name};
 use crate::base::ForkedSeed;
 
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct FigureStatistics {
     runs: u64,
     /// The histograms have the order of [`FIGURES`].
     histograms: [ValueHistogram; FIGURES.len()],
-    /// For each of [`FigureGroup::OPERATIONS`], the first run with the longest outage.
-    worst_runs: [Option<(ForkedSeed, RunFigures)>; 2],
+    /// For each of [`FigureGroup::WITHIN_OUTAGES`], the first run with the longest outage.
+    worst_runs: [Option<(ForkedSeed, RunFigures)>; FigureGroup::WITHIN_OUTAGES.len()],
     part_name: Option<String>,
     /// For each of [`OptionalFigure::ALL`], the number of runs that do not report it.
     unreported: [u64; OptionalFigure::ALL.len()],
@@ -30,6 +33,19 @@ pub(crate) struct FigureStatistics {
 }
 
 const COLUMNS: [&str; 6] = ["in runs", "min", "p50", "p99", "max", "total"];
+
+impl Default for FigureStatistics {
+    fn default() -> Self {
+        FigureStatistics {
+            runs: 0,
+            histograms: FIGURES.map(|_| ValueHistogram::default()),
+            worst_runs: Default::default(),
+            part_name: None,
+            unreported: Default::default(),
+            counters: Vec::new(),
+        }
+    }
+}
 
 impl FigureStatistics {
     pub(crate) fn add(&mut self, seed: &ForkedSeed, figures: &RunFigures) {
@@ -46,14 +62,14 @@ impl FigureStatistics {
             }
         }
 
-        for ((group, _), worst) in FigureGroup::OPERATIONS
+        for ((group, _), worst) in FigureGroup::WITHIN_OUTAGES
             .into_iter()
             .zip(&mut self.worst_runs)
         {
             let longest = worst
                 .as_ref()
                 .and_then(|(_, worst)| worst.get(group, Longest));
-            if figures.get(group, Count) > Some(0) && figures.get(group, Longest) > longest {
+            if figures.get(group, Longest) > longest.max(Some(0)) {
                 *worst = Some((seed.clone(), figures.clone()));
             }
         }
@@ -136,7 +152,7 @@ impl FigureStatistics {
         let [losses, mut outages] =
             nest_figures(self.part_name.as_deref(), is_known, convert).map(|one| json!(one));
 
-        let groups = FigureGroup::OPERATIONS.into_iter();
+        let groups = FigureGroup::WITHIN_OUTAGES.into_iter();
         for ((group, operations), worst) in groups.zip(&self.worst_runs) {
             if is_known(group) {
                 outages[operations]["longest_seed"] =
@@ -175,7 +191,7 @@ impl FigureStatistics {
     }
 
     fn find_worst_run(&self, group: FigureGroup) -> Option<&(ForkedSeed, RunFigures)> {
-        let place = FigureGroup::OPERATIONS
+        let place = FigureGroup::WITHIN_OUTAGES
             .iter()
             .position(|(own, _)| *own == group)?;
         self.worst_runs[place].as_ref()
@@ -200,6 +216,13 @@ impl FigureStatistics {
             );
         }
 
+        for (group, subject) in FigureGroup::SUBJECTS {
+            if self.histogram(group, Longest).max > 0 {
+                let title = format!("outage of a {subject}");
+                self.add_group_rows(&mut table, &title, group, &[Longest, Affected]);
+            }
+        }
+
         self.add_counter_rows(&mut table);
 
         let mut text = table.to_string();
@@ -214,6 +237,16 @@ impl FigureStatistics {
                 "losses, outages and protocol counters are {NOT_REPORTED} for {runs} from shards \
                  of an earlier release\n"
             );
+        }
+
+        let with_clients = self.histogram(FigureGroup::ClientOutage, Longest).total;
+        let without_clients = self
+            .histogram(Outages, Longest)
+            .total
+            .saturating_sub(with_clients);
+        if without_clients > 0 {
+            let runs = pluralize(without_clients, "run", "runs");
+            text += &format!("outages of single keys and clients are {NOT_REPORTED} for {runs}\n");
         }
 
         text
@@ -241,7 +274,7 @@ impl FigureStatistics {
         }
 
         let title = self.add_number_of_known_runs(title, known);
-        if group != Losses && self.histogram(group, Count).max == 0 {
+        if group != Losses && self.histogram(group, Longest).max == 0 {
             table.add_heading(&title, ["none"]);
             return;
         }
@@ -292,7 +325,7 @@ impl FigureStatistics {
         }
     }
 
-    /// Returns a line for the outages of writes and of reads, if there were any.
+    /// Returns a line for the outages of writes, reads, keys and clients, if there were any.
     pub(crate) fn describe_longest_outages(&self) -> Vec<String> {
         let mut lines = Vec::new();
         for (group, operations) in FigureGroup::OPERATIONS {
@@ -305,7 +338,21 @@ impl FigureStatistics {
             ));
         }
 
+        for (group, subject) in FigureGroup::SUBJECTS {
+            if let Some((seed, worst)) = self.find_worst_run(group)
+                && let Some(longest) = describe_partial_outage(worst, group, subject)
+            {
+                lines.push(format!(
+                    "longest outage of a {subject}: {longest} (seed {seed})"
+                ));
+            }
+        }
+
         lines
+    }
+
+    pub(crate) fn summarize_partial_outages(&self) -> Option<String> {
+        summarize_partial_outages(|group| Some(&self.find_worst_run(group)?.1))
     }
 
     /// Returns a text such as "12 of 900 acknowledged writes lost, in 2 of 5 runs", or `None`
@@ -327,6 +374,11 @@ impl FigureStatistics {
         Some(format!(
             "{total} of {acknowledged} acknowledged writes lost, in {runs}"
         ))
+    }
+
+    pub(crate) fn describe_runs_without_reads(&self) -> Option<String> {
+        let runs = self.unreported[OptionalFigure::Reads as usize];
+        (runs > 0).then(|| format!("no read was judged in {}", pluralize(runs, "run", "runs")))
     }
 
     /// Returns `None` if every outage ended before its run.

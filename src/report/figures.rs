@@ -4,15 +4,17 @@
 //! A figure has the same name and unit in all commands. Its CSV column is its JSON path joined by
 //! `_`: `outages.writes.longest_ms` is the column `outages_writes_longest_ms`.
 
+use std::ops::Range;
+
 use serde_json::Value;
 
 use super::Json;
 use crate::base::keys::choices;
 use crate::process::DEFAULT_PAYLOAD_SIZE;
-use crate::run::{LossAccount, OutageAccount, OutageSummary, Outcome};
+use crate::run::{LossAccount, OutageAccount, OutageSummary, Outcome, PartialOutage};
 
 /// The figures of one run.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct RunFigures {
     /// The values have the order of [`FIGURES`]. `None` means that the figure is not reported.
     pub(crate) values: [Option<u64>; FIGURES.len()],
@@ -36,6 +38,10 @@ pub(crate) enum FigureGroup {
     Outages,
     WriteOutages,
     ReadOutages,
+    /// The longest outage of any single key.
+    KeyOutage,
+    /// The longest outage of any single client.
+    ClientOutage,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -91,6 +97,11 @@ fields! {
     Keys = "keys", "keys", Count;
     AffectedKeys = "affected_keys", "affected keys", Count;
     AffectedPercent = "affected_percent", "keys affected, %", Percent;
+    LongestId = "longest_id", "key or client of the longest", Identifier;
+    OfReads = "of_reads", "of reads", Flag;
+    OfWrites = "of_writes", "of writes", Flag;
+    Affected = "affected", "affected", Count;
+    Observed = "observed", "observed", Count;
 }
 
 macro_rules! figures {
@@ -107,6 +118,8 @@ figures! {
     Outages: Longest, LowerBound, Ongoing, MinDuration, Since;
     WriteOutages: Count, Longest, LowerBound, LongestPart, LongestStart, LongestOngoing, Ongoing, Keys, AffectedKeys, AffectedPercent;
     ReadOutages: Count, Longest, LowerBound, LongestPart, LongestStart, LongestOngoing, Ongoing, Keys, AffectedKeys, AffectedPercent;
+    KeyOutage: Longest, LowerBound, LongestId, LongestStart, LongestOngoing, OfReads, OfWrites, Affected, Observed;
+    ClientOutage: Longest, LowerBound, LongestId, LongestStart, LongestOngoing, OfReads, OfWrites, Affected, Observed;
 }
 
 choices! {
@@ -119,6 +132,8 @@ choices! {
         BytesSent = "bytes_sent",
         /// Only shards of earlier releases lack the counters of the protocol.
         ProtocolCounters = "protocol_counters",
+        /// Clients only wrote, so no read was judged.
+        Reads = "reads",
     }
 }
 
@@ -135,6 +150,36 @@ const REPEATED_COUNTERS: [&str; 4] = [
     "shard_outages",
     "longest_shard_outage_ms",
 ];
+
+/// Scripts rely on the positions of CSV columns, so further figures follow those of the counters.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum ColumnBlock {
+    BeforeCounters,
+    AfterCounters,
+}
+
+impl ColumnBlock {
+    /// The places in [`FIGURES`].
+    pub(crate) fn range(self) -> Range<usize> {
+        const FIRST_AFTER_COUNTERS: usize = 29;
+
+        match self {
+            ColumnBlock::BeforeCounters => 0..FIRST_AFTER_COUNTERS,
+            ColumnBlock::AfterCounters => FIRST_AFTER_COUNTERS..FIGURES.len(),
+        }
+    }
+}
+
+impl Default for RunFigures {
+    fn default() -> Self {
+        RunFigures {
+            values: [None; FIGURES.len()],
+            part_name: None,
+            not_reported: Vec::new(),
+            protocol_counters: Vec::new(),
+        }
+    }
+}
 
 impl RunFigures {
     pub(crate) fn new(outcome: &Outcome) -> Self {
@@ -187,48 +232,56 @@ impl RunFigures {
         nest_figures(self.part_name.as_deref(), is_known, convert)
     }
 
-    pub(crate) fn list_column_names() -> impl Iterator<Item = String> {
-        let others = ["outages_part_name", "not_reported"].map(str::to_owned);
-        FIGURES
-            .iter()
-            .map(|figure| figure.name_column())
-            .chain(others)
+    pub(crate) fn list_column_names(block: ColumnBlock) -> Vec<String> {
+        let figures = FIGURES[block.range()].iter();
+        let mut names: Vec<String> = figures.map(|figure| figure.name_column()).collect();
+
+        if block == ColumnBlock::BeforeCounters {
+            names.extend(["outages_part_name", "not_reported"].map(str::to_owned));
+        }
+        names
     }
 
     /// Returns the cells of the columns [`Self::list_column_names`], without CSV quotes.
-    pub(crate) fn format_cells(&self) -> Vec<String> {
+    pub(crate) fn format_cells(&self, block: ColumnBlock) -> Vec<String> {
         let mut cells = Vec::new();
-        for (figure, value) in FIGURES.iter().zip(self.values) {
-            cells.push(value.map_or(String::new(), |value| {
-                figure.field.unit().format_cell(value)
-            }));
+        for place in block.range() {
+            let unit = FIGURES[place].field.unit();
+            cells.push(self.values[place].map_or(String::new(), |value| unit.format_cell(value)));
         }
 
-        let not_reported: Vec<&str> = self
-            .not_reported
-            .iter()
-            .map(|figure| figure.name())
-            .collect();
-        cells.push(self.part_name.clone().unwrap_or_default());
-        cells.push(not_reported.join(" "));
+        if block == ColumnBlock::BeforeCounters {
+            let not_reported: Vec<&str> = self
+                .not_reported
+                .iter()
+                .map(|figure| figure.name())
+                .collect();
+            cells.push(self.part_name.clone().unwrap_or_default());
+            cells.push(not_reported.join(" "));
+        }
 
         cells
     }
 
-    /// Reads the cells that [`Self::format_cells`] returns. They do not contain the counters of the
-    /// protocol.
-    pub(crate) fn parse_cells<'a>(cells: &mut impl Iterator<Item = &'a str>) -> Option<Self> {
-        let mut figures = RunFigures::default();
-        for (figure, value) in FIGURES.iter().zip(&mut figures.values) {
+    /// Returns these figures together with those in the cells of [`Self::format_cells`].
+    pub(crate) fn with_cells<'a>(
+        &self,
+        block: ColumnBlock,
+        cells: &mut impl Iterator<Item = &'a str>,
+    ) -> Option<Self> {
+        let mut figures = self.clone();
+        for place in block.range() {
             let cell = cells.next()?;
             if !cell.is_empty() {
-                *value = Some(figure.field.unit().parse_cell(cell)?);
+                figures.values[place] = Some(FIGURES[place].field.unit().parse_cell(cell)?);
             }
         }
 
-        figures.part_name = Some(cells.next()?.to_owned()).filter(|name| !name.is_empty());
-        for name in cells.next()?.split_whitespace() {
-            figures.not_reported.push(OptionalFigure::from_name(name)?);
+        if block == ColumnBlock::BeforeCounters {
+            figures.part_name = Some(cells.next()?.to_owned()).filter(|name| !name.is_empty());
+            for name in cells.next()?.split_whitespace() {
+                figures.not_reported.push(OptionalFigure::from_name(name)?);
+            }
         }
         Some(figures)
     }
@@ -252,14 +305,10 @@ pub(super) fn nest_figures(
         )
     };
 
-    let details = vec![
-        ("part_name", Json::from(part_name)),
-        (
-            "writes",
-            create_object(FigureGroup::WriteOutages, Vec::new()),
-        ),
-        ("reads", create_object(FigureGroup::ReadOutages, Vec::new())),
-    ];
+    let mut details = vec![("part_name", Json::from(part_name))];
+    for (group, name) in FigureGroup::WITHIN_OUTAGES {
+        details.push((name, create_object(group, Vec::new())));
+    }
 
     [
         create_object(FigureGroup::Losses, Vec::new()),
@@ -272,6 +321,20 @@ impl FigureGroup {
     pub(crate) const OPERATIONS: [(FigureGroup, &str); 2] = [
         (FigureGroup::WriteOutages, "writes"),
         (FigureGroup::ReadOutages, "reads"),
+    ];
+
+    /// Each group of partial outages has the name of its subject.
+    pub(crate) const SUBJECTS: [(FigureGroup, &str); 2] = [
+        (FigureGroup::KeyOutage, "key"),
+        (FigureGroup::ClientOutage, "client"),
+    ];
+
+    /// The objects in the JSON object `outages`.
+    pub(crate) const WITHIN_OUTAGES: [(FigureGroup, &str); 4] = [
+        Self::OPERATIONS[0],
+        Self::OPERATIONS[1],
+        Self::SUBJECTS[0],
+        Self::SUBJECTS[1],
     ];
 
     pub(crate) const fn figure(self, field: FigureField) -> Figure {
@@ -299,16 +362,23 @@ impl Figure {
             FigureGroup::Outages => "outages",
             FigureGroup::WriteOutages => "outages_writes",
             FigureGroup::ReadOutages => "outages_reads",
+            FigureGroup::KeyOutage => "outages_key",
+            FigureGroup::ClientOutage => "outages_client",
         };
         format!("{path}_{}", self.field.name())
     }
 
     fn read_value(self, outcome: &Outcome) -> Option<u64> {
+        let partial = &outcome.private().partial_outages;
         match self.group {
             FigureGroup::Losses => read_loss_field(&outcome.losses?, self.field),
             FigureGroup::Outages => read_combined_outage_field(&outcome.outages?, self.field),
             FigureGroup::WriteOutages => read_outage_field(&outcome.outages?.writes?, self.field),
             FigureGroup::ReadOutages => read_outage_field(&outcome.outages?.reads?, self.field),
+            FigureGroup::KeyOutage => read_partial_outage_field(&partial.of_keys?, self.field),
+            FigureGroup::ClientOutage => {
+                read_partial_outage_field(&partial.of_clients?, self.field)
+            }
         }
     }
 }
@@ -343,6 +413,23 @@ fn read_outage_field(outages: &OutageSummary, field: FigureField) -> Option<u64>
             (100 * MILLION * outages.affected_keys).checked_div(outages.keys)
         }
         _ => None,
+    }
+}
+
+fn read_partial_outage_field(outage: &PartialOutage, field: FigureField) -> Option<u64> {
+    match field {
+        FigureField::LongestId => outage.id,
+        FigureField::OfReads => Some(outage.of_reads.into()),
+        FigureField::OfWrites => Some(outage.of_writes.into()),
+        FigureField::Affected => Some(outage.affected),
+        FigureField::Observed => Some(outage.observed),
+        _ => {
+            let summary = OutageSummary {
+                longest: outage.longest,
+                ..OutageSummary::default()
+            };
+            read_outage_field(&summary, field)
+        }
     }
 }
 
@@ -446,6 +533,10 @@ pub(crate) fn list_unreported_figures(outcome: &Outcome) -> Vec<OptionalFigure> 
 
     if outcome.has_default_message_size || counters.bytes_sent == default_bytes {
         figures.push(OptionalFigure::BytesSent);
+    }
+
+    if outcome.private().has_only_writes {
+        figures.push(OptionalFigure::Reads);
     }
     figures
 }

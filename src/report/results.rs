@@ -10,12 +10,13 @@ use super::{Latencies, LatencySummary};
 use crate::base::Digest;
 use crate::base::SimDuration;
 use crate::base::keys::Target;
+use crate::check::Verdict;
 use crate::engine::{COUNTERS, Counters};
 use crate::history::{HistoryOperation, OutcomeCounts};
 use crate::monitor::{Election, ProtocolEvents};
-use crate::run::{CheckResult, NodeFault, Outcome};
+use crate::run::{CheckResult, CheckStatus, LIMITS, NodeFault, Outcome, ProtocolMistake};
 use crate::scenario::sections::VERDICTS;
-use crate::scenario::{ExpectedVerdict, LocatedError, RequiredEvent, Scenario};
+use crate::scenario::{ExpectedVerdict, LocatedError, NO_VIOLATION, RequiredEvent, Scenario};
 
 /// The figures of one run. Serializes to `results.json`, which `docs/results.md` describes.
 #[derive(Clone, PartialEq, Debug, Default, Serialize)]
@@ -92,7 +93,7 @@ pub struct RunResults {
     /// report it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub not_reported: Vec<&'static str>,
-    /// The settings that cannot have an effect and the mistakes in the protocol, each with its
+    /// The settings and faults without an effect, and the mistakes in the protocol, each with its
     /// position and the reason.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<Value>,
@@ -202,8 +203,7 @@ impl RunResults {
         outcome: &Outcome,
         operations: &[HistoryOperation],
     ) -> Self {
-        let meets =
-            |want: &ExpectedVerdict| has_verdict(outcome, want.check.as_deref(), &want.verdict);
+        let meets = |want| meets_expectation(outcome, want);
         let sometimes = scenario
             .sometimes
             .iter()
@@ -212,6 +212,13 @@ impl RunResults {
         let counters: Vec<_> = counters
             .map(|(name, count)| (name, Json::from(count)))
             .collect();
+
+        let mut checks: Vec<Json> = outcome.list_checks().map(convert_check_to_json).collect();
+        let not_judged = checks.split_off(outcome.checks.len());
+
+        let mut warnings = scenario.warnings.clone();
+        warnings.extend(outcome.mistakes.iter().map(ProtocolMistake::to_warning));
+        warnings.extend(outcome.private().caveats.list_warnings());
 
         let figures = RunFigures::new(outcome);
         let [losses, outages] = figures.convert_accounts_to_json();
@@ -225,12 +232,8 @@ impl RunResults {
             verdict: outcome.verdict.to_string(),
             expected: scenario.expect.as_ref().map(meets),
             sometimes: sometimes.collect(),
-            checks: outcome.checks.iter().map(convert_check_to_json).collect(),
-            not_judged: outcome
-                .not_judged
-                .iter()
-                .map(convert_check_to_json)
-                .collect(),
+            checks,
+            not_judged,
             digest: outcome.digest.to_string(),
             events: outcome.counters.events,
             sim_seconds: outcome.ended.as_secs_f64(),
@@ -250,17 +253,7 @@ impl RunResults {
                 .iter()
                 .map(|figure| figure.name())
                 .collect(),
-            warnings: scenario
-                .warnings
-                .iter()
-                .map(convert_warning_to_json)
-                .chain(
-                    outcome
-                        .mistakes
-                        .iter()
-                        .map(|mistake| convert_warning_to_json(&mistake.to_warning())),
-                )
-                .collect(),
+            warnings: warnings.iter().map(convert_warning_to_json).collect(),
             ..RunResults::default()
         }
     }
@@ -304,6 +297,18 @@ fn fault_matches_target(target: &Target, fault: &NodeFault) -> bool {
     }
 }
 
+fn meets_expectation(outcome: &Outcome, want: &ExpectedVerdict) -> bool {
+    let check = want.check.as_deref();
+
+    // A run lists some checks, such as `panic`, only if they fail or have something to watch.
+    let is_unlisted = check.is_some_and(|name| outcome.status_of(name).is_none());
+    if want.verdict == NO_VIOLATION || (is_unlisted && want.verdict == Verdict::Valid.name()) {
+        return outcome.verdict != Verdict::Invalid && outcome.status_of(LIMITS).is_none();
+    }
+
+    has_verdict(outcome, check, &want.verdict)
+}
+
 fn has_verdict(outcome: &Outcome, check: Option<&str>, verdict: &str) -> bool {
     let Some(name) = check else {
         return outcome.verdict.name() == verdict;
@@ -324,11 +329,12 @@ fn count_event_occurrences(outcome: &Outcome, event: &str) -> Option<u64> {
     })
 }
 
-fn convert_check_to_json(check: &CheckResult) -> Json {
+fn convert_check_to_json((check, status): (&CheckResult, CheckStatus)) -> Json {
     Json::Object(vec![
         ("name", check.name.into()),
         ("verdict", check.verdict.to_string().into()),
         ("detail", check.detail.clone().into()),
+        ("status", status.name().into()),
     ])
 }
 

@@ -15,8 +15,8 @@ use crate::check::{Measure, Outage, Verdict};
 use crate::history::{Completion, HistoryOperation, OutcomeCounts};
 use crate::monitor::Election;
 use crate::run::{
-    CheckResult, FaultOccurrence, LIVENESS, MeasurementResult, Measures, OutageAccount, Outcome,
-    PANIC, ReadStaleness, WriteLosses, create_scenario_for_seed,
+    CheckResult, CheckStatus, FaultOccurrence, LIVENESS, MeasurementResult, Measures,
+    OutageAccount, Outcome, PANIC, ReadStaleness, WriteLosses, create_scenario_for_seed,
 };
 use crate::scenario::Scenario;
 
@@ -258,12 +258,15 @@ fn format_checks(outcome: &Outcome, verbose: bool) -> String {
     const VERDICT_WIDTH: usize = 7;
 
     let mut text = format!("{}\n", style_text(HEADING, "checks"));
-    let all = || outcome.checks.iter().chain(&outcome.not_judged);
-    let width = all().map(|check| check.name.len()).max().unwrap_or(0);
+    let width = outcome
+        .list_checks()
+        .map(|(check, _)| check.name.len())
+        .max()
+        .unwrap_or(0);
 
     // Further lines of a detail begin below its first line.
     let line_break = format!("\n  {:width$}  {:VERDICT_WIDTH$}  ", "", "");
-    for (index, check) in all().enumerate() {
+    for (check, status) in outcome.list_checks() {
         let detail = match &check.detail {
             Some(detail) if verbose => Some(detail.clone()),
             Some(detail) => Some(shorten_message(detail)),
@@ -275,11 +278,11 @@ fn format_checks(outcome: &Outcome, verbose: bool) -> String {
         };
         let pad = if detail.is_empty() { 0 } else { VERDICT_WIDTH };
 
-        let verdict = if index < outcome.checks.len() {
-            let style = choose_verdict_style(check.verdict);
-            style_text(style, format!("{:pad$}", check.verdict))
-        } else {
-            " ".repeat(pad)
+        let verdict = match status {
+            CheckStatus::Judged(verdict) => {
+                style_text(choose_verdict_style(verdict), format!("{verdict:pad$}"))
+            }
+            CheckStatus::NotJudged => " ".repeat(pad),
         };
 
         text += &format!("  {:width$}  {verdict}{detail}\n", check.name);

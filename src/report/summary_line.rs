@@ -2,7 +2,9 @@
 
 #![doc(hidden)]
 
-use super::accounts::describe_lost_writes;
+use std::collections::BTreeMap;
+
+use super::accounts::{describe_lost_writes, summarize_partial_outages};
 use super::figures::{FigureField, FigureGroup, RunFigures};
 use crate::base::SimTime;
 use crate::base::long_text::shorten_message;
@@ -15,8 +17,7 @@ use crate::run::{CheckResult, LIMITS, LIVENESS, Outcome, PANIC};
 /// Commands print the full reason for the verdict above the summary line.
 const MAX_LENGTH: usize = 140;
 
-/// Unless a check found a violation, the line also names lost writes and an outage that lasts to
-/// the end.
+/// Unless a check found a violation, the line also names lost writes, outages and blocked work.
 pub fn summarize_run(outcome: &Outcome, expected: Option<bool>) -> String {
     let verdict = summarize_verdict(outcome, expected);
     if outcome.verdict == Verdict::Invalid {
@@ -28,41 +29,65 @@ pub fn summarize_run(outcome: &Outcome, expected: Option<bool>) -> String {
         Some(losses) if losses.lost > 0 => describe_lost_writes(&figures),
         _ => None,
     };
-    let checks = outcome.checks.iter();
-    let levels: Vec<&str> = checks
-        .map(|check| check.name)
-        .filter(|name| is_consistency_check(name))
-        .collect();
+    let levels = list_checked_levels(outcome);
 
-    surround_verdict(
-        losses.as_deref(),
-        &levels,
-        &verdict,
-        describe_ongoing_outage(&figures).as_deref(),
-    )
+    let private = outcome.private();
+    let notes = [
+        private
+            .has_only_writes
+            .then(|| "no read was judged".to_owned()),
+        describe_ongoing_outage(&figures),
+        summarize_partial_outages(|_| Some(&figures)),
+        private.blocked_work.clone(),
+    ];
+
+    let losses = losses.map(|losses| format!("{losses}; {}", describe_checked_levels(&levels)));
+    surround_verdict(losses.as_deref(), &verdict, &notes)
 }
 
-/// Puts the losses before the sentence `verdict`, and an outage after it. `levels` has the names of
-/// the consistency checks, which did not notice the losses or permit them.
+/// Puts `losses` before the sentence `verdict`, and `notes` after it.
 pub(crate) fn surround_verdict(
     losses: Option<&str>,
-    levels: &[&str],
     verdict: &str,
-    outage: Option<&str>,
+    notes: &[Option<String>],
 ) -> String {
-    let mut sentences = Vec::new();
-    if let Some(losses) = losses {
-        sentences.push(format_sentence(&format!(
-            "{losses}; {}",
-            describe_checked_levels(levels)
-        )));
-    }
-
+    let mut sentences = Vec::from_iter(losses.map(format_sentence));
     sentences.push(verdict.to_owned());
-    sentences.extend(outage.map(format_sentence));
+    sentences.extend(notes.iter().flatten().map(|note| format_sentence(note)));
     sentences.join(" ")
 }
 
+/// Counts the runs that lost writes, by the consistency levels that they checked. Each variant of a
+/// scenario can have its own levels.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(crate) struct LevelsOfLosses(BTreeMap<Vec<&'static str>, u64>);
+
+impl LevelsOfLosses {
+    pub(crate) fn add_run(&mut self, levels: Vec<&'static str>) {
+        *self.0.entry(levels).or_default() += 1;
+    }
+
+    pub(crate) fn describe(&self) -> String {
+        let mut parts = Vec::new();
+        for (levels, runs) in &self.0 {
+            let mut part = describe_checked_levels(levels);
+            if self.0.len() > 1 {
+                part += &format!(" in {}", pluralize(*runs, "run", "runs"));
+            }
+            parts.push(part);
+        }
+
+        parts.join(", and ")
+    }
+}
+
+/// Lists the consistency checks that have a verdict.
+pub(crate) fn list_checked_levels(outcome: &Outcome) -> Vec<&'static str> {
+    let names = outcome.checks.iter().map(|check| check.name);
+    names.filter(|name| is_consistency_check(name)).collect()
+}
+
+/// `levels` did not notice the losses, or permit them.
 pub(crate) fn describe_checked_levels(levels: &[&str]) -> String {
     match levels {
         [] => "no consistency level was checked".to_owned(),
@@ -248,7 +273,12 @@ fn summarize_valid_run(outcome: &Outcome, expected: Option<bool>) -> String {
         (counters.partitions, "partition", "partitions"),
         (outcome.leader_changes, "leader change", "leader changes"),
     ];
-    let mut parts = vec![pluralize(outcome.operations.ok, "operation", "operations")];
+    let work = match (outcome.operations.ok, outcome.private().own_workload) {
+        (0, Some((name, count))) => format!("the work of the nodes ({name}: {count})"),
+        (count, _) => pluralize(count, "operation", "operations"),
+    };
+
+    let mut parts = vec![work];
     let occurred = events.into_iter().filter(|(count, ..)| *count > 0);
     parts.extend(occurred.map(|(count, one, many)| pluralize(count, one, many)));
 

@@ -1,7 +1,7 @@
 //! Gathers the accounts of lost writes and of outages at the end of a run.
 
 use super::losses::{LossAccount, SurvivorFinder};
-use super::outages::{OutageAccount, OutageMeter, OutagePeriod};
+use super::outages::{OutageAccount, OutageMeter, OutagePeriod, PartialOutages};
 use super::program::ProgramReport;
 use super::transaction_accounts::{count_lost_steps, remove_lost_conflicts, split_by_key};
 use crate::base::{SimDuration, SimTime};
@@ -34,11 +34,13 @@ pub(super) struct EndedRun<'a> {
     pub(super) ended: SimTime,
 }
 
+#[derive(Default)]
 pub(super) struct Accounts {
     pub(super) losses: Option<LossAccount>,
     pub(super) outages: Option<OutageAccount>,
     pub(super) outage_periods: Vec<OutagePeriod>,
     pub(super) shards: Vec<u32>,
+    pub(super) partial_outages: PartialOutages,
 }
 
 /// People do not notice a shorter wait, and even a healthy cluster has such waits now and then.
@@ -138,18 +140,27 @@ impl EndedRun<'_> {
         let meter = OutageMeter {
             part_name: sharding.map(|sharding| sharding.part_name),
             parts: &shards,
+            clients: scenario.clients.clients,
             first_tool_process,
             min_duration: self.calculate_min_outage(),
             first_fault: self.first_fault,
             run_end: self.ended,
             has_stopped_clients: scenario.end_of_workload() < self.ended,
         };
-        let (outages, outage_periods) = meter.measure(self.history, self.operations).unzip();
+        let Some((outages, outage_periods, partial_outages)) =
+            meter.measure(self.history, self.operations)
+        else {
+            return Accounts {
+                shards,
+                ..Accounts::default()
+            };
+        };
 
         Accounts {
             losses: None,
-            outages,
-            outage_periods: outage_periods.unwrap_or_default(),
+            outages: Some(outages),
+            outage_periods,
+            partial_outages,
             shards,
         }
     }

@@ -10,10 +10,10 @@ use super::trace::Watcher;
 use crate::base::SimTime;
 use crate::check::{
     Budget, CheckInput, ConsistencyPromise, Durability, Level, LevelResult, LevelViolation,
-    LinearizableWritesCheck, PerObjectCheck, Progress, Report, ReportedOperation, SelectedModel,
-    SequentialConsistencyCheck, Specification, Verdict, WeakLevelChecker,
+    LinearizableWritesCheck, PerObjectCheck, Progress, ReadEvidence, Report, ReportedOperation,
+    SelectedModel, SequentialConsistencyCheck, Specification, Verdict, WeakLevelChecker,
 };
-use crate::history::History;
+use crate::history::{History, OutcomeCounts};
 
 pub(super) struct HistoryChecker<'a> {
     pub(super) history: &'a History,
@@ -120,6 +120,52 @@ impl HistoryChecker<'_> {
     }
 }
 
+impl ConsistencyPromise {
+    /// Returns false if the final state of the replicas can decide the check.
+    pub(crate) fn needs_reads(self) -> bool {
+        !matches!(
+            self,
+            ConsistencyPromise::Convergence | ConsistencyPromise::Durability
+        )
+    }
+}
+
+/// Applies the rule of [`ReadEvidence`] to the `checks` of a history. Removes and returns those
+/// that had nothing to judge, because clients only wrote.
+pub(super) fn weigh_reads(
+    reads: ReadEvidence,
+    operations: OutcomeCounts,
+    checks: &mut Vec<CheckResult>,
+) -> Vec<CheckResult> {
+    let is =
+        |check: &CheckResult, promise: ConsistencyPromise| check.name == promise.find_check_name();
+
+    match reads {
+        ReadEvidence::NoneTried if operations.ok > 0 => {
+            // The final state of the replicas can decide two of the checks.
+            let needs_reads = |check: &mut CheckResult| match check.verdict {
+                Verdict::Invalid => false,
+                Verdict::Valid if is(check, ConsistencyPromise::Durability) => false,
+                _ => !is(check, ConsistencyPromise::Convergence),
+            };
+
+            let open = checks.extract_if(.., needs_reads);
+            open.map(|check| CheckResult::not_judged(check.name, "clients only wrote"))
+                .collect()
+        }
+        ReadEvidence::NoneSucceeded => {
+            for check in checks {
+                if check.verdict == Verdict::Valid && !is(check, ConsistencyPromise::Convergence) {
+                    check.verdict = reads.limit_verdict(check.verdict);
+                    check.detail = reads.describe().map(str::to_owned);
+                }
+            }
+            Vec::new()
+        }
+        _ => Vec::new(),
+    }
+}
+
 fn summarize_linearizability(
     report: &Report,
     stopped: Option<(ReportedOperation, SimTime)>,
@@ -191,7 +237,9 @@ fn check_durability(
 
     if found.verdict != Verdict::Invalid && !has_lost_writes {
         // The history cannot tell a stale last read from a loss, but the surviving state can.
-        if exact.is_some() && found.reads > 0 {
+        let has_only_writes =
+            || found.acknowledged > 0 && ReadEvidence::of_objects(case) == ReadEvidence::NoneTried;
+        if exact.is_some() && (found.reads > 0 || has_only_writes()) {
             return ((Verdict::Valid, None, None), None);
         }
         return ((found.verdict, found.note, event), None);

@@ -169,6 +169,7 @@ pub struct MessageDetail<'a> {
     /// A response has the id of its request.
     pub request: Option<RequestId>,
     pub payload_hash: u64,
+    pub bytes: u32,
     pub text: &'a dyn Fn() -> String,
 }
 
@@ -286,12 +287,18 @@ pub(super) fn describe_message<P: Process>(
     roles: &[NodeId],
     report: &mut dyn FnMut(MessageDetail<'_>),
 ) {
-    fn inspect(payload: &impl Payload) -> (&'static str, u64, u64, &dyn fmt::Debug) {
+    fn inspect(payload: &impl Payload) -> (&'static str, u64, u64, u32, &dyn fmt::Debug) {
         let variant = Digest::of((payload.kind(), std::mem::discriminant(payload)));
-        (payload.kind(), variant, Digest::of(payload), payload)
+        (
+            payload.kind(),
+            variant,
+            Digest::of(payload),
+            payload.size(),
+            payload,
+        )
     }
 
-    let (link, node, request, (kind, variant, payload_hash, payload)) = match *happening {
+    let (link, node, request, (kind, variant, payload_hash, bytes, payload)) = match *happening {
         Happening::Message { from, to, message } => {
             (LinkId::new(from, to), from, None, inspect(message))
         }
@@ -316,6 +323,7 @@ pub(super) fn describe_message<P: Process>(
         variant,
         request,
         payload_hash,
+        bytes,
         text: &|| format_event(node, payload, roles),
     });
 }

@@ -107,7 +107,7 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
     ) {
         let end = outcome.ended;
         let result = catch_panic_in_sweep(|| self.execute(end, has_recovered, watcher));
-        outcome.injections.events_of_extra_time =
+        outcome.private_mut().log.events_of_extra_time =
             self.world.counters().events - outcome.counters.events;
 
         let verdict = match result {

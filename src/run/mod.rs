@@ -13,12 +13,14 @@
 
 mod accounts;
 mod cause;
+mod caveats;
 mod consistency;
 mod convergence;
 mod declare;
 mod details;
 mod event_loop;
 mod extra_time;
+mod fault_ends;
 #[cfg(test)]
 pub(crate) mod fault_model_tests;
 mod fault_occurrences;
@@ -36,6 +38,7 @@ mod panics;
 mod program;
 mod protocol;
 mod recovery;
+mod serving_nodes;
 mod simulate;
 mod stall;
 mod states;
@@ -44,6 +47,7 @@ mod trace;
 mod transaction_accounts;
 
 pub use cause::Cause;
+pub(crate) use caveats::{CaveatTally, Caveats};
 #[doc(hidden)]
 pub use declare::{adjust_simulation, create_clients};
 #[doc(hidden)]
@@ -59,14 +63,18 @@ pub(crate) use mistakes::{
 #[doc(hidden)]
 pub use node_roles::NodeRoles;
 pub use outages::{OutageAccount, OutagePeriod, OutageSummary};
+pub(crate) use outages::{PartialOutage, PartialOutages};
+#[doc(hidden)]
+pub use outcome::PrivateOutcome;
 pub use outcome::{
-    CHECKS, CheckResult, LIMITS, LINEARIZABILITY, LIVENESS, MeasurementResult, Measures,
-    NOT_JUDGED, Outcome, PANIC, ReadStaleness, WriteLosses,
+    CHECKS, CheckResult, CheckStatus, LIMITS, LINEARIZABILITY, LIVENESS, MeasurementResult,
+    Measures, NOT_JUDGED, Outcome, PANIC, ReadStaleness, WriteLosses,
 };
 pub(crate) use panics::catch_panic;
 #[doc(hidden)]
 pub use program::ProgramReport;
 pub use protocol::{Protocol, ProtocolRunner};
+pub(crate) use serving_nodes::create_clients_of_serving_nodes;
 pub use simulate::Simulation;
 pub use states::ReachedState;
 pub use swarm::{create_scenario_for_seed, to_toml, unfold};

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use super::details::{DetailReporter, RecordDetail, RunDetail, describe_message};
+use super::fault_ends::FaultEnds;
 use super::fault_occurrences::FaultRecorder;
 use super::liveness::LivenessChecker;
 use super::node_roles::{NamedRole, NodeRoles};
@@ -25,6 +26,8 @@ pub(super) struct RunObserver<'w, M> {
     pub(super) monitor: M,
     pub(super) recorder: Recorder,
     pub(super) faults: FaultRecorder,
+    /// Empty unless the watcher receives lines.
+    fault_ends: FaultEnds,
     pub(super) watcher: &'w mut dyn Watcher,
     /// The digests after the events that the watcher has not received yet.
     unreported_events: Vec<Digest>,
@@ -106,6 +109,7 @@ impl<'w, M> RunObserver<'w, M> {
             monitor,
             recorder: Recorder::default(),
             faults: FaultRecorder::default(),
+            fault_ends: FaultEnds::default(),
             unreported_events: Vec::new(),
             events_per_call: watcher.events_per_call().min(MAX_EVENTS_PER_CALL),
             traces: watcher.traces() || needs_details,
@@ -151,6 +155,7 @@ impl<'w, M> RunObserver<'w, M> {
             monitor,
             recorder: Recorder::default(),
             faults: FaultRecorder::default(),
+            fault_ends: FaultEnds::default(),
             watcher: unwatched,
             unreported_events: Vec::new(),
             events_per_call: 1,
@@ -232,6 +237,8 @@ impl<'w, M> RunObserver<'w, M> {
     #[inline(never)]
     fn forward_happening<P: Process>(&mut self, at: SimTime, happening: &Happening<P>) {
         if self.forwards_lines {
+            self.report_ends_of_faults(at);
+            self.fault_ends.observe(at, happening);
             self.watcher
                 .on_line(TraceLine::new(self.event, at, happening, self.role_starts));
         }
@@ -239,6 +246,12 @@ impl<'w, M> RunObserver<'w, M> {
             let report =
                 &mut |detail: RunDetail<'_>| self.watcher.on_detail(self.event, at, detail);
             details.report_happening(happening, self.role_starts, report);
+        }
+    }
+
+    pub(super) fn report_ends_of_faults(&mut self, now: SimTime) {
+        for line in self.fault_ends.take_lines(self.event, now) {
+            self.watcher.on_line(line);
         }
     }
 
@@ -306,6 +319,7 @@ impl<'w, M> RunObserver<'w, M> {
     ) where
         M: Monitor<O>,
     {
+        self.report_ends_of_faults(at);
         if self.monitor.is_stderr(observation) {
             self.monitor.observe(at, node, observation);
             return self.forward_observation_line("stderr", at, node, observation);
@@ -426,6 +440,7 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
     }
 
     fn on_lost_message(&mut self, at: SimTime, message: &Happening<P>, cause: LossCause) {
+        self.report_ends_of_faults(at);
         describe_message(message, self.role_starts, &mut |message| {
             if self.forwards_lines {
                 let line = TraceLine::for_lost_message(self.event, at, message, cause);

@@ -1,11 +1,12 @@
 //! The results of a run, such as the verdict of each check and the number of lost writes.
 
 use std::collections::BTreeSet;
+use std::ops::Deref;
 
 use super::transaction_accounts::classify_events;
 use super::{
-    Cause, FaultOccurrence, LossAccount, MistakeKind, NodeFault, OutageAccount, OutagePeriod,
-    ProgramReport, ProtocolMistake, ReachedState,
+    Cause, Caveats, FaultOccurrence, LossAccount, MistakeKind, NodeFault, OutageAccount,
+    OutagePeriod, PartialOutages, ProgramReport, ProtocolMistake, ReachedState,
 };
 use crate::base::keys::CheckSpec;
 use crate::base::{Digest, Fork, ForkedSeed, Seed, SimDuration, SimTime};
@@ -100,15 +101,66 @@ pub struct Outcome {
     /// The list is empty unless [`Scenario::records_states`] is true.
     #[doc(hidden)]
     pub states: Vec<ReachedState>,
-    /// The log lists no faults and messages unless [`Scenario::records_injections`] is true.
+    /// Programs fill this struct field by field, so it gains no field. All further results go here.
     #[doc(hidden)]
-    pub injections: InjectionLog,
+    pub injections: PrivateOutcome,
     /// `None` unless the nodes are programs.
     #[doc(hidden)]
     pub program: Option<Box<ProgramReport>>,
 }
 
+/// The results of a run that are not part of the library's interface.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct PrivateOutcome {
+    /// The log lists no faults and messages unless [`Scenario::records_injections`] is true.
+    pub(crate) log: InjectionLog,
+    pub(crate) partial_outages: PartialOutages,
+    pub(crate) caveats: Caveats,
+    /// True if operations succeeded, but clients tried no read.
+    pub(crate) has_only_writes: bool,
+    /// See [`Monitor::own_workload`](crate::monitor::Monitor::own_workload).
+    pub(crate) own_workload: Option<(&'static str, u64)>,
+    /// See [`Monitor::describe_blocked_work`](crate::monitor::Monitor::describe_blocked_work).
+    pub(crate) blocked_work: Option<String>,
+}
+
+impl Deref for PrivateOutcome {
+    type Target = InjectionLog;
+
+    fn deref(&self) -> &InjectionLog {
+        &self.log
+    }
+}
+
 impl Outcome {
+    pub(crate) fn private(&self) -> &PrivateOutcome {
+        &self.injections
+    }
+
+    pub(crate) fn private_mut(&mut self) -> &mut PrivateOutcome {
+        &mut self.injections
+    }
+
+    /// Lists [`Outcome::checks`] and then [`Outcome::not_judged`], each with its status.
+    pub fn list_checks(&self) -> impl Iterator<Item = (&CheckResult, CheckStatus)> {
+        let judged = self
+            .checks
+            .iter()
+            .map(|check| (check, CheckStatus::Judged(check.verdict)));
+        let others = self
+            .not_judged
+            .iter()
+            .map(|check| (check, CheckStatus::NotJudged));
+        judged.chain(others)
+    }
+
+    /// Returns `None` if the run does not have the check `name`.
+    pub fn status_of(&self, name: &str) -> Option<CheckStatus> {
+        let (_, status) = self.list_checks().find(|(check, _)| check.name == name)?;
+        Some(status)
+    }
+
     /// Returns the seed together with its forks, as the command line accepts it.
     pub fn forked_seed(&self) -> ForkedSeed {
         ForkedSeed::new(self.seed, &self.forks)
@@ -156,14 +208,35 @@ pub struct CheckResult {
     pub at: Option<SimTime>,
 }
 
+/// Says whether a check of a run has a verdict.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum CheckStatus {
+    /// The verdict counts towards that of the run.
+    Judged(Verdict),
+    /// The run gave the check nothing to judge. [`CheckResult::detail`] says why.
+    NotJudged,
+}
+
+impl CheckStatus {
+    /// The value of `status` in JSON: the name of the verdict, or `not-judged`.
+    pub fn name(self) -> &'static str {
+        match self {
+            CheckStatus::Judged(verdict) => verdict.name(),
+            CheckStatus::NotJudged => "not-judged",
+        }
+    }
+}
+
 impl CheckResult {
-    /// Returns false for the entries of [`Outcome::not_judged`]. Their verdict is `valid`, and
-    /// `detail` is the reason.
-    pub fn was_check_possible(&self) -> bool {
-        !self
-            .detail
-            .as_ref()
-            .is_some_and(|detail| detail.starts_with(NOT_JUDGED))
+    /// Creates an entry of [`Outcome::not_judged`], with the verdict that earlier programs expect.
+    pub(super) fn not_judged(name: &'static str, why: &str) -> Self {
+        CheckResult {
+            name,
+            verdict: Verdict::Valid,
+            detail: Some(format!("{NOT_JUDGED}{why}")),
+            at: None,
+        }
     }
 }
 

@@ -5,7 +5,7 @@ use super::cause::Cause;
 use super::liveness::{
     ClusterState, LivenessChecker, LivenessVerdict, explain_short_client_timeout,
 };
-use super::outcome::{CheckResult, LIVENESS, NOT_JUDGED};
+use super::outcome::{CheckResult, LIVENESS};
 use crate::base::{ClientId, NodeId, SimDuration, SimTime};
 use crate::check::Verdict;
 use crate::engine::ClusterView;
@@ -102,11 +102,10 @@ impl<'a> Cluster<'a> {
                 results.causes.push(cause);
             }
             LivenessVerdict::Undecided(why) | LivenessVerdict::Inconclusive(why) => {
-                let detail = Some(format!("{NOT_JUDGED}{why}; {last_write}"));
-                results.not_judged.push(CheckResult {
-                    detail,
-                    ..create_passed_check(LIVENESS)
-                });
+                let why = format!("{why}; {last_write}");
+                results
+                    .not_judged
+                    .push(CheckResult::not_judged(LIVENESS, &why));
             }
         }
     }

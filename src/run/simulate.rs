@@ -5,7 +5,8 @@ use std::fmt;
 use std::ops::Range;
 
 use super::accounts::{Accounts, DataDescription, EndedRun, Sharding};
-use super::consistency::{HistoryChecker, expect_valid_history};
+use super::caveats::Caveats;
+use super::consistency::{HistoryChecker, expect_valid_history, weigh_reads};
 use super::convergence::Convergence;
 use super::event_loop::{RunEnd, execute_run};
 use super::extra_time::ExtraTime;
@@ -15,14 +16,14 @@ use super::liveness::{LivenessChecker, has_scheduled_faults};
 use super::mistakes::check_admin_parser;
 use super::node_roles::NamedRole;
 use super::observer::RunObserver;
-use super::outcome::{CheckResult, EVIDENCE, LIMITS, LIVENESS, Measures, NOT_JUDGED, Outcome};
+use super::outcome::{CheckResult, EVIDENCE, LIMITS, LIVENESS, Measures, Outcome, PrivateOutcome};
 use super::panics::catch_panic_in_sweep;
 use super::program::ProgramReport;
 use super::recovery::{Cluster, RecoveryResults};
 use super::trace::Watcher;
 use crate::base::keys::Settings;
 use crate::base::{NodeId, Seed, SimDuration, SimTime};
-use crate::check::{ConsistencyPromise, Model, ModelName, SelectedModel, Verdict};
+use crate::check::{ConsistencyPromise, Model, ModelName, ReadEvidence, SelectedModel, Verdict};
 use crate::engine::{NodeConfig, World, WorldConfig};
 use crate::monitor::{LeaderTracker, Monitor};
 use crate::process::{Client, FinalState, Lineage, NoClient, Process};
@@ -398,6 +399,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         };
 
         observer.update_liveness();
+        observer.report_ends_of_faults(ended);
         observer.monitor.on_end(ended);
         let RunObserver {
             monitor,
@@ -431,6 +433,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             outages,
             outage_periods,
             shards,
+            partial_outages,
         } = data.take_accounts(&world, &run);
 
         let case = expect_valid_history(model.case(&history, all));
@@ -456,14 +459,18 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             checker.check_levels(&scenario.promises, &convergence.verdict, stopped);
         convergence.replace_cause(&mut causes);
 
+        let reads = ReadEvidence::of_objects(&case);
+        let without_reads = weigh_reads(reads, operations, &mut history_checks);
+        let has_only_writes = !without_reads.is_empty();
+
         let (isolation_checks, anomalies) = check_isolation(scenario, &history, &mut causes);
         history_checks.splice(..0, isolation_checks);
 
         let own_workload = monitor.own_workload();
-        let mut not_judged = recovery.not_judged;
+        let mut not_judged = [without_reads, recovery.not_judged].concat();
         if own_workload.is_some() && scenario.clients.clients == 0 {
             let open = history_checks.extract_if(.., |check| check.verdict == Verdict::Unknown);
-            not_judged.splice(..0, open.map(mark_as_without_clients));
+            not_judged.splice(..0, open.map(|check| mark_as_without_clients(&check)));
         }
 
         let measures = if is_complete {
@@ -504,6 +511,13 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             states: states.map(|states| states.reached).unwrap_or_default(),
             ..collect_figures(scenario, seed, &mut world, &monitor)
         };
+
+        let detour = world.find_longest_detour();
+        let caveats = Caveats::find(scenario, &outcome, detour, is_complete);
+        let private = outcome.private_mut();
+        private.caveats = caveats;
+        private.partial_outages = partial_outages;
+        private.has_only_writes = has_only_writes;
 
         if let Some(leaders) = leaders {
             add_missing_leader_figures(&leaders, &mut outcome);
@@ -653,10 +667,8 @@ fn check_final_state(
 }
 
 /// If only nodes run a workload, the checks of the history do not decide the verdict.
-fn mark_as_without_clients(mut check: CheckResult) -> CheckResult {
-    check.verdict = Verdict::Valid;
-    check.detail = Some(format!("{NOT_JUDGED}there are no clients"));
-    check
+fn mark_as_without_clients(check: &CheckResult) -> CheckResult {
+    CheckResult::not_judged(check.name, "there are no clients")
 }
 
 /// `limit` describes the limit that ended the run. Without a limit, a violation ended it.
@@ -691,7 +703,12 @@ fn collect_figures<P: Process, C: Client<P>>(
         protocol_counters: monitor.protocol_counters(),
         election: monitor.election(),
         unreached_moments: world.list_unreached_moments(),
-        injections: world.take_injections(),
+        injections: PrivateOutcome {
+            log: world.take_injections(),
+            own_workload: monitor.own_workload(),
+            blocked_work: monitor.describe_blocked_work(),
+            ..PrivateOutcome::default()
+        },
         ..Outcome::default()
     }
 }

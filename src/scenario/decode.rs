@@ -9,7 +9,7 @@ use toml::Spanned;
 use toml::de::{DeInteger, DeTable, DeValue};
 
 use super::diagnostics::{
-    MAX_KEPT, find_name_within_two_edits, find_similar_name, format_alternatives,
+    MAX_KEPT, find_name_within_two_edits, find_origin, find_similar_name, format_alternatives,
     point_to_related_key, quote_input, suggest_valid_names,
 };
 use super::pins::is_pin_section;
@@ -231,6 +231,13 @@ impl<'p> Decoder<'p> {
         });
 
         tables.collect()
+    }
+
+    /// Returns the settings of `table` together with its position.
+    pub(super) fn locate_settings(&self, table: &DecodedTable) -> Settings {
+        let mut settings = table.settings.clone();
+        settings.origin = Some(Arc::new(find_origin(self.sources, table.header.start)));
+        settings
     }
 
     pub(super) fn add_section_settings(&mut self, header: impl Into<String>, settings: Settings) {

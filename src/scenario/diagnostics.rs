@@ -6,6 +6,7 @@ use annotate_snippets::{AnnotationKind, Element, Level, Renderer, Snippet};
 
 use super::decode::Span;
 use super::sources::{ScenarioFiles, SourceFile};
+use crate::base::keys::Origin;
 pub(super) use crate::base::keys::quote_input;
 
 pub(super) const MAX_RENDERED: usize = 50;
@@ -93,6 +94,28 @@ pub struct LocatedError {
     pub message: String,
 }
 
+impl LocatedError {
+    pub(crate) fn at(Origin { path, line, column }: Origin, message: String) -> Self {
+        LocatedError {
+            path,
+            line,
+            column,
+            message,
+        }
+    }
+}
+
+pub(super) fn find_origin(sources: &ScenarioFiles, offset: usize) -> Origin {
+    let (file, line, start) = locate_line(sources, offset);
+    let at = floor_char_boundary(&file.text, offset - file.start);
+
+    Origin {
+        path: file.path.clone(),
+        line,
+        column: file.text[start..at].chars().count() + 1,
+    }
+}
+
 impl Diagnostics {
     pub(super) fn new(sources: ScenarioFiles, mut list: Vec<Diagnostic>) -> Self {
         list.sort_by_key(|problem| problem.span.start);
@@ -131,9 +154,6 @@ impl Diagnostics {
     /// Returns the errors with their files, lines and columns, for tools such as editors.
     pub fn problems(&self) -> Vec<LocatedError> {
         let problem = |problem: &Diagnostic| {
-            let (file, number, start) = locate_line(&self.sources, problem.span.start);
-            let at = floor_char_boundary(&file.text, problem.span.start - file.start);
-            let column = file.text[start..at].chars().count() + 1;
             let help = problem
                 .help
                 .iter()
@@ -141,12 +161,7 @@ impl Diagnostics {
                 .collect::<String>();
             let message = format!("{}: {}{help}", problem.title, problem.label);
 
-            LocatedError {
-                path: file.path.clone(),
-                line: number,
-                column,
-                message,
-            }
+            LocatedError::at(find_origin(&self.sources, problem.span.start), message)
         };
 
         self.list.iter().map(problem).collect()

@@ -268,7 +268,7 @@ impl<'p> Decoder<'p> {
         }
 
         for (section, table) in rest {
-            self.add_section_settings(format!("[{}]", section.name), table.settings.clone());
+            self.add_section_settings(format!("[{}]", section.name), self.locate_settings(table));
         }
 
         if let (Some(protocol), Some(own)) = (self.protocol, own) {

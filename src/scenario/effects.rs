@@ -168,6 +168,34 @@ impl<'a> Effects<'a> {
         self.require(has_spare_disk, otherwise, ["disk.bit_rot"]);
     }
 
+    /// Nodes obey `key` in `[[node_settings]]`, but the invariants assume the value of the cluster.
+    /// The problem is a conflict of the key with itself.
+    pub(crate) fn assume_value_of_cluster(&mut self, key: &'static str) {
+        let scenario = self.scenario();
+        let is_other_value = |own: (&str, _)| {
+            own.0 == key
+                && scenario
+                    .protocol_settings
+                    .iter()
+                    .all(|common| common != own)
+        };
+
+        if self
+            .scope
+            .table
+            .is_some_and(|table| table.changes.iter().any(is_other_value))
+        {
+            let message = format!(
+                "the checks assume the value in `[{}]` for all nodes, so runs can fail: set it there",
+                scenario.protocol
+            );
+            self.problems.push(KeyProblem {
+                has_no_effect: true,
+                ..KeyProblem::new(key, message).conflicting_with(key)
+            });
+        }
+    }
+
     /// The protocol ignores `keys` in `[[node_settings]]`.
     pub fn apply_to_cluster(&mut self, keys: impl IntoIterator<Item = &'static str>) {
         let section = &self.scenario().protocol;
@@ -240,7 +268,14 @@ impl<'a> Effects<'a> {
 
     /// Returns true if some seed can send one of the admin commands `names`.
     pub fn may_send(&self, names: &[&str]) -> bool {
-        let Scenario { faults, swarm, .. } = self.scenario();
+        self.scenario().may_send(names)
+    }
+}
+
+impl Scenario {
+    /// Returns true if some seed can send one of the admin commands `names`.
+    pub(crate) fn may_send(&self, names: &[&str]) -> bool {
+        let Scenario { faults, swarm, .. } = self;
         let is_scheduled = faults.iter().any(|fault| match &fault.action {
             Action::Admin { command, .. } => command
                 .split_whitespace()

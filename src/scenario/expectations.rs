@@ -16,6 +16,10 @@ use crate::engine::COUNTERS;
 #[doc(hidden)]
 pub const VERDICTS: [&str; 3] = ["valid", "invalid", "unknown"];
 
+/// Once its bug is fixed, a shrunk run can be too short for the verdict `valid`.
+pub(crate) const NO_VIOLATION: &str = "no-violation";
+const EXPECTED_VERDICTS: &[&str] = crate::concat_slices![&VERDICTS, &[NO_VIOLATION]];
+
 #[doc(hidden)]
 pub const EXPECT: Section = Section {
     name: "expect",
@@ -33,8 +37,9 @@ settings! {
     #[non_exhaustive]
     pub struct ExpectationSettings {
         /// Expected verdict of every run. If `check` is set, the verdict applies only to that
-        /// check.
-        pub verdict: Option<String> = None, KeyKind::Choice(&VERDICTS);
+        /// check. `no-violation` accepts a run in which no check is invalid and no limit was
+        /// reached, even if it had nothing to judge.
+        pub verdict: Option<String> = None, KeyKind::Choice(EXPECTED_VERDICTS);
         /// Verdict, fault or other event that must occur in at least one run of a sweep.
         pub sometimes: Option<String> = None, KeyKind::Name(ScenarioItem::Observation);
         /// Nodes on which the event in `sometimes` must occur, such as "leader", [0, 1] or
@@ -54,7 +59,7 @@ settings! {
 /// The verdict that every run of a scenario must have.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ExpectedVerdict {
-    /// `valid`, `invalid` or `unknown`.
+    /// `valid`, `invalid`, `unknown` or `no-violation`.
     pub verdict: String,
     /// The check that must have the verdict. `None` means that the verdict applies to the whole
     /// run.
@@ -291,7 +296,11 @@ impl Decoder<'_> {
                 continue;
             };
 
-            let is_other_verdict = VERDICTS.contains(&sight.as_str()) && sight != expect.verdict;
+            let is_other_verdict = if expect.verdict == NO_VIOLATION {
+                sight == "invalid"
+            } else {
+                VERDICTS.contains(&sight.as_str()) && sight != expect.verdict
+            };
             if is_other_verdict && table.settings.text("check") == expect.check {
                 let label = format!("every run is expected to be {}", expect.verdict);
                 self.add_error(

@@ -45,7 +45,7 @@ impl Decoder<'_> {
                 self.reject_wait_for_previous_fault(&decoded);
             }
 
-            let mut settings = decoded.settings.clone();
+            let mut settings = self.locate_settings(&decoded);
             settings.insert_setting("kind", SettingValue::Text(fault.action.kind().to_owned()));
             self.add_section_settings("[[faults]]", settings);
             triggers.extend(FaultTrigger::from_settings(&faults, &decoded.settings));

@@ -68,6 +68,7 @@ pub use diagnostics::{
     Diagnostic, Diagnostics, LocatedError, find_name_within_two_edits, find_similar_name,
 };
 pub use effects::{EffectScope, Effects};
+pub(crate) use expectations::NO_VIOLATION;
 pub use expectations::{
     ExpectationSettings, ExpectedEvent, ExpectedVerdict, OBSERVATIONS, RequiredEvent,
 };

@@ -19,7 +19,8 @@ pub(super) fn declare_effects_of_sections(effects: &mut Effects<'_>, protocol: &
 const MIX: [&str; 3] = ["clients.reads", "clients.writes", "clients.cas"];
 
 /// Protocols can use `keys` and `timeout` even without clients.
-const WORKLOAD: [&str; 12] = [
+const WORKLOAD: [&str; 13] = [
+    "clients.serving_nodes_only",
     "clients.rate",
     "clients.arrivals",
     "clients.in_flight",

@@ -8,7 +8,7 @@ use super::decode::{Span, Value};
 use super::diagnostics::{MAX_RENDERED, is_invisible};
 use super::sources::SourceFile;
 use super::{Diagnostic, ProtocolSpec, SectionRepetition, list_sections, sections};
-use crate::base::keys::KeyKind;
+use crate::base::keys::{KeyKind, quote_for_toml};
 use crate::faults::{SECTION as FAULTS, list_schedulable_fault_kinds};
 use crate::workload::SECTION as CLIENTS;
 
@@ -130,7 +130,7 @@ fn explain_missing_quotes(text: &str, error: &Error, protocols: &[ProtocolSpec])
         return None;
     }
 
-    let mut help = format!("text needs quotes: {word:?}");
+    let mut help = format!("text needs quotes: {}", quote_for_toml(word));
     if let Some((key, kind)) = find_key_before_value(text.get(..span.start)?, protocols) {
         let is_number = matches!(
             kind,

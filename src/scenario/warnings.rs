@@ -32,7 +32,11 @@ pub(super) struct Warnings {
 
 impl Warnings {
     fn add(&mut self, span: Span, subject: &str, reason: &str) {
-        let warning = Diagnostic::new(span.clone(), format!("{subject} has no effect"), reason);
+        self.add_with_title(span, format!("{subject} has no effect"), reason);
+    }
+
+    fn add_with_title(&mut self, span: Span, title: String, reason: &str) {
+        let warning = Diagnostic::new(span.clone(), title, reason);
         self.by_offset.entry(span.start).or_insert(warning);
     }
 
@@ -116,6 +120,7 @@ impl<'p> Decoder<'p> {
         }
 
         self.warn_about_node_settings(scenario, &mut warnings);
+        self.warn_about_overridden_keys(scenario, &mut warnings);
         self.warn_about_links(scenario, &mut warnings);
         self.warn_about_late_faults(scenario, &mut warnings);
         self.warn_about_swarm_faults(scenario, &mut warnings);
@@ -280,7 +285,45 @@ impl<'p> Decoder<'p> {
                 if let Some(set) = written.get_ref().get("set")
                     && let Some(span) = locate_key(set, problem.key)
                 {
-                    warnings.add(span, &format!("`{}`", problem.key), &problem.message);
+                    let title = match problem.against {
+                        Some(key) if key == problem.key => {
+                            format!("`{key}` belongs to the cluster")
+                        }
+                        _ => format!("`{}` has no effect", problem.key),
+                    };
+                    warnings.add_with_title(span, title, &problem.message);
+                }
+            }
+        }
+    }
+
+    fn warn_about_overridden_keys(&self, scenario: &Scenario, warnings: &mut Warnings) {
+        let all = &scenario.node_settings;
+        let from_start = all.iter().filter(|table| table.since == SimTime::ZERO);
+        let covered: BTreeSet<NodeId> = from_start
+            .flat_map(|table| list_selected_nodes(&table.nodes, scenario.nodes))
+            .collect();
+        if all.is_empty() || covered.len() < scenario.nodes as usize {
+            return;
+        }
+
+        for (key, common) in scenario.protocol_settings.iter() {
+            let is_replaced = |table: &NodeSettings| {
+                find_value(&table.changes, key).is_some_and(|own| own != common)
+                    && self
+                        .find_unused_protocol_settings(scenario, Some(table))
+                        .iter()
+                        .all(|problem| problem.key != key)
+            };
+
+            if all.iter().all(is_replaced) {
+                for span in self.locate_setting(scenario, key) {
+                    let subject = format!("`{}.{key}`", scenario.protocol);
+                    warnings.add(
+                        span,
+                        &subject,
+                        "`[[node_settings]]` replaces it on every node",
+                    );
                 }
             }
         }

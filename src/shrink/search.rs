@@ -316,7 +316,7 @@ impl<'a> Search<'a> {
             ..scenario.clone()
         };
         self.run(&scenario, seed, u64::MAX)
-            .map(|outcome| outcome.injections)
+            .map(|outcome| outcome.injections.log)
             .unwrap_or_default()
     }
 

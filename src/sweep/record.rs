@@ -12,7 +12,7 @@ use crate::history::OutcomeCounts;
 use crate::monitor::{Election, ProtocolEvents};
 use crate::report::RunResults;
 use crate::report::figures::{
-    OptionalFigure, RunFigures, list_unreported_figures, name_counter_column,
+    ColumnBlock, OptionalFigure, RunFigures, list_unreported_figures, name_counter_column,
 };
 use crate::report::measures::{COLUMNS, RunMeasurements, collect_measured_values};
 use crate::run::{Cause, Outcome, PANIC};
@@ -146,23 +146,39 @@ impl Record {
 
     /// Returns the heading for the rows of [`Self::row`].
     pub fn format_table_heading() -> String {
-        format!(
-            "{},{COUNTERS_COLUMN}",
-            Self::format_heading_with_counters(&[])
-        )
+        Self::format_heading(vec![COUNTERS_COLUMN.to_owned()])
+    }
+
+    /// Lists the headings of shards, of this and of all earlier releases.
+    pub(crate) fn list_known_headings() -> [String; 3] {
+        [
+            Self::format_table_heading(),
+            format!(
+                "{},{COUNTERS_COLUMN}",
+                Self::format_heading_before_counters()
+            ),
+            Self::format_earlier_heading(),
+        ]
     }
 
     /// Returns the heading of `sweep.csv`, which has a column for each of the protocol's
     /// `counters`.
     pub(crate) fn format_heading_with_counters(counters: &[String]) -> String {
+        let name_column = |name: &String| quote_cell(&name_counter_column(name)).into_owned();
+        Self::format_heading(counters.iter().map(name_column).collect())
+    }
+
+    fn format_heading(counter_columns: Vec<String>) -> String {
+        let mut names = vec![Self::format_heading_before_counters()];
+        names.extend(counter_columns);
+        names.extend(RunFigures::list_column_names(ColumnBlock::AfterCounters));
+        names.join(",")
+    }
+
+    fn format_heading_before_counters() -> String {
         let mut names = vec![Self::format_earlier_heading()];
         names.extend(FAILURE_COLUMNS.map(str::to_owned));
-        names.extend(RunFigures::list_column_names());
-        names.extend(
-            counters
-                .iter()
-                .map(|name| quote_cell(&name_counter_column(name)).into_owned()),
-        );
+        names.extend(RunFigures::list_column_names(ColumnBlock::BeforeCounters));
         names.join(",")
     }
 
@@ -180,15 +196,19 @@ impl Record {
     /// Formats the record as one line of CSV, without a line break. [`Self::parse`] reads it again.
     pub fn row(&self) -> String {
         let counters = serde_json::json!(self.figures.protocol_counters).to_string();
-        format!(
-            "{},{}",
-            self.format_row_with_counters(&[]),
-            quote_cell(&counters)
-        )
+        self.format_row(&format!(",{}", quote_cell(&counters)))
     }
 
     /// Returns a row for the heading of [`Self::format_heading_with_counters`].
     pub(crate) fn format_row_with_counters(&self, counters: &[String]) -> String {
+        let values = counters
+            .iter()
+            .map(|name| self.figures.find_protocol_counter(name));
+        self.format_row(&format_numbers(values))
+    }
+
+    /// Each cell in `counters` begins with a comma.
+    fn format_row(&self, counters: &str) -> String {
         let Record {
             verdict,
             failing_check,
@@ -233,16 +253,17 @@ impl Record {
         row += &format!(",{}", quote_cell(&self.failure_kind));
         row += &format_numbers([self.violation_time.map(SimTime::as_ns)]);
 
-        for cell in self.figures.format_cells() {
+        for cell in self.figures.format_cells(ColumnBlock::BeforeCounters) {
             row.push(',');
             row += &quote_cell(&cell);
         }
 
-        row + &format_numbers(
-            counters
-                .iter()
-                .map(|name| self.figures.find_protocol_counter(name)),
-        )
+        row += counters;
+        row.push(',');
+        row + &self
+            .figures
+            .format_cells(ColumnBlock::AfterCounters)
+            .join(",")
     }
 
     /// Reads a row of this or an earlier release. A row of `sweep.csv` does not name the counters
@@ -258,9 +279,23 @@ impl Record {
 
         cells.next()?.clone_into(&mut record.failure_kind);
         record.violation_time = parse_number(cells.next()?)?.map(SimTime::from_ns);
-        record.figures = RunFigures::parse_cells(&mut cells)?;
+        record.figures = record
+            .figures
+            .with_cells(ColumnBlock::BeforeCounters, &mut cells)?;
 
-        if let Some(counters) = cells.next()
+        // A row of an earlier release ends with counters, which lack the decimals of a duration.
+        let mut rest: Vec<&str> = cells.collect();
+        let block = ColumnBlock::AfterCounters;
+        if let Some(first) = rest.len().checked_sub(block.range().len())
+            && let Some(figures) = record
+                .figures
+                .with_cells(block, &mut rest[first..].iter().copied())
+        {
+            record.figures = figures;
+            rest.truncate(first);
+        }
+
+        if let Some(counters) = rest.first()
             && parse_number(counters).is_none()
         {
             record.figures.protocol_counters = serde_json::from_str(counters).ok()?;
@@ -599,13 +634,15 @@ mod tests {
         let record = create_test_record(&[5], vec![], 0, "");
         let counters = ["failovers", "absent"].map(str::to_owned);
         let row = record.format_row_with_counters(&counters);
-        assert!(row.ends_with(",5,"), "{row}");
-
         let heading = Record::format_heading_with_counters(&counters);
-        assert!(
-            heading.ends_with(",protocol_counters_failovers,protocol_counters_absent"),
-            "{heading}"
-        );
+
+        let table = format!("{heading}\n{row}");
+        let mut reader = csv::Reader::from_reader(table.as_bytes());
+        let cells: std::collections::BTreeMap<String, String> =
+            reader.deserialize().next().unwrap().unwrap();
+
+        assert_eq!(cells["protocol_counters_failovers"], "5");
+        assert_eq!(cells["protocol_counters_absent"], "");
         assert_eq!(
             Record::parse(&row).unwrap().figures.values,
             record.figures.values

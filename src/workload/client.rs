@@ -42,6 +42,8 @@ pub struct ServiceClient<S> {
     next_number: u32,
     /// Process numbers without a pending operation, for reuse by later operations.
     free_processes: Vec<u32>,
+    /// The largest [`Lane::detour`] of an operation.
+    longest_detour: SimDuration,
 }
 
 #[derive(Clone, Debug)]
@@ -49,6 +51,8 @@ struct ClientSetup<S> {
     service: S,
     config: WorkloadConfig,
     nodes: u32,
+    /// The nodes from this id on never serve an operation.
+    serving_nodes: u32,
 }
 
 /// The timer `NEXT` starts an operation. Each concurrent operation has its own timers `RETRY` and
@@ -104,7 +108,11 @@ impl<P: Process, S: Service<P>> Client<P> for ServiceClient<S> {
                 lane.has_sent = false;
                 let retry = self.setup.config.retry.as_ns();
                 let wait = ctx.random().between(retry / 8, retry / 4).max(1);
-                ctx.set_timer(lane.calculate_timer_id(RETRY), SimDuration::from_ns(wait));
+                let wait = SimDuration::from_ns(wait);
+                ctx.set_timer(lane.calculate_timer_id(RETRY), wait);
+
+                let detour = lane.count_wait(from, wait, &self.setup);
+                self.longest_detour = self.longest_detour.max(detour);
             }
         }
     }
@@ -135,9 +143,15 @@ impl<P: Process, S: Service<P>> Client<P> for ServiceClient<S> {
 
         self.router.end_balanced_request(lane, ctx.now());
         if lane.has_sent {
+            let detour = lane.count_wait(lane.route.node, self.setup.config.retry, &self.setup);
+            self.longest_detour = self.longest_detour.max(detour);
             lane.choose_next_node(self.setup.nodes);
         }
         lane.send(&self.setup, ctx);
+    }
+
+    fn longest_detour(&self) -> SimDuration {
+        self.longest_detour
     }
 
     fn on_extra_time(&mut self, ctx: &mut ClientContext<P>) {
@@ -163,6 +177,7 @@ impl<S> ServiceClient<S> {
             service,
             config: config.clone(),
             nodes,
+            serving_nodes: nodes,
         };
 
         let client = |(client, generator): (u32, Generator)| ServiceClient {
@@ -179,12 +194,18 @@ impl<S> ServiceClient<S> {
             waiting: VecDeque::new(),
             next_number: client,
             free_processes: Vec::new(),
+            longest_detour: SimDuration::ZERO,
         };
 
         (0..)
             .zip(Generator::create_generators(config))
             .map(client)
             .collect()
+    }
+
+    /// Declares that only the nodes with ids below `nodes` ever serve an operation.
+    pub(crate) fn set_serving_nodes(&mut self, nodes: u32) {
+        self.setup.serving_nodes = nodes;
     }
 
     /// Replaces [`Client::start`] for a client that first waits for its service. An open loop
@@ -463,6 +484,9 @@ struct Lane {
     /// The client counts redirects, because two nodes may redirect requests to each other.
     redirects: u32,
     has_sent: bool,
+    /// The time that the operation has waited for or after nodes that never serve, since it last
+    /// waited because of another node.
+    detour: SimDuration,
     /// The node that gets the first request, if the operation is a probe.
     probed: Option<NodeId>,
     /// The first request of the operation, while the load balancer counts it as outstanding.
@@ -495,6 +519,7 @@ impl Lane {
         );
         self.operation = Some(operation);
         self.sequence += 1;
+        self.detour = SimDuration::ZERO;
         self.request = RequestId::from_lane_and_number(self.index, request_number);
         self.route = router.start(setup.service.can_any_node_serve(operation), ctx.now());
 
@@ -538,6 +563,21 @@ impl Lane {
         ctx.send(self.route.node, self.request, request);
         self.has_sent = true;
         ctx.set_timer(self.calculate_timer_id(RETRY), setup.config.retry);
+    }
+
+    /// The operation waits because `node` has not served it. Returns its detour.
+    fn count_wait<S>(
+        &mut self,
+        node: NodeId,
+        wait: SimDuration,
+        setup: &ClientSetup<S>,
+    ) -> SimDuration {
+        self.detour = if node.0 < setup.serving_nodes {
+            SimDuration::ZERO
+        } else {
+            self.detour + wait
+        };
+        self.detour.min(setup.config.timeout)
     }
 
     fn choose_next_node(&mut self, nodes: u32) {

@@ -20,7 +20,8 @@ pub const SECTION: Section = Section {
         WorkloadConfig::KEYS,
         CalmWorkload::KEYS,
         ProbeSettings::KEYS,
-        ClientBalancing::KEYS
+        ClientBalancing::KEYS,
+        NodeChoice::KEYS
     ],
 };
 
@@ -121,6 +122,18 @@ settings! {
 
     /// Reads `[clients]`.
     pub fn from_settings(settings: &Settings) -> Self;
+}
+
+settings! {
+    /// Selects the nodes that clients know.
+    pub(crate) struct NodeChoice {
+        /// If true, the clients of built-in protocols never ask a node that cannot serve them: a
+        /// supervisor, an acceptor that is no proposer, or a spare node that no admin command can
+        /// add. Otherwise, clients try these nodes too, and wait after each refusal. The default is
+        /// false.
+        pub(crate) serving_nodes_only: Option<bool> = None, KeyKind::Bool;
+    }
+    pub(crate) fn from_settings(settings: &Settings) -> Self;
 }
 
 settings! {

@@ -17,8 +17,8 @@ mod transactions;
 
 pub use arrivals::{ArrivalPattern, OpenLoop, OperationSchedule, Rate};
 pub use client::ServiceClient;
-pub(crate) use config::ProbeSettings;
 pub use config::{Ask, CalmWorkload, Mix, SECTION, WorkloadConfig};
+pub(crate) use config::{NodeChoice, ProbeSettings};
 pub use generator::Generator;
 pub(crate) use maelstrom::{
     ClientAccount, MaelstromConfig, MaelstromWorkload, MessageCounts, NeighbourLayout,

@@ -337,8 +337,9 @@ fn comparison_shows_the_outage_of_one_shard() {
     );
 
     let run = folder.atropos("run dead.toml#rf1").out;
-    let sentence = " An outage of writes and reads lasted to the end of the run.";
-    assert!(find_closing_sentence(&run).ends_with(sentence), "{run}");
+    let sentence = " An outage of writes and reads lasted to the end of the run. Longest outage \
+                    of a key: at least 69.975s to the end of the run (5 of 20 keys);";
+    assert!(find_closing_sentence(&run).contains(sentence), "{run}");
 }
 
 #[test]

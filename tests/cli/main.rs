@@ -4,6 +4,7 @@
 mod support;
 
 mod broken;
+mod cases;
 mod compare;
 mod embedded_scenarios;
 mod figures;

@@ -117,9 +117,10 @@ fn run_prints_timeline_summary_and_verdict() {
 
     let sweep = folder.atropos("run cut.toml --seeds 0..3").with(0);
     assert!(
-        sweep
-            .out
-            .contains("\n\nNo violation in 3 seeds.\n\nverdict  valid\n"),
+        sweep.out.contains(
+            "\n\nNo violation in 3 seeds. Longest outage of a key: 447.435ms (2 of 2 keys); \
+             of a client: 447.435ms (5 of 5 clients).\n\nverdict  valid\n"
+        ),
         "{}",
         sweep.out
     );

@@ -142,7 +142,7 @@ const CONDITIONS: &[(&str, &str, &str)] = &[
     ("raft", "swarm.strength=0.5", "swarm.chance=0.5"),
     (
         "raft",
-        "node_settings=[{set={pre_vote=false}}]",
+        "node_settings=[{nodes=[0],set={pre_vote=false}}]",
         "raft.pre_vote=true",
     ),
     (

@@ -157,6 +157,7 @@ fn trace_marks_the_end_of_link_and_clock_faults() {
         "2300 over [n1] drift_clock slow by 1000 ppm",
         "2400 over [n2] stop_clock",
         "3000 fault [n0] slow_disk, for 500ms",
+        "3500 over [n0] slow_disk",
         "3500 fault [] slow_link all -> all: 1ms longer",
     ];
 

@@ -120,12 +120,7 @@ fn compare_outages_with_oracle(scenario: &Scenario, outcome: &Outcome) {
         .unwrap();
 
     let account = outcome.outages.unwrap();
-    let limits = Limits {
-        min_duration: account.min_duration.as_ns(),
-        since: account.since.as_ns(),
-        run_end: outcome.ended.as_ns(),
-        has_stopped_clients: scenario.end_of_workload() < outcome.ended,
-    };
+    let limits = Limits::of_run(scenario, outcome);
 
     for (summary, of_reads) in [(account.reads, true), (account.writes, false)] {
         let Some(OutageSummary {

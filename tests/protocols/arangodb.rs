@@ -4,7 +4,7 @@ use atropos::base::{Seed, SimDuration, SimTime};
 use atropos::check::Verdict;
 use atropos::registry;
 use atropos::report::Latencies;
-use atropos::run::{CheckResult, Outcome, TraceLine, Watcher};
+use atropos::run::{Outcome, TraceLine, Watcher};
 use atropos::scenario::{Scenario, Source, read};
 
 use crate::shipped;
@@ -580,8 +580,7 @@ fn coordinator_shuts_down_without_the_agency() {
             "{settings}"
         );
 
-        let liveness = run.checks.iter().find(|check| check.name == "liveness");
-        let is_judged = liveness.is_some_and(CheckResult::was_check_possible);
+        let is_judged = run.was_liveness_checked();
         assert_eq!(is_judged, serves_again, "{settings}");
     }
 }

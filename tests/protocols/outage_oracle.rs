@@ -3,12 +3,27 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use atropos::run::Outcome;
+use atropos::scenario::Scenario;
+
 /// Times are in nanoseconds.
 pub(crate) struct Limits {
     pub(crate) min_duration: u64,
     pub(crate) since: u64,
     pub(crate) run_end: u64,
     pub(crate) has_stopped_clients: bool,
+}
+
+impl Limits {
+    pub(crate) fn of_run(scenario: &Scenario, outcome: &Outcome) -> Self {
+        let account = outcome.outages.unwrap();
+        Limits {
+            min_duration: account.min_duration.as_ns(),
+            since: account.since.as_ns(),
+            run_end: outcome.ended.as_ns(),
+            has_stopped_clients: scenario.end_of_workload() < outcome.ended,
+        }
+    }
 }
 
 #[derive(PartialEq, Debug)]
@@ -20,20 +35,21 @@ pub(crate) struct Summary {
     pub(crate) keys: u64,
 }
 
-struct Row {
-    is_read: bool,
+#[derive(Clone)]
+pub(crate) struct Row {
+    pub(crate) is_read: bool,
     key: String,
     shard: String,
-    invoked: u64,
-    ended: u64,
-    is_answered: bool,
+    pub(crate) invoked: u64,
+    pub(crate) ended: u64,
+    pub(crate) is_answered: bool,
     is_delayed: bool,
 }
 
-struct Outage {
-    start: u64,
-    end: u64,
-    is_ongoing: bool,
+pub(crate) struct Outage {
+    pub(crate) start: u64,
+    pub(crate) end: u64,
+    pub(crate) is_ongoing: bool,
 }
 
 pub(crate) fn summarize(table: &[u8], limits: &Limits, of_reads: bool) -> Summary {
@@ -122,13 +138,21 @@ pub(crate) fn summarize(table: &[u8], limits: &Limits, of_reads: bool) -> Summar
 fn parse_rows(table: &[u8], limits: &Limits) -> Vec<Row> {
     let mut rows = Vec::new();
     for fields in csv::Reader::from_reader(table).deserialize::<BTreeMap<String, String>>() {
-        let fields = fields.unwrap();
+        rows.push(Row::parse(&fields.unwrap(), limits));
+    }
+
+    rows
+}
+
+impl Row {
+    pub(crate) fn parse(fields: &BTreeMap<String, String>, limits: &Limits) -> Self {
         let invoked = fields["invoke_ns"].parse().unwrap();
         let returned = fields["return_ns"].parse().ok();
         let ended = returned.unwrap_or(limits.run_end.max(invoked));
         let is_answered =
             fields["outcome"] == "ok" || fields["outcome"] == "fail" && fields["f"] == "cas";
-        rows.push(Row {
+
+        Row {
             is_read: fields["f"] == "read",
             key: fields["key"].clone(),
             shard: fields.get("shard").cloned().unwrap_or_default(),
@@ -137,15 +161,38 @@ fn parse_rows(table: &[u8], limits: &Limits) -> Vec<Row> {
             is_answered,
             is_delayed: returned.is_some() && !is_answered
                 || ended - invoked >= limits.min_duration,
-        });
+        }
     }
+}
 
-    rows
+fn list_outages(rows: &[&Row], all: &[Row], shard: Option<&str>, limits: &Limits) -> Vec<Outage> {
+    let is_other = |row: &&Row| {
+        rows.first().is_some_and(|own| own.is_read != row.is_read)
+            && shard.is_none_or(|own| row.shard == own)
+    };
+    let others: Vec<&Row> = all.iter().filter(is_other).collect();
+    slice_run(rows, &others, all, usize::MAX, limits)
+}
+
+/// `others` are the further operations of the same key or client.
+pub(crate) fn list_outages_of_subject(
+    rows: &[&Row],
+    others: &[&Row],
+    all: &[Row],
+    limits: &Limits,
+) -> Vec<Outage> {
+    slice_run(rows, others, all, 5, limits)
 }
 
 /// Cuts the run at each invocation and each end, and asks for each slice whether an operation
-/// waited in it.
-fn list_outages(rows: &[&Row], all: &[Row], shard: Option<&str>, limits: &Limits) -> Vec<Outage> {
+/// waited in it. No pause ends an outage of `lasting` waits.
+fn slice_run(
+    rows: &[&Row],
+    others: &[&Row],
+    all: &[Row],
+    lasting: usize,
+    limits: &Limits,
+) -> Vec<Outage> {
     let mut times: Vec<u64> = rows
         .iter()
         .flat_map(|row| [row.invoked, row.ended])
@@ -187,11 +234,18 @@ fn list_outages(rows: &[&Row], all: &[Row], shard: Option<&str>, limits: &Limits
             .map(|[start, end]| end - start)
             .sum::<u64>()
             .max(1_000_000_000);
+        let waits = 1 + slices
+            .windows(2)
+            .filter(|pair| pair[0][1] < pair[1][0])
+            .count();
         let mut groups: Vec<Vec<[u64; 2]>> = Vec::new();
 
         for slice in slices {
-            let continues =
-                |end| slice[0] <= end + max_pause || !has_answer(&everything, end, slice[0]);
+            let continues = |end| {
+                waits >= lasting
+                    || slice[0] <= end + max_pause
+                    || !has_answer(&everything, end, slice[0])
+            };
             match groups
                 .last_mut()
                 .filter(|group| continues(group.last().unwrap()[1]))
@@ -204,10 +258,6 @@ fn list_outages(rows: &[&Row], all: &[Row], shard: Option<&str>, limits: &Limits
         for group in groups {
             let start = group[0][0];
             let end = group.last().unwrap()[1];
-            let is_other = |row: &&Row| {
-                row.is_read != rows[0].is_read && shard.is_none_or(|own| row.shard == own)
-            };
-            let others: Vec<&Row> = all.iter().filter(is_other).collect();
             let delays: Vec<[u64; 2]> = all
                 .iter()
                 .filter(|row| row.is_delayed)
@@ -224,7 +274,7 @@ fn list_outages(rows: &[&Row], all: &[Row], shard: Option<&str>, limits: &Limits
             let seems_dead = limits.run_end <= end + find_usual_pause(&group)
                 && limits.run_end
                     <= delays.iter().map(|[_, to]| *to).max().unwrap() + find_usual_pause(&during)
-                && (has_answer(&others, start, end) || !has_answer(&others, end, u64::MAX));
+                && (has_answer(others, start, end) || !has_answer(others, end, u64::MAX));
             let has_recovered = limits.has_stopped_clients
                 && all.iter().any(|late| {
                     let is_earlier = |row: &Row| row.is_answered || row.ended < late.ended;
@@ -246,7 +296,7 @@ fn list_outages(rows: &[&Row], all: &[Row], shard: Option<&str>, limits: &Limits
     outages
 }
 
-fn has_answer(rows: &[&Row], after: u64, until: u64) -> bool {
+pub(crate) fn has_answer(rows: &[&Row], after: u64, until: u64) -> bool {
     rows.iter()
         .any(|row| row.is_answered && after < row.ended && row.ended <= until)
 }

@@ -47,6 +47,7 @@ pub use text::{
     DURATION_UNITS, format_duration_limit, format_exact_duration, parse_duration, shorten_text,
 };
 pub(crate) use text::{quote_for_toml, quote_input};
+pub(crate) use value::Origin;
 pub use value::{KeyProblem, ReferencedFile, SettingValue, Settings};
 
 /// Declares a TOML table of a scenario file, with all keys that the table accepts.

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use toml_writer::{ToTomlValue, TomlStringBuilder};
+
 use super::{MomentCondition, SettingValue, Target};
 use crate::base::{Latency, NodeId, Probability, SimDuration, SimTime};
 
@@ -121,9 +123,9 @@ pub fn format_duration_limit(duration: SimDuration) -> String {
     }
 }
 
-/// Unlike Rust's escapes, those of JSON are valid in TOML.
+/// Returns a TOML string in one line and in double quotes.
 pub(crate) fn quote_for_toml(text: &str) -> String {
-    serde_json::Value::from(text).to_string()
+    TomlStringBuilder::new(text).as_basic().to_toml_value()
 }
 
 impl fmt::Display for SettingValue {
@@ -136,8 +138,8 @@ impl fmt::Display for SettingValue {
             SettingValue::Probability(chance) => write!(f, "{:?}", chance.as_f64()),
             SettingValue::Float(number) => write!(f, "{number:?}"),
             SettingValue::Bool(truth) => write!(f, "{truth}"),
-            SettingValue::Text(text) => write!(f, "{text:?}"),
-            SettingValue::File(file) => write!(f, "{:?}", file.name),
+            SettingValue::Text(text) => f.write_str(&quote_for_toml(text)),
+            SettingValue::File(file) => f.write_str(&quote_for_toml(&file.name)),
             SettingValue::Program(file) => f.write_str(&quote_for_toml(&file.name)),
             SettingValue::Texts(texts) => {
                 let quoted: Vec<String> = texts.iter().map(|text| quote_for_toml(text)).collect();
@@ -155,7 +157,7 @@ impl fmt::Display for SettingValue {
             SettingValue::Target(target @ (Target::Nodes(_) | Target::Some(_))) => {
                 write!(f, "{target}")
             }
-            SettingValue::Target(target) => write!(f, "\"{target}\""),
+            SettingValue::Target(target) => f.write_str(&quote_for_toml(&target.to_string())),
             SettingValue::TargetPair(pair) => {
                 let [one, other] = pair.clone().map(SettingValue::Target);
                 write!(f, "[{one}, {other}]")
@@ -195,7 +197,7 @@ fn format_moment_condition(f: &mut fmt::Formatter<'_>, condition: &MomentConditi
         chance,
         since,
     } = condition;
-    write!(f, "{{ moment = {moment:?}")?;
+    write!(f, "{{ moment = {}", quote_for_toml(moment))?;
 
     if *since > SimTime::ZERO {
         write!(
@@ -246,7 +248,9 @@ fn format_latency(f: &mut fmt::Formatter<'_>, latency: &Latency) -> fmt::Result 
                 text(*min)
             )
         }
-        Latency::Empirical(samples) => write!(f, "{{ empirical = {:?} }}", samples.source),
+        Latency::Empirical(samples) => {
+            write!(f, "{{ empirical = {} }}", quote_for_toml(&samples.source))
+        }
     }
 }
 

@@ -1,5 +1,7 @@
 //! The parsed values of a scenario section.
 
+use std::sync::Arc;
+
 use super::used_names::{NameUse, record_used_name};
 use super::{MomentCondition, ProgramFile, Target, format_exact_duration};
 use crate::base::{Digest, ForkedSeed, Latency, NodeId, Probability, Seed, SimDuration};
@@ -83,6 +85,16 @@ pub struct Settings {
     /// True if these are the values of a protocol's section. Reading an undeclared key of this
     /// section is a mistake in the protocol.
     belongs_to_protocol: bool,
+    /// Where the user wrote the table, for the warnings of a run. Comparisons ignore it.
+    pub(crate) origin: Option<Arc<Origin>>,
+}
+
+/// A position in a scenario file. Lines and columns count from 1.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct Origin {
+    pub(crate) path: String,
+    pub(crate) line: usize,
+    pub(crate) column: usize,
 }
 
 #[derive(Clone, PartialEq, Debug)]
@@ -233,7 +245,7 @@ impl Settings {
 
         Settings {
             values,
-            belongs_to_protocol: false,
+            ..Settings::default()
         }
     }
 

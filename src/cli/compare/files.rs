@@ -13,7 +13,7 @@ use crate::compare::{
     MeasureId, create_html_page, draw_comparison_charts,
 };
 use crate::monitor::ProtocolEvents;
-use crate::report::figures::{FIGURES, FigureUnit, RunFigures, name_counter_column};
+use crate::report::figures::{ColumnBlock, FIGURES, FigureUnit, RunFigures, name_counter_column};
 use crate::report::{FileBatch, FileError};
 
 const JSON_FILE: &str = "compare.json";
@@ -176,7 +176,7 @@ fn list_means_of_other_figures(contestant: &ContestantResults) -> Vec<(String, f
 /// The measures come first. The figures and the counters of the protocols have the cells of
 /// `sweep.csv`.
 fn write_table_of_runs(comparison: &Comparison, out: &mut impl Write) -> io::Result<()> {
-    let figures: Vec<String> = RunFigures::list_column_names().collect();
+    let figures = RunFigures::list_column_names(ColumnBlock::BeforeCounters);
     let is_own_column =
         |index: &usize| !figures.iter().any(|figure| figure == MEASURES[*index].name);
     let mut measures: Vec<usize> = (0..MEASURES.len()).filter(is_own_column).collect();
@@ -200,6 +200,7 @@ fn write_table_of_runs(comparison: &Comparison, out: &mut impl Write) -> io::Res
     heading.extend(ProtocolEvents::NAMES.map(|names| names[0].to_owned()));
     heading.extend(figures.iter().cloned());
     heading.extend(counters.iter().copied().map(name_counter_column));
+    heading.extend(RunFigures::list_column_names(ColumnBlock::AfterCounters));
 
     let mut rows = csv::Writer::from_writer(out);
     rows.write_record(heading)?;
@@ -215,10 +216,11 @@ fn write_table_of_runs(comparison: &Comparison, out: &mut impl Write) -> io::Res
             for event in 0..ProtocolEvents::NAMES.len() {
                 row.push(format_cell(results.count_events(place, event)));
             }
-            row.extend(run.format_cells());
+            row.extend(run.format_cells(ColumnBlock::BeforeCounters));
             for name in &counters {
                 row.push(format_cell(run.find_protocol_counter(name)));
             }
+            row.extend(run.format_cells(ColumnBlock::AfterCounters));
 
             rows.write_record(row)?;
         }

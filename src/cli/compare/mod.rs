@@ -12,7 +12,7 @@ use super::execution::{FinishedRun, Verification, repeat_and_find_cause_time};
 use super::output::format_replay_command;
 use super::run_options::{RunOptions, SeedRange};
 use super::sweep::create_progress_bar;
-use super::warnings::{add_new_mistakes, fail_at_errors, report_mistakes};
+use super::warnings::{add_new_mistakes, fail_at_errors, print_warning, report_mistakes};
 use super::{CommandContext, CommandError, ExitCode, Result, scenario_file};
 use crate::base::SimTime;
 use crate::compare::statistics::MIN_SAMPLE;
@@ -25,6 +25,7 @@ use crate::compare::{
 use crate::history::shorten_text;
 use crate::report::palette::{BAD, FAINT, HEADING, WARNING, style_text};
 use crate::report::summary_line::pluralize;
+use crate::run::CaveatTally;
 use crate::scenario::{Contestant, ContestantSelection, ProtocolSpec};
 use crate::sweep::{Interrupted, count_available_threads, in_order};
 use crate::workload::Rate;
@@ -227,20 +228,24 @@ fn simulate_contestants(
         let is_failure = matches!(run.code, ExitCode::Violation | ExitCode::Mismatch);
         let reason = is_failure.then(|| run.format_summary_line());
         let mistakes = std::mem::take(&mut run.outcome.mistakes);
+        let caveats = std::mem::take(&mut run.outcome.private_mut().caveats);
 
         Ok((
             Observation::new(scenario, run.outcome, &run.operations, reason),
             run.code,
             mistakes,
+            (seed, caveats),
         ))
     };
 
+    let mut tallies: Vec<_> = contestants.iter().map(|_| CaveatTally::default()).collect();
     let mut observations = Vec::with_capacity(contestants.len());
     let threads = options
         .threads
         .map_or_else(count_available_threads, usize::from);
     let result = in_order(count, threads, work, |_, run: Result<_, Interrupted>| {
-        let (observation, code, mistakes) = run?;
+        let (observation, code, mistakes, (seed, caveats)) = run?;
+        tallies[observations.len()].add_run(&seed.into(), &caveats);
         fail_at_errors(&mistakes)?;
         if add_new_mistakes(&mut comparison.warnings, &mistakes) {
             bar.suspend(|| report_mistakes(&mistakes))?;
@@ -260,6 +265,14 @@ fn simulate_contestants(
     match result {
         Err(CommandError::Interrupted) => worst_code = ExitCode::Interrupted,
         result => result?,
+    }
+
+    for (tally, results) in tallies.iter().zip(&comparison.contestants) {
+        for mut warning in tally.list_warnings() {
+            warning.message = format!("{}: {}", results.name, warning.message);
+            print_warning(&warning);
+            comparison.warnings.push(warning);
+        }
     }
 
     let mut cause_times = Vec::new();

@@ -15,7 +15,7 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use super::execution::{FinishedRun, Verification};
 use super::run_options::{MAX_SEEDS, RunOptions, SeedRange, Shard, parse_simulated_time};
-use super::warnings::{add_new_mistakes, fail_at_errors, report_mistakes};
+use super::warnings::{add_new_mistakes, fail_at_errors, print_warning, report_mistakes};
 use super::{
     CommandContext, CommandError, ExitCode, Result, regressions, results_folder, scenario_file,
 };
@@ -271,6 +271,13 @@ pub(super) fn run_sweep(plan: &SweepPlan, session: &mut CommandContext) -> Resul
         return Err(error);
     }
 
+    for warning in sweeps
+        .iter()
+        .flat_map(|sweep| sweep.caveats.list_warnings())
+    {
+        print_warning(&warning);
+    }
+
     finish_sweep(plan, sweeps, stop, watch.elapsed_seconds(), session)
 }
 
@@ -501,6 +508,11 @@ fn run_all_seeds(
         if add_new_mistakes(&mut sweeps[task.subject].warnings, mistakes) {
             bar.suspend(|| report_mistakes(mistakes))?;
         }
+
+        let outcome = &execution.outcome;
+        sweeps[task.subject]
+            .caveats
+            .add_run(&outcome.forked_seed(), &outcome.private().caveats);
 
         // The summary counts such runs only as `unknown`.
         if execution.results.memory_exhausted && !has_reported_memory_limit {

@@ -16,8 +16,11 @@ use crate::cli::output::{
 use crate::cli::{CommandContext, CommandError, ExitCode, Result, regressions, results_folder};
 use crate::report::figures::{FigureField, FigureGroup, OptionalFigure};
 use crate::report::palette::{self, BAD, FAINT, HEADING, WARNING, style_text};
-use crate::report::summary_line::{format_violation_reason, pluralize, surround_verdict};
+use crate::report::summary_line::{
+    LevelsOfLosses, format_violation_reason, pluralize, surround_verdict,
+};
 use crate::report::{FileError, Table as TextTable, convert_warning_to_json};
+use crate::run::CaveatTally;
 use crate::scenario::{LocatedError, RequiredEvent};
 use crate::sweep::{
     Ending, EventCoverage, FailureKinds, FaultCoverage, FeatureUse, Record, Statistics,
@@ -54,6 +57,8 @@ pub(crate) struct ScenarioSweep<'a> {
     feature_use: FeatureUse,
     /// The warnings of the scenario, and each mistake in the protocol that a run has shown.
     pub(super) warnings: Vec<LocatedError>,
+    pub(super) caveats: CaveatTally,
+    levels_of_losses: LevelsOfLosses,
     /// Counts the runs that have a row in the table.
     seeds: SeedCounts,
     /// True if a run lost writes, and no check found a violation in it.
@@ -205,6 +210,8 @@ impl<'a> ScenarioSweep<'a> {
             statistics: Statistics::default(),
             feature_use: FeatureUse::default(),
             warnings: subject.scenario.warnings.clone(),
+            caveats: CaveatTally::default(),
+            levels_of_losses: LevelsOfLosses::default(),
             seeds: SeedCounts::default(),
             has_loss_without_violation: false,
             observations: observations.collect(),
@@ -261,6 +268,16 @@ impl<'a> ScenarioSweep<'a> {
 
         let lost = record.figures.get(FigureGroup::Losses, FigureField::Lost);
         self.has_loss_without_violation |= lost > Some(0) && record.verdict != Verdict::Invalid;
+        if lost > Some(0) {
+            let variant = self.subject.scenario.select_variant(record.seed);
+            let has_reads = record.figures.reports(OptionalFigure::Reads);
+            let levels = variant
+                .promises
+                .iter()
+                .filter(|level| has_reads || !level.needs_reads());
+            self.levels_of_losses
+                .add_run(levels.map(|level| level.find_check_name()).collect());
+        }
 
         for (observation, is_seen) in self.observations.iter_mut().zip(&record.seen) {
             if *is_seen {
@@ -832,21 +849,16 @@ impl<'a> ScenarioSweep<'a> {
         } else {
             None
         };
-        let outage = if self.statistics.invalid == 0 {
-            figures.describe_ongoing_outages()
-        } else {
-            None
-        };
+        let losses = losses.map(|losses| format!("{losses}; {}", self.levels_of_losses.describe()));
 
-        let levels: Vec<&str> = self
-            .subject
-            .scenario
-            .promises
-            .iter()
-            .map(|level| level.find_check_name())
-            .collect();
+        let mut notes = Vec::new();
+        if self.statistics.invalid == 0 {
+            notes.push(figures.describe_runs_without_reads());
+            notes.push(figures.describe_ongoing_outages());
+            notes.push(figures.summarize_partial_outages());
+        }
 
-        surround_verdict(losses.as_deref(), &levels, verdict, outage.as_deref())
+        surround_verdict(losses.as_deref(), verdict, &notes)
     }
 
     /// The table does not repeat the figures of the table of losses.

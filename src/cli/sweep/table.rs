@@ -438,10 +438,7 @@ impl<'a> ShardLines<'a> {
             _ => return Err("it is truncated"),
         };
 
-        let headings = [
-            Record::format_table_heading(),
-            Record::format_earlier_heading(),
-        ];
+        let headings = Record::list_known_headings();
         let heading = lines
             .iter()
             .position(|line| headings.iter().any(|heading| heading == line))

@@ -255,13 +255,13 @@ impl ActiveMessageFault {
     }
 }
 
-/// Returns the effect of the first fault that affects the message. All matching faults count the
-/// message.
+/// Returns the index and the effect of the first fault that affects the message. All matching
+/// faults count the message.
 pub(crate) fn find_message_fault_effect(
     active: &mut Vec<ActiveMessageFault>,
     link: LinkId,
     kind: &str,
-) -> Option<MessageEffect> {
+) -> Option<(u32, MessageEffect)> {
     let mut effect = None;
     active.retain_mut(|active| {
         if !active.selects(link, kind) {
@@ -271,7 +271,7 @@ pub(crate) fn find_message_fault_effect(
         let fault = &active.fault;
         active.match_count += 1;
         if active.match_count >= fault.nth {
-            effect = effect.or(Some(fault.effect));
+            effect = effect.or(Some((active.entry, fault.effect)));
         }
         active.match_count < fault.nth.saturating_add(fault.count - 1)
     });
@@ -318,6 +318,7 @@ mod tests {
         ];
         let hits = messages.map(|(from, kind)| {
             find_message_fault_effect(&mut faults, LinkId::new(NodeId(from), NodeId(2)), kind)
+                .map(|(_, effect)| effect)
                 .is_some()
         });
 

@@ -181,10 +181,18 @@ impl<P: Process, C> World<P, C> {
         }
 
         self.schedule.occurrences[fault as usize] += 1;
+        self.core
+            .effects
+            .begin_occurrence(fault, &action, &self.core.counters);
         if targets.is_empty() && action.target().is_some() {
             self.core.counters.misses += 1;
             return;
         }
+
+        let exceeds_disk_limit =
+            action.damages_durable_data() && self.limit_damaged_disks(targets.clone()) != targets;
+        let misses_before = self.core.counters.misses;
+        let mut attempts = 1;
 
         let mut action = action.into_owned();
         action.resolve_link_endpoints(|word, _| self.select_fault_targets(word, fault));
@@ -263,11 +271,21 @@ impl<P: Process, C> World<P, C> {
                 self.continue_crash_sequence(self.schedule.sequences.len() as u32 - 1, observer);
             }
             _ => {
+                attempts = targets.len() as u64;
                 for node in targets {
                     self.inject_node_fault(fault, node, &action, lasts, observer);
                 }
             }
         }
+
+        let record = self.core.effects.of_fault(fault);
+        let is_sequence = matches!(
+            action,
+            Action::CrashLoop { .. } | Action::RollingRestart { .. }
+        );
+        record.had_target = true;
+        record.was_injected |= is_sequence || self.core.counters.misses - misses_before < attempts;
+        record.exceeds_disk_limit |= exceeds_disk_limit;
 
         self.core.update_link_fault_flags();
     }

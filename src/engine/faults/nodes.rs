@@ -4,7 +4,7 @@ use std::hash::Hash;
 
 use super::CrashSequence;
 use crate::base::keys::Target;
-use crate::base::{Draw, NodeId, RandomStreamId, SimDuration};
+use crate::base::{Digest, Draw, NodeId, RandomStreamId, SimDuration};
 use crate::clocks::ClockChange;
 use crate::engine::event::{Event, FaultEvent};
 use crate::engine::observer::{DiskFaultEffect, Happening, Observer};
@@ -64,6 +64,10 @@ impl<P: Process, C> World<P, C> {
             Action::Clock { change, .. } => self.inject_clock_fault(node, *change, lasts),
             Action::Admin { command, .. } => {
                 if let Some(command) = (self.schedule.admin)(command) {
+                    let hash = Digest::of(&command);
+                    self.core
+                        .effects
+                        .send_command(fault, self.core.now, node, hash);
                     self.core
                         .schedule_event(self.core.now, Event::Admin { node, command });
                 }

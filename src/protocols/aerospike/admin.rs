@@ -204,6 +204,8 @@ impl Aerospike {
 
         let roster = self.storage.rosters().current();
         if !self.has_dead_partitions() || !roster.nodes.contains(self.id) {
+            // The server answers "ok" all the same.
+            ctx.refuse_command("the node has no dead partition");
             return Ok(());
         }
 

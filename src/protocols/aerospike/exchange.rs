@@ -101,10 +101,7 @@ impl Exchange {
                 needs_response,
             };
             let message = Fabric::Exchange(self.cluster.key, data);
-
-            // All transactions wait for the exchange, so only a slow link justifies a delay.
-            let is_unlimited = ctx.link_load(to).bandwidth.is_none();
-            if is_unlimited || pacer.admits((to, self.cluster.key), to, message.size(), ctx) {
+            if pacer.admits((to, self.cluster.key), to, message.size(), ctx) {
                 ctx.send(to, message.into());
             }
         }

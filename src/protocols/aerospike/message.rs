@@ -264,6 +264,8 @@ pub(super) const STRAGGLERS: &[&str] = &[
 
 const HEADER_BYTES: u32 = 96;
 const ITEM_BYTES: u32 = 40;
+/// An exchange lists each distinct version once, with the ids of its partitions (`exchange.c`).
+const PARTITION_ID_BYTES: u32 = 2;
 
 impl Payload for Message {
     #[inline]
@@ -286,7 +288,9 @@ impl Fabric {
     /// The values of records take no bandwidth here, because `migrate_rate` limits migrations.
     pub(super) fn size(&self) -> u32 {
         let items = match self {
-            Fabric::Exchange(_, ExchangeMessage::Data { report, .. }) => report.versions.len(),
+            Fabric::Exchange(_, ExchangeMessage::Data { report, .. }) => {
+                return HEADER_BYTES + report.versions.len() as u32 * PARTITION_ID_BYTES;
+            }
             Fabric::Migration(
                 _,
                 _,

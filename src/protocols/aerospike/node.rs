@@ -193,6 +193,7 @@ impl Process for Aerospike {
     fn on_admin(&mut self, command: Admin, ctx: &mut Ctx) {
         if let Err(reason) = self.execute_admin_command(command, ctx) {
             ctx.observe(Event::Refused { command, reason });
+            ctx.refuse_command(reason);
         }
     }
 

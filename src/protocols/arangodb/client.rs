@@ -6,7 +6,7 @@ use super::message::{Request, Response};
 use super::node::{Consensus, Node};
 use crate::base::{NodeId, SimDuration, SimTime};
 use crate::process::{Client, ClientContext, ClientTimer, RequestId};
-use crate::workload::{Operation, Reply, Service, ServiceClient, WorkloadConfig};
+use crate::workload::{Operation, Reply, Service, ServiceClient};
 
 /// The workload has no timer before its start, so it can use the same number afterwards.
 const PROBE_TIMER: ClientTimer = ClientTimer(0);
@@ -34,8 +34,10 @@ struct Probing {
 }
 
 impl DocumentClient {
-    pub(super) fn create_all(config: &Config, clients: &WorkloadConfig) -> Vec<Self> {
-        let workloads = ServiceClient::all(DocumentService, clients, config.coordinators);
+    pub(super) fn create_all(
+        config: &Config,
+        workloads: Vec<ServiceClient<DocumentService>>,
+    ) -> Vec<Self> {
         let create = |(id, workload): (u32, _)| {
             let probing = Probing {
                 coordinators: config.coordinators,
@@ -103,6 +105,10 @@ impl<G: Consensus> Client<Node<G>> for DocumentClient {
         }
     }
 
+    fn longest_detour(&self) -> SimDuration {
+        Client::<Node<G>>::longest_detour(&self.workload)
+    }
+
     fn on_extra_time(&mut self, ctx: &mut ClientContext<Node<G>>) {
         self.start_workload(ctx);
         self.workload.on_extra_time(ctx);
@@ -111,7 +117,7 @@ impl<G: Consensus> Client<Node<G>> for DocumentClient {
 
 /// Clients know only the coordinators, and every coordinator serves every operation.
 #[derive(Clone, Copy, Debug)]
-struct DocumentService;
+pub(super) struct DocumentService;
 
 impl<G: Consensus> Service<Node<G>> for DocumentService {
     fn request(&self, _: u32, _: u32, operation: Operation) -> Request {

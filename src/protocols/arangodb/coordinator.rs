@@ -31,7 +31,7 @@ pub(super) struct Coordinator {
     client_timeout: SimDuration,
     /// The open request of each origin. Only a request with the same or a higher id replaces it.
     ///
-    /// Invariant: the timer `Retry(origin)` is set for each entry.
+    /// Invariant: the timer `Retry(origin)` is set for each entry, except a dump over a limited link.
     pending: BTreeMap<Origin, PendingRequest>,
     /// Time since the latest `AgencyUpdate`, in steps of `heartbeat_interval`. It stays 0 until the
     /// coordinator has registered.
@@ -158,31 +158,32 @@ impl Coordinator {
             return;
         };
 
-        let state = self
-            .cache
-            .state()
-            .expect("a coordinator with a request knows the Agency's state");
-        let current = &state.currents[pending.shard];
-
-        // A request does not time out while the bytes of its response may be arriving.
-        if matches!(pending.request.action, Action::Dump) && !pending.waited.is_zero() {
-            let interval = self.cache.config.resend_interval();
-            let arriving = ctx.link_load(current.leader.node()).receive_queue;
-            if arriving >= interval {
-                return ctx.set_timer(Timer::Retry(origin), arriving + interval);
-            }
-        }
-
         if pending.waited >= self.client_timeout {
             self.pending.remove(&origin);
             return;
         }
 
+        let state = self
+            .cache
+            .state()
+            .expect("a coordinator with a request knows the Agency's state");
+        let current = &state.currents[pending.shard];
         let delay = if current.version > 0 {
             pending.send_to(current.leader, ctx)
         } else {
             SimDuration::ZERO
         };
+
+        // The operator retries too. A retry from here could fetch a dump that it already has.
+        let is_dump = matches!(pending.request.action, Action::Dump);
+        if is_dump
+            && ctx
+                .link_load(current.leader.node())
+                .receive_bandwidth
+                .is_some()
+        {
+            return ctx.cancel_timer(Timer::Retry(origin));
+        }
 
         let pause = pending
             .waited

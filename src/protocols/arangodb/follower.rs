@@ -157,6 +157,18 @@ impl Following {
         }
 
         let end = after + entries.len() as u64;
+
+        // Over a limited link, the entries after a copy take a while. Another copy would not help.
+        if end > own
+            && !self.waited.is_zero()
+            && ctx
+                .link_load(self.leader.node())
+                .receive_bandwidth
+                .is_some()
+        {
+            self.waited = SimDuration::ZERO;
+        }
+
         self.acknowledge(own.max(end), ctx);
     }
 

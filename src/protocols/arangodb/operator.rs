@@ -14,7 +14,7 @@ use super::message::{Message, ShardResult};
 use super::monitor::Event;
 use super::task::{Ctx, Timer};
 use crate::base::SimDuration;
-use crate::process::{Payload, RequestId};
+use crate::process::{CommandId, Payload, RequestId};
 
 /// The commands that one node has received in this incarnation. A crash loses them.
 #[derive(Clone, Debug)]
@@ -42,6 +42,7 @@ struct PendingCommand {
     /// The settings of the cluster allow it. It is never `KillTask` or `RestartCluster`, which the
     /// task executes itself.
     command: Admin,
+    id: CommandId,
     /// Time since the command arrived, or since its latest response, in steps of `resend_interval`.
     /// It also grows while the command waits for earlier ones.
     waited: SimDuration,
@@ -67,6 +68,7 @@ impl Operator {
         self.last_number += 1;
         self.commands.push_back(PendingCommand {
             number: self.last_number,
+            id: ctx.command_id(),
             command,
             waited: SimDuration::ZERO,
         });
@@ -86,7 +88,7 @@ impl Operator {
             return;
         };
 
-        report_result(first.command, result, ctx);
+        report_result(first.command, first.id, result, ctx);
         self.commands.pop_front();
         self.start_command(ctx);
     }
@@ -157,6 +159,7 @@ impl Operator {
         for pending in &mut self.commands {
             pending.waited = pending.waited + self.config.resend_interval();
             if pending.waited > timeout {
+                ctx.abandon_command(pending.id, "it timed out, and its result is unknown");
                 ctx.observe(Event::CommandTimedOut {
                     command: pending.command,
                 });
@@ -170,14 +173,14 @@ impl Operator {
     fn start_command(&mut self, ctx: &mut Ctx) {
         self.tool.abort();
 
-        while let Some(&PendingCommand { command, .. }) = self.commands.front() {
+        while let Some(&PendingCommand { command, id, .. }) = self.commands.front() {
             match self.tool.start(command) {
                 Ok(()) => {
                     self.send_request(ctx);
                     return;
                 }
                 Err(reason) => {
-                    report_result(command, Err(reason), ctx);
+                    report_result(command, id, Err(reason), ctx);
                     self.commands.pop_front();
                 }
             }
@@ -214,7 +217,16 @@ impl Operator {
     }
 }
 
-pub(super) fn report_result(command: Admin, result: Result<(), &'static str>, ctx: &mut Ctx) {
+pub(super) fn report_result(
+    command: Admin,
+    id: CommandId,
+    result: Result<(), &'static str>,
+    ctx: &mut Ctx,
+) {
+    if let Err(reason) = result {
+        ctx.abandon_command(id, reason);
+    }
+
     let event = match result {
         Ok(()) => Event::CommandAccepted { command },
         Err(reason) => Event::CommandRefused { command, reason },

@@ -1,7 +1,7 @@
 //! Adds ArangoDB to the list of protocols, and defines its clients.
 
 use super::admin::Admin;
-use super::client::DocumentClient;
+use super::client::{DocumentClient, DocumentService};
 use super::config::{self, Bug, Config};
 use super::hosts::Hosts;
 use super::monitor::ClusterMonitor;
@@ -255,7 +255,7 @@ fn run_cluster<G: Consensus>(
     let recovery = scenario.find_longest_time(|settings| {
         estimate_recovery_time(&read_config(settings).config, scenario)
     });
-    let clients = DocumentClient::create_all(&config, &scenario.clients);
+    let clients = create_clients(&config, scenario);
 
     let mut outcome = Simulation::<Node<G>, _, _>::new(read_config(&scenario.protocol_settings))
         .with_node_settings(scenario, read_config)
@@ -326,4 +326,20 @@ fn count_long_outages(outcome: &Outcome) -> u64 {
     });
 
     outages.len() as u64
+}
+
+fn create_clients(config: &Config, scenario: &Scenario) -> Vec<DocumentClient> {
+    let serving = if scenario.may_send(&["scale-coordinators"]) {
+        config.coordinators
+    } else {
+        config.active_coordinators
+    };
+
+    let workloads = run::create_clients_of_serving_nodes(
+        scenario,
+        DocumentService,
+        serving,
+        config.coordinators,
+    );
+    DocumentClient::create_all(config, workloads)
 }

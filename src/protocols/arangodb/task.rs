@@ -209,7 +209,7 @@ impl Process for Task {
         let problem = command.explain_missing_effect(&self.cluster.config);
         if problem.is_some() {
             let reason = "the settings of the cluster do not allow the command";
-            report_result(command, Err(reason), ctx);
+            report_result(command, ctx.command_id(), Err(reason), ctx);
         } else if command == Admin::KillTask {
             let has_stopped = self.stop(ctx);
             let result = if has_stopped {
@@ -217,13 +217,13 @@ impl Process for Task {
             } else {
                 Err("no task runs on this node")
             };
-            report_result(command, result, ctx);
+            report_result(command, ctx.command_id(), result, ctx);
         } else if command == Admin::RestartCluster {
             let result = match &mut self.state {
                 TaskState::Scheduler(scheduler) => scheduler.restart_cluster(),
                 _ => Err("only the scheduler restarts the cluster"),
             };
-            report_result(command, result, ctx);
+            report_result(command, ctx.command_id(), result, ctx);
         } else {
             self.operator.submit(command, ctx);
         }

@@ -10,7 +10,7 @@ use crate::monitor::SlotEvent;
 use crate::process::Context;
 use crate::protocols::member_commands::{
     COMMAND, MEMBERSHIP_CHANGE, MIN_MEMBERS, admin_commands, check_member_command,
-    format_node_range, parse_admin_command, pick_node_by_hash,
+    format_node_range, parse_admin_command, pick_node_by_hash, refusals,
 };
 use crate::protocols::moments;
 use crate::replication::quorum::QUORUM_KEYS;
@@ -215,18 +215,29 @@ impl<M: StateMachine> MultiPaxos<M> {
         let members = self.membership.latest_members();
         let responsive =
             self.responsive_nodes(NodeSet::from_node_count(nodes), MAX_UNANSWERED_HEARTBEATS);
-        let Some(new) = self.choose_new_members(command, responsive) else {
-            return;
-        };
+        let chosen = self.choose_new_members(command, responsive);
         let Role::Leader(leader) = &mut self.role else {
-            return;
+            return ctx.refuse_command(refusals::NOT_LEADER);
+        };
+        if !self.config.supports_member_changes() || self.config.alpha > MAX_ALPHA {
+            return ctx.refuse_command(refusals::FIXED_MEMBERS);
+        }
+
+        let new = match chosen {
+            None => return ctx.refuse_command(refusals::NO_NODE),
+            Some(new) if new.is_empty() => return ctx.refuse_command(refusals::LAST_VOTER),
+            Some(new) if new == members => return ctx.refuse_command(refusals::NO_CHANGE),
+            Some(new) => new,
         };
 
         let can_commit = responsive.intersection(new).len(nodes) > new.len(nodes) / 2;
         let is_pending =
             self.membership.has_pending_membership_change() || leader.last_change > self.applied;
-        if new == members || !can_commit || is_pending {
-            return;
+        if is_pending {
+            return ctx.refuse_command(refusals::IN_PROGRESS);
+        }
+        if !can_commit {
+            return ctx.refuse_command(refusals::NO_QUORUM);
         }
 
         let slot = leader.enqueue_membership_change(new, self.config.alpha, self.applied);
@@ -236,10 +247,6 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     fn choose_new_members(&self, command: MultiPaxosAdmin, responsive: NodeSet) -> Option<NodeSet> {
-        if !self.config.supports_member_changes() || self.config.alpha > MAX_ALPHA {
-            return None;
-        }
-
         let nodes = self.config.nodes;
         let members = self.membership.latest_members();
         let exists = |node: &NodeId| node.0 < nodes;

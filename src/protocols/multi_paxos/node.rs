@@ -167,8 +167,12 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
         let is_electable =
             matches!(self.role, Role::Follower | Role::Candidate(_)) && self.is_member();
         match command {
-            // A campaign would break the lease that this node may have granted.
-            MultiPaxosAdmin::Campaign if !is_electable || self.has_granted_lease(ctx) => {}
+            MultiPaxosAdmin::Campaign if !is_electable => {
+                ctx.refuse_command("the node already leads, has stopped, or is no member");
+            }
+            MultiPaxosAdmin::Campaign if self.has_granted_lease(ctx) => {
+                ctx.refuse_command("a campaign would break the lease that the node has granted");
+            }
             MultiPaxosAdmin::Campaign => self.start_campaign(ctx),
             change => self.change_members(change, ctx),
         }

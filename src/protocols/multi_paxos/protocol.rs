@@ -17,7 +17,6 @@ use crate::protocols::surviving_state::list_surviving_writes;
 use crate::replication::{PaxosPhase, estimate_election_time};
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
 use crate::scenario::{Effects, LINEARIZABLE, LINEARIZABLE_WRITES, Scenario, ValidationContext};
-use crate::workload::ServiceClient;
 
 pub(in crate::protocols) const PROTOCOL: Protocol =
     Protocol::new("multi-paxos", DESCRIPTION, run_cluster)
@@ -161,13 +160,17 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         config.nodes
     };
 
+    let adds_spares = scenario.may_send(&["add", "replace", "members"]);
+    let serving = if adds_spares {
+        scenario.nodes
+    } else {
+        config.members
+    };
+    let clients = run::create_clients_of_serving_nodes(scenario, service, serving, scenario.nodes);
+
     Simulation::<MultiPaxos, _, _>::new(config)
         .with_node_settings(scenario, read_config)
-        .with_clients(ServiceClient::all(
-            service,
-            &scenario.clients,
-            scenario.nodes,
-        ))
+        .with_clients(clients)
         .with_monitor(SlotMonitors::new(scenario.nodes))
         .with_admin_commands(MultiPaxosAdmin::parse)
         .with_max_damaged_disks(max_failures as u32)

@@ -12,7 +12,7 @@ use crate::protocols::setting_problems::check_quorum_grid;
 use crate::replication::QuorumSystem;
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
 use crate::scenario::{Effects, Scenario, ValidationContext};
-use crate::workload::{Answer, Operation, Reply, Service, ServiceClient};
+use crate::workload::{Answer, Operation, Reply, Service};
 
 pub(in crate::protocols) const PROTOCOL: Protocol =
     Protocol::new("paxos", DESCRIPTION, run_cluster)
@@ -99,9 +99,10 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .with_role_name("proposer", 0..config.proposers)
         .with_role_name("acceptor", 0..config.nodes)
         .with_node_settings(scenario, read_config)
-        .with_clients(ServiceClient::all(
+        .with_clients(run::create_clients_of_serving_nodes(
+            scenario,
             service,
-            &scenario.clients,
+            config.proposers,
             scenario.nodes,
         ))
         .with_monitor(SlotMonitors::new_for_independent_slots(scenario.nodes))

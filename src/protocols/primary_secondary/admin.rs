@@ -8,7 +8,7 @@ use super::{
 };
 use crate::base::keys::{AdminArguments, AdminCommand, AdminRequest, KeyProblem};
 use crate::base::{NodeId, SimTime};
-use crate::process::Context;
+use crate::process::{CommandId, Context};
 use crate::protocols::member_commands::{COMMAND, admin_commands, parse_admin_command};
 use crate::protocols::moments;
 use crate::replication::{StateMachine, payload_sizes};
@@ -113,6 +113,7 @@ pub(super) struct Handover {
     /// True once the successor has all entries and the primary has begun to appoint it. From then
     /// on, the successor may already be the primary.
     pub(super) is_requested: bool,
+    command: CommandId,
 }
 
 #[derive(Clone, Debug)]
@@ -122,6 +123,7 @@ pub(super) struct ForcedFailover {
     /// The status of this replica, then the first response of each other replica in the order of
     /// arrival.
     statuses: Vec<(NodeId, ReplicaStatus)>,
+    command: CommandId,
 }
 
 impl<M: StateMachine> Replica<M> {
@@ -133,21 +135,23 @@ impl<M: StateMachine> Replica<M> {
             .other_replicas()
             .filter(|node| can_lead(node) && to.is_none_or(|to| to == *node));
         let Role::Primary(primary) = &mut self.role else {
-            return;
+            return ctx.refuse_command("the node is not the primary");
         };
 
-        let successor = nodes.max_by_key(|node| primary.progress[node.index()].matched);
-        if primary.handover.is_none()
-            && !primary.delays_new_writes()
-            && let Some(to) = successor
-        {
-            primary.handover = Some(Handover {
-                to,
-                since: ctx.now(),
-                is_requested: false,
-            });
-            self.continue_handover(ctx);
+        if primary.handover.is_some() || primary.delays_new_writes() {
+            return ctx.refuse_command("a handover or a rejoin is in progress");
         }
+        let Some(to) = nodes.max_by_key(|node| primary.progress[node.index()].matched) else {
+            return ctx.refuse_command("the successor must be a secondary that is in sync");
+        };
+
+        primary.handover = Some(Handover {
+            to,
+            since: ctx.now(),
+            is_requested: false,
+            command: ctx.command_id(),
+        });
+        self.continue_handover(ctx);
     }
 
     /// A handover fails after the timeout `hard_stop`, or if the supervisors reject the new
@@ -173,6 +177,7 @@ impl<M: StateMachine> Replica<M> {
         };
 
         if has_failed {
+            ctx.abandon_command(handover.command, "the handover did not complete");
             primary.handover = None;
             self.confirm_reads(ctx);
         } else if is_ready && !is_changing {
@@ -195,8 +200,11 @@ impl<M: StateMachine> Replica<M> {
     }
 
     pub(super) fn start_forced_failover(&mut self, ctx: &mut Context<Self>) {
-        if self.config.supervisors > 0 || self.forced_failover.is_some() {
-            return;
+        if self.config.supervisors > 0 {
+            return ctx.refuse_command("the supervisors choose the primary");
+        }
+        if self.forced_failover.is_some() {
+            return ctx.refuse_command("another failover is in progress");
         }
 
         let request_id = self.next_message_number();
@@ -204,6 +212,7 @@ impl<M: StateMachine> Replica<M> {
         self.forced_failover = Some(ForcedFailover {
             request_id,
             statuses,
+            command: ctx.command_id(),
         });
 
         for node in self.other_replicas() {
@@ -227,7 +236,10 @@ impl<M: StateMachine> Replica<M> {
     }
 
     pub(super) fn finish_forced_failover(&mut self, ctx: &mut Context<Self>) {
-        let Some(ForcedFailover { statuses, .. }) = self.forced_failover.take() else {
+        let Some(ForcedFailover {
+            statuses, command, ..
+        }) = self.forced_failover.take()
+        else {
             return;
         };
 
@@ -255,6 +267,8 @@ impl<M: StateMachine> Replica<M> {
 
         if let Some((node, _)) = successor {
             self.announce_primary(latest, node, ctx);
+        } else {
+            ctx.abandon_command(command, "no secondary with all its data responded");
         }
     }
 

@@ -255,6 +255,9 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
     }
 
     fn on_admin(&mut self, command: Admin, ctx: &mut Context<Self>) {
+        if matches!(self.role, NodeRole::Supervisor { .. }) {
+            return ctx.refuse_command("supervisors execute no commands");
+        }
         self.run_replica(ctx, |replica, ctx| replica.on_admin(command, ctx));
     }
 

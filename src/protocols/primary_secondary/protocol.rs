@@ -12,7 +12,6 @@ use crate::protocols::setting_problems::check_election_timeout;
 use crate::protocols::surviving_state::list_surviving_writes;
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
 use crate::scenario::{Effects, LINEARIZABLE, LINEARIZABLE_WRITES, Scenario, ValidationContext};
-use crate::workload::ServiceClient;
 
 pub(in crate::protocols) const fn define_protocol<G: SupervisorProtocol + 'static>() -> Protocol {
     Protocol::new("primary-secondary", DESCRIPTION, run_cluster::<G>)
@@ -171,6 +170,10 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
     ]);
     effects.require_spare_disk(config.max_damaged_disks() > 0);
 
+    for key in ["form", "acks", "fallback", "min_in_sync"] {
+        effects.assume_value_of_cluster(key);
+    }
+
     effects.apply_to_role(
         "supervisors",
         config.replicas..config.node_count(),
@@ -248,7 +251,8 @@ fn run_cluster<G: SupervisorProtocol + 'static>(
         }
     });
 
-    let clients = ServiceClient::all(service, &scenario.clients, scenario.nodes);
+    let clients =
+        run::create_clients_of_serving_nodes(scenario, service, config.replicas, scenario.nodes);
     let monitors = PrimarySecondaryMonitors::new(scenario.nodes, config.replicas, acknowledgement);
 
     Simulation::<PrimarySecondary<Replica, G>, _, _>::new(cluster)

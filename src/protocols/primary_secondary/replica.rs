@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use super::message::count_entry_bytes;
 use super::{
     AckTimeoutFallback, Admin, AppendResult, Assignment, Bug, Config, Epoch, ForcedFailover, Log,
     Message, MessageOf, PrimaryState, ReadMode, RecordOf, ReplicaStatus, ReplicationMode, Snapshot,
@@ -15,7 +16,7 @@ use crate::process::{AbstractState, Boot, BootKind, Context, Process, Quorum, Re
 use crate::protocols::kv_log::Read;
 use crate::protocols::moments;
 use crate::replication::{
-    KvMachine, LogRequest, LogResponse, NodeSet, SnapshotTransfer, StateMachine,
+    KvMachine, LogRequest, LogResponse, NodeSet, ReorderBuffer, SnapshotTransfer, StateMachine,
 };
 
 pub(super) const WITH_DATA: &str = "replicas that hold their data";
@@ -90,6 +91,8 @@ pub struct Replica<M: StateMachine = KvMachine> {
     pub(super) verified_epoch: Option<Epoch>,
     /// The snapshot that is partly received from a primary.
     pub(super) incoming_snapshot: Option<SnapshotTransfer>,
+    /// The `Append` messages that have overtaken a batch of entries.
+    early: ReorderBuffer<MessageOf<M>>,
     /// The pause before the next poll. Each empty response doubles it, and new entries or a new
     /// epoch reset it. Invariant, if secondaries poll: `poll_min <= poll_wait <= poll_max`.
     pub(super) poll_wait: SimDuration,
@@ -160,12 +163,25 @@ impl<M: StateMachine> Process for Replica<M> {
                 incarnation,
             } => {
                 if self.try_to_follow(from, epoch, ctx) {
+                    let has_gap = prev.index > self.log.last_position().index;
+                    if has_gap && self.early.expects_entries(ctx) {
+                        return self.early.hold(prev.index, from, message);
+                    }
+
                     let result = self.append_entries(prev, entries, commit, ctx);
+                    if entries.len() > 1 && matches!(result, AppendResult::Matched(_)) {
+                        self.early.on_batch(from, count_entry_bytes(entries), ctx);
+                    }
                     if matches!(result, AppendResult::Matched(index) if index >= commit) {
                         self.complete_recovery(incarnation, ctx);
                     }
                     ctx.send(from, self.create_append_response(epoch, round, result));
                     self.continue_polling(entries.len(), result, ctx);
+
+                    if let Some((from, next)) = self.early.take_next(self.log.last_position().index)
+                    {
+                        self.on_message(from, next, ctx);
+                    }
                 }
             }
             Message::Appended { .. } => self.on_append_response(from, &message, ctx),
@@ -245,7 +261,7 @@ impl<M: StateMachine> Process for Replica<M> {
 
     fn on_admin(&mut self, command: Admin, ctx: &mut Context<Self>) {
         match command {
-            _ if matches!(self.role, Role::Stopped) => {}
+            _ if matches!(self.role, Role::Stopped) => ctx.refuse_command("the node has stopped"),
             Admin::Failover(to) => self.start_handover(to, ctx),
             Admin::ForceFailover => self.start_forced_failover(ctx),
         }
@@ -574,6 +590,7 @@ impl<M: StateMachine> Replica<M> {
             previous_primary: None,
             verified_epoch: None,
             incoming_snapshot: None,
+            early: ReorderBuffer::new(config.push_interval),
             poll_wait: config.poll_min,
             forced_failover: None,
             incarnation: restarts + 1,

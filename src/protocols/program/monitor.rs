@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use super::client::ClientPool;
 use crate::base::keys::CheckSpec;
-use crate::base::long_text::shorten_message;
+use crate::base::long_text::{escape_terminal_controls, shorten_message};
 use crate::base::{NodeId, SimTime};
 use crate::guest::{GuestFailure, NodeLog};
 use crate::monitor::{Evidence, Monitor, Observations, Violations};
@@ -50,10 +50,14 @@ pub(super) enum Failure {
 impl fmt::Debug for Observation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Observation::Stderr(text) | Observation::Reported(text) => f.write_str(text),
+            Observation::Stderr(text) | Observation::Reported(text) => {
+                f.write_str(&escape_terminal_controls(text))
+            }
             Observation::Leads(Some(term)) => write!(f, "leads in term {term}"),
             Observation::Leads(None) => f.write_str("no longer leads"),
-            Observation::Failed(failure) => write!(f, "{failure}"),
+            Observation::Failed(failure) => {
+                f.write_str(&escape_terminal_controls(&failure.to_string()))
+            }
         }
     }
 }
@@ -144,7 +148,7 @@ impl ProgramMonitor {
             message += &format!("\n| {line}");
         }
 
-        Evidence::new(failure.kind(), message).with_nodes([node])
+        Evidence::new(failure.kind(), escape_terminal_controls(&message)).with_nodes([node])
     }
 }
 

@@ -9,6 +9,7 @@ use super::{
 use crate::base::{Draw, NodeId, SimDuration, Ticket};
 use crate::monitor::{self, LogEvent};
 use crate::process::Context;
+use crate::protocols::member_commands::refusals;
 use crate::protocols::moments;
 use crate::replication::StateMachine;
 
@@ -300,6 +301,7 @@ impl<M: StateMachine> Raft<M> {
                 ctx.cancel_timer(timer);
             }
             self.arm_election_timer(ctx);
+            ctx.abandon_command(state.change.command, "the leader stepped down first");
             state.redirect_clients(leader, ctx);
             ctx.report_moment(&moments::DEPOSED, leader);
         }
@@ -344,7 +346,7 @@ impl<M: StateMachine> Raft<M> {
         ctx: &mut Context<Self>,
     ) {
         let Role::Leader(leader) = &mut self.role else {
-            return;
+            return ctx.refuse_command(refusals::NOT_LEADER);
         };
 
         let voters = self
@@ -361,11 +363,17 @@ impl<M: StateMachine> Raft<M> {
             }
         };
 
-        if successor.is_some() {
-            leader.successor = successor;
-            ctx.set_timer(Timer::Transfer, self.config.election_timeout_min);
-            self.continue_leadership_transfer(ctx);
+        if to == Some(self.id) {
+            return ctx.refuse_command("the node already leads");
         }
+        if successor.is_none() {
+            return ctx.refuse_command("the successor must be another voter");
+        }
+
+        leader.successor = successor;
+        leader.transfer_command = ctx.command_id();
+        ctx.set_timer(Timer::Transfer, self.config.election_timeout_min);
+        self.continue_leadership_transfer(ctx);
     }
 
     pub(super) fn continue_leadership_transfer(&mut self, ctx: &mut Context<Self>) {

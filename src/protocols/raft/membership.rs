@@ -18,8 +18,8 @@ use super::{
     MembershipChangeMethod, Message, MessageOf, Raft, RaftAdmin, Role, Term,
 };
 use crate::base::{NodeId, SimTime, mix_bits};
-use crate::process::{Context, Payload, Quorum};
-use crate::protocols::member_commands::{MIN_MEMBERS, pick_node_by_hash};
+use crate::process::{CommandId, Context, Payload, Quorum};
+use crate::protocols::member_commands::{MIN_MEMBERS, pick_node_by_hash, refusals};
 use crate::protocols::moments;
 use crate::replication::{Configuration, NodeSet, StateMachine};
 
@@ -144,6 +144,8 @@ impl Membership {
 pub(super) struct MembershipChange {
     /// The requested members, which may take several log entries to reach. It is never joint.
     pub(super) goal: Option<Configuration>,
+    /// The request for `goal`, until the leader has proposed the first step.
+    pub(super) command: CommandId,
     /// The new voters of `goal` that have caught up with the log.
     caught_up: NodeSet,
     /// The new voter that catches up now. Meanwhile the leader proposes no step towards `goal`.
@@ -164,12 +166,25 @@ pub(super) struct CatchUpRound {
 
 /// If a new voter has not caught up after this many rounds, the leader cancels the change.
 const MAX_ROUNDS: u32 = 10;
+const TOO_SLOW: &str = "the new voter did not catch up in time";
 
 impl<M: StateMachine> Raft<M> {
     pub(super) fn change_members(&mut self, command: RaftAdmin, ctx: &mut Context<Self>) {
+        if !matches!(self.role, Role::Leader(_)) {
+            return ctx.refuse_command(refusals::NOT_LEADER);
+        }
+        if !self.config.supports_member_changes() {
+            return ctx.refuse_command(refusals::FIXED_MEMBERS);
+        }
+
         let (_, members) = self.membership.latest_configuration();
-        let Some(goal) = self.choose_new_members(command, members) else {
-            return;
+        let goal = match self.choose_new_members(command, members) {
+            None => return ctx.refuse_command(refusals::NO_NODE),
+            Some(goal) if goal.voters.is_empty() => {
+                return ctx.refuse_command(refusals::LAST_VOTER);
+            }
+            Some(goal) if goal == members => return ctx.refuse_command(refusals::NO_CHANGE),
+            Some(goal) => goal,
         };
 
         // Without a responsive quorum, the new members could not commit entries.
@@ -180,22 +195,22 @@ impl<M: StateMachine> Raft<M> {
         };
 
         let is_changing = (leader.change.goal.is_some() || members.is_joint()) && !overlaps;
-        if !can_commit || is_changing || leader.refuses_proposals() {
-            return;
+        if is_changing || leader.refuses_proposals() {
+            return ctx.refuse_command(refusals::IN_PROGRESS);
+        }
+        if !can_commit {
+            return ctx.refuse_command(refusals::NO_QUORUM);
         }
 
         leader.change = MembershipChange {
             goal: Some(goal),
+            command: ctx.command_id(),
             ..MembershipChange::default()
         };
         self.propose_next_configuration(ctx);
     }
 
     fn choose_new_members(&self, command: RaftAdmin, now: Configuration) -> Option<Configuration> {
-        if !self.config.supports_member_changes() {
-            return None;
-        }
-
         let nodes = self.config.nodes;
         let exists = |node: &NodeId| node.0 < nodes;
         let Configuration {
@@ -242,11 +257,7 @@ impl<M: StateMachine> Raft<M> {
 
         new.learners = new.learners.difference(new.voters);
         let unknown = new.voters.difference(NodeSet::from_node_count(nodes));
-        if !unknown.is_empty() || new.voters.is_empty() || new == now {
-            return None;
-        }
-
-        Some(new)
+        unknown.is_empty().then_some(new)
     }
 
     fn responds(&self, node: NodeId) -> bool {
@@ -304,6 +315,7 @@ impl<M: StateMachine> Raft<M> {
             MembershipChangeMethod::Single => change_one_voter(now, goal, self.id),
         };
 
+        leader.change.command = CommandId::default();
         self.propose_configuration(step, ctx);
     }
 
@@ -373,6 +385,7 @@ impl<M: StateMachine> Raft<M> {
             change.catching_up = None;
             self.propose_next_configuration(ctx);
         } else if catch_up.round == MAX_ROUNDS {
+            ctx.abandon_command(change.command, TOO_SLOW);
             *change = MembershipChange::default();
         } else {
             catch_up.round += 1;
@@ -395,6 +408,7 @@ impl<M: StateMachine> Raft<M> {
 
         // If a catch-up round starts in the future, the leader's clock was set back.
         if now < started_at || now.since(started_at) > timeout {
+            ctx.abandon_command(leader.change.command, TOO_SLOW);
             leader.change = MembershipChange::default();
         }
     }

@@ -3,10 +3,11 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
+use super::message::count_entry_bytes;
 use super::{
-    Bug, Candidate, Command, DiskRecord, ForwardedReads, LeaderState, Log, LogIndex, Membership,
-    Message, MessageOf, RaftAdmin, RaftConfig, ReadMode, ReadRequester, RecordOf, Snapshot, Term,
-    VoteKind,
+    AppendResult, Bug, Candidate, Command, DiskRecord, ForwardedReads, LeaderState, Log, LogIndex,
+    Membership, Message, MessageOf, RaftAdmin, RaftConfig, ReadMode, ReadRequester, RecordOf,
+    Snapshot, Term, VoteKind,
 };
 use crate::base::{ClientId, DiskError, JournalId, NodeId, SimTime, Ticket};
 use crate::history::Value;
@@ -18,7 +19,8 @@ use crate::process::{
 use crate::protocols::kv_log::Read;
 use crate::replication::quorum::majority_size;
 use crate::replication::{
-    Configuration, KvMachine, LogRequest, LogResponse, NodeSet, SnapshotTransfer, StateMachine,
+    Configuration, KvMachine, LogRequest, LogResponse, NodeSet, ReorderBuffer, SnapshotTransfer,
+    StateMachine,
 };
 
 /// A Raft node, which replicates the state machine `M`. [`RaftConfig`] contains its settings, and
@@ -74,6 +76,8 @@ pub struct Raft<M: StateMachine = KvMachine> {
     pub(super) leader_contact: Option<SimTime>,
     /// The latest snapshot of which the node has received only a part.
     pub(super) incoming: Option<SnapshotTransfer>,
+    /// The `AppendEntries` that have overtaken a batch of entries.
+    early: ReorderBuffer<MessageOf<M>>,
     /// The reads that the node serves as a follower, with `reads = "follower"`.
     pub(super) forwarded_reads: ForwardedReads,
     /// Only the planted bug [`Bug::SessionsByClock`] uses the time at which the latest session
@@ -151,7 +155,14 @@ impl<M: StateMachine> Process for Raft<M> {
                 ..
             } if in_term => {
                 self.follow_leader(from, ctx);
+                if prev_index > self.log.last_index() && self.early.expects_entries(ctx) {
+                    return self.early.hold(prev_index.0, from, message);
+                }
+
                 let result = self.on_append_entries(prev_index, prev_term, entries, commit, ctx);
+                if entries.len() > 1 && matches!(result, AppendResult::Matched(_)) {
+                    self.early.on_batch(from, count_entry_bytes(entries), ctx);
+                }
 
                 // The engine sends this response when the new entries are durable.
                 let response = Message::Appended {
@@ -160,6 +171,10 @@ impl<M: StateMachine> Process for Raft<M> {
                     result,
                 };
                 ctx.send(from, response);
+
+                if let Some((from, next)) = self.early.take_next(self.log.last_index().0) {
+                    self.on_held_message(from, next, ctx);
+                }
             }
             Message::AppendEntries { prev_index, .. } => {
                 self.reject_old_leader(from, prev_index, ctx);
@@ -228,6 +243,10 @@ impl<M: StateMachine> Process for Raft<M> {
                     return;
                 };
                 leader.successor = None;
+                ctx.abandon_command(
+                    leader.transfer_command,
+                    "the successor did not take over in time",
+                );
             }
         }
     }
@@ -262,9 +281,14 @@ impl<M: StateMachine> Process for Raft<M> {
     fn on_admin(&mut self, command: RaftAdmin, ctx: &mut Context<Self>) {
         match command {
             // The command `campaign` must not depose a working leader that may have a lease.
-            RaftAdmin::Campaign if self.config.check_quorum && self.has_recent_leader(ctx) => {}
+            RaftAdmin::Campaign if self.config.check_quorum && self.has_recent_leader(ctx) => {
+                ctx.refuse_command("`check_quorum` protects the current leader");
+            }
+            RaftAdmin::Campaign if matches!(self.role, Role::Leader(_) | Role::Stopped) => {
+                ctx.refuse_command("the node already leads, or has stopped");
+            }
             RaftAdmin::Campaign if self.can_campaign() => self.start_election(VoteKind::Vote, ctx),
-            RaftAdmin::Campaign => {}
+            RaftAdmin::Campaign => ctx.refuse_command("the node is not a voter"),
             RaftAdmin::Transfer(to) => self.start_leadership_transfer(to, ctx),
             change => self.change_members(change, ctx),
         }
@@ -452,6 +476,7 @@ impl<M: StateMachine> Raft<M> {
             membership: Membership::new(LogIndex(0), voters, config.activation),
             leader_contact: None,
             incoming: None,
+            early: ReorderBuffer::new(config.heartbeat_interval * 2),
             forwarded_reads: ForwardedReads::default(),
             session_expired_at: SimTime::ZERO,
         };
@@ -513,6 +538,12 @@ impl<M: StateMachine> Raft<M> {
     #[inline]
     pub(super) fn has_bug(&self, bug: Bug) -> bool {
         self.config.bugs.has_bug(bug)
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn on_held_message(&mut self, from: NodeId, message: MessageOf<M>, ctx: &mut Context<Self>) {
+        self.on_message(from, message, ctx);
     }
 
     /// A response with round 0 never confirms a read.

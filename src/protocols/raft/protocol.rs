@@ -13,7 +13,6 @@ use crate::protocols::surviving_state::list_surviving_writes;
 use crate::replication::estimate_election_time;
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
 use crate::scenario::{Effects, LINEARIZABLE, LINEARIZABLE_WRITES, Scenario, ValidationContext};
-use crate::workload::ServiceClient;
 
 pub(in crate::protocols) const PROTOCOL: Protocol = Protocol::new("raft", DESCRIPTION, run_cluster)
     .with_section(config::SECTION)
@@ -186,13 +185,17 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         estimate_election_time(10, scenario.nodes, timeouts, latency, vote)
     });
 
+    let adds_spares = scenario.may_send(&["add", "add-learner", "replace", "members"]);
+    let serving = if adds_spares {
+        scenario.nodes
+    } else {
+        config.voters
+    };
+    let clients = run::create_clients_of_serving_nodes(scenario, service, serving, scenario.nodes);
+
     Simulation::<Raft, _, _>::new(config)
         .with_node_settings(scenario, read_config)
-        .with_clients(ServiceClient::all(
-            service,
-            &scenario.clients,
-            scenario.nodes,
-        ))
+        .with_clients(clients)
         .with_monitor(LogMonitors::new(scenario.nodes))
         .with_admin_commands(RaftAdmin::parse)
         .with_surviving_writes(list_surviving_writes)

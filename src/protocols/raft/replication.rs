@@ -23,7 +23,7 @@ use super::{
 };
 use crate::base::{NodeId, PushInPlace, SimDuration, Ticket};
 use crate::monitor::LogEvent;
-use crate::process::Context;
+use crate::process::{CommandId, Context};
 use crate::protocols::kv_log::{RequestOrigin, state_digest};
 use crate::protocols::moments;
 use crate::replication::{
@@ -51,6 +51,8 @@ pub(super) struct LeaderState<M> {
     /// The target of a leadership transfer, until `Timer::Transfer` fires. While it is set, the
     /// leader refuses proposals, so that the successor can catch up.
     pub(super) successor: Option<NodeId>,
+    /// The request for the latest transfer.
+    pub(super) transfer_command: CommandId,
     /// Set once the leader's own removal is committed. Messages of this confirmation round and of
     /// later rounds report that commit. While it is set, the leader refuses proposals.
     pub(super) resign_round: Option<u64>,
@@ -134,6 +136,7 @@ impl<M: StateMachine> LeaderState<M> {
             noop_index: last.next(),
             change: MembershipChange::default(),
             successor: None,
+            transfer_command: CommandId::default(),
             resign_round: None,
             informed_members: NodeSet::default(),
             pacer: Pacer::new(config.election_timeout_min),

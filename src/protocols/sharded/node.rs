@@ -130,6 +130,8 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Process for Shard
     fn on_admin(&mut self, command: Admin, ctx: &mut Context<Self>) {
         if let Role::Server(server) = &mut self.role {
             server.on_admin(command, ctx);
+        } else {
+            ctx.refuse_command("the node does not lead the shard map");
         }
     }
 

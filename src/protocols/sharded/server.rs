@@ -379,6 +379,10 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
     pub(super) fn on_admin(&mut self, command: Admin, ctx: &mut ServerContext<M, G>) {
         let Some(proposal) = self.choose_map_command(command, ctx) else {
             ctx.observe(Observation::Ignored(command));
+            ctx.refuse_command(match self.controller {
+                Some(_) => "the shard map does not allow it now, or would stay the same",
+                None => "the node does not lead the shard map",
+            });
             return;
         };
 

@@ -100,6 +100,24 @@ impl BlockingMeter {
         })
     }
 
+    /// Names the transaction that has been blocked for the longest time at `end`.
+    pub(super) fn describe_oldest(&self, end: SimTime) -> Option<String> {
+        let blocked = self
+            .in_doubt
+            .iter()
+            .filter(|(_, doubt)| end.since(doubt.since) > self.threshold);
+        let (txn, doubt) = blocked.clone().min_by_key(|(_, doubt)| doubt.since)?;
+
+        let mut text = format!(
+            "transaction {txn:?} was still blocked after {}",
+            end.since(doubt.since)
+        );
+        if let others @ 1.. = blocked.count() - 1 {
+            text += &format!(", with {others} more");
+        }
+        Some(text)
+    }
+
     /// The periods that have not ended count until `end`.
     pub(super) fn list_counters(&self, end: SimTime) -> [(&'static str, u64); 6] {
         let is_blocked = |doubt: &&Doubt| end.since(doubt.since) > self.threshold;

@@ -335,6 +335,10 @@ impl Monitor<Observation> for CommitMonitor {
         Some(name_transaction(txn))
     }
 
+    fn describe_blocked_work(&self) -> Option<String> {
+        self.blocking.describe_oldest(self.end)
+    }
+
     fn leader_terms(&self) -> u64 {
         self.sum_over_groups(Monitor::leader_terms, Monitor::leader_terms)
     }

@@ -10,7 +10,7 @@
 //! | ShouldNotBeTriggered | `expected-packets` |
 
 use super::history::CommittedHistory;
-use super::recipes::WorkerMonitor;
+use super::recipes::{LockWaits, WorkerMonitor};
 use super::{Config, Event, Path, Position, SessionId, SyncMode, Transaction, Zxid};
 use crate::base::keys::CheckSpec;
 use crate::base::{NodeId, SimTime};
@@ -54,6 +54,7 @@ pub struct ZooKeeperMonitor {
     history: CommittedHistory,
     servers: Vec<ServerView>,
     workers: Option<Box<WorkerMonitor>>,
+    lock_waits: LockWaits,
     /// Counts the synchronisations of each [`SyncMode`].
     synchronisations: [u64; 3],
     earlier: Observations<Event>,
@@ -93,6 +94,7 @@ impl ZooKeeperMonitor {
             history: CommittedHistory::default(),
             servers: vec![ServerView::default(); servers as usize],
             workers: (config.workers > 0).then(|| Box::new(WorkerMonitor::new(config))),
+            lock_waits: LockWaits::default(),
             synchronisations: [0; 3],
             earlier: Observations::default(),
             violations: Violations::only(&checks),
@@ -271,6 +273,9 @@ impl Monitor<Event> for ZooKeeperMonitor {
             Event::UnexpectedPacket => {
                 checked = Some((EXPECTED_PACKETS, self.report_unexpected_packet(node)));
             }
+            Event::Worker(event) if self.config.has_lock() => {
+                self.lock_waits.observe(at, node, event);
+            }
             Event::Worker(_) => {}
         }
 
@@ -296,7 +301,16 @@ impl Monitor<Event> for ZooKeeperMonitor {
             self.logs.on_crash(at, node);
         } else if let Some(workers) = &mut self.workers {
             workers.on_crash(node);
+            self.lock_waits.end_wait(at, node);
         }
+    }
+
+    fn on_end(&mut self, at: SimTime) {
+        self.lock_waits.on_end(at);
+    }
+
+    fn describe_blocked_work(&self) -> Option<String> {
+        self.lock_waits.describe_open_wait()
     }
 
     fn violations(&self) -> &Violations {
@@ -345,6 +359,10 @@ impl Monitor<Event> for ZooKeeperMonitor {
         ];
 
         counters.extend(self.workers.iter().flat_map(|all| all.list_counters()));
+        if self.config.has_lock() {
+            let ms = self.lock_waits.longest().as_ns() / 1_000_000;
+            counters.push(("longest_lock_wait_ms", ms));
+        }
         counters
     }
 

@@ -18,7 +18,11 @@
 //!    other operation got an answer in it.
 //! 4. An outage shorter than [`OutageAccount::min_duration`] does not count.
 
+mod partial;
+
 use std::collections::BTreeSet;
+
+pub(crate) use partial::{PartialOutage, PartialOutages};
 
 use crate::base::{HashTable, SimDuration, SimTime};
 use crate::history::{Completion, Function, History, HistoryOperation, Value};
@@ -75,11 +79,17 @@ pub struct OutagePeriod {
 /// Clients may pause for this time between two attempts without ending an outage.
 const MIN_LONG_PAUSE: SimDuration = SimDuration::from_secs(1);
 
+/// Clients may rarely ask for a single key. This many waits without an answer are no coincidence,
+/// so they form one outage whatever the pauses between them.
+const WAITS_OF_LASTING_OUTAGE: usize = 5;
+
 /// What the account needs to know about a run, besides its history.
 pub(super) struct OutageMeter<'a> {
     pub(super) part_name: Option<&'static str>,
     /// The part of each operation. The list is empty if the data has no parts.
     pub(super) parts: &'a [u32],
+    /// Process `p` belongs to the client `p % clients`.
+    pub(super) clients: u32,
     /// Processes with this or a higher number belong to tools, not to clients.
     pub(super) first_tool_process: u64,
     pub(super) min_duration: SimDuration,
@@ -104,6 +114,9 @@ struct ClusterView {
 #[derive(Clone, Copy)]
 struct Attempt {
     part: u32,
+    /// Numbers the keys in the order of their first use.
+    key: u32,
+    client: u32,
     is_read: bool,
     invoked: SimTime,
     ended: SimTime,
@@ -121,6 +134,14 @@ enum AttemptResult {
     Pending,
 }
 
+/// The owner of a series of attempts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Scope {
+    Cluster,
+    Part(u32),
+    KeyOrClient,
+}
+
 /// A start and an end.
 type Period = (SimTime, SimTime);
 
@@ -131,9 +152,10 @@ impl OutageMeter<'_> {
         &self,
         history: &History,
         operations: &[HistoryOperation],
-    ) -> Option<(OutageAccount, Vec<OutagePeriod>)> {
+    ) -> Option<(OutageAccount, Vec<OutagePeriod>, PartialOutages)> {
         let mut attempts = Vec::with_capacity(operations.len());
-        let mut seen_keys: HashTable<Option<&Value>, ()> = HashTable::new();
+        let mut keys: Vec<Option<&Value>> = Vec::new();
+        let mut key_numbers: HashTable<Option<&Value>, u32> = HashTable::new();
         let mut keys_of_part: HashTable<u32, u64> = HashTable::new();
         for (index, operation) in operations.iter().enumerate() {
             if operation.process >= self.first_tool_process {
@@ -141,13 +163,12 @@ impl OutageMeter<'_> {
             }
 
             let part = self.parts.get(index).copied().unwrap_or(0);
-            attempts.push(self.describe_attempt(history, operation, part)?);
-
-            let key = operation.key.as_ref();
-            if !seen_keys.contains(&key) {
-                seen_keys.insert(key, ());
+            let key = *key_numbers.get_or_insert_with(operation.key.as_ref(), || {
                 *keys_of_part.get_or_insert_with(part, || 0) += 1;
-            }
+                keys.push(operation.key.as_ref());
+                keys.len() as u32 - 1
+            });
+            attempts.push(self.describe_attempt(history, operation, part, key)?);
         }
 
         if attempts.is_empty() {
@@ -160,7 +181,7 @@ impl OutageMeter<'_> {
         let (reads, writes): (Vec<Attempt>, Vec<Attempt>) =
             attempts.iter().partition(|one| one.is_read);
         let summarize = |own: &[Attempt], others: &[Attempt]| {
-            let all_keys = seen_keys.len() as u64;
+            let all_keys = keys.len() as u64;
             let answers = list_answers_in_history(history, own);
             (!own.is_empty())
                 .then(|| self.summarize([own, others], &answers, &cluster, &keys_of_part, all_keys))
@@ -181,7 +202,8 @@ impl OutageMeter<'_> {
         let mut periods = write_outages.unwrap_or_default();
         periods.extend(read_outages.unwrap_or_default());
 
-        Some((account, periods))
+        let partial = self.measure_partial_outages(&attempts, &keys, &cluster);
+        Some((account, periods, partial))
     }
 
     fn describe_attempt(
@@ -189,6 +211,7 @@ impl OutageMeter<'_> {
         history: &History,
         operation: &HistoryOperation,
         part: u32,
+        key: u32,
     ) -> Option<Attempt> {
         // A compare-and-set or an attempt to take a lock can fail although the cluster works.
         let cannot_fail = matches!(
@@ -208,6 +231,8 @@ impl OutageMeter<'_> {
             .map_or(Some(self.run_end), |event| history.events[event].time)?;
         Some(Attempt {
             part,
+            key,
+            client: (operation.process % u64::from(self.clients.max(1))) as u32,
             is_read: operation.f.is_read(),
             invoked,
             ended,
@@ -244,7 +269,12 @@ impl OutageMeter<'_> {
         keys_of_part: &HashTable<u32, u64>,
         all_keys: u64,
     ) -> (OutageSummary, Vec<OutagePeriod>) {
-        let of_cluster = self.find_outages([attempts, others], || answers.to_vec(), cluster, None);
+        let of_cluster = self.find_outages(
+            [attempts, others],
+            || answers.to_vec(),
+            cluster,
+            Scope::Cluster,
+        );
         let mut of_parts = Vec::new();
         let mut brief_failures = Vec::new();
         if self.part_name.is_some() && !cluster.delays.is_empty() {
@@ -263,7 +293,7 @@ impl OutageMeter<'_> {
                     [own, &others[range]],
                     answers,
                     cluster,
-                    Some(part),
+                    Scope::Part(part),
                 ));
                 brief_failures.extend(self.find_brief_failures(own));
             }
@@ -351,8 +381,13 @@ impl OutageMeter<'_> {
         [attempts, others]: [&[Attempt]; 2],
         list_own_answers: impl FnOnce() -> Vec<SimTime>,
         cluster: &ClusterView,
-        part: Option<u32>,
+        scope: Scope,
     ) -> Vec<OutagePeriod> {
+        let part = match scope {
+            Scope::Part(part) => Some(part),
+            Scope::Cluster | Scope::KeyOrClient => None,
+        };
+
         let waits = self.find_waits(attempts, cluster.since);
         if waits.is_empty() {
             return Vec::new();
@@ -368,8 +403,10 @@ impl OutageMeter<'_> {
             let waited = streak.iter().fold(SimDuration::ZERO, |sum, (start, end)| {
                 sum + end.since(*start)
             });
+            let is_lasting = scope == Scope::KeyOrClient && streak.len() >= WAITS_OF_LASTING_OUTAGE;
             let is_short_pause = |(_, from): &Period, (to, _): &Period| {
-                to.since(*from) <= waited.max(MIN_LONG_PAUSE)
+                is_lasting
+                    || to.since(*from) <= waited.max(MIN_LONG_PAUSE)
                     || !has_answer(&cluster.answers, (*from, *to))
             };
 
@@ -561,6 +598,7 @@ mod tests {
         let operations = history.operations().unwrap();
 
         let meter = OutageMeter {
+            clients: 1,
             part_name: Some("shard"),
             parts: &operations
                 .iter()

@@ -194,3 +194,48 @@ fn no_process_outlives_a_killed_atropos() {
         fs::remove_file(pipe).unwrap();
     }
 }
+
+#[test]
+fn escape_sequences_of_a_program_stay_text() {
+    let Some(folder) = create_folder() else {
+        return;
+    };
+    folder.write(
+        "loud.py",
+        r"import sys; input(); sys.exit('\x1b[2J\x1b]0;title\x07\x1b[8m\rfailed')",
+    );
+    folder.write(
+        "a.toml",
+        "protocol = 'program'\nnodes = 1\nprogram = { bin = 'loud.py', workload = 'echo' }",
+    );
+
+    for command in ["run", "replay", "sweep --seeds 0..1"] {
+        let ended = folder
+            .atropos(&format!("{command} a.toml --color always"))
+            .with(1);
+        let text = ended.out + &ended.err;
+
+        assert!(text.contains(r"\u{1b}[2J\u{1b}]0;title\u{7}"), "{text:?}");
+        for raw in ["\x1b[2J", "\x1b]", "\x07", "\x1b[8m", "\r"] {
+            assert!(!text.contains(raw), "{raw:?} in {text:?}");
+        }
+    }
+}
+
+#[test]
+fn misspelt_type_of_message_gets_a_warning() {
+    let Some(folder) = create_folder() else {
+        return;
+    };
+    folder.write(
+        "a.toml",
+        "protocol = 'program'\nnodes = 1\nduration = '8s'\nclients = { count = 1, rate = 3, until = '2s' }\n\
+         program = { bin = 'node.py', workload = 'echo' }\nfaults = [{ kind = 'drop', message = 'ecoh' }]",
+    );
+
+    let warning = folder.atropos("run a.toml -q").with(0).err;
+    assert!(
+        warning.contains("no message of the type \"ecoh\""),
+        "{warning}"
+    );
+}

@@ -108,6 +108,9 @@ fn declare_effects<C: Coordinator>(config: &ClusterConfig<C>, effects: &mut Effe
 
     let replicas = 0..replication.replicas;
     let servers = replication.replicas..replication.node_count();
+    for key in ["form", "acks", "fallback", "min_in_sync"] {
+        effects.assume_value_of_cluster(key);
+    }
     effects.apply_to_cluster(["fencing"]);
     effects.apply_to_role("servers", servers, C::SERVER_KEYS.iter().copied());
     effects.apply_to_role("replicas", replicas.clone(), REPLICATION_KEYS);

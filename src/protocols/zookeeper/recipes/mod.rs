@@ -11,6 +11,7 @@ mod contender;
 mod follower;
 mod holder;
 mod lock_checks;
+mod lock_waits;
 mod monitor;
 mod random_calls;
 mod resource;
@@ -19,6 +20,7 @@ mod versions;
 mod worker;
 
 pub use contender::{Contender, ContenderEvent};
+pub(super) use lock_waits::LockWaits;
 pub(super) use monitor::WorkerMonitor;
 pub use resource::Access;
 pub(super) use worker::Worker;

@@ -1,0 +1,186 @@
+//! Records whether each fault of the schedule has had an effect, and the fate of each admin command.
+
+use super::Counters;
+use crate::base::{NodeId, SimTime};
+use crate::faults::{Action, list_schedulable_fault_kinds};
+use crate::process::CommandId;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct FaultEffects {
+    /// Indexed like the schedule. The list ends with the last fault that has occurred.
+    faults: Vec<FaultRecord>,
+    /// One element for each receiver of each command, indexed by [`CommandId`].
+    commands: Vec<CommandRecord>,
+    /// The command whose handler runs.
+    pub(super) current_command: CommandId,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct FaultRecord {
+    pub(super) occurrences: u64,
+    pub(super) had_target: bool,
+    /// True if an occurrence was not skipped for all its targets.
+    pub(super) was_injected: bool,
+    /// Only for faults of single messages.
+    pub(super) hit_message: bool,
+    pub(super) exceeds_disk_limit: bool,
+    /// The counter of the fault's kind, and its value before the first occurrence.
+    counter: Option<(&'static str, u64)>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct CommandRecord {
+    fault: u32,
+    sent_at: SimTime,
+    node: NodeId,
+    hash: u64,
+    is_delivered: bool,
+    refusal: Option<&'static str>,
+}
+
+/// Says why a fault has had no effect.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum MissingEffect {
+    NeverOccurred,
+    NoTarget,
+    /// For example, the target of a crash was already down.
+    Skipped,
+    NoMessage,
+    /// This counter has not grown since the fault began.
+    NothingCounted(&'static str),
+    /// Of `sent` occurrences of a command, no node has executed `refused`. The time and the reason
+    /// are those of the first one.
+    Refused {
+        refused: u64,
+        sent: u64,
+        at: SimTime,
+        reason: &'static str,
+    },
+}
+
+/// Limits the memory of a run that sends commands without a pause.
+const MAX_COMMANDS: usize = 100_000;
+
+impl FaultEffects {
+    pub(super) fn of_fault(&mut self, fault: u32) -> &mut FaultRecord {
+        let index = fault as usize;
+        if self.faults.len() <= index {
+            self.faults.resize(index + 1, FaultRecord::default());
+        }
+        &mut self.faults[index]
+    }
+
+    pub(super) fn begin_occurrence(&mut self, fault: u32, action: &Action, counters: &Counters) {
+        let record = self.of_fault(fault);
+        record.occurrences += 1;
+
+        if record.occurrences == 1 {
+            let name = action.kind();
+            let counter = list_schedulable_fault_kinds()
+                .find(|kind| kind.name == name)
+                .and_then(|kind| kind.counter);
+            record.counter = counter.and_then(|name| Some((name, counters.get(name)?)));
+        }
+    }
+
+    pub(super) fn send_command(&mut self, fault: u32, sent_at: SimTime, node: NodeId, hash: u64) {
+        if self.commands.len() < MAX_COMMANDS {
+            self.commands.push(CommandRecord {
+                fault,
+                sent_at,
+                node,
+                hash,
+                is_delivered: false,
+                refusal: None,
+            });
+        }
+    }
+
+    /// An equal command of an earlier time may have been lost in a crash. Those of one time arrive
+    /// in order.
+    pub(super) fn deliver_command(&mut self, node: NodeId, hash: u64) {
+        self.current_command = CommandId::default();
+        if self.commands.len() == MAX_COMMANDS {
+            return;
+        }
+
+        let is_awaited =
+            |one: &CommandRecord| (one.node, one.hash) == (node, hash) && !one.is_delivered;
+        let Some(latest) = self.commands.iter().rfind(|one| is_awaited(one)) else {
+            return;
+        };
+
+        let earlier = self
+            .commands
+            .partition_point(|one| one.sent_at < latest.sent_at);
+        if let Some(index) =
+            (earlier..self.commands.len()).find(|index| is_awaited(&self.commands[*index]))
+        {
+            self.commands[index].is_delivered = true;
+            self.current_command = CommandId(Some(index as u32));
+        }
+    }
+
+    pub(super) fn refuse_command(&mut self, CommandId(index): CommandId, reason: &'static str) {
+        if let Some(command) = index.and_then(|index| self.commands.get_mut(index as usize)) {
+            command.refusal = Some(reason);
+        }
+    }
+
+    pub(crate) fn exceeds_disk_limit(&self, fault: usize) -> bool {
+        self.faults
+            .get(fault)
+            .is_some_and(|record| record.exceeds_disk_limit)
+    }
+
+    /// `counters` are those at the end of the run.
+    pub(crate) fn explain_missing_effect(
+        &self,
+        fault: usize,
+        action: &Action,
+        counters: &Counters,
+    ) -> Option<MissingEffect> {
+        let record = self.faults.get(fault).copied().unwrap_or_default();
+
+        match action {
+            _ if record.occurrences == 0 => Some(MissingEffect::NeverOccurred),
+            _ if !record.had_target => Some(MissingEffect::NoTarget),
+            // Only the end of the run shows whether a clock fault counts as skipped.
+            _ if !record.was_injected && !matches!(action, Action::Clock { .. }) => {
+                Some(MissingEffect::Skipped)
+            }
+            Action::Admin { .. } => self.find_refusals(fault as u32),
+            Action::Messages(_) | Action::TargetedMessages(_) | Action::Hold(_) => {
+                (!record.hit_message).then_some(MissingEffect::NoMessage)
+            }
+            _ => {
+                let (name, before) = record.counter?;
+                (counters.get(name) == Some(before)).then_some(MissingEffect::NothingCounted(name))
+            }
+        }
+    }
+
+    fn find_refusals(&self, fault: u32) -> Option<MissingEffect> {
+        let own: Vec<&CommandRecord> = self
+            .commands
+            .iter()
+            .filter(|one| one.fault == fault)
+            .collect();
+        let occurrences = || own.chunk_by(|one, other| one.sent_at == other.sent_at);
+        let is_executed = |one: &&CommandRecord| one.is_delivered && one.refusal.is_none();
+        let mut refused = occurrences().filter(|receivers| !receivers.iter().any(is_executed));
+
+        // If all nodes get a command, the leader's reason differs from that of the followers.
+        let first = refused.next()?;
+        let reasons = || first.iter().filter_map(|one| one.refusal);
+        let rarest =
+            reasons().min_by_key(|reason| reasons().filter(|other| other == reason).count());
+
+        Some(MissingEffect::Refused {
+            refused: 1 + refused.count() as u64,
+            sent: occurrences().count() as u64,
+            at: first[0].sent_at,
+            reason: rarest.unwrap_or("its target was down or paused"),
+        })
+    }
+}

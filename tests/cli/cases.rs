@@ -1,0 +1,330 @@
+//! A report must not reassure where a run has tested less, or served fewer, than it seems.
+//! The scenarios are in `tests/cases/runs/`.
+
+use serde_json::{Value, json};
+
+use crate::folder::{Ended, Folder};
+use crate::support::read_file;
+
+/// Returns a folder with the scenario `a.toml`.
+fn create_folder(text: &str) -> Folder {
+    let folder = Folder::new("cases");
+    folder.write("a.toml", text);
+    folder
+}
+
+fn open_case(name: &str) -> Folder {
+    create_folder(&read_file(&format!("tests/cases/runs/{name}.toml")))
+}
+
+/// Returns the output and `results.json` of a valid run.
+fn run(folder: &Folder, flags: &str) -> (Ended, Value) {
+    let ended = folder.atropos(format!("run a.toml {flags}").trim()).with(0);
+    let results = folder.read("results/a/0x0/results.json");
+    (ended, serde_json::from_str(&results).unwrap())
+}
+
+#[track_caller]
+fn assert_contains(text: &str, part: &str) {
+    assert!(text.contains(part), "no `{part}` in:\n{text}");
+}
+
+#[test]
+fn snapshot_on_a_slow_link_causes_no_outage() {
+    let (_, results) = run(&open_case("snapshot-floods-link"), "");
+    assert_eq!(results["outages"]["longest_ms"], 0.0);
+    assert_eq!(results["protocol_events"]["snapshots_installed"], 1);
+}
+
+#[test]
+fn connections_resend_nothing_without_loss() {
+    let folder = open_case("resends-without-loss");
+    let [reordered, ordered] = ["", "--set network.fifo=true"].map(|flags| {
+        run(&folder, flags).1["faults"]["messages_sent"]
+            .as_u64()
+            .unwrap()
+    });
+    assert!(
+        reordered.abs_diff(ordered) < ordered / 100,
+        "{reordered}, {ordered}"
+    );
+}
+
+#[test]
+fn outages_of_a_part_are_in_the_closing_sentence() {
+    for (case, subject, seconds, closing) in [
+        (
+            "locked-keys-no-outage",
+            "key",
+            49.0..51.0,
+            "s to the end of the run (2 of 20 keys)",
+        ),
+        (
+            "one-lock-blocked",
+            "key",
+            16.0..19.1,
+            "s to the end of the run (1 of 100 keys)",
+        ),
+        (
+            "clients-of-a-region-cut-off",
+            "client",
+            29.5..31.0,
+            "s (2 of 4 clients).",
+        ),
+    ] {
+        let folder = open_case(case);
+        let (ended, results) = run(&folder, "");
+        let longest = &results["outages"][subject]["longest_ms"];
+
+        assert!(
+            seconds.contains(&(longest.as_f64().unwrap() / 1e3)),
+            "{case}: {longest}"
+        );
+        assert_contains(&ended.out, closing);
+        assert_eq!(
+            ended.out.contains(" was still blocked after "),
+            subject == "key"
+        );
+        assert_contains(
+            &folder.atropos("sweep a.toml --seeds 0..1").with(0).out,
+            closing,
+        );
+    }
+}
+
+#[test]
+fn waiting_workers_are_reported() {
+    let (ended, results) = run(&open_case("worker-waits-for-ever"), "");
+    assert!(results["protocol_counters"]["longest_lock_wait_ms"].as_u64() > Some(55_000));
+    assert_contains(
+        &ended.out,
+        "(acquisitions of the lock: 1). A worker still waited for the lock after 5",
+    );
+}
+
+#[test]
+fn clients_can_avoid_nodes_that_never_serve() {
+    let patient = "duration = '20s'\nclients = { rate = 20, retry = '30s', timeout = '120s' }";
+    let spares = format!(
+        "protocol = 'arangodb'\n{patient}\narangodb = {{ timers = 'fast', active_coordinators = 1 }}"
+    );
+
+    for folder in [open_case("outages-without-a-fault"), create_folder(&spares)] {
+        assert_contains(
+            &run(&folder, "-q").0.err,
+            "set `clients.serving_nodes_only = true`",
+        );
+
+        let (ended, results) = run(&folder, "--set clients.serving_nodes_only=true");
+        assert_eq!(ended.err, "");
+        assert_eq!(results["outages"]["client"]["longest_ms"], 0.0);
+        assert!(results["latency_ms"]["max"].as_f64().unwrap() < 100.0);
+    }
+
+    let starter = Folder::new("cases")
+        .atropos("new primary-secondary -o -")
+        .with(0);
+    assert_contains(&starter.out, "\nserving_nodes_only = true\n");
+}
+
+#[test]
+fn each_case_gets_its_warning() {
+    for (case, code, warning) in [
+        (
+            "admin-command-without-effect",
+            0,
+            "a.toml:21:1: the command `remove 2` had no effect: the cluster would have no voter left",
+        ),
+        (
+            "ensemble-leader",
+            0,
+            "a.toml:4:1: this `crash` had no effect: `role:servers/leader` selected no node",
+        ),
+        (
+            "leader-without-leader",
+            0,
+            "`leader` selected no node (no node reported that it leads",
+        ),
+        (
+            "read-back-cut-short",
+            0,
+            "`read_back` was cut short: no final read for 49",
+        ),
+        ("form-for-single-nodes", 1, "`form` belongs to the cluster"),
+        (
+            "single-server-replaced",
+            1,
+            "`two-phase-commit` does not tolerate `replace`",
+        ),
+        (
+            "key-overridden-everywhere",
+            0,
+            "a.toml:5:1: `raft.heartbeat_interval` has no effect",
+        ),
+        ("one-way-from-alone", 2, "error: `one_way_to` is missing"),
+    ] {
+        assert_contains(
+            &open_case(case).atropos("run a.toml -q").with(code).err,
+            warning,
+        );
+    }
+}
+
+#[test]
+fn only_faults_without_an_effect_get_a_warning() {
+    for (fault, reason) in [
+        (
+            "kind = 'pause', target = 0, for = '1s'",
+            Some("its target was already down"),
+        ),
+        ("kind = 'pause', target = [0, 1], for = '100ms'", None),
+        (
+            "kind = 'restart', target = 1",
+            Some("its target was not down"),
+        ),
+        (
+            "kind = 'stall_disk', target = 0, for = '1s'",
+            Some("nothing to `syncs_stalled`"),
+        ),
+        ("kind = 'stall_disk', target = 1, for = '100ms'", None),
+        (
+            "kind = 'drop', message = 'TimeoutNow'",
+            Some("no message of the type \"TimeoutNow\""),
+        ),
+        ("kind = 'drop', message = 'Appended'", None),
+        (
+            "kind = 'admin', command = 'campaign', target = 0",
+            Some("its target was down"),
+        ),
+        (
+            "kind = 'admin', command = 'transfer', target = 'follower'",
+            Some("not the leader"),
+        ),
+        (
+            "kind = 'admin', command = 'transfer 0', target = 'all'",
+            Some("did not take over"),
+        ),
+        ("kind = 'admin', command = 'transfer', target = 'all'", None),
+        (
+            "kind = 'admin', command = 'remove 0', target = 'leader', every = '700ms'",
+            Some("2 of 3 times"),
+        ),
+    ] {
+        let text = format!(
+            "protocol = 'raft'\nduration = '3s'\nfaults = [{{ kind = 'crash', target = 0, at = '1ms' }}, {{ at = '1s', {fault} }}]"
+        );
+        let (ended, results) = run(&create_folder(&text), "-q");
+
+        assert_eq!(
+            ended.err.lines().count(),
+            usize::from(reason.is_some()),
+            "{fault}: {}",
+            ended.err
+        );
+        assert_eq!(results["warnings"].is_null(), reason.is_none());
+        assert_contains(&ended.err, reason.unwrap_or_default());
+    }
+}
+
+#[test]
+fn sweep_names_only_faults_that_never_have_an_effect() {
+    let ended = open_case("leader-without-leader")
+        .atropos("sweep a.toml --seeds 0..3 -q")
+        .with(0);
+    assert_contains(&ended.err, "runs with this warning: 3 of 3");
+
+    let folder = create_folder(
+        "protocol = 'raft'\nduration = '1s'\nfaults = [{ kind = 'crash', target = 'leader', at = '175ms' }]",
+    );
+    let ended = folder.atropos("sweep a.toml --seeds 0..20 --json").with(0);
+    assert_contains(&ended.out, "had no effect");
+    assert!(!ended.err.contains("had no effect"), "{}", ended.err);
+}
+
+#[test]
+fn sweep_names_the_level_of_the_runs_that_lost_writes() {
+    let ended = open_case("level-of-other-variant")
+        .atropos("sweep a.toml --seeds 0..8 -q")
+        .with(0);
+    assert_contains(
+        &ended.out,
+        "in 2 of 8 runs; no consistency level was checked.",
+    );
+}
+
+#[test]
+fn workload_without_reads_is_valid_and_says_so() {
+    let folder =
+        create_folder("protocol = 'raft'\nduration = '2s'\nclients = { reads = 0, cas = 0 }");
+    let (ended, results) = run(&folder, "");
+    let check = &results["not_judged"][0];
+
+    assert_eq!(
+        json!([check["name"], check["status"]]),
+        json!(["linearizability", "not-judged"])
+    );
+    assert_contains(&ended.out, " No read was judged.");
+    assert_contains(
+        &folder.atropos("sweep a.toml --seeds 0..2").with(0).out,
+        " No read was judged in 2 runs.",
+    );
+}
+
+#[test]
+fn reads_that_all_fail_are_unknown_but_no_violation() {
+    let folder = create_folder(
+        "protocol = 'raft'\nduration = '2s'\nclients = { cas = 0, timeout = '500ms' }\n\
+         faults = [{ kind = 'drop', message = 'Read', count = 1000000 }]",
+    );
+
+    folder.atropos("run a.toml").with(3);
+    folder.atropos("check results/a/0x0/history.jsonl").with(3);
+    folder
+        .atropos("run a.toml --set expect.verdict=no-violation")
+        .with(0);
+    folder
+        .atropos("run a.toml --set expect.verdict=no-violation --set limits.events=9")
+        .with(1);
+    folder
+        .atropos("run a.toml --set expect.verdict=valid --set expect.check=panic")
+        .with(0);
+    folder
+        .atropos("run bugs/raft/reads-unconfirmed --set expect.verdict=no-violation")
+        .with(1);
+}
+
+#[test]
+fn trace_shows_the_ends_of_pauses_and_disk_faults() {
+    let folder = create_folder(
+        "protocol = 'raft'\nduration = '2s'\nfaults = [
+            { kind = 'pause', target = [0, 1], at = '500ms', for = '200ms' },
+            { kind = 'pause', target = 0, at = '600ms', for = '200ms' },
+            { kind = 'crash', target = 1, at = '600ms', for = '1ms' },
+            { kind = 'stall_disk', target = 2, at = '1s', for = '250ms' },
+            { kind = 'stall_disk', target = 3, at = '1s', for = '5s' },
+        ]",
+    );
+
+    let trace = folder.atropos("replay a.toml --kind over").with(0).out;
+    let lines = trace
+        .lines()
+        .map(|line| line.split_whitespace().collect::<Vec<_>>());
+    let ends: Vec<String> = lines
+        .filter(|words| words.get(2) == Some(&"over"))
+        .map(|words| words[1..4].join(" "))
+        .collect();
+    assert_eq!(ends, ["0.800000000s over [n0]", "1.250000000s over [n2]"]);
+}
+
+#[test]
+fn saved_scenario_keeps_any_text() {
+    let odd = "protocol = 'raft'\npreset = 'hunt'\ndescription = \"a\u{a0}b \\u007f \\u0000 '\\\" \\\\ e\u{301}\\n\"";
+
+    for folder in [open_case("description-with-emoji"), create_folder(odd)] {
+        let (_, original) = run(&folder, "");
+        let saved = folder
+            .atropos("run results/a/0x0/scenario.toml --json")
+            .with(0);
+        assert_contains(&saved.out, original["digest"].as_str().unwrap());
+    }
+}
