@@ -73,6 +73,8 @@ pub(super) enum CommandError {
     Scenario(Diagnostics),
     /// A protocol with strict declarations has these mistakes.
     Protocol(Vec<ProtocolMistake>),
+    /// A history exceeds the limit of memory. `check` turns this into the verdict `unknown`.
+    HistoryTooLarge,
     ClosedPipe,
     Interrupted,
 }
@@ -106,6 +108,7 @@ impl CommandError {
                 .iter()
                 .map(|mistake| format!("{label} {mistake}\n"))
                 .collect(),
+            CommandError::HistoryTooLarge => format!("{label} the history needs too much memory\n"),
             CommandError::ClosedPipe => return exit_code,
             CommandError::Interrupted => {
                 format!(

@@ -141,6 +141,7 @@ fn summarize_scenario_errors(failure: CommandError) -> String {
         CommandError::Input(message) => message,
         CommandError::File(_)
         | CommandError::Protocol(_)
+        | CommandError::HistoryTooLarge
         | CommandError::ClosedPipe
         | CommandError::Interrupted => String::new(),
     }

@@ -121,7 +121,10 @@ fn list_scenario_errors(file: &str, failure: &CommandError) -> Vec<Json> {
             .map(|mistake| convert_problem_to_json(&mistake.to_warning()))
             .collect(),
         CommandError::Input(message) => vec![create_problem_object(file, None, None, message)],
-        CommandError::File(_) | CommandError::ClosedPipe | CommandError::Interrupted => Vec::new(),
+        CommandError::File(_)
+        | CommandError::HistoryTooLarge
+        | CommandError::ClosedPipe
+        | CommandError::Interrupted => Vec::new(),
     }
 }
 

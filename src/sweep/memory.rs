@@ -154,6 +154,13 @@ pub(crate) fn read_peak_memory() -> u64 {
     find_number(&read_file("/proc/self/status"), "VmHWM:").unwrap_or(0) * 1024
 }
 
+/// Returns the bytes that `ulimit -v` still allows, or `None` without such a limit.
+pub(crate) fn find_free_address_space() -> Option<u64> {
+    let limit = find_number(&read_file("/proc/self/limits"), "Max address space")?;
+    let kilobytes = find_number(&read_file("/proc/self/status"), "VmSize:")?;
+    Some(limit.saturating_sub(kilobytes * 1024))
+}
+
 fn read_file(path: &str) -> String {
     fs::read_to_string(path).unwrap_or_default()
 }

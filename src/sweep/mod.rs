@@ -42,7 +42,9 @@ pub use guide::{Guide, StateCoverage};
 #[doc(hidden)]
 pub use interrupt::INTERRUPTED_CODE;
 pub use interrupt::{Interrupt, Interrupted};
-pub(crate) use memory::{has_exhausted_memory, keep_memory_between_runs, read_peak_memory};
+pub(crate) use memory::{
+    find_free_address_space, has_exhausted_memory, keep_memory_between_runs, read_peak_memory,
+};
 pub(crate) use pool::{MAX_UNDELIVERED, in_batches, in_order_with_window};
 pub use pool::{Stopwatch, count_available_threads, in_order};
 pub use record::{Ending, Record};
