@@ -20,6 +20,7 @@ const MAX_THREADS: usize = 8;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ParallelReader {
     pub(super) config: ReaderConfig,
+    /// With 0, the current thread parses the blocks.
     pub(super) threads: usize,
     pub(super) block_bytes: usize,
 }
@@ -49,7 +50,7 @@ impl ParallelReader {
         self,
         source: &mut (dyn Read + Send),
     ) -> io::Result<Result<(History, Vec<HistoryOperation>), NeedsEvents>> {
-        let mut reader = OperationReader::new();
+        let mut reader = OperationReader::new(self.config.max_bytes);
         let read = self.parse_blocks(source, |block| {
             reader.push_parsed_lines(&block.map_err(|_| NeedsEvents)?)
         })?;
@@ -72,9 +73,16 @@ impl ParallelReader {
         let blocks = source.split_into_blocks(self.block_bytes);
 
         let mut reader = EdnReader::new(source);
+        if self.threads == 0 {
+            return reader.finish();
+        }
+
         let parse = |index: u64| source.parse_block(blocks[index as usize].clone());
         let deliver = |_, block: Option<_>| {
             reader.push_block(block.ok_or(Stop::Rejected(()))?);
+            if reader.is_too_large() {
+                return Err(Stop::Rejected(()));
+            }
             Ok::<_, Stop<()>>(())
         };
 
@@ -108,12 +116,18 @@ impl ParallelReader {
             })
         };
 
-        let deliver = |_, block: io::Result<Option<Block>>| {
+        let mut deliver = |_, block: io::Result<Option<Block>>| {
             receive(block?.ok_or(Stop::EndOfFile)?).map_err(Stop::Rejected)
         };
 
         let (threads, window) = self.choose_threads_and_window();
-        match in_order_with_window(u64::MAX, threads, window, parse, deliver) {
+        let stop = if self.threads == 0 {
+            (0..u64::MAX).try_for_each(|index| deliver(index, parse(index)))
+        } else {
+            in_order_with_window(u64::MAX, threads, window, parse, deliver)
+        };
+
+        match stop {
             Ok(()) | Err(Stop::EndOfFile) => Ok(Ok(())),
             Err(Stop::Rejected(error)) => Ok(Err(error)),
             Err(Stop::Unreadable(error)) => Err(error),

@@ -22,6 +22,10 @@ pub struct History {
     pub(super) packed: Option<Box<PackedSteps>>,
     /// An [`OperationReader`](super::OperationReader) counts its events here, and stores none.
     pub(super) dropped_events: usize,
+    /// The heap memory of the values. Only a reader with a limit of memory counts it.
+    pub(super) value_bytes: u64,
+    /// The initial value of each key, if the format of the file defines it.
+    pub(crate) initial: Value,
 }
 
 impl History {
@@ -35,6 +39,11 @@ impl History {
 
     pub(crate) fn count_events(&self) -> usize {
         self.events.len() + self.dropped_events
+    }
+
+    /// Returns true if the history has events, and all of them are completions.
+    pub(crate) fn lacks_invocations(&self) -> bool {
+        !self.events.is_empty() && self.events.iter().all(|event| event.kind != Kind::Invoke)
     }
 
     pub(crate) fn has_dropped_events(&self) -> bool {

@@ -10,10 +10,12 @@
 //! The module [`check`](crate::check) decides whether a history is consistent.
 
 mod event;
+mod focus;
 mod format;
 mod operation;
 mod packed;
 mod place;
+mod size;
 mod value;
 
 pub use crate::base::keys::shorten_text;
@@ -21,13 +23,15 @@ pub use crate::base::keys::shorten_text;
 #[doc(hidden)]
 pub use crate::deprecated::history::{Operation, Outcome};
 pub use event::{Event, FormatAssumptions, Function, History, Kind, OutcomeCounts, Recorder};
+pub(crate) use focus::{Focus, list_with_gaps};
 pub use format::{
     DecreasingTimeStats, Format, JsonLines, KeyDetection, ReadOptions, ReaderConfig, read,
     read_history_with_config, read_jsonl, write_edn, write_jsonl,
 };
 pub(crate) use format::{
-    EdnReader, EdnSource, MAX_LINE_BYTES, NeedsEvents, OperationReader, ParsedLines,
-    decode_history_text, write_edn_for_checkers, write_elle_json,
+    EdnReader, EdnSource, MAX_LINE_BYTES, NeedsEvents, OperationReader, ParsedLines, PutResult,
+    VERSIONED_PUT, decode_history_text, is_polysi_text, read_polysi, write_edn_for_checkers,
+    write_elle_json,
 };
 pub use operation::{Completion, HistoryOperation};
 pub(crate) use packed::{Atom, ListPrefix, PackedStep, PackedSteps, StepAction};

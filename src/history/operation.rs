@@ -69,6 +69,23 @@ impl History {
 
         Ok(pairer.operations)
     }
+
+    /// Like [`History::operations`], but accepts a history of only completions, as Elle does. Each
+    /// completion then also stands for its invocation.
+    pub(crate) fn list_transactions(&self) -> Result<Vec<HistoryOperation>, HistoryError> {
+        if !self.lacks_invocations() {
+            return self.operations();
+        }
+
+        let complete = |(index, event)| {
+            let mut operation = HistoryOperation::from_invocation(event, index);
+            operation
+                .set_completion(event, index)
+                .expect("an event matches itself");
+            operation
+        };
+        Ok(self.events.iter().enumerate().map(complete).collect())
+    }
 }
 
 /// Pairs events one by one, in the order of their history.

@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use super::{History, Value, shorten_text, suggest_valid_names};
+use super::{Function, History, Kind, Value, shorten_text, suggest_valid_names};
 use crate::base::HashTable;
 
 /// Stands for a [`Value`] within one [`PackedSteps`]. Equal values have equal atoms.
@@ -74,6 +74,40 @@ pub(super) fn count_steps(value: &Value) -> Option<usize> {
     (!steps.is_empty() && steps.iter().all(is_step)).then_some(steps.len())
 }
 
+/// Replaces each read `[r, key]` by `[r, key, nil]`. Only an `ok` must have the results of its reads.
+#[inline]
+pub(super) fn pad_short_reads(kind: Kind, f: &Function, value: &mut Value) {
+    if let Value::List(steps) = value
+        && kind != Kind::Ok
+        && matches!(f, Function::Txn | Function::Read)
+        && let Some(padded) = copy_with_padded_reads(steps)
+    {
+        *value = padded;
+    }
+}
+
+#[inline]
+pub(super) fn is_short_read(step: &Value) -> bool {
+    step.as_pair()
+        .is_some_and(|(f, _)| StepFunction::from_value(f) == Some(StepFunction::Read))
+}
+
+/// Returns `None` if no read is short.
+fn copy_with_padded_reads(steps: &[Value]) -> Option<Value> {
+    let pad = |step: &Value| {
+        if is_short_read(step) {
+            [step.elements_of_list(), &[Value::Nil]].concat().into()
+        } else {
+            step.clone()
+        }
+    };
+
+    steps
+        .iter()
+        .any(is_short_read)
+        .then(|| steps.iter().map(pad).collect::<Vec<Value>>().into())
+}
+
 /// The micro-operations of a history.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PackedSteps {
@@ -89,6 +123,10 @@ pub(crate) struct PackedSteps {
     atoms: HashTable<Value, Atom>,
     /// The elements of the read that [`PackedSteps::push_list_read`] will store.
     pub(super) elements: Vec<Atom>,
+    /// The number of elements in all `lists`.
+    list_elements: usize,
+    /// The heap memory of the values in `interned`.
+    interned_bytes: u64,
 }
 
 #[derive(Clone, Debug)]
@@ -101,6 +139,21 @@ struct PackedKey {
 impl PackedSteps {
     pub(crate) fn count_keys(&self) -> usize {
         self.keys.len()
+    }
+
+    pub(super) fn estimate_bytes(&self) -> u64 {
+        // A key or an interned value has an entry in a vector and in a hash table.
+        const BYTES_PER_NAME: usize = 64;
+
+        let steps = self.steps.capacity() * size_of::<PackedStep>();
+        let names = (self.keys.capacity() + self.interned.capacity()) * BYTES_PER_NAME;
+        (steps + names) as u64 + self.interned_bytes + self.estimate_list_bytes()
+    }
+
+    pub(super) fn estimate_list_bytes(&self) -> u64 {
+        const BYTES_PER_LIST: usize = 64;
+
+        (self.lists.capacity() * BYTES_PER_LIST + 2 * self.list_elements * size_of::<Atom>()) as u64
     }
 
     pub(crate) fn count_lists(&self) -> usize {
@@ -237,6 +290,7 @@ impl PackedSteps {
         let known = &mut self.lists[list as usize];
         if let Some(further) = self.elements.get(known.len()..) {
             known.extend_from_slice(further);
+            self.list_elements += further.len();
         }
 
         let length = self.elements.len() as u32;
@@ -252,6 +306,7 @@ impl PackedSteps {
     fn intern_in_table(&mut self, value: &Value) -> Atom {
         *self.atoms.get_or_insert_with(value.clone(), || {
             self.interned.push(value.clone());
+            self.interned_bytes += value.estimate_heap_bytes();
             Atom(Atom::FIRST_INTERNED + self.interned.len() as u32 - 1)
         })
     }

@@ -23,6 +23,7 @@ pub(super) struct HistoryBuilder {
     without_process: Vec<u32>,
     without_f: Vec<u32>,
     fractions: Vec<u32>,
+    max_bytes: Option<u64>,
 }
 
 /// Process numbers in files are below 2^63.
@@ -51,6 +52,7 @@ impl HistoryBuilder {
     /// Call this before the first event.
     pub(super) fn with_config(mut self, config: ReaderConfig) -> Self {
         self.history.packed = config.create_packed_steps().map(Box::new);
+        self.max_bytes = config.max_bytes;
         self
     }
 
@@ -73,6 +75,35 @@ impl HistoryBuilder {
     pub(super) fn push_usual_event(&mut self, line: usize, event: Event) {
         self.history
             .push(FilePosition { line, column: 1 }, None, event);
+        self.limit_memory();
+    }
+
+    /// Counts the latest event. Beyond the limit, drops it and all earlier events.
+    #[inline]
+    fn limit_memory(&mut self) {
+        if let Some(max_bytes) = self.max_bytes {
+            self.enforce_limit(max_bytes);
+        }
+    }
+
+    #[cold]
+    fn enforce_limit(&mut self, max_bytes: u64) {
+        let history = &mut self.history;
+        let added = history.events.last().map_or(0, Event::estimate_heap_bytes);
+        history.value_bytes = history.value_bytes.saturating_add(added);
+
+        let names = (4 * self.named.len() * size_of::<NamedProcess>()) as u64;
+        if history.estimate_bytes_while_reading() > max_bytes.saturating_sub(names) {
+            *self = HistoryBuilder {
+                history: History::create_too_large(),
+                max_bytes: Some(0),
+                ..HistoryBuilder::default()
+            };
+        }
+    }
+
+    pub(super) fn is_too_large(&self) -> bool {
+        self.history.is_too_large()
     }
 
     #[inline]
@@ -129,6 +160,7 @@ impl HistoryBuilder {
         if parsed.is_final {
             self.history.origin.mark_final(index);
         }
+        self.limit_memory();
     }
 
     pub(super) fn finish(mut self) -> Result<History, HistoryError> {
@@ -139,7 +171,19 @@ impl HistoryBuilder {
         self.is_field_missing_in_all_events(Field::F, &self.without_f)?;
         self.remove_non_client_events();
 
-        if lacks_processes {
+        if lacks_processes && self.history.lacks_invocations() {
+            for (process, event) in (0..).zip(&mut self.history.events) {
+                event.process = process;
+            }
+            Ok(self.history)
+        } else if lacks_processes {
+            if self.max_bytes.is_some() {
+                let history = &mut self.history;
+                let values = (0..history.events.len()).map(|index| history.unpack_value(index));
+                history.value_bytes = values.map(|value| value.estimate_heap_bytes()).sum();
+                self.limit_memory();
+            }
+
             // Only the values link completions to invocations.
             self.history.unpack_all_values();
             assign_processes_to_events(self.history)
@@ -762,6 +806,8 @@ mod tests {
         by_time: true,
         packs_transactions: false,
         accepts_all_numbers: false,
+        reads_versions: false,
+        max_bytes: None,
     };
 
     fn write_timed_events(events: &[(u64, Kind, u64)]) -> String {

@@ -154,6 +154,10 @@ impl<'a> EdnReader<'a> {
         self.parser.at = block.end;
     }
 
+    pub(crate) fn is_too_large(&self) -> bool {
+        self.builder.is_too_large()
+    }
+
     /// Reads the rest of the file, and returns the history.
     pub(crate) fn finish(mut self) -> Result<History, HistoryError> {
         let source = self.source;
@@ -161,8 +165,14 @@ impl<'a> EdnReader<'a> {
             let parsed = source.parse_event(parser, self.builder.packed_steps())?;
             self.builder
                 .push(source.text, (self.find_place)(parsed.start), parsed);
+            if self.builder.is_too_large() {
+                return reject_at(0, "the history is too large");
+            }
             Ok(())
         });
+        if self.builder.is_too_large() {
+            return self.builder.finish();
+        }
         events.map_err(|error| error.into_history_error(source.text))?;
 
         let history = History {

@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use super::steps::{ListParser, pack_steps};
 use crate::base::SimTime;
-use crate::history::packed::PackedSteps;
+use crate::history::packed::{PackedSteps, pad_short_reads};
 use crate::history::place::{ParseError, ParseResult, excerpt, reject_at, suggest_similar_name};
 use crate::history::{Event, Function, Kind, Map, Text, Value};
 
@@ -300,6 +300,9 @@ impl ParsedEvent {
             self.errors
                 .push((Field::Type, self.create_missing_field_error(Field::Type)));
         }
+
+        pad_short_reads(self.event.kind, &self.event.f, &mut self.event.value);
+
         match self.first_error_to_report() {
             Some(error) if self.process_name.is_none() => Err(error),
             _ => Ok(self),

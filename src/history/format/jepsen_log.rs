@@ -12,10 +12,10 @@ use super::builder::HistoryBuilder;
 use super::edn::EdnParser;
 use super::fields::{Field, FieldParser as _, ParsedEvent, ProcessId};
 use crate::history::place::{FilePosition, HistoryError, ParseError, ParseResult, reject_at};
-use crate::history::{History, Kind};
+use crate::history::{History, Kind, ReaderConfig};
 
-pub(super) fn read(text: &str) -> Result<History, HistoryError> {
-    let mut builder = HistoryBuilder::new(text.len());
+pub(super) fn read(text: &str, config: ReaderConfig) -> Result<History, HistoryError> {
+    let mut builder = HistoryBuilder::new(text.len()).with_config(config);
     let mut parser = EdnParser::new(text, "the end of the line");
     let mut start = 0;
     let mut has_operations = false;

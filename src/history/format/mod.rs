@@ -12,9 +12,11 @@ mod jepsen_log;
 mod json;
 mod jsonl;
 mod operation_reader;
+mod polysi;
 mod porcupine_json;
 mod steps;
 mod usual_line;
+mod versioned_puts;
 
 use std::borrow::Cow;
 use std::{fmt, io};
@@ -28,6 +30,8 @@ pub(super) use json::parse_json_key;
 pub use jsonl::{JsonLines, read_jsonl, write_jsonl};
 pub(crate) use jsonl::{MAX_LINE_BYTES, ParsedLines, write_elle_json};
 pub(crate) use operation_reader::{NeedsEvents, OperationReader};
+pub(crate) use polysi::{is_polysi_text, read_polysi};
+pub(crate) use versioned_puts::{PutResult, VERSIONED_PUT};
 
 use super::packed::PackedSteps;
 use super::place::{FilePosition, HistoryError};
@@ -88,9 +92,17 @@ pub struct ReaderConfig {
     /// If true, a fraction or an integer beyond 64 bits is no error in JSON or EDN. It becomes a
     /// map such as `{"number": "1.5"}`, which differs from the string `"1.5"`.
     pub accepts_all_numbers: bool,
+    /// If true, Porcupine's puts with a `Version` become operations of the type [`VERSIONED_PUT`].
+    pub(crate) reads_versions: bool,
+    /// Limits the memory of the history, without its file. See [`History::is_too_large`].
+    pub(crate) max_bytes: Option<u64>,
 }
 
 impl ReaderConfig {
+    fn has_room_for(self, bytes: usize) -> bool {
+        self.max_bytes.is_none_or(|max| bytes as u64 <= max)
+    }
+
     /// Returns `None` if events keep their values.
     fn create_packed_steps(self) -> Option<PackedSteps> {
         // The values of independent tests are needed to find their keys.
@@ -136,10 +148,10 @@ pub fn read_history_with_config(
     let history = match format.or_else(|| Format::detect(file)).unwrap_or_default() {
         Format::Jsonl => return jsonl::read(file, config),
         Format::Edn => return edn::read(&text()?, false, config),
-        Format::JepsenLog => jepsen_log::read(&text()?),
+        Format::JepsenLog => jepsen_log::read(&text()?, config),
         Format::Porcupine => return edn::read(&text()?, true, config),
         Format::ElleJson => json::read(&text()?, config),
-        Format::PorcupineJson => porcupine_json::read(&text()?),
+        Format::PorcupineJson => porcupine_json::read(&text()?, config),
     };
 
     builder::apply_config(history?, config)

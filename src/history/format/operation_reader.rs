@@ -29,10 +29,11 @@ pub(crate) struct OperationReader {
     has_plain_value: bool,
     /// For each named process, its index in the list of ignored processes.
     ignored: HashTable<Text, usize>,
+    max_bytes: Option<u64>,
 }
 
 impl OperationReader {
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(max_bytes: Option<u64>) -> Self {
         OperationReader {
             history: History::default(),
             pairer: OperationPairer::new(EXPECTED_EVENTS),
@@ -40,6 +41,7 @@ impl OperationReader {
             latest_time: SimTime::ZERO,
             has_plain_value: false,
             ignored: HashTable::new(),
+            max_bytes,
         }
     }
 
@@ -57,6 +59,13 @@ impl OperationReader {
             }
         }
 
+        if let Some(max_bytes) = self.max_bytes {
+            self.count_values(parsed);
+            if self.history.estimate_bytes() > max_bytes / 2 {
+                return Err(NeedsEvents);
+            }
+        }
+
         // A file whose first values may all contain keys usually goes on like that.
         if self.history.has_dropped_events() && !self.has_plain_value {
             return Err(NeedsEvents);
@@ -71,6 +80,15 @@ impl OperationReader {
             return Err(NeedsEvents);
         }
         Ok((self.history, self.pairer.operations))
+    }
+
+    fn count_values(&mut self, parsed: &ParsedLines) {
+        let usual = parsed.lines.iter().filter_map(|line| match line {
+            ParsedLine::Usual(event) => Some(event),
+            _ => None,
+        });
+        let events = usual.chain(parsed.others.iter().map(|other| &other.event));
+        self.history.value_bytes += events.map(Event::estimate_heap_bytes).sum::<u64>();
     }
 
     fn add_other_event(&mut self, parsed: &ParsedEvent, column: usize) -> Result<(), NeedsEvents> {

@@ -19,11 +19,15 @@ use std::collections::BTreeSet;
 use super::builder::sort_events_by_time;
 use super::fields::FieldParser as _;
 use super::json::JsonParser;
+use super::{PutResult, ReaderConfig, VERSIONED_PUT};
 use crate::base::{HashTable, SimTime};
 use crate::history::place::{
     FilePosition, HistoryError, ParseResult, create_position_finder, reject_at,
 };
 use crate::history::{Event, Function, History, Kind, Map, Value};
+
+/// The memory that reading takes for each byte of the file.
+const MAX_BYTES_PER_BYTE: usize = 10;
 
 pub(super) fn begins_with_porcupine_operation(text: &str) -> bool {
     // `Input` and `Output` can contain objects, such as an error. A brace in a string can only
@@ -41,7 +45,11 @@ pub(super) fn begins_with_porcupine_operation(text: &str) -> bool {
         .all(|name| object.contains(name))
 }
 
-pub(super) fn read(text: &str) -> Result<History, HistoryError> {
+pub(super) fn read(text: &str, config: ReaderConfig) -> Result<History, HistoryError> {
+    if !config.has_room_for(MAX_BYTES_PER_BYTE * text.len()) {
+        return Ok(History::create_too_large());
+    }
+
     let mut operations = Vec::new();
     let mut find_place = create_position_finder(text);
     let mut ignored_fields = BTreeSet::new();
@@ -52,8 +60,16 @@ pub(super) fn read(text: &str) -> Result<History, HistoryError> {
     });
     items.map_err(|error| error.into_history_error(text))?;
 
+    if config.reads_versions && have_versions(&operations) {
+        for operation in &mut operations {
+            operation.include_version();
+        }
+        ignored_fields.retain(|name| !name.to_ascii_lowercase().ends_with(".version"));
+    }
+
     let mut history = convert_operations_to_history(operations)?;
     history.remarks.ignored_fields = ignored_fields;
+    history.value_bytes = history.events.iter().map(Event::estimate_heap_bytes).sum();
     Ok(history)
 }
 
@@ -65,8 +81,48 @@ struct PorcupineOperation {
     input: Value,
     output: Value,
     error: Option<OutputError>,
+    /// The version that a put requires, or that a get returned.
+    version: Option<i64>,
     call: i64,
     ret: i64,
+}
+
+/// Go's `omitempty` leaves out the version 0, so one put with a version is enough.
+fn have_versions(operations: &[PorcupineOperation]) -> bool {
+    let mut puts = operations.iter().filter(|one| !one.f.is_read());
+    puts.clone()
+        .all(|one| matches!(one.f, Function::Put | Function::Write))
+        && puts.any(|one| one.version.is_some())
+}
+
+impl PorcupineOperation {
+    fn include_version(&mut self) {
+        if self.f.is_read() {
+            // The only error of a successful get is that of a missing key.
+            let version = if self.error.is_some() {
+                Some(0)
+            } else {
+                self.version
+            };
+            self.output =
+                Value::new_pair(self.output.clone(), version.map_or(Value::Nil, Value::Int));
+            return;
+        }
+
+        let result = match &self.error {
+            _ if self.ret == NEVER => None,
+            Some(error) => error.result_of_put,
+            None => Some(PutResult::Ok),
+        };
+        if result.is_some() {
+            self.error = None;
+        }
+
+        let version = self.version.unwrap_or(0).into();
+        let result = result.map_or(Value::Nil, |result| result.name().into());
+        self.f = Function::parse(VERSIONED_PUT);
+        self.input = vec![self.input.clone(), version, result].into();
+    }
 }
 
 /// An operation without a response has the return time `math.MaxInt64`.
@@ -141,6 +197,11 @@ fn parse_operation(
         ignored_fields,
     );
 
+    let version = match &output {
+        _ if !f.is_read() => find_version_field(input),
+        Value::Map(output) => find_version_field(output),
+        _ => None,
+    };
     let (output, error) = interpret_output(output, &f, ignored_fields);
 
     // Go writes the unused `Value` of a get, too.
@@ -158,6 +219,7 @@ fn parse_operation(
         input: argument,
         output,
         error,
+        version,
         call,
         ret,
     })
@@ -196,6 +258,13 @@ fn find_value_field(map: &Map) -> Value {
         .unwrap_or_default()
 }
 
+fn find_version_field(map: &Map) -> Option<i64> {
+    match find_json_field(map, &["version"])? {
+        Value::Int(version) => Some(*version),
+        _ => None,
+    }
+}
+
 fn find_json_field<'m>(map: &'m Map, names: &[&str]) -> Option<&'m Value> {
     find_json_entry(map, names).map(|(_, value)| value)
 }
@@ -229,6 +298,7 @@ struct OutputError {
     /// The field with its value, such as `Err "ErrVersion"`.
     text: String,
     outcome: Kind,
+    result_of_put: Option<PutResult>,
 }
 
 /// Parts of error names, in lower case and without separators.
@@ -256,6 +326,10 @@ fn find_output_error(output: &Map, f: &Function) -> Option<OutputError> {
     let create = |(name, value): (&str, &Value), outcome| OutputError {
         text: format!("{name} {}", value.to_short_text()),
         outcome,
+        result_of_put: match value {
+            Value::Text(name) => PutResult::from_name(name),
+            _ => None,
+        },
     };
     let find_flag = |name, flag: bool| {
         find_json_entry(output, &[name]).filter(|(_, value)| match value {
@@ -322,6 +396,7 @@ fn convert_operations_to_history(
             error,
             call,
             ret,
+            ..
         } = operation;
 
         // A process has at most one open operation, so concurrent operations need different
@@ -354,7 +429,7 @@ fn convert_operations_to_history(
         let outcome = error.as_ref().map_or(Kind::Ok, |error| error.outcome);
         push(outcome, result, ret);
 
-        if let Some(OutputError { text, outcome }) = error {
+        if let Some(OutputError { text, outcome, .. }) = error {
             *history.remarks.errors.entry((text, outcome)).or_default() += 1;
         }
     }

@@ -7,6 +7,7 @@
 use super::fields::FieldParser;
 use super::json::JsonParser;
 use crate::base::SimTime;
+use crate::history::packed::is_short_read;
 use crate::history::{Event, Function, Kind, Value};
 
 /// Moves the parser to the end of the line, unless the result is `None`.
@@ -120,7 +121,11 @@ impl<'a> Cursor<'a> {
             return Some(Value::Nil);
         }
 
-        self.take_with(parser, |parser| parser.parse_value().ok())
+        // Only the general parser pads short reads.
+        self.take_with(parser, |parser| {
+            let value = parser.parse_value().ok()?;
+            (!value.elements_of_list().iter().any(is_short_read)).then_some(value)
+        })
     }
 
     /// Lets the general parser read the next token.
