@@ -30,5 +30,6 @@ pub use transactions::{
     TransactionId, TransactionReply, TransactionService, TransactionStore, TransactionWorkload,
 };
 pub(crate) use transactions::{
-    describe_steps, is_abort, is_read_only, list_accounts, list_recorded_steps,
+    describe_steps, describe_steps_in_focus, is_abort, is_read_only, list_accounts,
+    list_recorded_steps,
 };

@@ -1,7 +1,7 @@
 //! Writes transactions as the events of Jepsen's workloads, and reads such events.
 
 use super::{Step, StoredValue, TransactionReply, TransactionWorkload};
-use crate::history::{Event, Function, Kind, Map, Value};
+use crate::history::{Event, Focus, Function, Kind, Map, Value, list_with_gaps};
 
 const TRANSFER: &str = "transfer";
 /// The value of a `fail` that [`TransactionReply::Overdrawn`] has caused.
@@ -124,13 +124,22 @@ pub(crate) fn is_abort(event: &Event) -> bool {
 
 /// Returns a text such as `append(3, 9), read(3) → [1,…,8,9]`, or `None` if `value` has no steps.
 pub(crate) fn describe_steps(value: &Value, has_results: bool) -> Option<String> {
+    describe_steps_in_focus(value, has_results, &Focus::default())
+}
+
+/// A long transaction shows only its steps on the keys in `focus`, if it has any.
+pub(crate) fn describe_steps_in_focus(
+    value: &Value,
+    has_results: bool,
+    focus: &Focus,
+) -> Option<String> {
     const MAX_STEPS: usize = 12;
 
-    let describe = |step: RecordedStep<'_>| {
+    let describe = |step: &RecordedStep<'_>| {
         let key = step.key.to_short_text();
         match step.f {
             _ if step.is_read() && has_results => {
-                format!("read({key}) → {}", abbreviate_list(step.value))
+                format!("read({key}) → {}", abbreviate_list(step.value, focus))
             }
             _ if step.is_read() => format!("read({key})"),
             "append" => format!("append({key}, {})", step.value.to_short_text()),
@@ -138,9 +147,17 @@ pub(crate) fn describe_steps(value: &Value, has_results: bool) -> Option<String>
         }
     };
 
-    let steps = list_recorded_steps(value);
-    let mut texts: Vec<String> = steps.take(MAX_STEPS).map(describe).collect();
-    let omitted = list_recorded_steps(value).count() - texts.len();
+    let steps: Vec<RecordedStep> = list_recorded_steps(value).collect();
+    let is_in_focus = |&index: &usize| focus.keys.contains(steps[index].key);
+    let mut in_focus: Vec<usize> = (0..steps.len()).filter(is_in_focus).collect();
+    if steps.len() > MAX_STEPS && !in_focus.is_empty() {
+        in_focus.sort_by_cached_key(|&index| !focus.touches(steps[index].value));
+        let kept = in_focus.into_iter().take(MAX_STEPS).collect();
+        return Some(list_with_gaps(&steps, &kept, describe).join(", "));
+    }
+
+    let mut texts: Vec<String> = steps.iter().take(MAX_STEPS).map(describe).collect();
+    let omitted = steps.len() - texts.len();
     if omitted > 0 {
         texts.push(format!("and {omitted} more"));
     }
@@ -149,12 +166,9 @@ pub(crate) fn describe_steps(value: &Value, has_results: bool) -> Option<String>
 }
 
 /// The end of a list identifies its version.
-fn abbreviate_list(value: &Value) -> String {
+fn abbreviate_list(value: &Value, focus: &Focus) -> String {
     match value.elements_of_list() {
-        [first, _, _, .., a, b, c] => {
-            let [first, a, b, c] = [first, a, b, c].map(Value::to_short_text);
-            format!("[{first},…,{a},{b},{c}]")
-        }
+        items if items.len() > 5 => focus.abbreviate_list(items, 3),
         _ => value.to_short_text(),
     }
 }

@@ -17,7 +17,8 @@ mod transaction;
 pub use client::TransactionClient;
 pub use config::{TransactionConfig, TransactionWorkload};
 pub(crate) use events::{
-    describe_steps, is_abort, is_read_only, list_accounts, list_recorded_steps,
+    describe_steps, describe_steps_in_focus, is_abort, is_read_only, list_accounts,
+    list_recorded_steps,
 };
 pub use service::{DirectTransactions, TransactionReply, TransactionService};
 pub use store::TransactionStore;
