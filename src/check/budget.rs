@@ -70,3 +70,46 @@ impl Budget {
         self.bytes = self.bytes.saturating_add(bytes);
     }
 }
+
+/// The limits of the machine for a search that has its own limit of steps.
+#[derive(Clone, Copy)]
+pub(crate) struct SearchLimits<'l> {
+    pub(crate) max_bytes: u64,
+    /// The search calls this every few milliseconds, and stops if it returns false.
+    pub(crate) may_continue: &'l dyn Fn() -> bool,
+}
+
+impl SearchLimits<'_> {
+    pub(crate) const NONE: SearchLimits<'static> = SearchLimits {
+        max_bytes: u64::MAX,
+        may_continue: &|| true,
+    };
+}
+
+/// The limit at which a search gave up.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum ReachedLimit {
+    Steps,
+    Memory,
+    Time,
+}
+
+impl ReachedLimit {
+    /// Returns the advice for `atropos check`.
+    pub(crate) fn suggest_flag(self) -> &'static str {
+        match self {
+            Self::Steps => "raise --search-steps",
+            Self::Memory => "raise --memory, or `ulimit -v`",
+            Self::Time => "raise --timeout",
+        }
+    }
+
+    /// Returns the advice for a run.
+    pub(crate) fn suggest_key(self) -> &'static str {
+        match self {
+            Self::Steps => "raise `check.search_steps`",
+            Self::Memory => "raise `limits.memory_bytes`",
+            Self::Time => "see `[limits]`",
+        }
+    }
+}

@@ -29,6 +29,7 @@ mod read_evidence;
 mod refutation;
 mod report;
 mod special;
+mod subset_sums;
 #[cfg(test)]
 mod tests;
 pub mod transactions;
@@ -37,11 +38,13 @@ mod witness;
 pub mod workloads;
 
 pub use budget::Budget;
+pub(crate) use budget::{ReachedLimit, SearchLimits};
 pub use levels::{
     ConsistencyPromise, ConsistencyReport, Durability, Level, LevelResult, LevelViolation,
     LinearizableWritesCheck, Measure, Outage, ProvenLosses, Quantiles, SequentialConsistencyCheck,
     StaleRead, Staleness, StalenessBounds, WeakLevelChecker,
 };
+pub(crate) use models::VersionedKv;
 pub use models::{
     ConsensusObject, Counter, DataType, Effect, ElementList, FencedLock, FencedLockState,
     FifoQueue, Kv, KvState, Model, ModelName, MultiRegister, Mutex, MutexState, NamedModel,

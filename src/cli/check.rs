@@ -8,6 +8,7 @@ use std::str::FromStr;
 
 use clap::Args;
 
+use super::check_memory::{FreeMemory, report_large_history};
 use super::check_transactions::{
     RequestedLevel, TransactionArguments, check_transaction_file, guess_transaction_model,
     reject_transaction_options,
@@ -19,9 +20,9 @@ use crate::check::transactions::TransactionModel;
 use crate::check::workloads::{WorkloadAlias, WorkloadModel};
 use crate::check::{
     CheckInput, ConsistencyReport, Durability, Level, LevelResult, ModelName, NamedModel, NilReads,
-    Report, SelectedModel, Specification, Staleness, Verbosity, Verdict,
+    Report, SelectedModel, Specification, Staleness, Verbosity, Verdict, VersionedKv,
 };
-use crate::history::{History, HistoryError, HistoryOperation, KeyDetection, Value};
+use crate::history::{History, HistoryError, HistoryOperation, KeyDetection, ReaderConfig, Value};
 use crate::report::FileBatch;
 use crate::report::history_check::HistoryCheckResults;
 use crate::report::summary_line::pluralize;
@@ -37,7 +38,7 @@ pub(super) struct CheckArguments {
     pub(super) source: HistoryFile,
     /// Data type of the checked objects: register, cas-register, kv, list-append, broadcast, …
     /// (`atropos list models`)
-    #[arg(long, value_name = "MODEL", default_value = ModelName::default().name())]
+    #[arg(long, short_alias = 'm', value_name = "MODEL", default_value = ModelName::default().name())]
     pub(super) model: String,
     /// Initial value in JSON, or nil for the default of the data type
     #[arg(long, value_name = "VALUE", default_value = "nil")]
@@ -72,11 +73,11 @@ pub(super) struct CheckArguments {
     /// Stop at the first invalid key and do not locate the violation
     #[arg(long, conflicts_with_all = ["level", "strongest", "staleness", "durability"])]
     pub(super) verdict_only: bool,
-    /// Stop after this many seconds; the verdict of unfinished keys is unknown
+    /// Stop after this many seconds; the verdict of an unfinished search is unknown
     #[arg(long, value_name = "SECS", value_parser = parse_seconds)]
     pub(super) timeout: Option<f64>,
-    /// Memory limit for each key, such as 500M or 8G; if a key exceeds it, its verdict is unknown
-    /// [default: 2G]
+    /// Limit the memory, as in 500M or 8G; beyond it, the verdict is unknown [default: 2G for each
+    /// key; none for transactions and workloads]
     #[arg(long, value_name = "SIZE", value_parser = parse_memory_size)]
     pub(super) memory: Option<u64>,
     #[command(flatten)]
@@ -84,11 +85,19 @@ pub(super) struct CheckArguments {
 }
 
 const DEFAULT_MEMORY_BYTES: u64 = 2 << 30;
+/// The memory that the checks of objects need beside the history and the search.
+const BYTES_PER_OPERATION: u64 = 400;
 
 impl CheckArguments {
     /// Returns the name of the built-in model, for which `--model` may give Maelstrom's name.
     fn resolve_model_name(&self) -> &str {
         WorkloadAlias::from_name(&self.model).map_or(&self.model, |alias| alias.model_name())
+    }
+
+    /// Starts the time limit. The function returns false after it has expired.
+    pub(super) fn start_timeout(&self) -> impl Fn() -> bool {
+        let watch = Stopwatch::start();
+        move || self.timeout.is_none_or(|max| watch.elapsed_seconds() < max)
     }
 
     fn has_analysis(&self) -> bool {
@@ -169,6 +178,13 @@ pub(super) fn check_history_file(
     args: &CheckArguments,
     session: &mut CommandContext,
 ) -> Result<()> {
+    match check_with_model(args, session) {
+        Err(CommandError::HistoryTooLarge) => report_large_history(args, session),
+        result => result,
+    }
+}
+
+fn check_with_model(args: &CheckArguments, session: &mut CommandContext) -> Result<()> {
     let is_own_model = session.models.iter().any(|model| model.name == args.model);
     if !is_own_model && let Some(model) = TransactionModel::from_name(args.resolve_model_name()) {
         return check_transaction_file(args, model, session);
@@ -180,22 +196,38 @@ pub(super) fn check_history_file(
     let watch = Stopwatch::start();
 
     let NamedModel { name, model, .. } = select_model(args, session.models)?;
-    reject_transaction_options(args)?;
-    let specification = || model.specification.as_ref().map_err(String::clone);
+    reject_transaction_options(args, false)?;
 
     let (history, operations) = read_history(args, &model)?;
-
     let mut remarks = args.source.list_parser_assumptions(&history);
+
+    let versioned = VersionedKv::select(&model, &operations);
+    let has_versions = versioned.is_some();
+    if has_versions {
+        let note = "puts have versions, as in MIT 6.5840: a put is shown as [value, version, \
+                    result], and counts as ok even if it was refused";
+        remarks.push(note.to_owned());
+    }
+    let model = versioned.unwrap_or(model);
+    let specification = || model.specification.as_ref().map_err(String::clone);
+
     let load_seconds = watch.elapsed_seconds();
     session.interrupt.listen_for_signals()?;
+
+    // `--memory` applies to each key here. A table of a search can double at any time.
+    let memory = FreeMemory::new(None).take(|| BYTES_PER_OPERATION * operations.len() as u64)?;
+    let threads = memory.count_threads().max(1);
+    let bytes_per_thread = memory.count_bytes() / 4 / threads as u64;
 
     // The time limit includes the time to sort the operations by key.
     let limits = CheckLimits {
         seconds: args.timeout,
-        bytes: args.memory.unwrap_or(DEFAULT_MEMORY_BYTES),
+        bytes: args
+            .memory
+            .unwrap_or(DEFAULT_MEMORY_BYTES)
+            .min(bytes_per_thread),
         ..CheckLimits::default()
     };
-    let threads = sweep::count_available_threads();
     let interrupt = &session.interrupt;
     let case = split_history(args, &model, &history, operations, &limits, session)?;
 
@@ -212,6 +244,7 @@ pub(super) fn check_history_file(
     } else {
         let found = check_linearizability(args, &case, threads, &limits, interrupt)?;
         if let Some(first) = &found.first_impossible
+            && !has_versions
             && let Ok(specification) = specification()
         {
             remarks.extend(suggest_initial_value(
@@ -263,7 +296,9 @@ pub(super) fn check_history_file(
         durability,
     };
 
-    if let Some(path) = &args.html {
+    if let Some(path) = &args.html
+        && memory.admit_page(&history, session)?
+    {
         write_page(path, &history, &results, session)?;
     }
 
@@ -274,11 +309,11 @@ fn read_history(
     args: &CheckArguments,
     model: &SelectedModel,
 ) -> Result<(History, Vec<HistoryOperation>)> {
-    let keys = choose_key_detection(args, model);
+    let config = choose_reader_config(args, model);
     let (history, operations) = if args.staleness || args.html.is_some() {
-        args.source.read_events_and_operations(keys)?
+        args.source.read_events_and_operations(config)?
     } else {
-        args.source.read_operations(keys)?
+        args.source.read_operations(config)?
     };
 
     if let Ok(specification) = &model.specification
@@ -290,6 +325,26 @@ fn read_history(
     }
 
     Ok((history, operations))
+}
+
+fn choose_reader_config(args: &CheckArguments, model: &SelectedModel) -> ReaderConfig {
+    // The weaker levels and the analyses judge only the values.
+    let has_total_order = match args.choose_question() {
+        Some(RequestedConsistency::Level(level)) => level <= Level::Sequential,
+        Some(RequestedConsistency::Strongest) => true,
+        None => !args.has_analysis(),
+    };
+    let is_kv = model
+        .specification
+        .as_ref()
+        .is_ok_and(|one| one.model == ModelName::Kv);
+
+    ReaderConfig {
+        keys: choose_key_detection(args, model),
+        reads_versions: is_kv && has_total_order,
+        max_bytes: FreeMemory::new(None).0,
+        ..ReaderConfig::default()
+    }
 }
 
 /// Only reads reveal values of the form `[key value]`, and a history of lin-kv may have none.
@@ -311,8 +366,8 @@ fn restore_events<'h>(
         return Ok(Cow::Borrowed(history));
     }
 
-    let keys = choose_key_detection(args, model);
-    args.source.read(keys).map(Cow::Owned)
+    let config = choose_reader_config(args, model);
+    args.source.read_with_config(config).map(Cow::Owned)
 }
 
 /// Sorts the operations by key. If `model` rejects an operation, the error suggests other models.
@@ -547,6 +602,9 @@ fn list_notes_on_verdict(results: &HistoryCheckResults, verdict: Verdict) -> Vec
     let mut notes = Vec::new();
 
     notes.extend(results.describe_evidence(verdict).map(str::to_owned));
+    if verdict == Verdict::Unknown && results.has_unfinished_search() {
+        notes.push("a search reached its limit: raise --timeout or --memory".to_owned());
+    }
 
     if results.level.is_none() && results.report.is_none() {
         notes.push("linearizability not checked".to_owned());

@@ -3,11 +3,14 @@
 use clap::Args;
 
 use super::check::{CheckArguments, save_page};
+use super::check_memory::FreeMemory;
+use super::output::quote_for_shell;
 use super::{CommandContext, CommandError, ExitCode, Result};
 use crate::check::transactions::{
-    IsolationCheck, IsolationLevel, TransactionModel, check_transactions,
+    Anomaly, IsolationCheck, IsolationLevel, IsolationReport, TransactionModel,
+    check_transactions_within, estimate_check_bytes,
 };
-use crate::check::{Level, SelectedModel, Verdict};
+use crate::check::{Level, SearchLimits, SelectedModel, Verdict};
 use crate::history::{History, HistoryError, Value, find_similar_name, suggest_valid_names};
 use crate::report::isolation::IsolationCheckResults;
 use crate::sweep::{Stopwatch, read_peak_memory};
@@ -18,18 +21,39 @@ use crate::workload::{list_accounts, list_recorded_steps};
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Transactions")]
 pub(super) struct TransactionArguments {
-    /// Limit each search for an order of versions to N steps [default: grows with the history]
+    /// Check these isolation levels, separated by commas, as in Elle
+    #[arg(long, short_alias = 'c', value_name = "LEVELS", value_delimiter = ',')]
+    #[arg(value_parser = |name: &str| RequestedLevel::parse(name.trim()))]
+    #[arg(conflicts_with_all = ["level", "strongest"])]
+    consistency_models: Vec<RequestedLevel>,
+    /// Limit each search for an order of versions, or for a counter's sum, to N steps [default:
+    /// grows with the history]
     #[arg(long, value_name = "N")]
-    search_steps: Option<u64>,
+    pub(super) search_steps: Option<u64>,
     /// Show up to N examples of each type of anomaly [default: 3]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     examples: Option<u16>,
-    /// Require this sum of all balances of a bank [default: the sum that most reads returned]
-    #[arg(long, value_name = "AMOUNT", allow_hyphen_values = true)]
+    /// Require this sum of all balances of a bank [default: guessed from the first read]
+    #[arg(
+        long,
+        alias = "total-amount",
+        value_name = "AMOUNT",
+        allow_hyphen_values = true
+    )]
     total: Option<i64>,
     /// Allow negative balances in a bank
-    #[arg(long)]
+    #[arg(long, alias = "allow-negative-balances")]
     negative_balances: bool,
+    /// Name the counterparts of the other options of elle-cli
+    #[arg(long, hide = true, value_parser = reject_option_of_elle)]
+    #[arg(aliases = ["cycle-search-timeout", "directory", "plot-format", "plot-timeout", "max-plot-bytes"])]
+    anomalies: Option<String>,
+}
+
+fn reject_option_of_elle(_: &str) -> Result<String, String> {
+    let advice = "atropos lacks elle-cli's options for anomalies, searches and plots: --level \
+                  selects the anomalies, --search-steps limits the search, and --html draws cycles";
+    Err(advice.to_owned())
 }
 
 /// The value of `--level`.
@@ -89,14 +113,15 @@ impl RequestedLevel {
 }
 
 /// Fails if the model of `args`, which has no transactions, cannot use one of the options.
-pub(super) fn reject_transaction_options(args: &CheckArguments) -> Result<()> {
+pub(super) fn reject_transaction_options(args: &CheckArguments, has_search: bool) -> Result<()> {
     let own = &args.transactions;
     let level = match args.level {
         Some(RequestedLevel::Isolation(level)) => Some(format!("--level {level}")),
         _ => None,
     };
     let option = find_first_given([
-        ("--search-steps", own.search_steps.is_some()),
+        ("--consistency-models", !own.consistency_models.is_empty()),
+        ("--search-steps", own.search_steps.is_some() && !has_search),
         ("--examples", own.examples.is_some()),
         ("--total", own.total.is_some()),
         ("--negative-balances", own.negative_balances),
@@ -143,17 +168,58 @@ pub(super) fn check_transaction_file(
     model: TransactionModel,
     session: &mut CommandContext,
 ) -> Result<()> {
-    let check = create_check(args, model)?;
+    reject_options_of_other_models(args, model)?;
+    let mut levels = list_requested_levels(args, model)?;
     let invalid = |error: HistoryError| args.source.describe_history_error(&error);
 
     // The page shows all transactions, so it needs their values in the events.
     let watch = Stopwatch::start();
-    let history = args.source.read_transactions(args.html.is_none())?;
+    let memory = FreeMemory::new(args.memory);
+    let history = args.source.read_transactions(args.html.is_none(), memory)?;
     let mut remarks = args.source.list_parser_assumptions(&history);
     let load_seconds = watch.elapsed_seconds();
 
+    let mut default_level = IsolationLevel::default();
+    if history.lacks_invocations() {
+        default_level = IsolationLevel::StrongSessionSerializable;
+        remarks.push("the history has no invocations, so real time is not checked".to_owned());
+    }
+    if levels.is_empty() {
+        levels.push(default_level);
+    }
+
     let watch = Stopwatch::start();
-    let report = check_transactions(&history, &check).map_err(invalid)?;
+    let memory = memory.take(|| history.estimate_bytes() + estimate_check_bytes(&history))?;
+    let limits = SearchLimits {
+        max_bytes: memory.count_bytes(),
+        may_continue: &args.start_timeout(),
+    };
+
+    let mut checked = Vec::new();
+    for level in levels {
+        let check = create_check(args, model, level, &history);
+        let report = check_transactions_within(&history, &check, limits).map_err(invalid)?;
+        checked.push((check, report));
+    }
+
+    // The output is about the level with the worst verdict.
+    checked.sort_by_key(|(_, report)| {
+        (
+            report.verdict != Verdict::Invalid,
+            report.verdict == Verdict::Valid,
+        )
+    });
+    let (check, report) = checked.remove(0);
+    for (check, report) in checked {
+        remarks.push(format!("also checked {}: {}", check.level, report.verdict));
+    }
+
+    remarks.extend(suggest_initial_value(&check, &report));
+    if let Some(total) = report.guessed_total {
+        remarks.push(format!(
+            "the total {total} is a guess from the first read; --total sets it"
+        ));
+    }
     remarks.extend(describe_altered_completions(
         &history,
         &report.altered_completions,
@@ -170,8 +236,10 @@ pub(super) fn check_transaction_file(
         peak_memory_bytes: read_peak_memory(),
     };
 
-    if let Some(path) = &args.html {
-        let operations = history.operations().map_err(invalid)?;
+    if let Some(path) = &args.html
+        && memory.admit_page(&history, session)?
+    {
+        let operations = history.list_transactions().map_err(invalid)?;
         let case = SelectedModel::for_transactions().case(&history, operations);
         let page = render_history_page(&CheckedHistory {
             file: results.file,
@@ -198,25 +266,71 @@ fn describe_altered_completions(history: &History, events: &[usize]) -> Option<S
     ))
 }
 
-fn create_check(args: &CheckArguments, model: TransactionModel) -> Result<IsolationCheck> {
-    reject_options_of_other_models(args, model)?;
+/// A value that was read, but never written, may be the initial value.
+fn suggest_initial_value(check: &IsolationCheck, report: &IsolationReport) -> Option<String> {
+    let mut unwritten = report
+        .anomalies
+        .iter()
+        .filter_map(Anomaly::find_unwritten_value);
+    let value = unwritten.next()?;
+    if !has_registers(check.model)
+        || !check.initial.is_nil()
+        || unwritten.any(|other| other != value)
+    {
+        return None;
+    }
 
-    let level = match args.level {
-        None => IsolationLevel::default(),
-        Some(RequestedLevel::Isolation(level)) => level,
-        Some(RequestedLevel::Consistency(level)) => {
+    let shown = value.to_short_text();
+    let quoted = quote_for_shell(&shown);
+    Some(format!(
+        "{shown} is read, but never written: if it is the initial value, add --initial {quoted}"
+    ))
+}
+
+pub(super) fn has_registers(model: TransactionModel) -> bool {
+    matches!(
+        model,
+        TransactionModel::RwRegister | TransactionModel::LongFork
+    )
+}
+
+fn list_requested_levels(
+    args: &CheckArguments,
+    model: TransactionModel,
+) -> Result<Vec<IsolationLevel>> {
+    let requested = args
+        .level
+        .iter()
+        .chain(&args.transactions.consistency_models);
+    requested
+        .map(|&level| require_isolation_level(level, model))
+        .collect()
+}
+
+fn require_isolation_level(
+    level: RequestedLevel,
+    model: TransactionModel,
+) -> Result<IsolationLevel> {
+    match level {
+        RequestedLevel::Isolation(level) => Ok(level),
+        RequestedLevel::Consistency(level) => {
             let advice = match level {
                 Level::Linearizable => "its counterpart is `strict-serializable`".to_owned(),
                 Level::Sequential => "its counterpart is `strong-session-serializable`".to_owned(),
                 _ => format!("expected one of {}", IsolationLevel::NAMES.join(", ")),
             };
             let problem = format!("`{level}` is a level of single operations");
-            return Err(
-                format!("--level: {problem}, but `{model}` has transactions: {advice}").into(),
-            );
+            Err(format!("--level: {problem}, but `{model}` has transactions: {advice}").into())
         }
-    };
+    }
+}
 
+fn create_check(
+    args: &CheckArguments,
+    model: TransactionModel,
+    level: IsolationLevel,
+    history: &History,
+) -> IsolationCheck {
     let own = &args.transactions;
     let mut check = IsolationCheck::new(model, level);
     check.checks_all_levels = args.strongest;
@@ -224,8 +338,12 @@ fn create_check(args: &CheckArguments, model: TransactionModel) -> Result<Isolat
     check.max_examples = own.examples.map_or(check.max_examples, usize::from);
     check.total = own.total;
     check.allows_negative_balances = own.negative_balances;
+    check.initial = match &args.initial {
+        Value::Nil => history.initial.clone(),
+        initial => initial.clone(),
+    };
 
-    Ok(check)
+    check
 }
 
 fn reject_options_of_other_models(args: &CheckArguments, model: TransactionModel) -> Result<()> {
@@ -234,24 +352,18 @@ fn reject_options_of_other_models(args: &CheckArguments, model: TransactionModel
         Err(CommandError::Input(message))
     };
 
-    if let Some(option) = find_first_given([
-        ("--timeout", args.timeout.is_some()),
-        ("--memory", args.memory.is_some()),
-        ("--verdict-only", args.verdict_only),
-    ]) {
-        return reject(
-            option,
-            "only --search-steps limits the check of transactions",
-        );
+    if args.verdict_only {
+        return reject("--verdict-only", "its examples need no further search");
     }
 
     if let Some(option) = find_first_given([
-        ("--initial", !args.initial.is_nil()),
+        ("--initial", !args.initial.is_nil() && !has_registers(model)),
         ("--nil-reads", args.nil_reads.is_some()),
     ]) {
         let why = match model {
             TransactionModel::Bank => "--total sets the sum of all balances",
-            _ => "each key is nil until its first write",
+            TransactionModel::ListAppend => "each list is empty until its first append",
+            _ => "nil means that a key has no value",
         };
         return reject(option, why);
     }

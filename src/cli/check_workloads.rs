@@ -1,10 +1,12 @@
 //! `atropos check` for a history of one of Maelstrom's workloads, such as `broadcast`.
 
 use super::check::CheckArguments;
+use super::check_memory::FreeMemory;
 use super::check_transactions::{find_first_given, reject_transaction_options};
 use super::history_file::suggest_models_of_functions;
 use super::{CommandContext, ExitCode, Result};
-use crate::check::workloads::{WorkloadModel, check_workload};
+use crate::check::SearchLimits;
+use crate::check::workloads::{WorkloadModel, check_workload_within, estimate_check_bytes};
 use crate::report::workload_check::WorkloadCheckResults;
 use crate::sweep::{Stopwatch, read_peak_memory};
 
@@ -16,12 +18,20 @@ pub(super) fn check_workload_file(
     reject_options_of_other_models(args, model)?;
 
     let watch = Stopwatch::start();
-    let history = args.source.read_workload(model)?;
+    let memory = FreeMemory::new(args.memory);
+    let history = args.source.read_workload(model, memory)?;
     let remarks = args.source.list_workload_assumptions(&history);
     let load_seconds = watch.elapsed_seconds();
 
     let watch = Stopwatch::start();
-    let report = check_workload(&history, model).map_err(|mut error| {
+    let memory =
+        memory.take(|| history.estimate_bytes() + estimate_check_bytes(&history, model))?;
+    let limits = SearchLimits {
+        max_bytes: memory.count_bytes(),
+        may_continue: &args.start_timeout(),
+    };
+    let checked = check_workload_within(&history, model, args.transactions.search_steps, limits);
+    let report = checked.map_err(|mut error| {
         error.message += &suggest_models_of_functions(&history, model.list_operation_names());
         args.source.describe_history_error(&error)
     })?;
@@ -46,11 +56,7 @@ fn reject_options_of_other_models(args: &CheckArguments, model: WorkloadModel) -
         ("--staleness", args.staleness),
         ("--durability", args.durability),
     ]);
-    let of_search = find_first_given([
-        ("--timeout", args.timeout.is_some()),
-        ("--memory", args.memory.is_some()),
-        ("--verdict-only", args.verdict_only),
-    ]);
+    let of_search = find_first_given([("--verdict-only", args.verdict_only)]);
     let of_values = find_first_given([
         ("--initial", !args.initial.is_nil()),
         ("--nil-reads", args.nil_reads.is_some()),
@@ -59,7 +65,7 @@ fn reject_options_of_other_models(args: &CheckArguments, model: WorkloadModel) -
 
     for (option, why) in [
         (of_levels, "it has a single check with fixed figures"),
-        (of_search, "its check needs no search"),
+        (of_search, "its violations need no search"),
         (of_values, "its histories start without data"),
         (of_page, "the page cannot draw its violations"),
     ] {
@@ -68,7 +74,8 @@ fn reject_options_of_other_models(args: &CheckArguments, model: WorkloadModel) -
         }
     }
 
-    reject_transaction_options(args)
+    let has_search = matches!(model, WorkloadModel::GCounter | WorkloadModel::PnCounter);
+    reject_transaction_options(args, has_search)
 }
 
 fn write_results(
@@ -89,7 +96,7 @@ fn write_results(
         writeln!(session.choose_output_stream(), "{violation}")?;
     }
 
-    let verdict = match &results.report.note {
+    let verdict = match results.explain_verdict() {
         Some(note) => format!("{verdict} ({note})"),
         None => verdict.to_string(),
     };

@@ -6,20 +6,20 @@ use std::path::Path;
 
 use clap::Args;
 
-use super::check_transactions::guess_transaction_model;
+use super::check_memory::{FreeMemory, LimitedSource};
+use super::check_transactions::{guess_transaction_model, has_registers};
 use super::line_blocks::{BLOCK_BYTES, ParallelReader};
 use super::output::quote_for_shell;
 use super::{CommandError, Result};
 use crate::base::{SimDuration, decode_text};
-use crate::check::transactions::TransactionModel;
 use crate::check::workloads::WorkloadModel;
 use crate::check::{ModelName, ReportedOperation, Specification};
 use crate::history::{
     Completion, Event, Format, FormatAssumptions, History, HistoryError, HistoryOperation,
-    KeyDetection, Kind, ReaderConfig, read_history_with_config, shorten_text,
+    KeyDetection, Kind, ReaderConfig, is_polysi_text, read_history_with_config, read_polysi,
+    shorten_text, suggest_valid_names,
 };
 use crate::report::summary_line::pluralize;
-use crate::sweep::count_available_threads;
 
 const MAX_MESSAGE_LENGTH: usize = 1000;
 const MAX_LISTED_PROCESSES: usize = 3;
@@ -32,10 +32,10 @@ pub(super) struct HistoryFile {
     /// History file, or - for stdin
     #[arg(value_name = "FILE")]
     pub(super) file: String,
-    /// Format of the input: jsonl, edn, jepsen-log, elle-json, porcupine (EDN) or porcupine-json
-    /// [default: detected]
-    #[arg(long, value_name = "FORMAT", value_parser = Format::parse)]
-    format: Option<Format>,
+    /// Format of the input: jsonl, edn, jepsen-log, elle-json, porcupine (EDN), porcupine-json or
+    /// polysi [default: detected]
+    #[arg(long, short_alias = 'f', value_name = "FORMAT", value_parser = FileFormat::parse)]
+    format: Option<FileFormat>,
     /// Read every value as [key value], as in Jepsen's independent tests
     #[arg(long)]
     independent: bool,
@@ -47,6 +47,34 @@ pub(super) struct HistoryFile {
     by_time: bool,
 }
 
+/// The value of `--format`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum FileFormat {
+    Events(Format),
+    PolySi,
+}
+
+impl FileFormat {
+    const JSONL: FileFormat = FileFormat::Events(Format::Jsonl);
+
+    fn parse(name: &str) -> Result<Self, String> {
+        match name {
+            "polysi" => Ok(FileFormat::PolySi),
+            // The name in elle-cli.
+            "json" => Ok(FileFormat::Events(Format::ElleJson)),
+            _ => Format::from_name(name)
+                .map(FileFormat::Events)
+                .ok_or_else(|| {
+                    let names = [&Format::NAMES[..], &["polysi"]].concat();
+                    format!(
+                        "unknown format `{name}`: {}",
+                        suggest_valid_names(&names, name)
+                    )
+                }),
+        }
+    }
+}
+
 impl HistoryFile {
     pub(super) fn read(&self, keys: KeyDetection) -> Result<History> {
         self.read_with_config(ReaderConfig {
@@ -56,7 +84,7 @@ impl HistoryFile {
     }
 
     /// If `is_packed` is true, only the checker of transactions can see the values of the events.
-    pub(super) fn read_transactions(&self, is_packed: bool) -> Result<History> {
+    pub(super) fn read_transactions(&self, is_packed: bool, memory: FreeMemory) -> Result<History> {
         if self.independent {
             let why = "a transaction names its keys in its steps";
             return Err(format!("--independent does not apply to transactions: {why}").into());
@@ -65,11 +93,16 @@ impl HistoryFile {
         self.read_with_config(ReaderConfig {
             keys: KeyDetection::Plain,
             packs_transactions: is_packed,
+            max_bytes: memory.0,
             ..ReaderConfig::default()
         })
     }
 
-    pub(super) fn read_workload(&self, model: WorkloadModel) -> Result<History> {
+    pub(super) fn read_workload(
+        &self,
+        model: WorkloadModel,
+        memory: FreeMemory,
+    ) -> Result<History> {
         if self.independent {
             let problem = format!("--independent does not apply to the model `{model}`");
             return Err(format!("{problem}: it has a single object").into());
@@ -79,6 +112,7 @@ impl HistoryFile {
         self.read_with_config(ReaderConfig {
             keys: KeyDetection::Plain,
             accepts_all_numbers: true,
+            max_bytes: memory.0,
             ..ReaderConfig::default()
         })
     }
@@ -86,18 +120,15 @@ impl HistoryFile {
     /// If the file is large, the history may lack its events. The operations are the same.
     pub(super) fn read_operations(
         &self,
-        keys: KeyDetection,
+        config: ReaderConfig,
     ) -> Result<(History, Vec<HistoryOperation>)> {
-        let config = self.apply_options(ReaderConfig {
-            keys,
-            ..ReaderConfig::default()
-        });
+        let config = self.apply_options(config);
 
         // Only a file can be read again if its events are needed after all.
         let is_file = self.file != "-" && Path::new(&self.file).is_file();
         if is_file && !config.by_time && config.keys != KeyDetection::Independent {
-            let (format, start, rest) = self.open()?;
-            if format == Format::Jsonl && start.len() >= BLOCK_BYTES {
+            let (format, start, rest) = self.open(FreeMemory(config.max_bytes))?;
+            if format == FileFormat::JSONL && start.len() >= BLOCK_BYTES {
                 let read = create_parallel_reader(config).read_operations(&mut start.chain(rest));
                 if let Ok(found) = read.map_err(|error| self.describe_read_error(&error))? {
                     return Ok(found);
@@ -105,17 +136,23 @@ impl HistoryFile {
             }
         }
 
-        self.read_events_and_operations(keys)
+        self.read_events_and_operations(config)
     }
 
     pub(super) fn read_events_and_operations(
         &self,
-        keys: KeyDetection,
+        config: ReaderConfig,
     ) -> Result<(History, Vec<HistoryOperation>)> {
-        let history = self.read(keys)?;
-        let operations = history
-            .operations()
-            .map_err(|error| self.describe_history_error(&error))?;
+        let history = self.read_with_config(config)?;
+        let operations = history.operations().map_err(|mut error| {
+            if history.lacks_invocations() {
+                error.message += "\nonly transactions can be checked without invocations";
+                if let Some(model) = guess_transaction_model(&history) {
+                    error.message += &format!(": check this history with --model {model}");
+                }
+            }
+            self.describe_history_error(&error)
+        })?;
 
         Ok((history, operations))
     }
@@ -135,31 +172,29 @@ impl HistoryFile {
         }
     }
 
-    fn read_with_config(&self, config: ReaderConfig) -> Result<History> {
+    pub(super) fn read_with_config(&self, config: ReaderConfig) -> Result<History> {
         let config = self.apply_options(config);
-        let (format, mut bytes, mut rest) = self.open()?;
+        let (format, mut bytes, mut rest) = self.open(FreeMemory(config.max_bytes))?;
 
         let is_large = bytes.len() >= BLOCK_BYTES;
-        let is_edn = matches!(format, Format::Edn | Format::Porcupine);
-        let read = if format != Format::Jsonl || !is_large {
-            read_all_lines(&mut rest, &mut bytes, b"\n", MAX_LINE_BYTES_OUTSIDE_JSONL).map(|read| {
-                read?;
-                if is_large && is_edn {
-                    create_parallel_reader(config).read_edn(&bytes, format == Format::Porcupine)
-                } else {
-                    read_history_with_config(&bytes, Some(format), config)
-                }
-            })
-        } else {
+        let read = if format == FileFormat::JSONL && is_large {
             create_parallel_reader(config).read_events(&mut bytes.chain(rest))
+        } else {
+            let lines = read_all_lines(&mut rest, &mut bytes, b"\n", MAX_LINE_BYTES_OUTSIDE_JSONL);
+            lines.map(|lines| lines.and_then(|()| parse_whole_file(bytes, format, config)))
         };
 
-        read.map_err(|error| self.describe_read_error(&error))?
-            .map_err(|error| self.describe_history_error(&error))
+        let history = read
+            .map_err(|error| self.describe_read_error(&error))?
+            .map_err(|error| self.describe_history_error(&error))?;
+        if history.is_too_large() {
+            return Err(CommandError::HistoryTooLarge);
+        }
+        Ok(history)
     }
 
     /// Returns the format, at least the first block of the file in UTF-8, and the rest of the file.
-    fn open(&self) -> Result<(Format, Vec<u8>, Box<dyn Read + Send>)> {
+    fn open(&self, memory: FreeMemory) -> Result<(FileFormat, Vec<u8>, Box<dyn Read + Send>)> {
         let unreadable = |error| self.describe_read_error(&error);
         let mut source: Box<dyn Read + Send> = match &*self.file {
             "-" => Box::new(io::stdin()),
@@ -176,7 +211,7 @@ impl HistoryFile {
         let line_end = find_line_end(&bytes);
         if line_end != b"\n" {
             read_all_lines(
-                &mut source,
+                &mut LimitedSource::new(&mut source, memory, true),
                 &mut bytes,
                 &line_end,
                 MAX_LINE_BYTES_OUTSIDE_JSONL,
@@ -190,16 +225,30 @@ impl HistoryFile {
 
         let extension = || Path::new(&self.file).extension()?.to_str();
         let by_extension = || extension().and_then(Format::from_file_extension);
-        let format = self
-            .format
-            .or_else(|| Format::detect(&bytes))
-            .or_else(by_extension)
-            .unwrap_or_default();
+        let format = match self.format {
+            Some(format) => format,
+            None if is_polysi_text(&bytes) => FileFormat::PolySi,
+            None => FileFormat::Events(
+                Format::detect(&bytes)
+                    .or_else(by_extension)
+                    .unwrap_or_default(),
+            ),
+        };
 
+        if memory.0.is_some() {
+            source = Box::new(LimitedSource::new(
+                source,
+                memory,
+                format != FileFormat::JSONL,
+            ));
+        }
         Ok((format, bytes, source))
     }
 
     fn describe_read_error(&self, error: &io::Error) -> CommandError {
+        if error.kind() == io::ErrorKind::OutOfMemory {
+            return CommandError::HistoryTooLarge;
+        }
         format!("cannot read the history `{}`: {error}", self.file).into()
     }
 
@@ -262,10 +311,33 @@ impl HistoryFile {
     }
 }
 
+fn parse_whole_file(
+    mut bytes: Vec<u8>,
+    format: FileFormat,
+    mut config: ReaderConfig,
+) -> Result<History, HistoryError> {
+    if let Some(max_bytes) = &mut config.max_bytes {
+        // The parser may need a copy without Unicode spaces.
+        let copies = if bytes.is_ascii() { 1 } else { 2 };
+        bytes.shrink_to_fit();
+        *max_bytes = max_bytes.saturating_sub(copies * bytes.len() as u64);
+    }
+
+    match format {
+        FileFormat::PolySi => read_polysi(&bytes, config),
+        FileFormat::Events(format @ (Format::Edn | Format::Porcupine))
+            if bytes.len() >= BLOCK_BYTES =>
+        {
+            create_parallel_reader(config).read_edn(&bytes, format == Format::Porcupine)
+        }
+        FileFormat::Events(format) => read_history_with_config(&bytes, Some(format), config),
+    }
+}
+
 fn create_parallel_reader(config: ReaderConfig) -> ParallelReader {
     ParallelReader {
         config,
-        threads: count_available_threads(),
+        threads: FreeMemory(config.max_bytes).count_threads(),
         block_bytes: BLOCK_BYTES,
     }
 }
@@ -428,12 +500,6 @@ pub(super) fn suggest_models(
     history: &History,
     model: ModelName,
 ) -> HistoryError {
-    let has_registers = |guess| {
-        matches!(
-            guess,
-            TransactionModel::RwRegister | TransactionModel::LongFork
-        )
-    };
     if let Some(guess) = guess_transaction_model(history)
         && !(model == ModelName::MultiRegister && has_registers(guess))
     {

@@ -9,6 +9,7 @@
 // * `results_folder` and `regressions` save the results.
 
 mod check;
+mod check_memory;
 mod check_transactions;
 mod check_workloads;
 mod compare;

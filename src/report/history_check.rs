@@ -53,13 +53,35 @@ impl HistoryCheckResults<'_> {
         note.filter(|_| allowed == verdict)
     }
 
+    /// Returns true if a limit has left a requested level open. Only the two strongest levels need
+    /// a search.
+    pub(crate) fn has_unfinished_search(&self) -> bool {
+        let is_open = |result: &LevelResult| {
+            result.level <= Level::Sequential && result.verdict == Verdict::Unknown
+        };
+        let is_unknown = match (self.level, self.report) {
+            (Some((_, ladder)), _) if self.lists_all_levels => {
+                ladder.level_results().iter().any(is_open)
+            }
+            (Some((result, _)), _) => is_open(result),
+            (None, report) => report.is_some_and(|report| report.verdict == Verdict::Unknown),
+        };
+
+        is_unknown && self.case.judge_evidence().0 == Verdict::Valid
+    }
+
     fn summarize_requested_checks(&self) -> (Verdict, String) {
         let count = self.case.counts.total();
         let of_level = self
             .level
             .map(|(finding, ladder)| match ladder.strongest().is_empty() {
                 false if self.lists_all_levels => {
-                    (Verdict::Valid, summarize_strongest_levels(ladder, count))
+                    let verdict = if self.has_unfinished_search() {
+                        Verdict::Unknown
+                    } else {
+                        Verdict::Valid
+                    };
+                    (verdict, summarize_strongest_levels(ladder, count))
                 }
                 _ => (finding.verdict, summarize_level_result(finding, count)),
             });

@@ -4,14 +4,14 @@ use super::Json;
 use super::history_check::convert_value_to_json;
 use super::palette::{BAD, HEADING, WARNING, style_text};
 use super::summary_line::pluralize;
-use crate::check::Verdict;
 use crate::check::transactions::{
     Anomaly, AnomalyType, Certainty, Dependency, IsolationCheck, IsolationLevel, IsolationReport,
     IsolationResult, ReportedTransaction, TransactionModel,
 };
-use crate::history::{Completion, Function, History, OutcomeCounts, shorten_text};
-use crate::run::explain_certainty;
-use crate::workload::describe_steps;
+use crate::check::{ReachedLimit, Verdict};
+use crate::history::{Completion, Focus, Function, History, OutcomeCounts, shorten_text};
+use crate::run;
+use crate::workload::{describe_steps_in_focus, list_recorded_steps};
 
 pub(crate) struct IsolationCheckResults<'a> {
     pub(crate) file: &'a str,
@@ -28,15 +28,29 @@ impl IsolationCheckResults<'_> {
     /// Returns the verdict, and the reason why it is no proof.
     pub(crate) fn find_verdict(&self) -> (Verdict, Option<String>) {
         let (_, verdict, certainty) = self.choose_reported_level();
-        (verdict, explain_certainty(certainty))
+        let note = explain_certainty(certainty);
+
+        match self.report.guessed_total {
+            Some(total) if verdict == Verdict::Valid => (
+                verdict,
+                note.map(|note| format!("{note}; the total {total} is a guess")),
+            ),
+            _ => (verdict, note),
+        }
     }
 
-    /// `--strongest` asks which levels hold, so the history is invalid only if none holds.
+    /// `--strongest` asks which levels hold, so the history is invalid only if none holds. If a
+    /// search gave up, the strongest level is unknown.
     fn choose_reported_level(&self) -> (IsolationLevel, Verdict, Certainty) {
         let report = self.report;
         let requested = (self.check.level, report.verdict, report.certainty);
         if !self.check.checks_all_levels {
             return requested;
+        }
+
+        let is_open = |one: &&IsolationResult| one.certainty.find_limit().is_some();
+        if let Some(open) = report.levels.iter().find(is_open) {
+            return (open.level, open.verdict, open.certainty);
         }
 
         let strongest = report.list_strongest_levels().pop();
@@ -67,6 +81,9 @@ impl IsolationCheckResults<'_> {
         };
 
         match verdict {
+            _ if self.check.checks_all_levels && !report.list_strongest_levels().is_empty() => {
+                self.summarize_all_levels(&count)
+            }
             Verdict::Unknown => {
                 let why = explain_certainty(certainty).unwrap_or_default();
                 format!("Inconclusive: {why}.")
@@ -79,27 +96,33 @@ impl IsolationCheckResults<'_> {
                     .collect();
                 format!("Violated: {level}: {}.", names.join(", "))
             }
-            Verdict::Valid if self.check.checks_all_levels => {
-                let strongest = report.list_strongest_levels();
-                let is_proven = |one: &IsolationResult| {
-                    !strongest.contains(&one.level) || one.certainty == Certainty::Proof
-                };
-                let claim = if report.levels.iter().all(is_proven) {
-                    "Satisfied"
-                } else {
-                    "Nothing found, but no proof"
-                };
-
-                let mut line =
-                    format!("{claim}: {} ({count}).", name_levels(&strongest).join(", "));
-                let violated = name_levels(&report.list_weakest_violated_levels());
-                if !violated.is_empty() {
-                    line += &format!(" Violated: {}.", violated.join(", "));
-                }
-                line
-            }
             Verdict::Valid => format!("{claim}: {level} ({count})."),
         }
+    }
+
+    fn summarize_all_levels(&self, count: &str) -> String {
+        let report = self.report;
+        let strongest = report.list_strongest_levels();
+        let is_proven = |one: &IsolationResult| {
+            !strongest.contains(&one.level) || one.certainty == Certainty::Proof
+        };
+        let claim = if report.levels.iter().all(is_proven) {
+            "Satisfied"
+        } else {
+            "Nothing found, but no proof"
+        };
+
+        let mut line = format!("{claim}: {} ({count}).", name_levels(&strongest).join(", "));
+        for (label, verdict) in [
+            ("Violated", Verdict::Invalid),
+            ("Unknown", Verdict::Unknown),
+        ] {
+            let levels = name_levels(&report.list_weakest_levels(verdict));
+            if !levels.is_empty() {
+                line += &format!(" {label}: {}.", levels.join(", "));
+            }
+        }
+        line
     }
 
     pub(crate) fn explain(&self) -> String {
@@ -161,8 +184,8 @@ impl IsolationCheckResults<'_> {
         if all.any(|one| one == Certainty::BudgetExhausted) {
             let steps = self.report.search_steps;
             notes.push(format!(
-                "the search for an order of versions stopped after {steps} steps; \
-                 --search-steps sets its limit"
+                "the searches for an order of versions stopped after {steps} steps; \
+                 --search-steps sets the limit of each"
             ));
         }
 
@@ -207,8 +230,10 @@ impl IsolationCheckResults<'_> {
             for sentence in anomaly.explain() {
                 text += &format!("  {sentence}.\n");
             }
+
+            let focus = anomaly.find_focus();
             for transaction in &anomaly.transactions {
-                text += &format!("    {}\n", self.describe_transaction(transaction));
+                text += &format!("    {}\n", self.describe_transaction(transaction, &focus));
             }
         }
 
@@ -221,7 +246,7 @@ impl IsolationCheckResults<'_> {
     }
 
     /// Returns a text such as `T7, lines 6 and 8, process 2, ok: append(1, 4)`.
-    fn describe_transaction(&self, transaction: &ReportedTransaction) -> String {
+    fn describe_transaction(&self, transaction: &ReportedTransaction, focus: &Focus) -> String {
         let positions = self.history.file_positions();
         let first = positions.locate_event(transaction.invoked);
         let place = match transaction
@@ -236,10 +261,13 @@ impl IsolationCheckResults<'_> {
         };
 
         let value = &transaction.value;
-        let steps = describe_steps(value, transaction.outcome == Completion::Ok);
+        // A transaction of unknown outcome may have the results of its reads too.
+        let has_results = transaction.outcome == Completion::Ok
+            || list_recorded_steps(value).any(|step| step.is_read() && !step.value.is_nil());
+        let steps = describe_steps_in_focus(value, has_results, focus);
         let steps = steps.unwrap_or_else(|| {
             let f = shorten_text(self.find_function(transaction));
-            format!("{f} {}", value.to_short_text())
+            format!("{f} {}", focus.abbreviate(value))
         });
 
         format!(
@@ -378,6 +406,14 @@ fn convert_level_to_json(result: &IsolationResult) -> Json {
         ("verdict", result.verdict.name().into()),
         ("certainty", result.certainty.name().into()),
     ])
+}
+
+fn explain_certainty(certainty: Certainty) -> Option<String> {
+    let why = run::explain_certainty(certainty, ReachedLimit::suggest_flag)?;
+    Some(match certainty {
+        Certainty::MissingAccount => format!("{why}: add --total"),
+        _ => why,
+    })
 }
 
 fn name_levels(levels: &[IsolationLevel]) -> Vec<&'static str> {

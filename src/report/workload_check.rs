@@ -4,11 +4,11 @@ use super::Json;
 use super::history_check::convert_value_to_json;
 use super::palette::{BAD, HEADING, WARNING, style_text};
 use super::summary_line::pluralize;
-use crate::check::Verdict;
 use crate::check::workloads::{
     STABLE_LATENCY_QUANTILES, WorkloadAnomaly, WorkloadModel, WorkloadReport, WorkloadViolation,
 };
-use crate::history::{History, OutcomeCounts};
+use crate::check::{ReachedLimit, Verdict};
+use crate::history::{Focus, History, OutcomeCounts};
 
 /// The name of each quantile in [`STABLE_LATENCY_QUANTILES`].
 const QUANTILE_NAMES: [&str; STABLE_LATENCY_QUANTILES.len()] = ["min", "p50", "p95", "p99", "max"];
@@ -31,6 +31,10 @@ impl WorkloadCheckResults<'_> {
         Some(format!("{kind}: {}", violation.message))
     }
 
+    pub(crate) fn explain_verdict(&self) -> Option<String> {
+        self.report.explain_verdict(ReachedLimit::suggest_flag)
+    }
+
     pub(crate) fn summarize(&self) -> String {
         let report = self.report;
         let model = self.model;
@@ -45,7 +49,7 @@ impl WorkloadCheckResults<'_> {
                 format!("Violated: {model}: {}.", kinds.join(", "))
             }
             Verdict::Unknown => {
-                let why = report.note.as_deref().unwrap_or_default();
+                let why = self.explain_verdict().unwrap_or_default();
                 format!("Inconclusive: {why}.")
             }
         }
@@ -116,14 +120,14 @@ impl WorkloadCheckResults<'_> {
         let mut text = format!("\n{kind}, {cases}. {doc}\n\n");
         text += &format!("  Example: {}.\n", violation.message);
         for &index in &violation.events {
-            text += &format!("    {}\n", self.describe_event(index));
+            text += &format!("    {}\n", self.describe_event(index, &violation.focus));
         }
 
         text
     }
 
     /// Returns a text such as `line 6 (:index 5), process 2, ok: read [0,1]`.
-    fn describe_event(&self, index: usize) -> String {
+    fn describe_event(&self, index: usize, focus: &Focus) -> String {
         let positions = self.history.file_positions();
         let event = &self.history.events[index];
 
@@ -133,7 +137,7 @@ impl WorkloadCheckResults<'_> {
             positions.describe_process(event.process),
             event.kind,
             event.f,
-            event.value.to_short_text()
+            focus.abbreviate(&event.value)
         )
     }
 
@@ -179,7 +183,7 @@ impl WorkloadCheckResults<'_> {
             ("wall_seconds", self.wall_seconds.into()),
             ("peak_memory_bytes", self.peak_memory_bytes.into()),
             ("first_impossible", first_impossible.unwrap_or_default()),
-            ("note", report.note.as_deref().into()),
+            ("note", self.explain_verdict().into()),
             ("remarks", self.remarks.into()),
             ("counts", convert_figures_to_json(&report.counts)),
             ("stable_latencies_ms", latencies.unwrap_or_default()),

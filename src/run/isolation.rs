@@ -1,14 +1,17 @@
 //! Checks the transactions of a run against an isolation level.
 
+use std::cell::RefCell;
+
 use super::cause::Cause;
 use super::consistency::expect_valid_history;
 use super::outcome::CheckResult;
+use super::trace::Watcher;
 use crate::check::transactions::{
-    Anomaly, Certainty, IsolationCheck, TransactionModel, check_transactions,
+    Anomaly, Certainty, IsolationCheck, TransactionModel, check_transactions_within,
 };
-use crate::check::{ConsistencyPromise, Verdict};
+use crate::check::{ConsistencyPromise, ReachedLimit, SearchLimits, Verdict};
 use crate::history::History;
-use crate::scenario::Scenario;
+use crate::scenario::{CheckSettings, Scenario, sections};
 use crate::workload::TransactionWorkload;
 
 /// Returns a check for each isolation level of `scenario`, and the anomalies that violate the first
@@ -16,6 +19,7 @@ use crate::workload::TransactionWorkload;
 pub(super) fn check_isolation(
     scenario: &Scenario,
     history: &History,
+    watcher: &mut dyn Watcher,
     causes: &mut Vec<Cause>,
 ) -> (Vec<CheckResult>, Vec<Anomaly>) {
     let mut checks = Vec::new();
@@ -30,6 +34,12 @@ pub(super) fn check_isolation(
         TransactionWorkload::Bank => TransactionModel::Bank,
     };
 
+    let watcher = RefCell::new(watcher);
+    let limits = SearchLimits {
+        max_bytes: u64::MAX,
+        may_continue: &|| watcher.borrow_mut().on_check_step(),
+    };
+
     for promise in &scenario.promises {
         let ConsistencyPromise::Isolation(level) = *promise else {
             continue;
@@ -37,18 +47,19 @@ pub(super) fn check_isolation(
 
         let mut check = IsolationCheck::new(model, level);
         check.max_examples = 1;
+        check.search_steps = find_search_steps(scenario);
         if model == TransactionModel::Bank {
             check.total =
                 Some(i64::from(config.initial_balance) * i64::from(scenario.clients.keys));
         }
 
-        let mut report = expect_valid_history(check_transactions(history, &check));
+        let mut report = expect_valid_history(check_transactions_within(history, &check, limits));
         report.anomalies.retain(|one| one.kind.violates(level));
 
         let mut result = CheckResult {
             name: level.name(),
             verdict: report.verdict,
-            detail: explain_certainty(report.certainty),
+            detail: explain_certainty(report.certainty, ReachedLimit::suggest_key),
             at: None,
         };
 
@@ -69,10 +80,22 @@ pub(super) fn check_isolation(
     (checks, anomalies)
 }
 
+pub(super) fn find_search_steps(scenario: &Scenario) -> Option<u64> {
+    CheckSettings::from_settings(&scenario.section_settings(&sections::CHECK)).search_steps
+}
+
 /// Returns a phrase such as `no read succeeded`, or `None` for a proof.
-pub(crate) fn explain_certainty(certainty: Certainty) -> Option<String> {
+pub(crate) fn explain_certainty(
+    certainty: Certainty,
+    suggest: fn(ReachedLimit) -> &'static str,
+) -> Option<String> {
     let (first, rest) = certainty.doc().trim_end_matches('.').split_at(1);
-    (certainty != Certainty::Proof).then(|| first.to_lowercase() + rest)
+    let phrase = first.to_lowercase() + rest;
+
+    match certainty.find_limit() {
+        Some(limit) => Some(format!("{phrase}: {}", suggest(limit))),
+        None => (certainty != Certainty::Proof).then_some(phrase),
+    }
 }
 
 /// Returns the index of the event with which the history contains the whole anomaly.

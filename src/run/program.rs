@@ -1,14 +1,15 @@
 //! Checks the run of a program against Maelstrom's demands, and keeps its figures and logs.
 
 use super::consistency::expect_valid_history;
+use super::isolation::find_search_steps;
 use super::{Cause, CheckResult, Outcome};
 use crate::base::keys::CheckSpec;
 use crate::base::{NodeId, Probability, SimDuration};
-use crate::check::Verdict;
 use crate::check::workloads::{
     STABLE_LATENCY_QUANTILES, WorkloadAnomaly, WorkloadModel, WorkloadReport, WorkloadViolation,
-    check_workload,
+    check_workload_within,
 };
+use crate::check::{ReachedLimit, SearchLimits, Verdict};
 use crate::guest::NodeLog;
 use crate::history::{Completion, Function, HistoryOperation, OutcomeCounts};
 use crate::scenario::Scenario;
@@ -186,7 +187,9 @@ impl ProgramReport {
         scenario: &Scenario,
         outcome: &Outcome,
     ) -> Finding {
-        let mut report = expect_valid_history(check_workload(&outcome.history, model));
+        let max_steps = find_search_steps(scenario);
+        let checked = check_workload_within(&outcome.history, model, max_steps, SearchLimits::NONE);
+        let mut report = expect_valid_history(checked);
 
         let has_missing_data = report.violations.iter().any(|one| one.is_eventual);
         let may_keep_faults = scenario
@@ -223,7 +226,11 @@ impl ProgramReport {
                 (check, first.kind)
             }
             (None, Some(excuse)) => create_finding(WORKLOAD, Verdict::Unknown, Some(excuse)),
-            (None, None) => create_finding(WORKLOAD, report.verdict, report.note.clone()),
+            (None, None) => create_finding(
+                WORKLOAD,
+                report.verdict,
+                report.explain_verdict(ReachedLimit::suggest_key),
+            ),
         };
 
         report.verdict = finding.0.verdict;

@@ -463,7 +463,8 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         let without_reads = weigh_reads(reads, operations, &mut history_checks);
         let has_only_writes = !without_reads.is_empty();
 
-        let (isolation_checks, anomalies) = check_isolation(scenario, &history, &mut causes);
+        let (isolation_checks, anomalies) =
+            check_isolation(scenario, &history, watcher, &mut causes);
         history_checks.splice(..0, isolation_checks);
 
         let own_workload = monitor.own_workload();

@@ -5,9 +5,10 @@ use serde_json::{Value, json};
 use super::explanation::Explanation;
 use super::operations::{HistoryViolation, Operations};
 use crate::check::CheckInput;
-use crate::check::transactions::{Anomaly, Dependency};
-use crate::history::shorten_text;
+use crate::check::transactions::{Anomaly, Dependency, ReportedTransaction};
+use crate::history::{Completion, Focus, shorten_text};
 use crate::run::find_last_event;
+use crate::workload::{describe_steps, describe_steps_in_focus};
 
 /// An anomaly whose transactions are found among the operations of the history.
 pub(super) struct PlacedAnomaly {
@@ -74,11 +75,19 @@ impl Explanation<'_> {
             self.add(1, format!("{sentence}."), None);
         }
 
+        let focus = anomaly.find_focus();
         self.add(0, "These are the transactions:".to_owned(), None);
         for (transaction, &source) in anomaly.transactions.iter().zip(sources) {
             if let Some(index) = operations.find_by_source(source) {
                 self.explain_named_operation(index, &format!("{} is ", transaction.name()), false);
                 self.contradicting.push(index);
+            }
+            if let Some(steps) = describe_hidden_steps(transaction, &focus) {
+                let text = format!(
+                    "The anomaly rests on these steps of {}: `{steps}`.",
+                    transaction.name()
+                );
+                self.add(1, text, None);
             }
         }
 
@@ -87,6 +96,13 @@ impl Explanation<'_> {
             .map(|last| &operations.list[last])
             .map(|last| last.end.unwrap_or(last.start));
     }
+}
+
+/// Returns `None` if the label of the transaction shows all that the anomaly rests on.
+fn describe_hidden_steps(transaction: &ReportedTransaction, focus: &Focus) -> Option<String> {
+    let has_results = transaction.outcome == Completion::Ok;
+    let label = describe_steps(&transaction.value, has_results)?;
+    describe_steps_in_focus(&transaction.value, has_results, focus).filter(|steps| *steps != label)
 }
 
 /// `cycles.js` describes the fields.
@@ -100,14 +116,23 @@ pub(super) fn convert_anomalies_to_json(operations: &Operations) -> Value {
 fn convert_anomaly_to_json(placed: &PlacedAnomaly, operations: &Operations) -> Value {
     let PlacedAnomaly { anomaly, sources } = placed;
 
+    let focus = anomaly.find_focus();
     let mut transactions = Vec::new();
     for (transaction, &source) in anomaly.transactions.iter().zip(sources) {
         let index = operations.find_by_source(source);
         let operation = index.map(|index| &operations.list[index]);
+        let steps = describe_hidden_steps(transaction, &focus);
+        let text = operation.map(|one| {
+            format!(
+                "`{}` ({})",
+                steps.as_ref().unwrap_or(&one.label),
+                one.origin
+            )
+        });
         transactions.push(json!({
             "name": transaction.name(),
             "operation": index,
-            "text": operation.map(|one| format!("`{}` ({})", one.label, one.origin)),
+            "text": text,
         }));
     }
 

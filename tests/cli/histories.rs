@@ -203,7 +203,7 @@ fn failed_export_keeps_the_existing_output_file() {
         (
             "export there.edn --to edn --format jsnol",
             "unknown format `jsnol`: expected one of jsonl, edn, jepsen-log, porcupine, \
-             elle-json, porcupine-json; did you mean `jsonl`?",
+             elle-json, porcupine-json, polysi; did you mean `jsonl`?",
         ),
         (
             "export gone.edn --to edn",

@@ -6,7 +6,7 @@ use crate::folder::Folder;
 
 /// Returns the output of `atropos check`, which must end with `code`.
 #[track_caller]
-fn check(history: &str, options: &str, code: i32) -> String {
+pub(crate) fn check(history: &str, options: &str, code: i32) -> String {
     let folder = Folder::new("evidence");
     folder.write("history", history);
     let ended = folder
@@ -16,14 +16,25 @@ fn check(history: &str, options: &str, code: i32) -> String {
 }
 
 #[track_caller]
-fn check_as_json(history: &str, options: &str, code: i32) -> Value {
+pub(crate) fn check_as_json(history: &str, options: &str, code: i32) -> Value {
     let output = check(history, &format!("{options} --json -q"), code);
     serde_json::from_str(output.lines().next().unwrap()).unwrap()
 }
 
+pub(crate) fn read_case(name: &str) -> String {
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cases/check");
+    std::fs::read_to_string(format!("{folder}/{name}")).unwrap()
+}
+
+#[track_caller]
+pub(crate) fn assert_says(history: &str, options: &str, code: i32, expected: &str) {
+    let text = check(history, options, code);
+    assert!(text.contains(expected), "{options}: {text}");
+}
+
 /// Converts operations such as `write 1 ok 1`, separated by semicolons, to EDN. They run one by
 /// one.
-fn edn(operations: &str) -> String {
+pub(crate) fn edn(operations: &str) -> String {
     let convert = |(process, operation): (usize, &str)| {
         let (f, rest) = operation.trim().split_once(' ').unwrap();
         let kind = [" ok ", " fail ", " info "]
@@ -69,11 +80,12 @@ fn history_without_a_success_is_unknown() {
     check(&edn("enqueue 1 info 1"), "--model fifo-queue", 3);
 }
 
+/// The field `Lease` means nothing to atropos.
 fn porcupine(output_of_second_put: &str, read: &str) -> String {
     format!(
-        r#"[{{"ClientId":0,"Input":{{"Op":1,"Key":"door","Value":"open","Version":0}},"Call":100,"Output":{{"Value":"","Version":0,"Err":"OK"}},"Return":200}},
-        {{"ClientId":1,"Input":{{"Op":1,"Key":"door","Value":"shut","Version":0}},"Call":300,"Output":{{{output_of_second_put}}},"Return":400}},
-        {{"ClientId":0,"Input":{{"Op":0,"Key":"door","Value":"","Version":0}},"Call":500,"Output":{{"Value":"{read}","Version":1,"Err":"OK"}},"Return":600}}]"#
+        r#"[{{"ClientId":0,"Input":{{"Op":1,"Key":"door","Value":"open","Lease":0}},"Call":100,"Output":{{"Value":"","Lease":0,"Err":"OK"}},"Return":200}},
+        {{"ClientId":1,"Input":{{"Op":1,"Key":"door","Value":"shut","Lease":0}},"Call":300,"Output":{{{output_of_second_put}}},"Return":400}},
+        {{"ClientId":0,"Input":{{"Op":0,"Key":"door","Value":"","Lease":0}},"Call":500,"Output":{{"Value":"{read}","Lease":1,"Err":"OK"}},"Return":600}}]"#
     )
 }
 
@@ -93,7 +105,7 @@ fn error_fields_of_porcupine_decide_the_outcome() {
 
     let text = check(&porcupine(r#""Err":"ErrVersion""#, "open"), "--model kv", 0);
     assert!(
-        text.contains("note: ignored the fields `Input.Version`, `Output.Version`\n"),
+        text.contains("note: ignored the fields `Input.Lease`, `Output.Lease`\n"),
         "{text}"
     );
     assert!(
@@ -101,7 +113,7 @@ fn error_fields_of_porcupine_decide_the_outcome() {
         "{text}"
     );
 
-    let missing_key = porcupine("", "").replace(r#""Version":1,"Err":"OK""#, r#""Err":"ErrNoKey""#);
+    let missing_key = porcupine("", "").replace(r#""Lease":1,"Err":"OK""#, r#""Err":"ErrNoKey""#);
     check(&missing_key, "--model kv", 1);
 }
 
@@ -234,5 +246,163 @@ fn stale_last_read_of_a_running_workload_proves_no_loss() {
     assert!(
         text.contains("Inconclusive: a last read misses a write, but may be stale"),
         "{text}"
+    );
+}
+
+#[test]
+fn history_whose_reads_all_failed_is_unknown() {
+    let history = read_case("no-read-succeeded.edn");
+    for options in [
+        "",
+        "--verdict-only",
+        "--level sequential",
+        "--level causal",
+        "--strongest",
+    ] {
+        let json = check_as_json(&history, &format!("--model lin-kv {options}"), 3);
+        assert_eq!(json["note"], "no read succeeded", "{options}");
+    }
+
+    // A successful cas shows the state.
+    check(&history.replace(":info", ":ok"), "--model lin-kv", 0);
+}
+
+#[test]
+fn rule_for_missing_reads_holds_in_every_model() {
+    for (model, write, read) in [
+        ("register", "write # ok #", "read nil"),
+        ("kv", "append # ok #", "get nil"),
+        ("counter", "add # ok #", "read nil"),
+        ("set", "add # ok #", "read nil"),
+        ("fifo-queue", "enqueue # ok #", "dequeue nil"),
+        ("queue", "enqueue # ok #", "drain nil"),
+        ("stack", "push # ok #", "pop nil"),
+        (
+            "multi-register",
+            "txn [[:w # 1]] ok [[:w # 1]]",
+            "txn [[:r 1]]",
+        ),
+        ("rw-register", "txn [[:w # 1]] ok nil", "txn [[:r 1]]"),
+        ("long-fork", "write [[:w # 1]] ok nil", "read [[:r 1]]"),
+        ("list-append", "txn [[:append 1 #]] ok nil", "txn [[:r 1]]"),
+        ("bank", "transfer {:from 0 :to #} ok nil", "read nil"),
+        ("g-set", "add # ok #", "read nil"),
+        ("pn-counter", "add # ok #", "final-read nil"),
+        (
+            "kafka",
+            "send [[:send 0 #]] ok [[:send 0 [# #]]]",
+            "poll [[:poll]]",
+        ),
+    ] {
+        let options = format!("--model {model} -q");
+        let writes = ["1", "2"]
+            .map(|number| write.replace('#', number))
+            .join(";");
+        assert_says(&edn(&writes), &options, 0, "valid (no read was judged");
+
+        for outcome in ["fail", "info"] {
+            check(
+                &edn(&format!("{writes}; {read} {outcome} nil")),
+                &options,
+                3,
+            );
+        }
+    }
+}
+
+#[test]
+fn bank_total_is_a_guess_from_the_first_read() {
+    let history = read_case("bank-loses-money-for-good.edn");
+    let blame = "T5 read balances that add up to 56 instead of 60, which is a guess";
+    assert_says(&history, "--model bank", 1, blame);
+    assert!(!check(&history, "--model bank --total 60", 1).contains("guess"));
+
+    let correct = history.replace("26, 1 30", "26, 1 34");
+    assert_says(&correct, "--model bank -q", 0, "the total 60 is a guess");
+}
+
+#[test]
+fn bank_reads_without_accounts_are_not_valid() {
+    let history = read_case("bank-reads-no-accounts.edn");
+    for balances in ["{}", "nil", "{0 26}"] {
+        let history = history.replace("{}", balances);
+        assert_says(&history, "--model bank", 3, "no read has an account");
+        check(&history, "--model bank --total 60", 1);
+    }
+}
+
+#[test]
+fn cycle_of_read_then_write_is_g0() {
+    let options = "--model txn-rw-register --level read-uncommitted";
+    assert_says(
+        &read_case("register-write-cycle.edn"),
+        options,
+        1,
+        "Violated: read-uncommitted: G0.",
+    );
+}
+
+#[test]
+fn changed_read_of_an_own_write_is_not_repeatable() {
+    let options = "--model rw-register --level repeatable-read";
+    assert_says(
+        &read_case("read-changes-after-own-write.edn"),
+        options,
+        1,
+        "repeatable-read: internal.",
+    );
+}
+
+#[test]
+fn unrepeatable_read_is_no_write_skew() {
+    let history = read_case("unrepeatable-read-named-write-skew.edn");
+    for level in [
+        "repeatable-read",
+        "snapshot-isolation",
+        "strict-serializable",
+    ] {
+        assert_says(
+            &history,
+            &format!("--model rw-register --level {level}"),
+            1,
+            ": internal, G-single-item.",
+        );
+    }
+}
+
+#[test]
+fn example_shows_the_steps_that_prove_it() {
+    let history = read_case("example-hides-the-steps.edn");
+    for steps in [
+        "…, read(70) → null, write(71, 1)",
+        "…, read(71) → null, write(70, 2)",
+    ] {
+        assert_says(&history, "--model rw-register", 1, steps);
+    }
+
+    let appends: String = (1..9)
+        .map(|element| format!("[:append 0 {element}]"))
+        .collect();
+    let garbage = edn(&format!(
+        "txn [{appends}] ok nil; txn nil ok [[:r 0 [1 2 3 99 4 5 6 7 8]]]"
+    ));
+    assert_says(&garbage, "--model list-append", 1, "[1,…,99,…,6,7,8]");
+
+    let balances: String = (0..30).map(|account| format!("{account} 5 ")).collect();
+    assert_says(
+        &edn(&format!("read nil ok {{{balances} 30 -1}}")),
+        "--model bank",
+        1,
+        "read {…,30:-1}",
+    );
+}
+
+#[test]
+fn example_of_a_poll_shows_its_key() {
+    assert_says(
+        &read_case("poll-example-hides-the-key.jsonl"),
+        "--model kafka",
+        1,
+        r#"poll [["poll",{…,"z":[["#,
     );
 }

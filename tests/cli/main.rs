@@ -12,6 +12,8 @@ mod guided;
 mod histories;
 mod histories_of_other_tools;
 mod history_evidence;
+mod history_forms;
+mod history_limits;
 mod levels;
 mod measures;
 mod programs;

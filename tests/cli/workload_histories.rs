@@ -165,7 +165,10 @@ fn mistakes_get_errors_with_advice() {
         ("", "those of --model kafka"),
         ("--model g-set", "those of --model kafka"),
         ("--model kafka --level causal", "--level does not apply"),
-        ("--model kafka --timeout 1", "--timeout does not apply"),
+        (
+            "--model kafka --verdict-only",
+            "--verdict-only does not apply",
+        ),
         ("--model kafka --initial 1", "--initial does not apply"),
         ("--model kafka --html", "--html does not apply"),
         (

@@ -11,7 +11,9 @@ use std::ops::Index;
 use crate::base::HashTable;
 pub(super) use crate::check::automaton::NONE;
 use crate::check::{ModelName, NilReads, Specification};
-use crate::history::{Completion, Function, HistoryOperation, SourceMap, Value, shorten_text};
+use crate::history::{
+    Completion, Function, HistoryOperation, SourceMap, VERSIONED_PUT, Value, shorten_text,
+};
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct HistoryOperations<'o> {
@@ -129,6 +131,11 @@ impl<'o> KeyAccesses<'o> {
         {
             let why = "appends to a value, but this check supports only reads, writes and cas";
             return Err(format!("process {process} {why}"));
+        }
+
+        let first_update = operations.all.iter().find(|one| !one.f.is_read());
+        if first_update.is_some_and(|one| one.f.name() == VERSIONED_PUT) {
+            return Err("this check does not support puts with versions".to_owned());
         }
 
         let accesses = KeyAccesses {

@@ -98,13 +98,21 @@ impl DurabilityCheck<'_> {
             operations,
             found: Durability::default(),
         };
+        let mut is_decided = true;
         match model.model {
             ModelName::Set => check.check_durability_of_set(model)?,
-            ModelName::Counter => check_counters(operations, model, &mut check.found),
+            ModelName::Counter => is_decided = check_counters(operations, model, &mut check.found),
             _ => check.check_durability_of_registers(&KeyAccesses::new(operations, model)?),
         }
 
-        Ok(check.into_result())
+        let mut found = check.into_result();
+        if found.verdict == Verdict::Valid && !is_decided {
+            let why = "the adds with an unknown outcome have too many possible sums: \
+                       --model pn-counter with --search-steps searches further";
+            found.verdict = Verdict::Unknown;
+            found.note = Some(why.to_owned());
+        }
+        Ok(found)
     }
 
     fn check_durability_of_registers(&mut self, accesses: &KeyAccesses<'_>) {

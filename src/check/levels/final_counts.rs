@@ -10,6 +10,7 @@
 //! **Limits.** Losses of positive and negative adds can cancel out. An add that is applied twice
 //! looks like the loss of an add with the opposite sign.
 
+use std::cell::Cell;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -17,18 +18,18 @@ use super::LevelViolation;
 use super::accesses::{HistoryOperations, find_completion_time, find_invocation_time};
 use super::durability::Durability;
 use super::explanation::EXAMPLES;
+use crate::check::SearchLimits;
 use crate::check::Specification;
+use crate::check::subset_sums::SubsetSums;
 use crate::history::{Completion, Function, HistoryOperation, Value};
 
-/// With more ranges of possible sums, only the lowest and the highest sum are checked.
-const MAX_RANGES: usize = 1_024;
-
-/// Adds the results of all counters in the history to `found`.
+/// Adds the results of all counters in the history to `found`. Returns false if a read has too many
+/// possible sums to be judged.
 pub(super) fn check_counters(
     operations: HistoryOperations<'_>,
     spec: &Specification,
     found: &mut Durability,
-) {
+) -> bool {
     let initial = extract_number(&spec.initial).unwrap_or(0);
     let mut counters: BTreeMap<Option<&Value>, Counter<'_>> = BTreeMap::new();
     for (index, operation) in (0..).zip(operations.all) {
@@ -37,6 +38,7 @@ pub(super) fn check_counters(
             initial,
             adds: Vec::new(),
             reads: Vec::new(),
+            is_decided: Cell::new(true),
         };
 
         let counter = counters.entry(operation.key.as_ref()).or_insert_with(empty);
@@ -52,6 +54,7 @@ pub(super) fn check_counters(
     for counter in counters.values() {
         counter.check_final_reads(found);
     }
+    counters.values().all(|counter| counter.is_decided.get())
 }
 
 /// A sum of 64-bit numbers needs more than 64 bits.
@@ -72,6 +75,7 @@ struct Counter<'o> {
     /// The adds that did not fail.
     adds: Vec<Access>,
     reads: Vec<Access>,
+    is_decided: Cell<bool>,
 }
 
 /// A read that returned none of the possible sums.
@@ -154,18 +158,20 @@ impl Counter<'_> {
         });
 
         let base = self.initial + required.iter().map(|(_, amount)| amount).sum::<i128>();
-        let ranges = list_possible_sums(base, &optional);
-        if ranges
-            .iter()
-            .any(|&(low, high)| (low..=high).contains(&sum))
-        {
+        let deltas: Vec<i64> = optional.iter().map(|&(_, amount)| amount as i64).collect();
+        let sums = SubsetSums::new(&deltas, None, SearchLimits::NONE);
+        let is_possible = sums.contains(sum - base);
+        if is_possible.is_none() {
+            self.is_decided.set(false);
+        }
+        if is_possible != Some(false) {
             return None;
         }
 
         // The sum is too low if `missing` is positive, and lies between two possible sums if
         // `missing` is 0.
-        let lowest = ranges[0].0;
-        let highest = ranges[ranges.len() - 1].1;
+        let lowest = base + sums.min;
+        let highest = base + sums.max;
         let missing = sum.clamp(lowest, highest) - sum;
         required.retain(|(_, amount)| amount.signum() == missing.signum());
         required.sort_by_key(|(_, amount)| Reverse(amount.abs()));
@@ -214,27 +220,4 @@ impl Counter<'_> {
             });
         }
     }
-}
-
-/// Returns the sums of `base` and any subset of `optional`, as ascending inclusive ranges.
-fn list_possible_sums(base: i128, optional: &[Access]) -> Vec<(i128, i128)> {
-    let mut ranges = vec![(base, base)];
-    for (_, amount) in optional {
-        let mut all: Vec<_> = ranges
-            .iter()
-            .map(|(low, high)| (low + amount, high + amount))
-            .collect();
-        all.append(&mut ranges);
-        all.sort_unstable();
-
-        let ignores_gaps = all.len() > MAX_RANGES;
-        for (low, high) in all {
-            match ranges.last_mut() {
-                Some((_, end)) if ignores_gaps || low <= *end + 1 => *end = high.max(*end),
-                _ => ranges.push((low, high)),
-            }
-        }
-    }
-
-    ranges
 }

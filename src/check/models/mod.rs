@@ -9,6 +9,7 @@ mod locks;
 mod queues;
 mod registers;
 mod unordered_queue;
+mod versioned_kv;
 
 use std::any::Any;
 use std::fmt;
@@ -22,6 +23,7 @@ pub use queues::{ElementList, FifoQueue, Stack};
 pub(super) use registers::parse_transaction;
 pub use registers::{ConsensusObject, Counter, MultiRegister, Register, RegisterValues, Set};
 pub use unordered_queue::{UnorderedQueue, UnorderedQueueState};
+pub(crate) use versioned_kv::VersionedKv;
 
 use super::erased::ErasedModel;
 use super::transactions::TransactionModel;

@@ -3,7 +3,7 @@
 use super::level::{ClientOrder, Isolation};
 use super::{IsolationLevel, TransactionModel};
 use crate::base::keys::choices;
-use crate::history::{Completion, Value};
+use crate::history::{Completion, Focus, Value};
 
 choices! {
     /// The type of an anomaly, with Elle's name. The names for `bank` and `long-fork` are Jepsen's.
@@ -92,9 +92,10 @@ impl AnomalyType {
                 &[Isolation::ReadCommitted]
             }
             A::G1c | A::G1cProcess | A::G1cRealtime => &[Isolation::ReadCommitted],
-            A::Internal | A::CyclicVersions => &[Isolation::Snapshot],
+            A::CyclicVersions => &[Isolation::Snapshot],
             A::G2Item | A::G2ItemProcess | A::G2ItemRealtime => &[Isolation::RepeatableRead],
-            A::LostUpdate
+            A::Internal
+            | A::LostUpdate
             | A::GSingleItem
             | A::GSingleItemProcess
             | A::GSingleItemRealtime
@@ -136,6 +137,54 @@ pub struct Anomaly {
     pub(super) roles: Vec<usize>,
     pub(super) evidence: Evidence,
     pub(super) witnesses: Vec<CommitWitness>,
+}
+
+impl Anomaly {
+    /// Returns the keys and values that the sentences name.
+    pub(crate) fn find_focus(&self) -> Focus {
+        let mut focus = Focus::default();
+        focus.keys.extend(self.key.clone());
+        focus
+            .values
+            .extend(self.evidence.list_values().into_iter().cloned());
+
+        let mut dependencies: Vec<&Dependency> = self.cycle.iter().collect();
+        match &self.evidence {
+            Evidence::EveryOrder { opposite, premises } => {
+                dependencies.extend(opposite);
+                dependencies.extend(
+                    premises
+                        .iter()
+                        .flatten()
+                        .flat_map(|premise| &premise.opposite),
+                );
+            }
+            Evidence::Fork(key) => {
+                focus.keys.insert(key.clone());
+            }
+            _ => {}
+        }
+
+        for dependency in dependencies {
+            focus.keys.extend(dependency.key.clone());
+            focus.values.insert(dependency.from_value.clone());
+            focus.values.insert(dependency.to_value.clone());
+        }
+        for witness in &self.witnesses {
+            focus.keys.insert(witness.key.clone());
+            focus.values.insert(witness.value.clone());
+        }
+
+        focus
+    }
+
+    /// Returns the value of a `garbage-read`.
+    pub(crate) fn find_unwritten_value(&self) -> Option<&Value> {
+        match &self.evidence {
+            Evidence::Unwritten(value) => Some(value),
+            _ => None,
+        }
+    }
 }
 
 /// A transaction that an [`Anomaly`] names.
@@ -201,8 +250,11 @@ pub(super) enum Evidence {
     /// No roles.
     Cycle,
     /// No roles. `opposite` is the cycle with the other order of two versions. It is empty if the
-    /// search needed several cycles to refute that order.
-    EveryOrder { opposite: Vec<Dependency> },
+    /// search needed several cycles to refute that order. `premises` is `None` for a long proof.
+    EveryOrder {
+        opposite: Vec<Dependency>,
+        premises: Option<Vec<ForcedOrder>>,
+    },
     /// The reader.
     Unwritten(Value),
     /// The reader.
@@ -242,8 +294,46 @@ pub(super) enum Evidence {
     UnexpectedAccount,
     /// The reader.
     Balance(Value),
-    /// The reader.
+    /// The reader. If `expected` is a guess, also the reader that it comes from.
     Total { found: i128, expected: i128 },
+}
+
+impl Evidence {
+    fn list_values(&self) -> Vec<&Value> {
+        match self {
+            Evidence::Unwritten(value)
+            | Evidence::Duplicate(value)
+            | Evidence::Aborted(value)
+            | Evidence::Future(value)
+            | Evidence::LostUpdate(value)
+            | Evidence::Balance(value) => vec![value],
+            Evidence::Intermediate { read, next } => vec![read, next],
+            Evidence::DirtyUpdate { failed, committed } => vec![failed, committed],
+            Evidence::Reordered { earlier, later } => vec![earlier, later],
+            Evidence::Internal {
+                found, expected, ..
+            } => {
+                let mut values = vec![found, expected];
+                values.extend(expected.elements_of_list().last());
+                values
+            }
+            Evidence::Diverged { elements, .. } => elements.iter().collect(),
+            Evidence::CyclicVersions { values, .. } => values.iter().collect(),
+            Evidence::Cycle
+            | Evidence::EveryOrder { .. }
+            | Evidence::Fork(_)
+            | Evidence::UnexpectedAccount
+            | Evidence::Total { .. } => Vec::new(),
+        }
+    }
+}
+
+/// An order of two versions on which a cycle rests, with the cycle of the opposite order.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct ForcedOrder {
+    pub(super) key: Value,
+    pub(super) values: [Value; 2],
+    pub(super) opposite: Vec<Dependency>,
 }
 
 /// Shows that a transaction of unknown outcome has committed.

@@ -3,12 +3,13 @@
 //! The check does not match reads with transfers. It misses a stale read, and a transfer that is
 //! lost as a whole.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::anomaly::Evidence;
 use super::findings::Findings;
 use super::input::Transactions;
-use super::{AnomalyType, IsolationCheck};
+use super::{AnomalyType, Certainty, IsolationCheck, IsolationReport};
+use crate::check::ReadEvidence;
 use crate::history::{Completion, HistoryError, Value, shorten_text, suggest_valid_names};
 
 /// A successful read.
@@ -29,15 +30,23 @@ impl Balances {
     }
 }
 
-/// Returns the number of successful reads.
+/// The sum that each read must return.
+#[derive(Clone, Copy)]
+struct Total {
+    sum: i128,
+    /// The read whose sum this is, if it is a guess.
+    source: Option<u32>,
+}
+
 pub(super) fn check_bank(
     transactions: &Transactions,
     check: &IsolationCheck,
-    findings: &mut Findings,
-) -> Result<usize, HistoryError> {
+    mut findings: Findings,
+) -> Result<IsolationReport, HistoryError> {
     let history = transactions.history;
     let mut accounts = BTreeSet::new();
     let mut reads = Vec::new();
+    let mut failed_reads = 0;
 
     for (number, transaction) in (0..).zip(&transactions.all) {
         let invocation = &history.events[transaction.invoked as usize];
@@ -45,13 +54,8 @@ pub(super) fn check_bank(
             "read" if transaction.outcome == Completion::Ok => {
                 reads.push(parse_balances(transactions, number)?);
             }
-            "read" => {}
-            "transfer" => {
-                if let Value::Map(transfer) = &invocation.value {
-                    let ends = ["from", "to"].map(|end| transfer.get_by_key(&end.into()).cloned());
-                    accounts.extend(ends.into_iter().flatten());
-                }
-            }
+            "read" => failed_reads += 1,
+            "transfer" => accounts.extend(list_accounts(&invocation.value).cloned()),
             other => {
                 let other = shorten_text(other);
                 let expected = suggest_valid_names(&["read", "transfer"], &other);
@@ -61,21 +65,79 @@ pub(super) fn check_bank(
         }
     }
 
-    if let Some(first) = reads
-        .iter()
-        .min_by_key(|read| transactions.get(read.transaction).returned)
-    {
+    let with_accounts = || reads.iter().filter(|read| !read.accounts.is_empty());
+    let find_end = |read: &&Balances| transactions.get(read.transaction).returned;
+    if let Some(first) = with_accounts().min_by_key(find_end) {
         accounts.extend(first.accounts.iter().map(|(account, _)| account.clone()));
     }
 
-    let total = check
-        .total
-        .map_or_else(|| find_usual_total(&reads), i128::from);
+    // Money that is lost for good is missing in most reads, so the first one is the best guess.
+    let first = with_accounts()
+        .filter(|read| read.sum().is_some())
+        .min_by_key(find_end);
+    let guess = first.filter(|_| check.total.is_none());
+    let guessed_total = guess.and_then(Balances::sum);
+    let total = Total {
+        sum: guessed_total.unwrap_or(check.total.unwrap_or(0).into()),
+        source: guess.map(|read| read.transaction),
+    };
     for read in &reads {
-        check_read(read, &accounts, total, check, findings);
+        check_read(read, &accounts, total, check, &mut findings);
     }
 
-    Ok(reads.len())
+    let results = reads.iter().map(|_| true);
+    let evidence = ReadEvidence::of_reads(results.chain(std::iter::repeat_n(false, failed_reads)));
+    let may_lack_accounts = reads
+        .iter()
+        .all(|read| read.accounts.len() < accounts.len());
+    let is_guess_unfounded = check.total.is_none()
+        && !reads.is_empty()
+        && (guess.is_none() || (may_lack_accounts && lack_an_account(transactions, &reads)));
+    let certainty = if is_guess_unfounded {
+        Certainty::MissingAccount
+    } else {
+        Certainty::PartialModel
+    };
+
+    Ok(IsolationReport {
+        guessed_total,
+        ..IsolationReport::new(check, transactions, findings, evidence, |_| certainty)
+    })
+}
+
+fn list_accounts(transfer: &Value) -> impl Iterator<Item = &Value> {
+    ["from", "to"]
+        .into_iter()
+        .filter_map(move |end| match transfer {
+            Value::Map(map) => map.get_by_key(&end.into()),
+            _ => None,
+        })
+}
+
+/// Returns true if a transfer succeeded before the last read, but no read has one of its accounts.
+fn lack_an_account(transactions: &Transactions, reads: &[Balances]) -> bool {
+    let last_start = reads
+        .last()
+        .map_or(0, |read| transactions.get(read.transaction).invoked);
+
+    let earlier = transactions
+        .all
+        .iter()
+        .filter(|one| one.acknowledged() < last_start);
+    let events = earlier.map(|one| &transactions.history.events[one.invoked as usize]);
+    let used = events
+        .filter(|event| !event.f.is_read())
+        .flat_map(|event| list_accounts(&event.value));
+
+    let mut unseen = BTreeSet::new();
+    unseen.extend(used);
+    for (account, _) in reads.iter().flat_map(|read| &read.accounts) {
+        unseen.remove(account);
+        if unseen.is_empty() {
+            break;
+        }
+    }
+    !unseen.is_empty()
 }
 
 /// In a list of balances, the accounts are 0, 1 and so on.
@@ -104,25 +166,11 @@ fn parse_balances(transactions: &Transactions, transaction: u32) -> Result<Balan
     })
 }
 
-/// Returns the sum of most reads. Among equally frequent sums, it returns the first.
-fn find_usual_total(reads: &[Balances]) -> i128 {
-    let sums: Vec<i128> = reads.iter().filter_map(Balances::sum).collect();
-    let mut counts: BTreeMap<i128, usize> = BTreeMap::new();
-    for &sum in &sums {
-        *counts.entry(sum).or_default() += 1;
-    }
-
-    sums.into_iter()
-        .rev()
-        .max_by_key(|sum| counts[sum])
-        .unwrap_or(0)
-}
-
 /// As in Jepsen, a read has at most one anomaly.
 fn check_read(
     read: &Balances,
     accounts: &BTreeSet<Value>,
-    total: i128,
+    total: Total,
     check: &IsolationCheck,
     findings: &mut Findings,
 ) {
@@ -143,15 +191,12 @@ fn check_read(
             Some(account),
             Evidence::Balance(Value::Nil),
         );
-    } else if let Some(found) = read.sum().filter(|&sum| sum != total) {
-        report(
-            AnomalyType::WrongTotal,
-            None,
-            Evidence::Total {
-                found,
-                expected: total,
-            },
-        );
+    } else if let Some(found) = read.sum().filter(|&sum| sum != total.sum) {
+        let involved: Vec<u32> = [read.transaction].into_iter().chain(total.source).collect();
+        let expected = total.sum;
+        findings.add(AnomalyType::WrongTotal, &involved, || {
+            (None, Evidence::Total { found, expected })
+        });
     } else if !check.allows_negative_balances
         && let Some((account, balance)) =
             entries().find(|(_, balance)| matches!(balance, Value::Int(..0)))

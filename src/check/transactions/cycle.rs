@@ -3,7 +3,7 @@
 use super::graph::Edge;
 use super::input::{Access, NONE, Transactions};
 use super::level::ClientOrder;
-use super::{AnomalyType, DependencyType};
+use super::{AnomalyType, DependencyType, TransactionModel};
 use crate::base::HashTable;
 
 /// An edge of a walk. Its ends may be junctions.
@@ -22,6 +22,24 @@ pub(super) struct Link {
     pub(super) to: Access,
     pub(super) kind: DependencyType,
     pub(super) is_inferred: bool,
+}
+
+/// Shows that each order of versions has a cycle.
+#[derive(Clone)]
+pub(super) struct Refutation {
+    /// The cycles for both orders of one pair of versions. The second is empty if several cycles
+    /// refuted its order.
+    pub(super) cycles: [Vec<Link>; 2],
+    /// The other orders on these cycles. `None` if the whole proof is too long.
+    pub(super) premises: Option<Vec<Premise>>,
+}
+
+/// An order of two versions whose opposite has a cycle.
+#[derive(Clone)]
+pub(super) struct Premise {
+    /// The steps that wrote the earlier and the later version.
+    pub(super) writes: [u32; 2],
+    pub(super) opposite: Vec<Link>,
 }
 
 /// The class of a cycle by its dependencies on data, the worst first.
@@ -177,10 +195,12 @@ fn join_links(
         return None;
     }
 
+    // In a register, only the transaction in the middle shows the order of the other two writes.
     let key = |link: Link| transactions.step(link.to.step).key;
-    if both
-        .iter()
-        .all(|link| link.kind == DependencyType::WriteWrite)
+    if transactions.model == TransactionModel::ListAppend
+        && both
+            .iter()
+            .all(|link| link.kind == DependencyType::WriteWrite)
         && key(first) == key(second)
         && first.to.step <= second.from.step
     {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::cycle::{Link, Shape};
+use super::cycle::{Refutation, Shape};
 use super::cycle_finder::find_cycles;
 use super::findings::Findings;
 use super::graph::{Graph, GraphBuilder};
@@ -10,30 +10,35 @@ use super::input::Transactions;
 use super::level::{ClientOrder, Isolation};
 use super::lists::{analyse_lists, observe_lists};
 use super::registers::{analyse_registers, find_cyclic_versions, observe_registers};
-use super::search::{SearchResult, search_version_order};
+use super::search::{Search, SearchResult};
 use super::versions::OpenVersions;
 use super::writes::{Commits, Writes};
 use super::{Certainty, IsolationCheck, IsolationLevel, IsolationReport, TransactionModel};
+use crate::check::SearchLimits;
 use crate::history::HistoryError;
 
 /// The default budget of one search has this many steps, and [`STEPS_PER_TRANSACTION`].
-const BASE_STEPS: u64 = 20_000_000;
-const STEPS_PER_TRANSACTION: u64 = 1_000;
+const BASE_STEPS: u64 = 50_000_000;
+const STEPS_PER_TRANSACTION: u64 = 2_000;
 /// A search that can change only the name of an anomaly gets the budget divided by this number.
 const NAMING_DIVISOR: u64 = 8;
+/// The steps for a shorter proof of a known violation.
+const MAX_SHORTENING_STEPS: u64 = 5_000_000;
 
 pub(super) fn check_dependencies(
     transactions: &Transactions,
     check: &IsolationCheck,
+    limits: SearchLimits,
 ) -> Result<IsolationReport, HistoryError> {
     let has_lists = check.model == TransactionModel::ListAppend;
     let writes = Writes::new(transactions)?;
     let mut commits = Commits::new(transactions);
     let mut lists = Vec::new();
+    let mut sources = Vec::new();
     if has_lists {
         lists = observe_lists(transactions, &writes, &mut commits);
     } else {
-        observe_registers(transactions, &writes, &mut commits)?;
+        sources = observe_registers(transactions, &writes, &mut commits)?;
     }
 
     let mut findings = Findings::new(transactions, &commits, check.max_examples);
@@ -48,7 +53,14 @@ pub(super) fn check_dependencies(
             &mut findings,
         )
     } else {
-        analyse_registers(transactions, &writes, &commits, &mut graph, &mut findings)
+        analyse_registers(
+            transactions,
+            &writes,
+            &commits,
+            sources,
+            &mut graph,
+            &mut findings,
+        )
     };
     drop(writes);
 
@@ -57,14 +69,15 @@ pub(super) fn check_dependencies(
     } else {
         check.level
     };
-    let orders = select_orders(check);
+    let max_order = transactions.max_order();
+    let orders = select_orders(check, max_order);
 
     // The search also tries the orders that the level does not require.
     let may_search = !has_lists || strongest.isolation() == Isolation::Snapshot;
     if may_search || orders.contains(&ClientOrder::Process) {
         graph.add_process_order(transactions, &commits);
     }
-    if may_search || orders.contains(&ClientOrder::RealTime) {
+    if transactions.has_real_time && (may_search || orders.contains(&ClientOrder::RealTime)) {
         graph.add_real_time_order(transactions, &commits);
     }
 
@@ -85,17 +98,20 @@ pub(super) fn check_dependencies(
         orders: &orders,
         checks_all_levels: check.checks_all_levels,
         max_steps: check.search_steps.unwrap_or(default_steps),
+        limits,
         results: BTreeMap::new(),
         steps: 0,
     };
     for level in IsolationLevel::ALL.into_iter().rev() {
         if check.checks_all_levels || level == check.level {
-            searches.decide(level, &mut findings);
+            let order = level.order().min(max_order);
+            searches.decide(IsolationLevel::new(level.isolation(), order), &mut findings);
         }
     }
 
     // Most other anomalies of registers cause cyclic versions, which would then say nothing new.
     if !has_lists
+        && transactions.has_real_time
         && strongest.implies(IsolationLevel::StrongSnapshotIsolation)
         && !findings.violate(IsolationLevel::StrongSessionSnapshotIsolation)
     {
@@ -103,23 +119,27 @@ pub(super) fn check_dependencies(
     }
 
     let counts = transactions.counts;
-    let assess = |level| match level {
-        _ if counts.ok == 0 => Certainty::NothingSucceeded,
+    let reads = transactions.weigh_reads(&commits);
+    let assess = |level: IsolationLevel| match level {
         _ if counts.ok + counts.info == 1 => Certainty::SingleTransaction,
+        level if level.order() > max_order => Certainty::NoRealTime,
         level if searches.has_proved(level) => Certainty::Proof,
-        _ => Certainty::BudgetExhausted,
+        level => searches.find_reached_limit(level),
     };
 
     Ok(IsolationReport {
         search_steps: searches.steps,
-        ..IsolationReport::new(check, transactions, findings, assess)
+        ..IsolationReport::new(check, transactions, findings, reads, assess)
     })
 }
 
 /// As in Elle, a check of real time alone does not tell cycles within a process from the others.
-fn select_orders(check: &IsolationCheck) -> Vec<ClientOrder> {
+fn select_orders(check: &IsolationCheck, max_order: ClientOrder) -> Vec<ClientOrder> {
+    let requested = check.level.order().min(max_order);
     let is_needed = |&order: &ClientOrder| {
-        check.checks_all_levels || order == ClientOrder::None || order == check.level.order()
+        order == ClientOrder::None
+            || order == requested
+            || (check.checks_all_levels && order <= max_order)
     };
     ClientOrder::ALL.into_iter().filter(is_needed).collect()
 }
@@ -133,6 +153,7 @@ struct Searches<'s> {
     orders: &'s [ClientOrder],
     checks_all_levels: bool,
     max_steps: u64,
+    limits: SearchLimits<'s>,
     /// Only for levels that [`find_searched_level`] returns.
     results: BTreeMap<IsolationLevel, SearchResult>,
     steps: u64,
@@ -169,15 +190,29 @@ impl Searches<'_> {
         })
     }
 
+    fn find_reached_limit(&self, level: IsolationLevel) -> Certainty {
+        match find_searched_level(level).and_then(|level| self.results.get(&level)) {
+            Some(&SearchResult::Exhausted(limit)) => limit,
+            _ => Certainty::BudgetExhausted,
+        }
+    }
+
     /// If no order of versions satisfies `level`, adds an anomaly that is named after the weakest
     /// level without such an order.
     fn decide(&mut self, level: IsolationLevel, findings: &mut Findings) {
-        if findings.violate(level) || self.has_proved(level) {
+        if findings.make_search_needless(level) || self.has_proved(level) {
             return;
         }
 
         let level = find_searched_level(level).expect("the other levels need no proof");
         if self.refute(level).is_none() {
+            // A serial order is often easier to find than snapshots, and it proves every level.
+            if !self.has_proved(level) {
+                self.search(IsolationLevel::new(
+                    Isolation::RepeatableRead,
+                    self.transactions.max_order(),
+                ));
+            }
             return;
         }
 
@@ -189,10 +224,11 @@ impl Searches<'_> {
             for isolation in [Isolation::Snapshot, Isolation::RepeatableRead] {
                 let weaker = IsolationLevel::new(isolation, order);
                 if forbids_more(level, weaker)
-                    && !findings.violate(weaker)
-                    && let Some(cycles) = self.refute(weaker)
+                    && !findings.make_search_needless(weaker)
+                    && let Some(refutation) = self.refute(weaker)
                 {
-                    return report_refutation(weaker, cycles, findings);
+                    let refutation = self.shorten_proof(weaker, refutation);
+                    return report_refutation(weaker, &refutation, findings);
                 }
             }
         }
@@ -202,7 +238,7 @@ impl Searches<'_> {
 
     /// Returns the cycles of [`SearchResult::Refuted`]. First tries the stronger orders of clients:
     /// most histories respect them, and their edges expose a wrong guess at once.
-    fn refute(&mut self, level: IsolationLevel) -> Option<&[Vec<Link>; 2]> {
+    fn refute(&mut self, level: IsolationLevel) -> Option<Refutation> {
         // Appends that no transaction read fit into any serial order.
         if self.transactions.model == TransactionModel::ListAppend
             && level.isolation() != Isolation::Snapshot
@@ -214,49 +250,74 @@ impl Searches<'_> {
             if self.has_proved(level) {
                 return None;
             }
-            if order > level.order() {
+            if order > level.order() && order <= self.transactions.max_order() {
                 self.search(IsolationLevel::new(level.isolation(), order));
             }
         }
 
         match self.search(level) {
-            SearchResult::Refuted(cycles) => Some(cycles),
-            SearchResult::Satisfied | SearchResult::Exhausted => None,
+            SearchResult::Refuted(refutation) => Some(refutation.clone()),
+            SearchResult::Satisfied | SearchResult::Exhausted(_) => None,
             SearchResult::Cyclic => unreachable!("each forbidden cycle gives an anomaly"),
         }
     }
 
     fn search(&mut self, level: IsolationLevel) -> &SearchResult {
-        self.results.entry(level).or_insert_with(|| {
-            let (result, steps) = search_version_order(
-                self.transactions,
-                self.graph,
-                self.versions,
-                level,
-                self.max_steps,
-            );
+        if !self.results.contains_key(&level) {
+            let search = self.prepare_search(level, self.max_steps);
+            let (result, steps) = search.map_or((SearchResult::Cyclic, 0), Search::find_order);
             self.steps += steps;
-            result
-        })
+            self.results.insert(level, result);
+        }
+
+        &self.results[&level]
+    }
+
+    fn prepare_search(&self, level: IsolationLevel, max_steps: u64) -> Option<Search<'_>> {
+        Search::new(
+            self.transactions,
+            self.graph,
+            self.versions,
+            level,
+            max_steps,
+            self.limits,
+        )
+    }
+
+    fn shorten_proof(&self, level: IsolationLevel, refutation: Refutation) -> Refutation {
+        if refutation.premises.is_some() {
+            return refutation;
+        }
+
+        let search = self.prepare_search(level, self.max_steps.min(MAX_SHORTENING_STEPS));
+        let other = search.and_then(Search::refute_by_inference);
+        other
+            .filter(|other| other.premises.is_some())
+            .unwrap_or(refutation)
     }
 }
 
-/// The cycles rest on orders that only `level` requires. So the name comes from `level`: the name of
-/// one cycle could claim that weaker levels are violated too.
-fn report_refutation(
-    level: IsolationLevel,
-    [last, opposite]: &[Vec<Link>; 2],
-    findings: &mut Findings,
-) {
+/// A whole proof has the name of its most general cycle. Otherwise the name comes from `level`: the
+/// cycles rest on orders that only `level` may require.
+fn report_refutation(level: IsolationLevel, refutation: &Refutation, findings: &mut Findings) {
+    let [last, opposite] = &refutation.cycles;
     let (cycle, opposite) = if !opposite.is_empty() && Shape::of(opposite) > Shape::of(last) {
         (opposite, last)
     } else {
         (last, opposite)
     };
 
+    let premises = refutation.premises.as_deref();
+    let shapes = premises
+        .into_iter()
+        .flatten()
+        .map(|premise| Shape::of(&premise.opposite));
+    let shown = shapes.fold(Shape::of(cycle), Shape::max).max(Shape::Single);
+
     let shape = match level.isolation() {
-        Isolation::Snapshot => Shape::of(cycle).clamp(Shape::Single, Shape::Nonadjacent),
+        Isolation::Snapshot => shown.min(Shape::Nonadjacent),
+        _ if premises.is_some() => shown,
         _ => Shape::G2,
     };
-    findings.add_refutation(shape.name(level.order()), cycle, opposite);
+    findings.add_refutation(shape.name(level.order()), cycle, opposite, premises);
 }

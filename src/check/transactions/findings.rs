@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::anomaly::{CommitWitness, Evidence};
-use super::cycle::Link;
+use super::anomaly::{CommitWitness, Evidence, ForcedOrder};
+use super::cycle::{Link, Premise};
 use super::input::{NONE, Transactions};
 use super::writes::Commits;
 use super::{Anomaly, AnomalyType, Dependency, IsolationLevel};
@@ -35,6 +35,12 @@ impl<'t> Findings<'t> {
 
     pub(super) fn violate(&self, level: IsolationLevel) -> bool {
         self.by_type.keys().any(|kind| kind.violates(level))
+    }
+
+    /// A transaction that read two versions of a key is `internal`, but its cycle says more.
+    pub(super) fn make_search_needless(&self, level: IsolationLevel) -> bool {
+        let mut kinds = self.by_type.keys();
+        kinds.any(|&kind| kind != AnomalyType::Internal && kind.violates(level))
     }
 
     pub(super) fn wants_example(&self, kind: AnomalyType) -> bool {
@@ -82,11 +88,19 @@ impl<'t> Findings<'t> {
     }
 
     /// Adds the result of a search in which each order of versions had a cycle.
-    pub(super) fn add_refutation(&mut self, kind: AnomalyType, cycle: &[Link], opposite: &[Link]) {
+    pub(super) fn add_refutation(
+        &mut self,
+        kind: AnomalyType,
+        cycle: &[Link],
+        opposite: &[Link],
+        premises: Option<&[Premise]>,
+    ) {
         self.add_example(kind, |draft| {
             draft.anomaly.cycle = draft.include_cycle(cycle);
             let opposite = draft.include_cycle(opposite);
-            draft.anomaly.evidence = Evidence::EveryOrder { opposite };
+            let premises =
+                premises.map(|all| all.iter().map(|one| draft.include_premise(one)).collect());
+            draft.anomaly.evidence = Evidence::EveryOrder { opposite, premises };
         });
     }
 
@@ -182,6 +196,16 @@ impl<'t> Draft<'t> {
         };
 
         cycle.iter().map(describe).collect()
+    }
+
+    fn include_premise(&mut self, premise: &Premise) -> ForcedOrder {
+        ForcedOrder {
+            key: self.transactions.key_of_step(premise.writes[0]),
+            values: premise
+                .writes
+                .map(|step| self.transactions.value_of_step(step)),
+            opposite: self.include_cycle(&premise.opposite),
+        }
     }
 
     fn include_witnesses(&mut self, commits: &Commits) {

@@ -3,7 +3,10 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-use super::{ReportedTransaction, TransactionModel};
+use super::level::ClientOrder;
+use super::writes::Commits;
+use super::{IsolationCheck, ReportedTransaction, TransactionModel};
+use crate::check::ReadEvidence;
 use crate::history::{
     Atom, Completion, History, HistoryError, HistoryOperation, OutcomeCounts, PackedStep,
     PackedSteps, StepAction, Value, shorten_text,
@@ -19,6 +22,10 @@ pub(super) struct Transactions<'h> {
     pub(super) packed: Cow<'h, PackedSteps>,
     pub(super) all: Vec<Transaction>,
     pub(super) counts: OutcomeCounts,
+    /// False if the history has only completions. Each then also stands for its invocation.
+    pub(super) has_real_time: bool,
+    /// See [`IsolationCheck::initial`].
+    initial: Value,
     /// Indices into the history. As in Elle, such a completion overrules its invocation.
     pub(super) altered_completions: Vec<usize>,
 }
@@ -69,8 +76,9 @@ impl Transaction {
 }
 
 impl<'h> Transactions<'h> {
-    pub(super) fn new(history: &'h History, model: TransactionModel) -> Result<Self, HistoryError> {
-        let operations = history.operations()?;
+    pub(super) fn new(history: &'h History, check: &IsolationCheck) -> Result<Self, HistoryError> {
+        let model = check.model;
+        let operations = history.list_transactions()?;
         let mut transactions = Transactions {
             history,
             model,
@@ -79,6 +87,8 @@ impl<'h> Transactions<'h> {
                 .map_or_else(Cow::default, Cow::Borrowed),
             all: Vec::with_capacity(operations.len()),
             counts: Completion::count_by_outcome(&operations),
+            has_real_time: !history.lacks_invocations(),
+            initial: check.initial.clone(),
             altered_completions: Vec::new(),
         };
 
@@ -107,9 +117,11 @@ impl<'h> Transactions<'h> {
         transaction: &mut Transaction,
     ) -> Result<(), HistoryError> {
         let scope = operation.key.as_ref();
-        transaction.steps = self
-            .find_steps(operation.invoked, scope)?
-            .unwrap_or_default();
+        if self.has_real_time {
+            transaction.steps = self
+                .find_steps(operation.invoked, scope)?
+                .unwrap_or_default();
+        }
         let Some(returned) = operation.returned else {
             return Ok(());
         };
@@ -221,6 +233,39 @@ impl<'h> Transactions<'h> {
         Ok(())
     }
 
+    /// Only the reads of committed transactions are judged.
+    pub(super) fn weigh_reads(&self, commits: &Commits) -> ReadEvidence {
+        ReadEvidence::of_reads(self.numbers().flat_map(|number| {
+            let transaction = self.get(number);
+            let actions = transaction.steps.clone().map(|step| self.step(step).action);
+            let reads = actions
+                .filter(|action| matches!(action, StepAction::Read(_) | StepAction::ReadList(_)));
+            reads.map(move |read| commits.contains(number) && transaction.has_result(read))
+        }))
+    }
+
+    /// Returns the strongest order of clients that the history shows.
+    pub(super) fn max_order(&self) -> ClientOrder {
+        if self.has_real_time {
+            ClientOrder::RealTime
+        } else {
+            ClientOrder::Process
+        }
+    }
+
+    /// Returns true if `read` has returned the value of its register before the first write.
+    #[inline]
+    pub(super) fn has_initial_value(&self, read: u32) -> bool {
+        let initial = match &self.initial {
+            Value::Nil => return self.step(read).action == StepAction::Read(Atom::NIL),
+            Value::Map(values) => values
+                .get_by_key(&self.key_of_step(read))
+                .unwrap_or(&Value::Nil),
+            value => value,
+        };
+        self.value_of_step(read) == *initial
+    }
+
     pub(super) fn get(&self, transaction: u32) -> &Transaction {
         &self.all[transaction as usize]
     }
@@ -273,6 +318,19 @@ impl<'h> Transactions<'h> {
             "this transaction writes {value} to key {key}, after the write in {place}: {rule}"
         );
         self.history.create_error_at(event(second), message)
+    }
+
+    /// Rejects a write that a read cannot tell from the initial value.
+    pub(super) fn reject_write_of_initial_value(&self, write: Access) -> HistoryError {
+        let key = shorten_text(self.key_of_step(write.step));
+        let value = shorten_text(self.value_of_step(write.step));
+
+        let message = format!(
+            "this transaction writes the initial value {value} to key {key}: a value that is read \
+             must have only one source"
+        );
+        let event = self.get(write.transaction).event_of_steps();
+        self.history.create_error_at(event, message)
     }
 
     pub(super) fn describe(&self, number: u32) -> ReportedTransaction {

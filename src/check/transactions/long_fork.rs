@@ -10,7 +10,7 @@ use super::AnomalyType;
 use super::anomaly::Evidence;
 use super::findings::Findings;
 use super::input::{Access, Transactions};
-use crate::history::{Atom, Completion, HistoryError, StepAction};
+use crate::history::{Completion, HistoryError, StepAction};
 
 /// A successful read of a group of keys.
 struct GroupRead {
@@ -19,11 +19,10 @@ struct GroupRead {
     seen: Vec<u32>,
 }
 
-/// Returns the number of successful reads.
 pub(super) fn check_long_fork(
     transactions: &Transactions,
     findings: &mut Findings,
-) -> Result<usize, HistoryError> {
+) -> Result<(), HistoryError> {
     let writes = find_write_of_each_key(transactions)?;
     let mut groups: BTreeMap<Vec<u32>, Vec<GroupRead>> = BTreeMap::new();
 
@@ -41,7 +40,7 @@ pub(super) fn check_long_fork(
             }
 
             keys.push(packed.key);
-            if packed.action != StepAction::Read(Atom::NIL) {
+            if !transactions.has_initial_value(step) {
                 seen.push(packed.key);
                 if let Some(write) = writes[packed.key as usize] {
                     check_value(
@@ -72,7 +71,7 @@ pub(super) fn check_long_fork(
         find_forks(transactions, reads, findings);
     }
 
-    Ok(groups.values().map(Vec::len).sum())
+    Ok(())
 }
 
 /// A key has a failed write only if it has no other.

@@ -11,6 +11,7 @@
 //!    dependencies that reads prove.
 //! 3. `cycle_finder` finds the cycles that a level forbids.
 //! 4. Where the order of versions is open, `search` looks for an order without such a cycle.
+//!    In a hard history, `inference` first finds the orders that need no guess.
 //!
 //! `bank` and `long_fork` check only the invariants of their workloads. No model has predicate
 //! reads, so the check cannot find phantoms.
@@ -22,6 +23,7 @@ mod cycle_finder;
 mod dependencies;
 mod findings;
 mod graph;
+mod inference;
 mod input;
 mod level;
 mod lists;
@@ -38,6 +40,7 @@ pub use anomaly::{Anomaly, AnomalyType, Dependency, DependencyType, ReportedTran
 pub use level::IsolationLevel;
 pub use report::{Certainty, IsolationCheck, IsolationReport, IsolationResult, TransactionModel};
 
+use super::SearchLimits;
 use crate::history::{History, HistoryError};
 use findings::Findings;
 use input::Transactions;
@@ -69,28 +72,45 @@ pub fn check_transactions(
     history: &History,
     check: &IsolationCheck,
 ) -> Result<IsolationReport, HistoryError> {
-    let transactions = Transactions::new(history, check.model)?;
+    check_transactions_within(history, check, SearchLimits::NONE)
+}
+
+/// Returns an upper bound of the memory that a check needs beside the history and the search.
+pub(crate) fn estimate_check_bytes(history: &History) -> u64 {
+    const BYTES_PER_TRANSACTION: u64 = 500;
+    const BYTES_PER_STEP: u64 = 250;
+
+    let size = history.measure_operations();
+    BYTES_PER_TRANSACTION * size.operations + BYTES_PER_STEP * size.steps + size.value_bytes
+}
+
+pub(crate) fn check_transactions_within(
+    history: &History,
+    check: &IsolationCheck,
+    limits: SearchLimits,
+) -> Result<IsolationReport, HistoryError> {
+    let transactions = Transactions::new(history, check)?;
     if matches!(
         check.model,
         TransactionModel::ListAppend | TransactionModel::RwRegister
     ) {
-        return dependencies::check_dependencies(&transactions, check);
+        return dependencies::check_dependencies(&transactions, check, limits);
     }
 
     let commits = Commits::new(&transactions);
     let mut findings = Findings::new(&transactions, &commits, check.max_examples);
-    let reads = if check.model == TransactionModel::Bank {
-        bank::check_bank(&transactions, check, &mut findings)?
-    } else {
-        long_fork::check_long_fork(&transactions, &mut findings)?
-    };
+    if check.model == TransactionModel::Bank {
+        return bank::check_bank(&transactions, check, findings);
+    }
 
-    let certainty = match reads {
-        _ if transactions.counts.ok == 0 => Certainty::NothingSucceeded,
-        0 => Certainty::NoReads,
-        _ => Certainty::PartialModel,
-    };
-    Ok(IsolationReport::new(check, &transactions, findings, |_| {
-        certainty
-    }))
+    long_fork::check_long_fork(&transactions, &mut findings)?;
+    let reads = transactions.weigh_reads(&commits);
+    let assess = |_| Certainty::PartialModel;
+    Ok(IsolationReport::new(
+        check,
+        &transactions,
+        findings,
+        reads,
+        assess,
+    ))
 }

@@ -1,7 +1,7 @@
 //! Finds the dependencies of a history of `rw-register`, and its anomalies that are no cycles.
 //!
-//! Reads show only two facts about the order of versions: nil is the first, and a version precedes
-//! the write of a transaction that read it. The module `search` finds the rest.
+//! Reads show only two facts about the order of versions: the initial one is the first, and a version
+//! precedes the write of a transaction that read it. The module `search` finds the rest.
 
 use super::AnomalyType;
 use super::anomaly::Evidence;
@@ -10,14 +10,17 @@ use super::graph::{EdgeKind, GraphBuilder, VersionUse};
 use super::input::{Access, NONE, Transactions};
 use super::versions::{LostUpdates, OpenVersions, Zone, check_final};
 use super::writes::{Commits, Writes};
-use crate::history::{Atom, HistoryError, StepAction};
+use crate::history::{Atom, Completion, HistoryError, StepAction};
 
-/// Adds to `commits` the transactions whose writes committed transactions have read.
+/// Adds to `commits` the transactions whose writes committed transactions have read. Returns the
+/// write that each step has read, or `NONE`.
 pub(super) fn observe_registers(
     transactions: &Transactions,
     writes: &Writes,
     commits: &mut Commits,
-) -> Result<(), HistoryError> {
+) -> Result<Vec<u32>, HistoryError> {
+    let mut sources = vec![NONE; transactions.packed.steps.len()];
+
     while let Some(reader) = commits.take_unvisited() {
         let transaction = transactions.get(reader);
         for step in transaction.steps.clone() {
@@ -30,14 +33,23 @@ pub(super) fn observe_registers(
 
             let write =
                 find_value(transactions, step).map_or(NONE, |value| writes.find(packed.key, value));
-            if write != NONE {
-                writes.require_unique(transactions, write)?;
-                commits.observe(transactions, reader, writes.get(write).access);
+            if write == NONE {
+                continue;
             }
+
+            let access = writes.get(write).access;
+            if transactions.has_initial_value(step)
+                && transactions.get(access.transaction).outcome != Completion::Fail
+            {
+                return Err(transactions.reject_write_of_initial_value(access));
+            }
+            writes.require_unique(transactions, write)?;
+            commits.observe(transactions, reader, access);
+            sources[step as usize] = write;
         }
     }
 
-    Ok(())
+    Ok(sources)
 }
 
 /// Returns `None` for a read of a list that no step has written.
@@ -57,6 +69,7 @@ pub(super) fn analyse_registers(
     transactions: &Transactions,
     writes: &Writes,
     commits: &Commits,
+    sources: Vec<u32>,
     graph: &mut GraphBuilder,
     findings: &mut Findings,
 ) -> OpenVersions {
@@ -70,6 +83,8 @@ pub(super) fn analyse_registers(
         own: vec![OwnSteps::new(NONE); keys],
         lost_updates: LostUpdates::new(writes, keys),
         uses: Vec::new(),
+        sources,
+        seen: Vec::new(),
     };
 
     for transaction in transactions
@@ -103,6 +118,8 @@ struct RegisterAnalysis<'a, 'f> {
     transactions: &'a Transactions<'a>,
     writes: &'a Writes,
     commits: &'a Commits,
+    /// The result of [`observe_registers`].
+    sources: Vec<u32>,
     graph: &'a mut GraphBuilder,
     findings: &'a mut Findings<'f>,
     /// For each key, the steps of the latest replayed transaction that used it.
@@ -110,6 +127,8 @@ struct RegisterAnalysis<'a, 'f> {
     lost_updates: LostUpdates,
     /// The reads of each version, and the writes that certainly follow it.
     uses: Vec<VersionUse>,
+    /// The versions that the current transaction has read, each with the previous entry of its key.
+    seen: Vec<(u32, u32)>,
 }
 
 /// What a transaction has done to a key so far.
@@ -119,6 +138,8 @@ struct OwnSteps {
     /// The latest write, or read with a result.
     latest: Option<u32>,
     has_written: bool,
+    /// The latest entry of [`RegisterAnalysis::seen`] for the key, or `NONE`.
+    last_seen: u32,
     /// The committed version that the first step read, and that step. See [`LostUpdates`].
     base: Option<(u32, u32)>,
 }
@@ -129,6 +150,7 @@ impl OwnSteps {
             transaction,
             latest: None,
             has_written: false,
+            last_seen: NONE,
             base: None,
         }
     }
@@ -138,6 +160,7 @@ impl RegisterAnalysis<'_, '_> {
     fn replay_transaction(&mut self, number: u32) {
         let transaction = self.transactions.get(number);
         let mut write = self.writes.first_of_transaction(number);
+        self.seen.clear();
 
         for step in transaction.steps.clone() {
             let packed = self.transactions.step(step);
@@ -173,6 +196,15 @@ impl RegisterAnalysis<'_, '_> {
             return;
         }
 
+        while let Some(&(version, previous)) = self.seen.get(own.last_seen as usize) {
+            // The initial versions have no write.
+            if let Some(earlier) = self.writes.all.get(version as usize) {
+                self.graph
+                    .add(earlier.access, EdgeKind::WriteWrite, write.access);
+            }
+            own.last_seen = previous;
+        }
+
         let initial = self.lost_updates.initial_version(write.key);
         let follows = |version| VersionUse {
             version,
@@ -196,10 +228,12 @@ impl RegisterAnalysis<'_, '_> {
 
     fn replay_read(&mut self, read: Access, own: &mut OwnSteps) {
         let transactions = self.transactions;
-        let value = find_value(transactions, read.step);
 
         if let Some(latest) = own.latest {
-            if value.is_some() && find_value(transactions, latest) == value {
+            let value = find_value(transactions, read.step);
+            let is_same_list =
+                || transactions.value_of_step(latest) == transactions.value_of_step(read.step);
+            if find_value(transactions, latest) == value && (value.is_some() || is_same_list()) {
                 return;
             }
 
@@ -216,9 +250,14 @@ impl RegisterAnalysis<'_, '_> {
             );
         }
 
-        if let Some(version) = self.find_version(read, value)
-            && !own.has_written
-        {
+        let Some(version) = self.find_version(read) else {
+            return;
+        };
+
+        self.seen.push((version, own.last_seen));
+        own.last_seen = self.seen.len() as u32 - 1;
+
+        if !own.has_written {
             self.uses.push(VersionUse {
                 version,
                 is_write: false,
@@ -230,11 +269,11 @@ impl RegisterAnalysis<'_, '_> {
         }
     }
 
-    /// Returns `None` unless `value` is nil or the final write of another committed transaction.
-    fn find_version(&mut self, read: Access, value: Option<Atom>) -> Option<u32> {
+    /// Returns `None` unless the value is initial, or the final write of another committed transaction.
+    fn find_version(&mut self, read: Access) -> Option<u32> {
         let transactions = self.transactions;
         let key = transactions.step(read.step).key;
-        if value == Some(Atom::NIL) {
+        if transactions.has_initial_value(read.step) {
             return Some(self.lost_updates.initial_version(key));
         }
 
@@ -245,7 +284,7 @@ impl RegisterAnalysis<'_, '_> {
             });
         };
 
-        let number = value.map_or(NONE, |value| self.writes.find(key, value));
+        let number = self.sources[read.step as usize];
         if number == NONE {
             report(AnomalyType::GarbageRead, &[reader], Evidence::Unwritten);
             return None;

@@ -4,8 +4,8 @@ use super::findings::Findings;
 use super::input::Transactions;
 use super::{Anomaly, AnomalyType, IsolationLevel};
 use crate::base::keys::choices;
-use crate::check::Verdict;
-use crate::history::OutcomeCounts;
+use crate::check::{ReachedLimit, ReadEvidence, Verdict};
+use crate::history::{OutcomeCounts, Value};
 
 choices! {
     /// The workload of a history of transactions, with Jepsen's name.
@@ -40,10 +40,12 @@ pub struct IsolationCheck {
     pub search_steps: Option<u64>,
     /// The report has at most this many examples of each type of anomaly, and at least one.
     pub max_examples: usize,
-    /// For `bank`, the sum of all balances. `None` takes the sum that most reads returned.
+    /// For `bank`, the sum of all balances. `None` guesses it from the first read.
     pub total: Option<i64>,
     /// For `bank`, true if a balance may be negative.
     pub allows_negative_balances: bool,
+    /// For registers, the value of each key before its first write. A map has a value for each key.
+    pub initial: Value,
 }
 
 impl IsolationCheck {
@@ -57,6 +59,7 @@ impl IsolationCheck {
             max_examples: 3,
             total: None,
             allows_negative_balances: false,
+            initial: Value::Nil,
         }
     }
 }
@@ -78,12 +81,14 @@ pub struct IsolationReport {
     pub anomalies: Vec<Anomaly>,
     /// The levels that the check decided, in the order of [`IsolationLevel::ALL`]. Without
     /// [`IsolationCheck::checks_all_levels`], only those that the anomalies violate, and
-    /// those that a valid requested level implies.
+    /// those that the requested level implies, unless it is invalid.
     pub levels: Vec<IsolationResult>,
     /// The steps that all searches for an order of versions took together.
     pub search_steps: u64,
     /// The index of each completion whose micro-operations contradict those of its invocation.
     pub(crate) altered_completions: Vec<usize>,
+    /// For `bank` without [`IsolationCheck::total`], the sum of the first read.
+    pub(crate) guessed_total: Option<i128>,
 }
 
 /// The verdict for one isolation level.
@@ -92,7 +97,7 @@ pub struct IsolationReport {
 pub struct IsolationResult {
     /// The level of the verdict.
     pub level: IsolationLevel,
-    /// Unknown only if the history has nothing to check.
+    /// Unknown if the history has nothing to check, or if the search has reached a limit.
     pub verdict: Verdict,
     /// The basis of the verdict.
     pub certainty: Certainty,
@@ -105,7 +110,7 @@ choices! {
     pub enum Certainty {
         /// The history has an anomaly, or an order of versions without one.
         Proof = "proof",
-        /// Nothing found, but the search for an order of versions ran out of steps.
+        /// The search for an order of versions ran out of steps.
         BudgetExhausted = "budget-exhausted",
         /// Nothing found, but this workload shows only some anomalies.
         PartialModel = "partial-model",
@@ -115,6 +120,43 @@ choices! {
         SingleTransaction = "single-transaction",
         /// No read succeeded.
         NoReads = "no-reads",
+        /// No read was judged: the history has only writes.
+        OnlyWrites = "only-writes",
+        /// The history has no invocations, so it does not show the real-time order.
+        NoRealTime = "no-real-time",
+        /// The total cannot be guessed, because no read has an account that a transfer used.
+        MissingAccount = "missing-account",
+        /// The check ran out of memory.
+        MemoryExhausted = "memory-exhausted",
+        /// The search for an order of versions was stopped early.
+        Stopped = "stopped",
+    }
+}
+
+impl Certainty {
+    pub(crate) fn find_limit(self) -> Option<ReachedLimit> {
+        match self {
+            Self::BudgetExhausted => Some(ReachedLimit::Steps),
+            Self::MemoryExhausted => Some(ReachedLimit::Memory),
+            Self::Stopped => Some(ReachedLimit::Time),
+            _ => None,
+        }
+    }
+
+    /// Returns the verdict on a level that no anomaly violates.
+    fn to_verdict(self) -> Verdict {
+        match self {
+            Self::Proof | Self::PartialModel | Self::OnlyWrites => Verdict::Valid,
+            _ => Verdict::Unknown,
+        }
+    }
+
+    fn limit_by_reads(self, reads: ReadEvidence) -> Self {
+        match reads {
+            ReadEvidence::NoneSucceeded => Self::NoReads,
+            ReadEvidence::NoneTried if self.to_verdict() == Verdict::Valid => Self::OnlyWrites,
+            _ => self,
+        }
     }
 }
 
@@ -124,21 +166,22 @@ impl IsolationReport {
         check: &IsolationCheck,
         transactions: &Transactions,
         findings: Findings,
+        reads: ReadEvidence,
         assess: impl Fn(IsolationLevel) -> Certainty,
     ) -> Self {
         let judge = |level| {
             let is_violated = findings.violate(level);
             let certainty = if is_violated {
                 Certainty::Proof
+            } else if transactions.counts.ok == 0 {
+                Certainty::NothingSucceeded
             } else {
-                assess(level)
+                assess(level).limit_by_reads(reads)
             };
-            let verdict = match certainty {
-                _ if is_violated => Verdict::Invalid,
-                Certainty::Proof | Certainty::BudgetExhausted | Certainty::PartialModel => {
-                    Verdict::Valid
-                }
-                _ => Verdict::Unknown,
+            let verdict = if is_violated {
+                Verdict::Invalid
+            } else {
+                certainty.to_verdict()
             };
             IsolationResult {
                 level,
@@ -170,6 +213,7 @@ impl IsolationReport {
             anomalies,
             levels,
             search_steps: 0,
+            guessed_total: None,
             altered_completions: transactions.altered_completions.clone(),
         }
     }
@@ -192,13 +236,16 @@ impl IsolationReport {
 
     /// Returns the invalid levels that imply no other invalid level.
     pub fn list_weakest_violated_levels(&self) -> Vec<IsolationLevel> {
-        let invalid = self.list_levels(Verdict::Invalid);
+        self.list_weakest_levels(Verdict::Invalid)
+    }
+
+    pub(crate) fn list_weakest_levels(&self, verdict: Verdict) -> Vec<IsolationLevel> {
+        let all = self.list_levels(verdict);
         let is_weakest = |level: &IsolationLevel| {
-            !invalid
-                .iter()
+            !all.iter()
                 .any(|&other| other != *level && level.implies(other))
         };
-        invalid.iter().copied().filter(is_weakest).collect()
+        all.iter().copied().filter(is_weakest).collect()
     }
 
     fn list_levels(&self, verdict: Verdict) -> Vec<IsolationLevel> {

@@ -62,12 +62,15 @@ impl<'g> Schedule<'g> {
             steps: 0,
         };
 
-        schedule.sort_topologically(transactions);
-        (schedule.points.len() == count).then_some(schedule)
+        schedule
+            .sort_topologically(transactions)
+            .then_some(schedule)
     }
 
-    /// Leaves out the points on and after a cycle.
-    fn sort_topologically(&mut self, transactions: &Transactions) {
+    /// Returns false if the edges have a cycle. The schedule is then unusable until the next call.
+    pub(super) fn sort_topologically(&mut self, transactions: &Transactions) -> bool {
+        self.points.clear();
+
         let count = self.positions.len() as u32;
         let mut waiting = vec![0_u32; count as usize];
         for point in 0..count {
@@ -89,6 +92,8 @@ impl<'g> Schedule<'g> {
                 }
             });
         }
+
+        self.points.len() == count as usize
     }
 
     /// Returns the index of an event near which the point probably lies.
@@ -131,6 +136,39 @@ impl<'g> Schedule<'g> {
     /// Returns `None` after the last point.
     pub(super) fn point_at(&self, position: u32) -> Option<u32> {
         self.points.get(position as usize).copied()
+    }
+
+    pub(super) fn count_points(&self) -> usize {
+        self.positions.len()
+    }
+
+    /// Returns the positions of the start and of the commit.
+    pub(super) fn locate(&self, node: u32) -> (usize, usize) {
+        (
+            self.position_of(self.start_of(node)),
+            self.position_of(self.commit_of(node)),
+        )
+    }
+
+    /// Returns the positions of the source and of the target.
+    pub(super) fn locate_edge(&self, from: u32, edge: &Edge) -> (usize, usize) {
+        let (source, target) = self.find_ends(from, edge);
+        (self.position_of(source), self.position_of(target))
+    }
+
+    fn position_of(&self, point: u32) -> usize {
+        self.positions[point as usize] as usize
+    }
+
+    /// Returns the positions of the source and of the target of each edge.
+    pub(super) fn list_edges_by_position(&self) -> Vec<(u32, u32)> {
+        let mut edges = Vec::new();
+        for (source, &point) in (0..).zip(&self.points) {
+            self.visit_successors(point, |next, _| {
+                edges.push((source, self.positions[next as usize]));
+            });
+        }
+        edges
     }
 
     /// Returns the points that an edge of the node `from` connects.
@@ -192,6 +230,18 @@ impl<'g> Schedule<'g> {
 
         self.added[from as usize].push((edge, choice));
         Ok(())
+    }
+
+    /// For many edges, one [`Schedule::sort_topologically`] afterwards is faster than their moves.
+    pub(super) fn add_edge_unsorted(&mut self, from: u32, edge: Edge, choice: u32) {
+        self.added[from as usize].push((edge, choice));
+    }
+
+    /// Removes the edges of the choice `first` and of all later choices.
+    pub(super) fn remove_edges_since(&mut self, first: u32) {
+        for edges in &mut self.added {
+            edges.truncate(edges.partition_point(|&(_, choice)| choice < first));
+        }
     }
 
     pub(super) fn remove_edges(&mut self, from: u32, choice: u32) {

@@ -9,60 +9,64 @@
 //! other guesses stay (Ginsberg, "Dynamic Backtracking"). Without a guess on the cycles, no order
 //! exists.
 //!
-//! One hard place can take any budget. So with half of its budget left, the search starts to skip
-//! such places. It can then prove no order, but it still finds the violations after them.
+//! Most histories need no more. If the replay advances too slowly, the search drops its guesses and
+//! adds the orders that `inference` finds. It then replays small groups of keys before large ones.
+//!
+//! One hard place can take any budget. So with half of the steps of a replay left, the search starts
+//! to skip such places. It can then prove no order, but it still finds the violations after them.
 
-use super::cycle::{Hop, Link, create_cycle};
-use super::graph::{Edge, EdgeKind, EdgeKinds, Graph};
-use super::input::{Access, NONE, Transactions};
+use std::collections::BTreeSet;
+
+use super::Certainty;
+use super::cycle::{Hop, Link, Premise, Refutation, create_cycle};
+use super::graph::{EdgeKinds, Graph};
+use super::inference::{InferenceLimits, infer_from_paths, infer_from_reads};
+use super::input::{NONE, Transactions};
 use super::level::{Isolation, IsolationLevel};
 use super::schedule::{Conflict, Schedule};
-use super::versions::OpenVersions;
+use super::versions::{OpenVersions, Pair};
+use crate::base::HashTable;
+use crate::check::SearchLimits;
 
 /// A choice costs this many steps, so that the budget also limits the memory.
 const STEPS_PER_CHOICE: u64 = 32;
-/// In the second half of its budget, the search skips a place after this many steps without progress.
+/// In the second half of its steps, a replay skips a place after this many steps without progress.
 const MAX_STEPS_PER_OBSTACLE: u64 = 200_000;
+const STEPS_PER_TIME_CHECK: u64 = 100_000;
+
+/// The first replay may take this many steps, and [`QUICK_STEPS_PER_POINT`] as it advances.
+const QUICK_STEPS: u64 = 500_000;
+const QUICK_STEPS_PER_POINT: u64 = 500;
+
+/// The first round of inference looks back 64 positions for each word. Each round doubles this.
+const MIN_INFERENCE_WORDS: usize = 16;
+/// The sets of all positions take at most 128 MiB, or one word each.
+const MAX_INFERENCE_WORDS: u64 = 1 << 24;
+/// Groups of keys with at most this many versions get a replay without the larger groups.
+const GROUP_SIZES: [u32; 3] = [32, 512, 8_192];
+
+/// These include the spare capacity of growing vectors.
+const BYTES_PER_CHOICE: u64 = 192;
+const BYTES_PER_EDGE: u64 = 96;
+const BYTES_PER_REASON: u64 = 16;
+
+/// A longer proof would not help a reader.
+const MAX_PREMISES: usize = 8;
 
 pub(super) enum SearchResult {
     /// An order of versions has no forbidden cycle.
     Satisfied,
-    /// Each order has a cycle. These are the cycles for both orders of the last pair of versions.
-    /// The second is empty if several cycles refuted its order.
-    Refuted([Vec<Link>; 2]),
-    Exhausted,
+    /// Each order has a cycle.
+    Refuted(Refutation),
+    /// The certainty names the limit.
+    Exhausted(Certainty),
     /// The graph has a forbidden cycle with any order of versions.
     Cyclic,
 }
 
-/// Returns the result and the steps taken.
-pub(super) fn search_version_order(
-    transactions: &Transactions,
-    graph: &Graph,
-    versions: &OpenVersions,
-    level: IsolationLevel,
-    max_steps: u64,
-) -> (SearchResult, u64) {
-    let kinds = EdgeKinds::DATA.with_order(level.order());
-    let has_snapshots = level.isolation() == Isolation::Snapshot;
-    let Some(schedule) = Schedule::new(transactions, graph, kinds, has_snapshots) else {
-        return (SearchResult::Cyclic, 0);
-    };
+const OUT_OF_STEPS: SearchResult = SearchResult::Exhausted(Certainty::BudgetExhausted);
 
-    let mut search = Search {
-        transactions,
-        versions,
-        schedule,
-        choices: Vec::new(),
-        first_open_guess: 0,
-        max_steps,
-    };
-
-    let result = search.replay().err().unwrap_or(SearchResult::Satisfied);
-    (result, search.schedule.steps)
-}
-
-struct Search<'s> {
+pub(super) struct Search<'s> {
     transactions: &'s Transactions<'s>,
     versions: &'s OpenVersions,
     schedule: Schedule<'s>,
@@ -70,23 +74,22 @@ struct Search<'s> {
     choices: Vec<Choice>,
     /// No choice with a lower number is an active guess.
     first_open_guess: u32,
+    /// The orders that inference has added.
+    inferred: HashTable<Pair, ()>,
     max_steps: u64,
+    /// The steps at which the current replay or inference ends.
+    end_of_stage: u64,
+    limits: SearchLimits<'s>,
+    /// An upper bound of the memory of all choices.
+    bytes: u64,
+    next_time_check: u64,
 }
 
-/// Two versions of one key, in this order.
-#[derive(Clone, Copy)]
-struct Pair {
-    earlier: u32,
-    later: u32,
-}
-
-impl Pair {
-    fn reverse(self) -> Pair {
-        Pair {
-            earlier: self.later,
-            later: self.earlier,
-        }
-    }
+/// What a replay does at a hard place.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Obstacles {
+    GiveUp,
+    Skip,
 }
 
 struct Choice {
@@ -100,8 +103,187 @@ struct Choice {
 }
 
 impl<'s> Search<'s> {
-    /// Succeeds if the schedule reaches its end.
-    fn replay(&mut self) -> Result<(), SearchResult> {
+    /// Returns `None` if the graph has a forbidden cycle with any order of versions.
+    pub(super) fn new(
+        transactions: &'s Transactions,
+        graph: &'s Graph,
+        versions: &'s OpenVersions,
+        level: IsolationLevel,
+        max_steps: u64,
+        limits: SearchLimits<'s>,
+    ) -> Option<Self> {
+        let kinds = EdgeKinds::DATA.with_order(level.order());
+        let has_snapshots = level.isolation() == Isolation::Snapshot;
+
+        Some(Search {
+            transactions,
+            versions,
+            schedule: Schedule::new(transactions, graph, kinds, has_snapshots)?,
+            choices: Vec::new(),
+            first_open_guess: 0,
+            inferred: HashTable::new(),
+            max_steps,
+            end_of_stage: max_steps,
+            limits,
+            bytes: 0,
+            next_time_check: STEPS_PER_TIME_CHECK,
+        })
+    }
+
+    /// Returns the result and the steps taken.
+    pub(super) fn find_order(mut self) -> (SearchResult, u64) {
+        let result = self.run().err().unwrap_or(SearchResult::Satisfied);
+        (result, self.schedule.steps)
+    }
+
+    /// Inference tries the simplest conclusions first, so its proofs are shorter than a replay's.
+    pub(super) fn refute_by_inference(mut self) -> Option<Refutation> {
+        match self.infer_orders() {
+            Err(SearchResult::Refuted(refutation)) => Some(refutation),
+            _ => None,
+        }
+    }
+
+    /// Succeeds if an order of versions has no forbidden cycle.
+    fn run(&mut self) -> Result<(), SearchResult> {
+        if self.try_replay(Obstacles::GiveUp, &|_| true)? {
+            return Ok(());
+        }
+
+        self.infer_orders()?;
+
+        let sizes = self.versions.measure_groups_of_keys(self.transactions);
+        let mut min = 2;
+        for max in GROUP_SIZES {
+            let is_selected = |size: &u32| (min..=max).contains(size);
+            if sizes.iter().any(is_selected) && sizes.iter().any(|&size| size > max) {
+                self.end_of_stage = self.schedule.steps.midpoint(self.max_steps);
+                self.try_replay(Obstacles::Skip, &|key| is_selected(&sizes[key as usize]))?;
+            }
+            min = max + 1;
+        }
+
+        self.end_of_stage = self.max_steps;
+        self.replay(Obstacles::Skip, &|_| true)
+    }
+
+    /// Returns false, and keeps no guess, if the steps of the stage are too few.
+    fn try_replay(
+        &mut self,
+        obstacles: Obstacles,
+        is_selected: &dyn Fn(u32) -> bool,
+    ) -> Result<bool, SearchResult> {
+        match self.replay(obstacles, is_selected) {
+            Err(SearchResult::Exhausted(Certainty::BudgetExhausted)) => {
+                self.retract_all_guesses();
+                Ok(false)
+            }
+            result => result.map(|()| true),
+        }
+    }
+
+    /// Takes about half of the remaining steps at most. The inference from reads needs none.
+    fn infer_orders(&mut self) -> Result<(), SearchResult> {
+        self.force_orders(infer_from_reads(
+            self.versions,
+            self.count_affordable_edges(),
+        ))?;
+
+        self.end_of_stage = self.schedule.steps.midpoint(self.max_steps);
+        let points = self.schedule.count_points();
+        let mut wanted_words = MIN_INFERENCE_WORDS;
+
+        while self.schedule.steps < self.end_of_stage {
+            self.check_budget()?;
+            let max_steps = self.end_of_stage - self.schedule.steps;
+            let all_words = MAX_INFERENCE_WORDS
+                .min(self.count_free_bytes() / 16)
+                .min(max_steps);
+            let max_words = (all_words as usize / points).clamp(1, points.div_ceil(64));
+
+            let limits = InferenceLimits {
+                words: wanted_words.min(max_words),
+                max_steps,
+                max_edges: self
+                    .count_affordable_edges()
+                    .min((max_steps / STEPS_PER_CHOICE) as usize),
+            };
+            let (pairs, steps) = infer_from_paths(&self.schedule, self.versions, limits);
+            let added = self.force_orders(pairs)?;
+            self.schedule.steps += steps + STEPS_PER_CHOICE * added as u64;
+
+            if added == 0 && limits.words == max_words {
+                break;
+            }
+            wanted_words = 2 * limits.words;
+        }
+
+        Ok(())
+    }
+
+    fn count_free_bytes(&self) -> u64 {
+        self.limits.max_bytes.saturating_sub(self.bytes)
+    }
+
+    fn count_affordable_edges(&self) -> usize {
+        let edges = self.count_free_bytes() / (2 * (BYTES_PER_CHOICE + BYTES_PER_EDGE));
+        usize::try_from(edges).unwrap_or(usize::MAX)
+    }
+
+    /// The opposite of each pair must have a cycle without guesses. Returns the number of new pairs.
+    fn force_orders(&mut self, mut pairs: Vec<Pair>) -> Result<usize, SearchResult> {
+        pairs.retain(|&pair| self.inferred.insert(pair, ()).is_none());
+        let first = self.choices.len() as u32;
+        if pairs.is_empty() || self.replace_choices(first, &pairs) {
+            return Ok(pairs.len());
+        }
+
+        // Bisection finds the first pair that closes a cycle.
+        let mut acyclic = 0;
+        let mut cyclic = pairs.len();
+        while acyclic + 1 < cyclic {
+            let middle = acyclic.midpoint(cyclic);
+            if self.replace_choices(first, &pairs[..middle]) {
+                acyclic = middle;
+            } else {
+                cyclic = middle;
+            }
+        }
+        self.replace_choices(first, &pairs[..acyclic]);
+
+        let pair = pairs[acyclic];
+        let [last, opposite] = [pair.reverse(), pair].map(|pair| {
+            let added = self.add_choice(pair, None);
+            added.expect_err("both orders have a cycle")
+        });
+        Err(self.refute(&last, &opposite))
+    }
+
+    /// Replaces the choices from `first` on by forced ones. Returns false if they have a cycle.
+    fn replace_choices(&mut self, first: u32, pairs: &[Pair]) -> bool {
+        self.forget_choices_since(first);
+
+        for (number, &pair) in (first..).zip(pairs) {
+            for (from, edge) in self.versions.list_edges(pair) {
+                self.schedule.add_edge_unsorted(from, edge, number);
+            }
+            self.record_choice(pair, Some(Vec::new()));
+        }
+
+        self.schedule.sort_topologically(self.transactions)
+    }
+
+    fn forget_choices_since(&mut self, first: u32) {
+        self.choices.truncate(first as usize);
+        self.schedule.remove_edges_since(first);
+    }
+
+    /// Orders the versions of the selected keys. Succeeds if the schedule reaches its end.
+    fn replay(
+        &mut self,
+        obstacles: Obstacles,
+        is_selected: &dyn Fn(u32) -> bool,
+    ) -> Result<(), SearchResult> {
         let versions = self.versions;
         let mut first_versions = vec![NONE; self.transactions.all.len()];
         for (number, version) in versions.all.iter().enumerate().rev() {
@@ -110,6 +292,7 @@ impl<'s> Search<'s> {
 
         let mut replay = Replay::new(self.transactions.packed.count_keys());
         let mut has_skipped = false;
+        let halfway = self.schedule.steps.midpoint(self.end_of_stage);
 
         'points: while let Some(point) = self.schedule.point_at(replay.position) {
             let node = self.schedule.node_of(point);
@@ -121,15 +304,24 @@ impl<'s> Search<'s> {
             for later in
                 numbers.take_while(|&number| versions.get(number).writer.transaction == node)
             {
-                let earlier = replay.overwrite(versions.get(later).key, later);
+                let key = versions.get(later).key;
+                let earlier = replay.overwrite(key, later);
                 let pair = Pair { earlier, later };
-                if earlier == NONE || self.measure_violation(pair) == 0 {
+                if earlier == NONE || !is_selected(key) || self.measure_violation(pair) == 0 {
                     continue;
                 }
 
                 self.choose_order(pair)?;
                 replay.rewind(self.schedule.take_first_change());
-                if self.is_stuck(&replay) {
+
+                let steps = self.schedule.steps;
+                if obstacles == Obstacles::GiveUp {
+                    if self.is_too_slow(&replay) {
+                        return Err(OUT_OF_STEPS);
+                    }
+                } else if steps > halfway
+                    && steps - replay.steps_at_frontier > MAX_STEPS_PER_OBSTACLE
+                {
                     self.retract_all_guesses();
                     replay.skip_obstacle(self.schedule.steps);
                     has_skipped = true;
@@ -141,48 +333,24 @@ impl<'s> Search<'s> {
         }
 
         if has_skipped {
-            Err(SearchResult::Exhausted)
+            Err(OUT_OF_STEPS)
         } else {
             Ok(())
         }
     }
 
-    fn is_stuck(&self, replay: &Replay) -> bool {
-        let steps = self.schedule.steps;
-        steps > self.max_steps / 2 && steps - replay.steps_at_frontier > MAX_STEPS_PER_OBSTACLE
-    }
-
-    /// Returns the edges that follow from the order of `pair`, each with its source.
-    fn list_edges(&self, pair: Pair) -> impl Iterator<Item = (u32, Edge)> + use<'s> {
-        let to = self.versions.get(pair.later).writer;
-        let edge = move |from: Access, kind| {
-            (
-                from.transaction,
-                Edge {
-                    to: to.transaction,
-                    kind,
-                    from_step: from.step,
-                    to_step: to.step,
-                },
-            )
-        };
-
-        let readers = self.versions.readers_of(pair.earlier).iter();
-        let others = readers.filter(move |read| read.transaction != to.transaction);
-        let overwrite = edge(self.versions.get(pair.earlier).writer, EdgeKind::WriteWrite);
-
-        // The latest reader moves the writer farthest, so that the other edges move nothing.
-        [overwrite].into_iter().chain(
-            others
-                .rev()
-                .map(move |&read| edge(read, EdgeKind::ReadWrite)),
-        )
+    /// The second half of the budget is only for a replay that will reach its end with it.
+    fn is_too_slow(&self, replay: &Replay) -> bool {
+        let progress = u64::from(replay.frontier);
+        let half = self.max_steps / 2;
+        let on_pace = half + half / self.schedule.count_points() as u64 * progress;
+        self.schedule.steps > on_pace.min(QUICK_STEPS + QUICK_STEPS_PER_POINT * progress)
     }
 
     /// Returns how far the order of `pair` would move a point, or 0 if the schedule has this order.
     fn measure_violation(&mut self, pair: Pair) -> u32 {
         let mut distance = 0;
-        for (from, edge) in self.list_edges(pair) {
+        for (from, edge) in self.versions.list_edges(pair) {
             self.schedule.steps += 1;
             distance = distance.max(self.schedule.measure_violation(from, &edge));
         }
@@ -204,10 +372,7 @@ impl<'s> Search<'s> {
         while let Err(conflict) = self.add_choice(pair.reverse(), Some(reasons.clone())) {
             reasons = self.collect_guesses(&conflict, reasons);
             let Some(latest) = reasons.pop() else {
-                let cycles = [conflict, first.unwrap_or_default()];
-                return Err(SearchResult::Refuted(
-                    cycles.map(|walk| self.describe(&walk)),
-                ));
+                return Err(self.refute(&conflict, &first.unwrap_or_default()));
             };
 
             if first.take().is_none() {
@@ -247,12 +412,22 @@ impl<'s> Search<'s> {
         if keeps_order { pair } else { pair.reverse() }
     }
 
-    fn check_budget(&self) -> Result<(), SearchResult> {
-        if self.schedule.steps < self.max_steps {
-            Ok(())
-        } else {
-            Err(SearchResult::Exhausted)
+    fn check_budget(&mut self) -> Result<(), SearchResult> {
+        let steps = self.schedule.steps;
+        if steps >= self.end_of_stage {
+            return Err(OUT_OF_STEPS);
         }
+        if self.count_free_bytes() == 0 {
+            return Err(SearchResult::Exhausted(Certainty::MemoryExhausted));
+        }
+
+        if steps >= self.next_time_check {
+            self.next_time_check = steps + STEPS_PER_TIME_CHECK;
+            if !(self.limits.may_continue)() {
+                return Err(SearchResult::Exhausted(Certainty::Stopped));
+            }
+        }
+        Ok(())
     }
 
     /// Leaves no trace among the choices if an edge closes a cycle.
@@ -260,14 +435,23 @@ impl<'s> Search<'s> {
         let number = self.choices.len() as u32;
         self.schedule.steps += STEPS_PER_CHOICE;
 
-        for (from, edge) in self.list_edges(pair) {
+        for (from, edge) in self.versions.list_edges(pair) {
             if let Err(conflict) = self.schedule.add_edge(from, edge, number) {
                 self.remove_edges(pair, number);
                 return Err(conflict);
             }
         }
 
+        self.record_choice(pair, reasons);
+        Ok(())
+    }
+
+    fn record_choice(&mut self, pair: Pair, reasons: Option<Vec<u32>>) {
+        let number = self.choices.len() as u32;
+        self.bytes += BYTES_PER_CHOICE + BYTES_PER_EDGE * self.versions.count_edges(pair) as u64;
+
         for &guess in reasons.iter().flatten() {
+            self.bytes += BYTES_PER_REASON;
             self.choices[guess as usize].consequences.push(number);
         }
         self.choices.push(Choice {
@@ -276,7 +460,6 @@ impl<'s> Search<'s> {
             consequences: Vec::new(),
             is_active: true,
         });
-        Ok(())
     }
 
     /// Adds the guesses on which `conflict` rests to `guesses`, and sorts them.
@@ -323,9 +506,52 @@ impl<'s> Search<'s> {
     }
 
     fn remove_edges(&mut self, pair: Pair, choice: u32) {
-        for (from, _) in self.list_edges(pair) {
+        for (from, _) in self.versions.list_edges(pair) {
             self.schedule.remove_edges(from, choice);
         }
+    }
+
+    /// Ends the search with the conflicts of both orders of a pair, which rest on no guess.
+    fn refute(&mut self, last: &Conflict, opposite: &Conflict) -> SearchResult {
+        let premises = if opposite.is_empty() {
+            None
+        } else {
+            self.prove_premises([last, opposite])
+        };
+        SearchResult::Refuted(Refutation {
+            cycles: [self.describe(last), self.describe(opposite)],
+            premises,
+        })
+    }
+
+    /// Goes back to each forced choice on the conflicts, and finds the cycle of its opposite.
+    fn prove_premises(&mut self, conflicts: [&Conflict; 2]) -> Option<Vec<Premise>> {
+        self.retract_all_guesses();
+        let mut used: BTreeSet<u32> = conflicts
+            .into_iter()
+            .flatten()
+            .map(|&(_, choice)| choice)
+            .collect();
+        let mut premises = Vec::new();
+
+        while let Some(&number) = used.range(..self.choices.len() as u32).next_back() {
+            if premises.len() == MAX_PREMISES {
+                return None;
+            }
+
+            let pair = self.choices[number as usize].pair;
+            self.forget_choices_since(number);
+            let conflict = self.add_choice(pair.reverse(), None).err()?;
+
+            used.extend(conflict.iter().map(|&(_, choice)| choice));
+            premises.push(Premise {
+                writes: [pair.earlier, pair.later]
+                    .map(|version| self.versions.get(version).writer.step),
+                opposite: self.describe(&conflict),
+            });
+        }
+
+        Some(premises)
     }
 
     fn describe(&self, conflict: &Conflict) -> Vec<Link> {

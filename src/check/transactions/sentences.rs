@@ -19,11 +19,21 @@ impl Anomaly {
         let mut sentences: Vec<String> = self.cycle.iter().map(explain).collect();
         sentences.push(self.explain_evidence());
 
-        if let Evidence::EveryOrder { opposite } = &self.evidence
+        if let Evidence::EveryOrder { opposite, premises } = &self.evidence
             && !opposite.is_empty()
         {
             let steps: Vec<String> = opposite.iter().map(explain).collect();
             sentences.push(format!("With the opposite order: {}", steps.join("; ")));
+
+            for premise in premises.iter().flatten() {
+                let key = self.describe_key(&premise.key);
+                let [earlier, later] = premise.values.each_ref().map(describe_value);
+                let steps: Vec<String> = premise.opposite.iter().map(explain).collect();
+                let steps = steps.join("; ");
+                sentences.push(format!(
+                    "In {key}, {earlier} must precede {later}. Otherwise: {steps}"
+                ));
+            }
         }
 
         for witness in &self.witnesses {
@@ -49,6 +59,9 @@ impl Anomaly {
         let wrote = self.choose_verb();
 
         let sentence = match dependency.kind {
+            DependencyType::WriteWrite if !self.has_lists() && !dependency.is_inferred => {
+                format!("{from} wrote {old} to {key} before {to} read it and wrote {new}")
+            }
             DependencyType::WriteWrite => {
                 format!("{from} {wrote} {old} to {key} before {to} {wrote} {new}")
             }
@@ -88,6 +101,11 @@ impl Anomaly {
 
         match &self.evidence {
             Evidence::Cycle => format!("So {first} precedes itself"),
+            Evidence::EveryOrder { premises: None, .. } => format!(
+                "So {first} precedes itself. No read shows the order of these writes, but each \
+                 other order also has a cycle. These are too many to show, and the name of the \
+                 anomaly covers them all"
+            ),
             Evidence::EveryOrder { .. } => format!(
                 "So {first} precedes itself. No read shows the order of these writes, but each \
                  other order also has a cycle"
@@ -201,6 +219,10 @@ impl Anomaly {
             Evidence::Balance(balance) => {
                 format!("{first} read {} as the balance of {key}", show(balance))
             }
+            Evidence::Total { found, expected } if self.roles.len() > 1 => format!(
+                "{first} read balances that add up to {found} instead of {expected}, which is a \
+                 guess from the first read, {second}"
+            ),
             Evidence::Total { found, expected } => {
                 format!("{first} read balances that add up to {found} instead of {expected}")
             }

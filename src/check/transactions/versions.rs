@@ -2,9 +2,12 @@
 
 use std::ops::Range;
 
+use petgraph::unionfind::UnionFind;
+
 use super::AnomalyType;
 use super::anomaly::Evidence;
 use super::findings::Findings;
+use super::graph::{Edge, EdgeKind};
 use super::input::{Access, NONE, Transactions};
 use super::writes::{Write, Writes};
 
@@ -21,6 +24,22 @@ pub(super) struct OpenVersion {
     pub(super) writer: Access,
     /// A part of [`OpenVersions::readers`]. The writer is not among them.
     readers: Range<u32>,
+}
+
+/// Two versions of one key, in this order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct Pair {
+    pub(super) earlier: u32,
+    pub(super) later: u32,
+}
+
+impl Pair {
+    pub(super) fn reverse(self) -> Pair {
+        Pair {
+            earlier: self.later,
+            later: self.earlier,
+        }
+    }
 }
 
 impl OpenVersions {
@@ -41,6 +60,57 @@ impl OpenVersions {
     pub(super) fn readers_of(&self, version: u32) -> &[Access] {
         let readers = &self.get(version).readers;
         &self.readers[readers.start as usize..readers.end as usize]
+    }
+
+    /// Returns the edges that follow from the order of `pair`, each with its source.
+    pub(super) fn list_edges(&self, pair: Pair) -> impl Iterator<Item = (u32, Edge)> {
+        let to = self.get(pair.later).writer;
+        let edge = move |from: Access, kind| {
+            (
+                from.transaction,
+                Edge {
+                    to: to.transaction,
+                    kind,
+                    from_step: from.step,
+                    to_step: to.step,
+                },
+            )
+        };
+
+        let readers = self.readers_of(pair.earlier).iter();
+        let others = readers.filter(move |read| read.transaction != to.transaction);
+        let overwrite = edge(self.get(pair.earlier).writer, EdgeKind::WriteWrite);
+
+        // The latest reader moves the writer farthest, so that the other edges move nothing.
+        [overwrite].into_iter().chain(
+            others
+                .rev()
+                .map(move |&read| edge(read, EdgeKind::ReadWrite)),
+        )
+    }
+
+    /// Returns an upper bound of [`OpenVersions::list_edges`].
+    pub(super) fn count_edges(&self, pair: Pair) -> usize {
+        1 + self.get(pair.earlier).readers.len()
+    }
+
+    /// Keys that one transaction uses are in one group. Returns the number of versions in the group
+    /// of each key.
+    pub(super) fn measure_groups_of_keys(&self, transactions: &Transactions) -> Vec<u32> {
+        let keys = transactions.packed.count_keys();
+        let mut groups = UnionFind::<u32>::new(keys);
+        for transaction in &transactions.all {
+            for step in transaction.steps.clone().skip(1) {
+                groups.union(transactions.step(step - 1).key, transactions.step(step).key);
+            }
+        }
+
+        let groups = groups.into_labeling();
+        let mut sizes = vec![0; keys];
+        for version in &self.all {
+            sizes[groups[version.key as usize] as usize] += 1;
+        }
+        groups.iter().map(|&group| sizes[group as usize]).collect()
     }
 
     pub(super) fn find_zone(&self, transactions: &Transactions, version: u32) -> Zone {

@@ -4,11 +4,12 @@
 //! unknown outcome. As in Maelstrom, earlier reads are not checked, and final reads may differ.
 
 use super::findings::Findings;
-use super::subset_sums::SubsetSums;
 use super::{
     ACKNOWLEDGED, FINAL_READ, WorkloadAnomaly, WorkloadModel, WorkloadReport, find_last_event,
     find_ok_event,
 };
+use crate::check::subset_sums::SubsetSums;
+use crate::check::{SearchLimits, Verdict};
 use crate::history::{Completion, Function, History, HistoryError, HistoryOperation, Value};
 
 /// The deltas of all adds that did not fail.
@@ -25,6 +26,8 @@ pub(super) fn check(
     history: &History,
     operations: &[HistoryOperation],
     model: WorkloadModel,
+    max_steps: Option<u64>,
+    limits: SearchLimits,
 ) -> Result<WorkloadReport, HistoryError> {
     let final_reads: Vec<&HistoryOperation> = operations
         .iter()
@@ -33,7 +36,7 @@ pub(super) fn check(
     let final_phase = final_reads.first().map_or(usize::MAX, |read| read.invoked);
 
     let deltas = collect_deltas(history, operations, model, final_phase)?;
-    let sums = SubsetSums::new(&deltas.optional);
+    let sums = SubsetSums::new(&deltas.optional, max_steps, limits);
 
     let mut findings = Findings::default();
     let mut has_undecided_read = false;
@@ -67,7 +70,11 @@ pub(super) fn check(
         ("unknown", deltas.optional.len() as u64),
         ("final_reads", final_reads.len() as u64),
     ];
-    Ok(findings.into_report(counts, missing_evidence))
+    let mut report = findings.into_report(counts, missing_evidence);
+    if report.verdict == Verdict::Unknown && has_undecided_read && deltas.acknowledged > 0 {
+        report.reached_limit = sums.reached_limit;
+    }
+    Ok(report)
 }
 
 fn is_successful_final_read(history: &History, operation: &HistoryOperation) -> bool {

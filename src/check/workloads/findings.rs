@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{WorkloadAnomaly, WorkloadReport, WorkloadViolation};
 use crate::check::Verdict;
-use crate::history::Value;
+use crate::history::{Focus, Value};
 
 /// Counts the violations of each kind, and keeps the first example.
 #[derive(Default)]
@@ -37,8 +37,27 @@ impl Findings {
             message: describe(),
             value: Some(value.clone()),
             events,
+            focus: Focus {
+                values: [value.clone()].into(),
+                ..Focus::default()
+            },
         };
         self.violations.insert(anomaly, violation);
+    }
+
+    /// If the violation that was just recorded is the example, shows these offsets of the log `key`.
+    pub(super) fn focus_on_log(&mut self, anomaly: WorkloadAnomaly, key: &str, offsets: &[i64]) {
+        let Some(WorkloadViolation {
+            count: 1, focus, ..
+        }) = self.violations.get_mut(&anomaly)
+        else {
+            return;
+        };
+
+        // The name of a log may be a number.
+        focus.keys.insert(key.into());
+        focus.keys.extend(key.parse().map(Value::Int));
+        focus.values.extend(offsets.iter().copied().map(Value::Int));
     }
 
     pub(super) fn count(&self, anomaly: WorkloadAnomaly) -> u64 {

@@ -12,7 +12,6 @@ mod echo;
 mod findings;
 mod kafka;
 mod set;
-mod subset_sums;
 #[cfg(test)]
 mod tests;
 mod unique_ids;
@@ -20,11 +19,11 @@ mod unique_ids;
 pub(crate) use alias::WorkloadAlias;
 pub use anomaly::WorkloadAnomaly;
 
-use super::Verdict;
+use super::{ReachedLimit, ReadEvidence, SearchLimits, Verdict};
 use crate::base::SimDuration;
 use crate::base::keys::choices;
 use crate::history::{
-    Completion, History, HistoryError, HistoryOperation, OutcomeCounts, Value, shorten_text,
+    Completion, Focus, History, HistoryError, HistoryOperation, OutcomeCounts, Value, shorten_text,
     suggest_valid_names,
 };
 
@@ -76,7 +75,7 @@ impl WorkloadModel {
 pub struct WorkloadReport {
     /// `unknown` if the history has nothing to check, such as a counter without a final read.
     pub verdict: Verdict,
-    /// The reason for the verdict `unknown`.
+    /// The reason for the verdict `unknown`, or a remark that no read was judged.
     pub note: Option<String>,
     /// One entry for each kind of violation in the history.
     pub violations: Vec<WorkloadViolation>,
@@ -87,9 +86,22 @@ pub struct WorkloadReport {
     pub stable_latencies: Vec<SimDuration>,
     /// The number of operations in the history, by outcome.
     pub operations: OutcomeCounts,
+    pub(crate) reached_limit: Option<ReachedLimit>,
 }
 
 impl WorkloadReport {
+    /// Returns the note, with the advice of `suggest` if a search has given up.
+    pub(crate) fn explain_verdict(
+        &self,
+        suggest: fn(ReachedLimit) -> &'static str,
+    ) -> Option<String> {
+        let note = self.note.clone()?;
+        Some(match self.reached_limit {
+            Some(limit) => format!("{note}: {}", suggest(limit)),
+            None => note,
+        })
+    }
+
     /// Returns the figure with this name, if the workload has it.
     pub fn count(&self, name: &str) -> Option<u64> {
         let found = self.counts.iter().find(|(own, _)| *own == name);
@@ -133,6 +145,8 @@ pub struct WorkloadViolation {
     pub value: Option<Value>,
     /// The indices of the history events that show the example, in ascending order. Not empty.
     pub events: Vec<usize>,
+    /// The parts of these events that show the example.
+    pub(crate) focus: Focus,
 }
 
 /// Checks `history`.
@@ -142,6 +156,28 @@ pub struct WorkloadViolation {
 pub fn check_workload(
     history: &History,
     model: WorkloadModel,
+) -> Result<WorkloadReport, HistoryError> {
+    check_workload_within(history, model, None, SearchLimits::NONE)
+}
+
+/// Returns an upper bound of the memory that a check needs beside the history and the search.
+pub(crate) fn estimate_check_bytes(history: &History, model: WorkloadModel) -> u64 {
+    let bytes_per_operation = match model {
+        WorkloadModel::Kafka => 2_000,
+        WorkloadModel::Broadcast | WorkloadModel::GSet => 600,
+        _ => 300,
+    };
+
+    let size = history.measure_operations();
+    bytes_per_operation * size.operations + 2 * size.value_bytes
+}
+
+/// Only counters need a search.
+pub(crate) fn check_workload_within(
+    history: &History,
+    model: WorkloadModel,
+    max_steps: Option<u64>,
+    limits: SearchLimits,
 ) -> Result<WorkloadReport, HistoryError> {
     let operations = history.operations()?;
     for operation in &operations {
@@ -154,13 +190,34 @@ pub fn check_workload(
         WorkloadModel::UniqueIds => unique_ids::check(&operations),
         WorkloadModel::Broadcast | WorkloadModel::GSet => set::check(history, &operations)?,
         WorkloadModel::GCounter | WorkloadModel::PnCounter => {
-            counter::check(history, &operations, model)?
+            counter::check(history, &operations, model, max_steps, limits)?
         }
         WorkloadModel::Kafka => kafka::check(history, &operations)?,
     };
 
     report.operations = Completion::count_by_outcome(&operations);
+
+    let reads = weigh_reads(&operations);
+    if report.verdict == Verdict::Unknown
+        && report.operations.ok > 0
+        && reads == ReadEvidence::NoneTried
+    {
+        report.verdict = Verdict::Valid;
+        report.note = reads.describe().map(str::to_owned);
+    }
     Ok(report)
+}
+
+/// The responses to `echo` and `generate` are judged, so they count as reads.
+fn weigh_reads(operations: &[HistoryOperation]) -> ReadEvidence {
+    let is_read = |operation: &&HistoryOperation| {
+        matches!(
+            operation.f.name(),
+            "read" | FINAL_READ | "poll" | "echo" | "generate"
+        )
+    };
+    let reads = operations.iter().filter(is_read);
+    ReadEvidence::of_reads(reads.map(|read| read.outcome == Completion::Ok))
 }
 
 fn validate_operation(operation: &HistoryOperation, model: WorkloadModel) -> Result<(), String> {

@@ -165,7 +165,9 @@ const EXAMPLES: &[(TransactionModel, &str, &str, &str)] = &[
         "T3 read 2 from y before T1 wrote 1, if 2 precedes 1. T1 wrote 1 to x before T3 read \
          it. So T3 precedes itself. No read shows the order of these writes, but each other \
          order also has a cycle. With the opposite order: T1 wrote 1 to y before T2 wrote 2, \
-         if 1 precedes 2; T2 wrote 2 to x before T1 wrote 1, if 2 precedes 1",
+         if 1 precedes 2; T2 wrote 2 to x before T1 wrote 1, if 2 precedes 1. In x, 2 must \
+         precede 1. Otherwise: T3 read 1 from x before T2 wrote 2, if 1 precedes 2; T2 wrote 2 to \
+         y before T3 read it",
     ),
     (
         RwRegister,
@@ -285,7 +287,7 @@ const EXAMPLES: &[(TransactionModel, &str, &str, &str)] = &[
         Bank,
         "0 ok read [4 0]; 0 ok read [5 0]; 0 ok read [2 3]",
         "wrong-total",
-        "T1 read balances that add up to 4 instead of 5",
+        "T3 read balances that add up to 5 instead of 4, which is a guess from the first read, T1",
     ),
     (
         Bank,
@@ -423,7 +425,7 @@ fn history_without_evidence_is_unknown() {
         ),
         (
             Bank,
-            parse("0 ok transfer {:from 0 :to 1 :amount 1}"),
+            parse("0 ok transfer {:from 0 :to 1 :amount 1}; 0 fail read nil"),
             Certainty::NoReads,
         ),
         (
@@ -496,7 +498,7 @@ fn malformed_histories_are_errors_with_their_line() {
         (
             ListAppend,
             "0 ok [r x]",
-            "line 1, column 1: expected a micro-operation [f, key, value], found [\"r\",\"x\"]",
+            "line 2, column 1: expected a micro-operation [f, key, value], found [\"r\",\"x\"]",
         ),
         (ListAppend, "0 ok [w x 1]", "--model rw-register"),
         (ListAppend, "0 ok [r x 1]", "--model rw-register"),

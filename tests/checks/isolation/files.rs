@@ -6,7 +6,7 @@ use std::path::Path;
 
 use atropos::check::Verdict;
 use atropos::check::transactions::{
-    AnomalyType, IsolationCheck, IsolationLevel, IsolationReport, TransactionModel,
+    AnomalyType, Certainty, IsolationCheck, IsolationLevel, IsolationReport, TransactionModel,
     check_transactions,
 };
 use atropos::history::{
@@ -130,6 +130,9 @@ const WITH_GARBAGE_READS: [&str; 4] = [
     "elle-cli/rw-register-keys-linearizable-anomaly.json",
 ];
 
+/// The only read of this file has no result. Elle calls it valid.
+const WITHOUT_SUCCESSFUL_READ: &str = "elle-cli/list-append-valid-info-read.json";
+
 /// Returns the weakest levels of atropos that imply a model of Elle.
 fn translate_model(model: &str) -> Vec<IsolationLevel> {
     match model {
@@ -158,6 +161,10 @@ fn compare_with_known(folder: &Path, known: &Known) {
 
     if WITH_GARBAGE_READS.contains(&file) {
         assert!(names.contains(&"garbage-read"), "{file}");
+        return;
+    }
+    if file == WITHOUT_SUCCESSFUL_READ {
+        assert_eq!(report.certainty, Certainty::NoReads);
         return;
     }
     assert_eq!(report.verdict, known.verdict, "{file}");

@@ -1,6 +1,7 @@
 //! The checker of transactions.
 
 mod brute_force;
+mod budgets;
 mod database;
 mod examples;
 mod files;

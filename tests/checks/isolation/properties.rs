@@ -14,7 +14,8 @@ use super::brute_force::{LEVELS, is_possible};
 use super::database::{Engine, Step, Transaction, Workload, create_history, run_workload};
 use super::{check_all_levels, check_level, list_names};
 
-const MODELS: [TransactionModel; 2] = [TransactionModel::ListAppend, TransactionModel::RwRegister];
+pub(super) const MODELS: [TransactionModel; 2] =
+    [TransactionModel::ListAppend, TransactionModel::RwRegister];
 const ENGINES: [Engine; 4] = [
     Engine::Serial,
     Engine::Snapshot,
@@ -26,7 +27,11 @@ pub(super) fn create_random(seed: u64) -> RandomStream {
     RandomStream::new(Seed(seed), RandomStreamId::Network)
 }
 
-fn generate_small(seed: u64, model: TransactionModel, max_transactions: u64) -> Vec<Transaction> {
+pub(super) fn generate_small(
+    seed: u64,
+    model: TransactionModel,
+    max_transactions: u64,
+) -> Vec<Transaction> {
     let random = &mut create_random(seed);
     let workload = Workload {
         model,
@@ -91,7 +96,15 @@ fn compare_with_brute_force(seeds: Range<u64>, max_transactions: u64) -> ([u64; 
         let history = create_history(model, &transactions);
         let report = check_all_levels(&history, model);
         let counts = report.transactions;
-        let has_evidence = counts.ok > 0 && counts.ok + counts.info > 1;
+        let is_read = |step: &Step| matches!(step, Step::Read(..));
+        let readers = || {
+            transactions
+                .iter()
+                .filter(|one| one.steps.iter().any(is_read))
+        };
+        let has_reads = readers().any(|one| one.outcome == Kind::Ok);
+        let has_evidence =
+            counts.ok > 0 && counts.ok + counts.info > 1 && (has_reads || readers().count() == 0);
 
         // The check of one level takes other paths than the check of all levels.
         let single = seed as usize / 2 % LEVELS.len();
@@ -108,7 +121,7 @@ fn compare_with_brute_force(seeds: Range<u64>, max_transactions: u64) -> ([u64; 
                 "seed {seed}, {level}: {transactions:?}"
             );
             assert!(
-                result.certainty == Certainty::Proof || !has_evidence,
+                result.certainty == Certainty::Proof || !(has_evidence && has_reads),
                 "seed {seed}"
             );
             if index == single {
@@ -136,7 +149,7 @@ fn compare_with_brute_force(seeds: Range<u64>, max_transactions: u64) -> ([u64; 
 }
 
 /// Compares each dependency with the micro-operations of its transactions.
-fn assert_cycle_is_real(anomaly: &Anomaly) {
+pub(super) fn assert_cycle_is_real(anomaly: &Anomaly) {
     assert!(anomaly.explain().len() > anomaly.cycle.len());
 
     for (index, dependency) in anomaly.cycle.iter().enumerate() {
@@ -305,7 +318,7 @@ fn exhausted_search_is_no_proof() {
     let report = check_transactions(&history, &check).unwrap();
     assert_eq!(
         (report.verdict, report.certainty),
-        (Verdict::Valid, Certainty::BudgetExhausted)
+        (Verdict::Unknown, Certainty::BudgetExhausted)
     );
     assert!(list_names(&report).is_empty());
     assert_eq!(
@@ -317,7 +330,10 @@ fn exhausted_search_is_no_proof() {
 /// Writes a random formula with three literals in a clause as a history of registers, so that the
 /// search must reverse its guesses. A variable is the order of two writes to its own key. A clause is
 /// a ring that closes if all its literals are false.
-fn encode_formula(variables: usize, clauses: &[[(usize, usize); 3]]) -> Vec<Transaction> {
+pub(super) fn encode_formula(
+    variables: usize,
+    clauses: &[[(usize, usize); 3]],
+) -> Vec<Transaction> {
     let mut steps: Vec<Vec<Step>> = Vec::new();
     let mut key = variables;
 

@@ -182,8 +182,8 @@ fn errors_lead_to_the_right_option() {
             "counterpart is `strict-serializable`",
         ),
         (
-            "skew.edn --model list-append --timeout 5",
-            "only --search-steps",
+            "skew.edn --model list-append --verdict-only",
+            "--verdict-only does not apply",
         ),
         (
             "skew.edn --model list-append --initial 0",

@@ -354,3 +354,15 @@ fn keys_of_other_workloads_cause_warnings() {
         []
     );
 }
+
+#[test]
+fn run_whose_search_gives_up_is_unknown() {
+    let scenario =
+        "store.workload = 'rw-register'\nclients = { keys = 2, rate = 1000, in_flight = 8 }\n";
+    assert_eq!(run(scenario).verdict, Verdict::Valid);
+
+    let outcome = run(&format!("{scenario}check.search_steps = 1"));
+    assert_eq!(outcome.verdict, Verdict::Unknown);
+    let mut details = outcome.checks.iter().filter_map(|one| one.detail.as_ref());
+    assert!(details.any(|detail| detail.contains("`check.search_steps`")));
+}

@@ -74,12 +74,14 @@ fn check_batch(key: &Key, records: &[Record], event: usize, logs: &Logs, finding
         if to <= from {
             let anomaly = WorkloadAnomaly::InternalNonmonotonicPoll;
             findings.record(anomaly, pair[1].message, &[event], describe);
+            findings.focus_on_log(anomaly, key.name(), &[from, to]);
         } else if let Some(skipped) = logs.find_record_between(key, from, to) {
             let anomaly = WorkloadAnomaly::InternalPollSkip;
             let events = [skipped.event, event];
             findings.record(anomaly, skipped.record.message, &events, || {
                 describe_skip(&describe(), skipped.record)
             });
+            findings.focus_on_log(anomaly, key.name(), &[from, to]);
         }
     }
 }
@@ -125,12 +127,14 @@ impl<'h> Client<'h> {
             let anomaly = WorkloadAnomaly::NonmonotonicPoll;
             let events = [previous.last.event, event];
             findings.record(anomaly, first.message, &events, describe);
+            findings.focus_on_log(anomaly, key.name(), &[from, to]);
         } else if let Some(skipped) = logs.find_record_between(key, from, to) {
             let anomaly = WorkloadAnomaly::PollSkip;
             let events = [previous.last.event, skipped.event, event];
             findings.record(anomaly, skipped.record.message, &events, || {
                 describe_skip(&describe(), skipped.record)
             });
+            findings.focus_on_log(anomaly, key.name(), &[from, to]);
         }
     }
 

@@ -12,6 +12,12 @@ use crate::history::{
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Key(Text);
 
+impl Key {
+    pub(super) fn name(&self) -> &str {
+        &self.0
+    }
+}
+
 /// A message at an offset of a log.
 #[derive(Clone, Copy)]
 pub(super) struct Record<'h> {

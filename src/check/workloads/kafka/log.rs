@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound::Excluded;
 
 use super::input::{Action, Key, Record};
+use crate::check::ReadEvidence;
 use crate::check::workloads::findings::Findings;
 use crate::check::workloads::{WorkloadAnomaly, find_last_event, find_ok_event};
 use crate::history::{Completion, History, HistoryError, HistoryOperation, Value};
@@ -82,10 +83,12 @@ impl<'h> Logs<'h> {
     }
 
     /// Finds the messages that a poll must not return, and those that some poll must return.
-    pub(super) fn check_messages(&self, findings: &mut Findings) {
+    pub(super) fn check_messages(&self, reads: ReadEvidence, findings: &mut Findings) {
         for (key, log) in &self.by_key {
             log.find_illegal_messages(key, findings);
-            log.find_missing_messages(key, findings);
+            if reads == ReadEvidence::SomeSucceeded {
+                log.find_missing_messages(key, findings);
+            }
         }
     }
 
@@ -183,6 +186,7 @@ impl<'h> Log<'h> {
                 let other = value.to_short_text();
                 format!("offset {offset} of {key} has the messages {one} and {other}")
             });
+            findings.focus_on_log(WorkloadAnomaly::InconsistentOffsets, key.name(), &[offset]);
         }
 
         let message = self.messages.entry(value).or_default();
@@ -196,6 +200,7 @@ impl<'h> Log<'h> {
                 let other = first.record.offset;
                 format!("the message {value} of {key} has the offsets {other} and {offset}")
             });
+            findings.focus_on_log(WorkloadAnomaly::Duplicate, key.name(), &[]);
         }
 
         message
@@ -212,14 +217,18 @@ impl<'h> Log<'h> {
             };
 
             match message.send.filter(|send| send.invoked < poll) {
-                None => findings.record(WorkloadAnomaly::Unexpected, value, &[poll], || {
-                    describe("which no client had sent")
-                }),
+                None => {
+                    findings.record(WorkloadAnomaly::Unexpected, value, &[poll], || {
+                        describe("which no client had sent")
+                    });
+                    findings.focus_on_log(WorkloadAnomaly::Unexpected, key.name(), &[]);
+                }
                 Some(send) if send.outcome == Completion::Fail => {
                     let events = [find_last_event(send), poll];
                     findings.record(WorkloadAnomaly::AbortedRead, value, &events, || {
                         describe("although its send failed")
                     });
+                    findings.focus_on_log(WorkloadAnomaly::AbortedRead, key.name(), &[]);
                 }
                 Some(_) => {}
             }
@@ -255,6 +264,7 @@ impl<'h> Log<'h> {
                         &[send.event, poll],
                         || format!("{}, although a poll returned offset {last}", describe()),
                     );
+                    findings.focus_on_log(WorkloadAnomaly::LostWrite, key.name(), &[last]);
                 }
                 _ => findings.record(WorkloadAnomaly::Unseen, value, &[send.event], describe),
             }

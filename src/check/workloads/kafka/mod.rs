@@ -14,7 +14,8 @@ mod log;
 use self::input::Action;
 use self::log::Logs;
 use super::findings::Findings;
-use super::{ACKNOWLEDGED, LOST_ACKNOWLEDGED, WorkloadAnomaly, WorkloadReport};
+use super::{ACKNOWLEDGED, LOST_ACKNOWLEDGED, WorkloadAnomaly, WorkloadReport, weigh_reads};
+use crate::check::ReadEvidence;
 use crate::history::{History, HistoryError, HistoryOperation};
 
 pub(super) fn check(
@@ -28,18 +29,21 @@ pub(super) fn check(
 
     let mut findings = Findings::default();
     let logs = Logs::reconstruct(history, &actions, &mut findings)?;
-    logs.check_messages(&mut findings);
+    let reads = weigh_reads(operations);
+    logs.check_messages(reads, &mut findings);
     clients::check(&actions, &logs, &mut findings);
 
     let polled = logs.count_polled_messages();
     let never_polled =
         findings.count(WorkloadAnomaly::LostWrite) + findings.count(WorkloadAnomaly::Unseen);
-    let counts = vec![
+    let mut counts = vec![
         ("keys", logs.count_keys()),
         (ACKNOWLEDGED, logs.count_acknowledged_messages()),
         ("polled", polled),
-        (LOST_ACKNOWLEDGED, never_polled),
     ];
+    if reads == ReadEvidence::SomeSucceeded {
+        counts.push((LOST_ACKNOWLEDGED, never_polled));
+    }
 
     let missing_evidence = (polled == 0).then_some("no poll returned a message");
     Ok(findings.into_report(counts, missing_evidence))

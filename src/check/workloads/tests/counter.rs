@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use super::{check, find_error, list_violations};
 use crate::base::check_property;
-use crate::check::Verdict;
-use crate::check::workloads::subset_sums::SubsetSums;
+use crate::check::subset_sums::SubsetSums;
 use crate::check::workloads::{WorkloadModel, WorkloadReport};
+use crate::check::{SearchLimits, Verdict};
 
 fn check_counter(text: &str) -> WorkloadReport {
     check(WorkloadModel::PnCounter, text)
@@ -56,7 +56,7 @@ fn sums_beyond_64_bits_do_not_wrap() {
 
 #[test]
 fn thousands_of_small_deltas_are_decided() {
-    let sums = SubsetSums::new(&[-4, 2, 1_000].repeat(5_000));
+    let sums = SubsetSums::new(&[-4, 2, 1_000].repeat(5_000), None, SearchLimits::NONE);
     assert_eq!(sums.contains(-20_000), Some(true));
     assert_eq!(sums.contains(5_009_998), Some(true));
     assert_eq!(sums.contains(5_010_002), Some(false));

@@ -3,10 +3,14 @@
 //! The sums are stored as ranges. Small deltas give few ranges, however many deltas there are. The
 //! problem is NP-complete for large deltas, so the work has a limit.
 
-/// Limits the memory to a few megabytes.
-const MAX_RANGES: usize = 1 << 17;
-/// Limits the number of ranges that all steps visit together.
-const MAX_WORK: usize = 1 << 23;
+use super::{ReachedLimit, SearchLimits};
+
+/// A step is the visit of one range.
+const DEFAULT_STEPS: u64 = 1 << 23;
+/// Limits the memory to a few megabytes by default.
+const STEPS_PER_RANGE: u64 = 64;
+/// A range with its shifted copy, in the old list, the new list and the buffer of the sort.
+const BYTES_PER_RANGE: u64 = 8 * size_of::<SumRange>() as u64;
 
 /// The sums of all subsets of some deltas. Sums of 64-bit deltas cannot overflow 128 bits.
 pub(super) struct SubsetSums {
@@ -14,8 +18,8 @@ pub(super) struct SubsetSums {
     unit: i128,
     /// Ascending, with a gap between neighbours. Each number in a range, times `unit`, is a sum.
     ranges: Vec<SumRange>,
-    /// False if the work reached its limit, so that `ranges` lacks sums.
-    is_complete: bool,
+    /// If set, `ranges` lacks sums.
+    pub(super) reached_limit: Option<ReachedLimit>,
     pub(super) min: i128,
     pub(super) max: i128,
 }
@@ -28,25 +32,37 @@ struct SumRange {
 }
 
 impl SubsetSums {
-    pub(super) fn new(deltas: &[i64]) -> Self {
+    pub(super) fn new(deltas: &[i64], max_steps: Option<u64>, limits: SearchLimits) -> Self {
         let magnitudes = deltas.iter().map(|delta| delta.unsigned_abs());
         let divisor = magnitudes.fold(0, find_greatest_common_divisor);
 
         let mut sums = SubsetSums {
             unit: i128::from(divisor.max(1)),
             ranges: vec![SumRange { first: 0, last: 0 }],
-            is_complete: true,
+            reached_limit: None,
             min: deltas.iter().map(|&delta| i128::from(delta.min(0))).sum(),
             max: deltas.iter().map(|&delta| i128::from(delta.max(0))).sum(),
         };
 
-        let mut work = 0;
+        let max_steps = max_steps.unwrap_or(DEFAULT_STEPS);
+        let mut steps = 0;
         for delta in bundle_equal_deltas(deltas) {
-            work += sums.ranges.len();
-            if sums.ranges.len() > MAX_RANGES || work > MAX_WORK {
-                sums.is_complete = false;
+            let ranges = sums.ranges.len() as u64;
+            steps += ranges;
+
+            sums.reached_limit = if steps.max(ranges * STEPS_PER_RANGE) > max_steps {
+                Some(ReachedLimit::Steps)
+            } else if ranges * BYTES_PER_RANGE > limits.max_bytes {
+                Some(ReachedLimit::Memory)
+            } else if !(limits.may_continue)() {
+                Some(ReachedLimit::Time)
+            } else {
+                None
+            };
+            if sums.reached_limit.is_some() {
                 break;
             }
+
             sums.add_optional_delta(delta / sums.unit);
         }
 
@@ -59,14 +75,20 @@ impl SubsetSums {
             return Some(false);
         }
 
-        let units = sum / self.unit;
-        let position = self.ranges.partition_point(|range| range.last < units);
-        let range = self.ranges.get(position);
-        if range.is_some_and(|range| range.first <= units) {
+        // Most deltas of unknown outcome have taken effect, so the rest often has a known sum.
+        let rest = self.min + self.max - sum;
+        if self.is_known_sum(sum) || self.is_known_sum(rest) {
             return Some(true);
         }
 
-        self.is_complete.then_some(false)
+        self.reached_limit.is_none().then_some(false)
+    }
+
+    fn is_known_sum(&self, sum: i128) -> bool {
+        let units = sum / self.unit;
+        let position = self.ranges.partition_point(|range| range.last < units);
+        let range = self.ranges.get(position);
+        range.is_some_and(|range| range.first <= units)
     }
 
     fn add_optional_delta(&mut self, delta: i128) {
