@@ -475,24 +475,24 @@ mod tests {
 
         let history = read_jsonl(text.as_bytes()).unwrap();
         let case = CheckInput::new(&history, &Counter::default()).unwrap();
-        let limits = CheckLimits {
-            seconds: Some(0.1),
-            ..CheckLimits::default()
-        };
-        let report = check_history(
-            &case,
-            Verbosity::Explanation,
-            1,
-            &limits,
-            &Interrupt::default(),
-        )
-        .unwrap();
+        let reports_progress = |seconds: f64| {
+            let limits = CheckLimits {
+                seconds: Some(seconds),
+                ..CheckLimits::default()
+            };
+            let interrupt = Interrupt::default();
+            let report =
+                check_history(&case, Verbosity::Explanation, 1, &limits, &interrupt).unwrap();
+            assert_eq!(report.verdict, Verdict::Unknown);
 
-        assert_eq!(report.verdict, Verdict::Unknown);
-        assert_eq!(
-            report.note.unwrap(),
-            "the search was not finished; of 2 that returned, at least the first 1 have a legal \
-             order; keys not decided within 0.1 s: 1"
-        );
+            let expected = format!(
+                "the search was not finished; of 2 that returned, at least the first 1 have a \
+                 legal order; keys not decided within {seconds} s: 1"
+            );
+            report.note == Some(expected)
+        };
+
+        // On a busy machine, a short limit can expire before the search begins.
+        assert!([0.1, 0.4, 1.6, 6.4, 25.6].into_iter().any(reports_progress));
     }
 }

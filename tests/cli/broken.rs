@@ -3,8 +3,8 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
+use crate::folder::{ATROPOS, create_command};
 use crate::golden::{self, Mode};
 
 const MIN_FILES: usize = 60;
@@ -25,7 +25,7 @@ fn names() -> Vec<String> {
 
 /// Exit code, stdout and stderr of `atropos validate`.
 fn validated(name: &str) -> (Option<i32>, String, String) {
-    let output = Command::new(env!("CARGO_BIN_EXE_atropos"))
+    let output = create_command(ATROPOS)
         .current_dir(folder())
         .args(["validate", name])
         .output()

@@ -927,13 +927,16 @@ fn closed_output_pipe_does_not_change_exit_code() {
         ("run cut.toml --seeds 0..20", 0),
         ("replay cut.toml", 0),
     ] {
+        // The child of another test holds a copy of the reader until its program starts.
+        let (_, mut closed) = std::io::pipe().unwrap();
+        while closed.write_all(b"\n").is_ok() {}
+
         let mut child = folder
             .command(arguments)
-            .stdout(Stdio::piped())
+            .stdout(closed)
             .stderr(Stdio::piped())
             .spawn()
             .unwrap();
-        drop(child.stdout.take());
 
         let mut err = String::new();
         child

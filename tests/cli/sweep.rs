@@ -6,6 +6,8 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use crate::folder::{Ended, Folder};
+#[cfg(unix)]
+use crate::support::signals::{Signal, send_signal};
 use serde_json::Value;
 
 const CUT: &str = "protocol = \"raft\"\nnodes = 3\nduration = \"1s\"\n[network]\nloss = 0.01\n\
@@ -469,14 +471,7 @@ fn interrupted_shard_does_not_replace_a_complete_one() {
         let mut out = BufReader::new(sweep.stdout.take().unwrap());
         out.read_line(&mut String::new()).unwrap();
 
-        let kill = format!("kill -TERM {}", sweep.id());
-        assert!(
-            std::process::Command::new("sh")
-                .args(["-c", &kill])
-                .status()
-                .unwrap()
-                .success()
-        );
+        send_signal(&sweep, Signal::TERM);
         std::io::copy(&mut out, &mut std::io::sink()).unwrap();
 
         sweep.wait().unwrap().signal()

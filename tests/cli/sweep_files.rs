@@ -6,6 +6,8 @@ use std::io::{BufRead, BufReader};
 use std::process::{Child, Output, Stdio};
 
 use crate::folder::{Ended, Folder};
+#[cfg(unix)]
+use crate::support::signals::{Signal, send_signal};
 use serde_json::Value;
 
 /// A short scenario that passes its checks.
@@ -45,19 +47,11 @@ fn first_line_only(folder: &Folder, arguments: &str) -> Ended {
     Ended::new(child.wait_with_output().unwrap())
 }
 
-/// Sends SIGTERM after the first line of output. If a script runs the tests in the background,
-/// `atropos` ignores SIGINT.
+/// Sends SIGTERM after the first line of output.
 #[cfg(unix)]
 fn interrupted(folder: &Folder, arguments: &str) -> Output {
     let (child, mut out) = start(folder, arguments);
-    let kill = format!("kill -TERM {}", child.id());
-    assert!(
-        std::process::Command::new("sh")
-            .args(["-c", &kill])
-            .status()
-            .unwrap()
-            .success()
-    );
+    send_signal(&child, Signal::TERM);
     std::io::copy(&mut out, &mut std::io::sink()).unwrap();
 
     child.wait_with_output().unwrap()
@@ -355,15 +349,9 @@ fn unwritable_regressions_folder_does_not_discard_the_table() {
 fn sweep_keeps_ignoring_an_ignored_signal() {
     let folder = Folder::new("ignored-signal");
     folder.write("calm.toml", CALM);
-    let sweep = folder.command("sweep calm.toml --seeds 0..90 --json");
-    let mut shell = std::process::Command::new("sh");
-    shell
-        .args(["-c", "trap '' INT; exec \"$0\" \"$@\""])
-        .arg(sweep.get_program())
-        .args(sweep.get_args());
 
-    let mut child = shell
-        .current_dir(&folder.0)
+    let mut child = folder
+        .command_after("trap '' INT", "sweep calm.toml --seeds 0..90 --json")
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
@@ -372,14 +360,7 @@ fn sweep_keeps_ignoring_an_ignored_signal() {
     // The pipe is too small for the output of 90 runs, so the sweep is still active.
     assert!(out.read_line(&mut String::new()).unwrap() > 0);
 
-    let kill = format!("kill -INT {}", child.id());
-    assert!(
-        std::process::Command::new("sh")
-            .args(["-c", &kill])
-            .status()
-            .unwrap()
-            .success()
-    );
+    send_signal(&child, Signal::INT);
     std::io::copy(&mut out, &mut std::io::sink()).unwrap();
     assert_eq!(child.wait().unwrap().code(), Some(0));
     assert_eq!(rows(&folder, "results/calm/sweep.csv"), 90);

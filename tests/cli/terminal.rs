@@ -2,9 +2,11 @@
 //! disks.
 
 use std::fs::{self, File};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use crate::folder::Folder;
+#[cfg(unix)]
+use crate::support::signals::{Signal, send_signal};
 
 const CUT: &str = "protocol = \"raft\"\nnodes = 3\nduration = \"2s\"\n\
     [[faults]]\nkind = \"partition\"\nisolate = \"leader\"\nat = \"600ms\"\nfor = \"400ms\"\n";
@@ -455,7 +457,11 @@ fn interrupted_sweep_saves_complete_rows() {
     assert!(first.starts_with("{\"scenario\":\"cut\""), "{first}");
 
     // Like `timeout`, which signals the process and then its group.
-    interrupt(sweep.id(), &["-TERM", "-TERM", "-INT"]);
+    // A stopped process receives all signals at once, however slow this test is.
+    for signal in [Signal::STOP, Signal::TERM, Signal::INT, Signal::CONT] {
+        send_signal(&sweep, signal);
+    }
+
     let mut rest = String::new();
     let mut err = String::new();
     out.read_to_string(&mut rest).unwrap();
@@ -499,15 +505,7 @@ fn interrupted_run_ends_by_signal_and_saves_nothing() {
     let folder = Folder::new("interrupted");
     folder.write("endless.toml", ENDLESS);
 
-    // If a script runs the tests in the background, `atropos` ignores SIGINT.
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    let ignored = ignored.map_or(0, |mask| u64::from_str_radix(mask.trim(), 16).unwrap());
-    let signals = [("-TERM", 15), ("-INT", 2)];
-    for (name, number) in signals
-        .into_iter()
-        .filter(|(_, number)| ignored >> (number - 1) & 1 == 0)
-    {
+    for sent in [Signal::TERM, Signal::INT, Signal::HUP] {
         let mut replay = folder.command("replay endless.toml");
         let mut replay = replay
             .stdout(Stdio::piped())
@@ -516,7 +514,7 @@ fn interrupted_run_ends_by_signal_and_saves_nothing() {
             .unwrap();
         let mut out = BufReader::new(replay.stdout.take().unwrap());
         out.read_line(&mut String::new()).unwrap();
-        interrupt(replay.id(), &[name]);
+        send_signal(&replay, sent);
         std::io::copy(&mut out, &mut std::io::sink()).unwrap();
 
         let mut err = String::new();
@@ -526,7 +524,7 @@ fn interrupted_run_ends_by_signal_and_saves_nothing() {
             .unwrap()
             .read_to_string(&mut err)
             .unwrap();
-        assert_eq!(signal(replay), Some(number), "{err}");
+        assert_eq!(signal(replay), Some(sent.as_raw()), "{err}");
         assert_eq!(err, "interrupted: nothing was saved\n");
         assert!(!folder.0.join("results").exists());
     }
@@ -536,20 +534,4 @@ fn interrupted_run_ends_by_signal_and_saves_nothing() {
 #[cfg(unix)]
 fn signal(mut process: std::process::Child) -> Option<i32> {
     std::os::unix::process::ExitStatusExt::signal(&process.wait().unwrap())
-}
-
-/// Sends `signals` to `process` without a pause.
-#[cfg(unix)]
-fn interrupt(process: u32, signals: &[&str]) {
-    let kills: Vec<String> = signals
-        .iter()
-        .map(|signal| format!("kill {signal} {process}"))
-        .collect();
-    assert!(
-        Command::new("sh")
-            .args(["-c", &kills.join(" && ")])
-            .status()
-            .unwrap()
-            .success()
-    );
 }

@@ -2,8 +2,35 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::{Command, Output, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
+
+pub const ATROPOS: &str = env!("CARGO_BIN_EXE_atropos");
+
+/// Returns a command that inherits no input, no signal settings and no description of a terminal.
+pub fn create_command(program: &str) -> Command {
+    const TERMINAL: [&str; 9] = [
+        "CLICOLOR",
+        "CLICOLOR_FORCE",
+        "COLORTERM",
+        "COLUMNS",
+        "FORCE_COLOR",
+        "LINES",
+        "NO_COLOR",
+        "PYTHON_COLORS",
+        "TERM",
+    ];
+
+    let mut command = Command::new(program);
+    command.stdin(Stdio::null());
+    for variable in TERMINAL {
+        command.env_remove(variable);
+    }
+
+    #[cfg(unix)]
+    super::signals::restore_default_signals(&mut command);
+    command
+}
 
 /// A temporary folder for one test, deleted on drop.
 pub struct Folder(pub PathBuf);
@@ -18,6 +45,9 @@ impl Folder {
             COUNT.fetch_add(1, Ordering::Relaxed)
         );
         let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+
+        // A killed test program with the same process id can have left its files.
+        let _ = fs::remove_dir_all(&path);
         fs::create_dir_all(path.join("scenarios/raft")).unwrap();
 
         Folder(path)
@@ -32,9 +62,19 @@ impl Folder {
     }
 
     pub fn command(&self, arguments: &str) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_atropos"));
+        let mut command = create_command(ATROPOS);
         command
             .current_dir(&self.0)
+            .args(arguments.split_whitespace());
+        command
+    }
+
+    /// Like [`Folder::command`], but a shell first runs `setup` in the same process.
+    pub fn command_after(&self, setup: &str, arguments: &str) -> Command {
+        let mut command = create_command("sh");
+        command
+            .current_dir(&self.0)
+            .args(["-c", &format!("{setup} && exec \"$0\" \"$@\""), ATROPOS])
             .args(arguments.split_whitespace());
         command
     }

@@ -9,6 +9,7 @@ pub mod folder;
 pub mod golden;
 pub mod parallel;
 pub mod shipped;
+pub mod signals;
 pub mod wan;
 
 use std::fs;

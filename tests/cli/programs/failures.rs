@@ -6,6 +6,11 @@ use std::process::{Command, Stdio};
 
 use super::{create_folder, find_check, parse_results, test_node};
 use crate::folder::Folder;
+#[cfg(target_os = "linux")]
+use crate::support::signals::{Signal, send_signal};
+
+/// On a busy machine, a long turn could exceed the default limit of real time.
+const NO_TIMEOUT: &str = "--set program.turn_timeout=10m";
 
 #[test]
 fn failure_names_node_time_and_stderr() {
@@ -41,7 +46,7 @@ fn failure_names_node_time_and_stderr() {
     for (mistake, reason, stderr) in cases {
         let flags = "-w echo --node-count 1 --set program.max_messages=500";
         let longer = "--set duration=20s --set clients.timeout=15s";
-        let ended = test_node(&folder, &format!("{flags} {longer} {mistake}")).with(1);
+        let ended = test_node(&folder, &format!("{flags} {longer} {NO_TIMEOUT} {mistake}")).with(1);
 
         let (_, detail) = find_check(&parse_results(&ended), "program");
         assert!(
@@ -149,7 +154,7 @@ fn program_that_cannot_start_is_a_usage_error() {
 #[test]
 #[cfg(target_os = "linux")]
 fn no_process_outlives_a_killed_atropos() {
-    for signal in ["-KILL", "-INT"] {
+    for signal in [Signal::KILL, Signal::INT] {
         let folder = Folder::new("orphans");
         let pipe = folder.0.join("pipe");
         assert!(
@@ -161,12 +166,12 @@ fn no_process_outlives_a_killed_atropos() {
         );
 
         // The program waits for its first turn, so that atropos has finished its start.
-        let script = "read turn; exec 3>pipe; survive() { sleep 8; echo survived >&3; }
+        let script = "read turn; exec 3>pipe; survive() { sleep 300; echo survived >&3; }
             survive & echo ready >&3; survive";
         folder.write("node.sh", script);
 
         let flags = "--bin node.sh --runner lock-step --interpreter sh --node-count 1";
-        let mut command = folder.command(&format!("maelstrom test {flags}"));
+        let mut command = folder.command(&format!("maelstrom test {flags} {NO_TIMEOUT}"));
         command.env("TMPDIR", &folder.0);
         let mut atropos = command
             .stdout(Stdio::null())
@@ -178,19 +183,11 @@ fn no_process_outlives_a_killed_atropos() {
         let mut text = String::new();
         reader.read_line(&mut text).unwrap();
 
-        let id = atropos.id().to_string();
-        let kill = format!("kill {signal} {id}");
-        assert!(
-            Command::new("sh")
-                .args(["-c", &kill])
-                .status()
-                .unwrap()
-                .success()
-        );
+        send_signal(&atropos, signal);
 
         reader.read_to_string(&mut text).unwrap();
-        assert_eq!(text, "ready\n", "{signal}");
-        assert_eq!(atropos.wait().unwrap().code(), None, "{signal}");
+        assert_eq!(text, "ready\n", "{signal:?}");
+        assert_eq!(atropos.wait().unwrap().code(), None, "{signal:?}");
         fs::remove_file(pipe).unwrap();
     }
 }
