@@ -1,4 +1,5 @@
-//! Prefetches cache lines. Only this file and `guest/lifeline.rs` contain `unsafe` code.
+//! Prefetches cache lines. Only this file, `guest/lifeline.rs` and `sweep/allocator.rs` contain
+//! `unsafe` code.
 //!
 //! In a large cluster, cache misses dominate the run time, so the event loop prefetches the next
 //! node. Prefetching doubles the speed of runs with 100,000 nodes.

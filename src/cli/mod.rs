@@ -126,6 +126,8 @@ pub fn main() -> ExitCode {
 /// After SIGINT or SIGTERM, a command removes its temporary files. The process then ends itself
 /// with the same signal, so that a calling shell script stops, too.
 pub fn run(registry: &Registry) -> ExitCode {
+    crate::sweep::fit_arenas_into_address_space();
+
     output::apply_color_option(std::env::args_os().map(|word| word.to_string_lossy().into_owned()));
     let args = match CommandLineArguments::try_parse() {
         Ok(args) => args,

@@ -11,7 +11,7 @@ use crate::monitor::{CONVERGENCE, Monitor};
 use crate::process::{Client, Process};
 use crate::scenario::{LivenessSettings, Scenario, sections};
 
-const EVENTS_PER_BACKLOG: u64 = 1 << 12;
+const EVENTS_PER_MEASUREMENT: u64 = 1 << 12;
 
 #[derive(PartialEq)]
 pub(super) enum RunEnd {
@@ -190,11 +190,15 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
             }
         }
 
-        // The backlog is measured during the run, because clients may stop before the run ends.
-        if observer.event.is_multiple_of(EVENTS_PER_BACKLOG)
-            && observer.liveness.is_active(world.now())
-        {
-            observer.backlog = observer.backlog.max(world.find_longest_inbox());
+        if observer.event.is_multiple_of(EVENTS_PER_MEASUREMENT) {
+            cold_path();
+            let bytes = limits.estimate_new_check_bytes(observer.recorder.events());
+            observer.watcher.reserve_for_checks(bytes);
+
+            // The backlog is measured during the run, because clients may stop before the run ends.
+            if observer.liveness.is_active(world.now()) {
+                observer.backlog = observer.backlog.max(world.find_longest_inbox());
+            }
         }
 
         if observer.impossible.is_some() || observer.monitor.is_violated() {

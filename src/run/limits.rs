@@ -2,6 +2,7 @@
 
 use crate::base::{Address, SimTime};
 use crate::engine::EventQueue;
+use crate::history::{Event, Value};
 use crate::scenario::Limits;
 
 /// The event queue needs free space, because one handler call may send a message to every node.
@@ -18,6 +19,8 @@ pub(super) struct RunLimitChecker {
     /// When the total of sent bytes reaches this value, the checker measures the messages in
     /// transit again.
     next_measurement: u64,
+    /// The number of events of the history for whose checks memory is reserved.
+    reserved_events: usize,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -36,7 +39,15 @@ impl RunLimitChecker {
             next_check: 0,
             instant: (SimTime::ZERO, 0),
             next_measurement: 0,
+            reserved_events: 0,
         }
+    }
+
+    /// Returns the memory for checking the events that `history` has gained since the last call.
+    pub(super) fn estimate_new_check_bytes(&mut self, history: &[Event]) -> u64 {
+        let bytes = estimate_check_bytes(&history[self.reserved_events..]);
+        self.reserved_events = history.len();
+        bytes
     }
 
     /// If the result is false, neither `find_reached_limit` nor `find_reached_message_limit` has
@@ -151,6 +162,27 @@ impl RunLimitChecker {
         Some(format!(
             "the run was cut short {what}: see `limits.{limit}`"
         ))
+    }
+}
+
+/// Estimates the memory for pairing, indexing and checking `events`, without that of searches.
+/// These steps cannot stop halfway, so a run must end while they still fit.
+pub(crate) fn estimate_check_bytes(events: &[Event]) -> u64 {
+    const BYTES_PER_EVENT: u64 = 300;
+    const BYTES_PER_ELEMENT: u64 = 24;
+
+    let elements: u64 = events
+        .iter()
+        .map(|event| count_elements(&event.value))
+        .sum();
+    events.len() as u64 * BYTES_PER_EVENT + elements * BYTES_PER_ELEMENT
+}
+
+fn count_elements(value: &Value) -> u64 {
+    match value {
+        Value::List(list) => list.iter().map(|element| 1 + count_elements(element)).sum(),
+        Value::Map(map) => 2 * map.len() as u64,
+        _ => 0,
     }
 }
 

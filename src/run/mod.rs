@@ -55,6 +55,7 @@ pub use details::{MessageDetail, ProcessDetail, RecordDetail, RunDetail};
 pub use fault_occurrences::{FaultOccurrence, NodeFault};
 pub(crate) use invariants::require_checks;
 pub(crate) use isolation::{explain_certainty, find_last_event};
+pub(crate) use limits::estimate_check_bytes;
 pub use losses::LossAccount;
 pub use mistakes::{MistakeKind, ProtocolMistake};
 pub(crate) use mistakes::{

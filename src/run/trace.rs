@@ -74,6 +74,16 @@ pub trait Watcher {
         None
     }
 
+    /// The history has grown, so that its checks will need about `bytes` more memory.
+    #[doc(hidden)]
+    fn reserve_for_checks(&mut self, _bytes: u64) {}
+
+    /// Limits the memory of the next search for a legal order.
+    #[doc(hidden)]
+    fn max_search_bytes(&self) -> u64 {
+        u64::MAX
+    }
+
     /// A run calls `on_check_step` after the last event, and then repeatedly during the check of
     /// the history. If `on_check_step` returns false, the check ends.
     fn on_check_step(&mut self) -> bool {

@@ -92,11 +92,11 @@ settings! {
         /// Maximum total size of all messages in transit, by default 1 GiB.
         pub transit_bytes: u64 = 1 << 30, BYTES;
         /// Maximum memory of the whole program, including the state and the disks of all nodes. The
-        /// default is three quarters of the memory of the machine or container, and at most half of
-        /// `ulimit -v`. This limit works only on Linux. The program measures its memory every few
-        /// milliseconds, so two runs of a seed can end at different events. If a sweep exceeds the
-        /// limit, other runs in progress can end too. The history of an ended run is still checked,
-        /// which can take half as much memory again.
+        /// default is three quarters of the memory of the machine or container. A run also ends at
+        /// about half of `ulimit -v`. These limits work only on Linux. The program measures its memory
+        /// every few milliseconds, so two runs of a seed can end at different events. If a sweep
+        /// exceeds the limit, other runs in progress can end too. A run ends early enough to check its
+        /// history, and a timeline that does not fit shows fewer events.
         pub memory_bytes: Option<u64> = None, BYTES;
     }
     pub(super) fn from_settings(settings: &Settings, nodes: u32) -> Self;

@@ -87,7 +87,8 @@ pub(crate) fn run_twice_and_record_digests(
     } else {
         &second
     };
-    let is_cut_short = is_prefix && has_exhausted_memory(shorter);
+    let has_unfinished_checks = event.is_none() && has_exhausted_memory(&second);
+    let is_cut_short = (is_prefix && has_exhausted_memory(shorter)) || has_unfinished_checks;
 
     if (event.is_none() && have_same_results(&first, &second)) || is_cut_short {
         return Ok((first, None, trail));

@@ -11,10 +11,17 @@ use crate::base::{Digest, Seed, SimTime};
 use crate::check::Verdict;
 use crate::engine::Counters;
 use crate::run::{
-    Cause, CheckResult, Measures, NodeRoles, Outcome, PANIC, TraceLine, Watcher, catch_panic,
-    take_mistakes_of_panicked_run,
+    Cause, CheckResult, LIMITS, Measures, NodeRoles, Outcome, PANIC, TraceLine, Watcher,
+    catch_panic, take_mistakes_of_panicked_run,
 };
 use crate::scenario::Scenario;
+
+/// A shorter run takes a fraction of a second, and finishes even after a deadline. The unit of
+/// work is an event.
+const WORK_OF_SHORT_RUN: u64 = 250_000;
+const WORK_PER_CHECK_STEP: u64 = 5_000;
+/// The work of an event of a program.
+const WORK_PER_TURN: u64 = 50;
 
 /// Runs `scenario` with `seed`, and turns a panic of the protocol into a failed check `panic`. The
 /// run also ends at the memory limit of the scenario. `run` is a function such as
@@ -42,8 +49,8 @@ fn run_with_guard(
     interrupt: &Interrupt,
 ) -> Result<Outcome, Interrupted> {
     // An event of a program can take long, and the user waits for it after an interrupt.
-    let is_batched =
-        watcher.events_per_call() >= EVENTS_PER_CLOCK_READING && scenario.maelstrom().is_none();
+    let is_program = scenario.maelstrom().is_some();
+    let is_batched = watcher.events_per_call() >= EVENTS_PER_CLOCK_READING && !is_program;
     let mut progress = RunInterrupter {
         events_per_call: if is_batched {
             EVENTS_PER_CLOCK_READING
@@ -57,6 +64,8 @@ fn run_with_guard(
         is_checking: false,
         events: 0,
         digest: Digest::new(),
+        work_per_event: if is_program { WORK_PER_TURN } else { 1 },
+        work_left: WORK_OF_SHORT_RUN,
     };
 
     // An earlier run on this thread can have left its mistakes.
@@ -81,7 +90,7 @@ fn run_with_guard(
 
     let panic = match result {
         Ok(mut outcome) => {
-            outcome.causes.extend(memory.find_cause());
+            report_memory_limit(&memory, &mut outcome);
 
             let panic = outcome.causes.iter().find_map(|cause| cause.panic.as_ref());
             let check = outcome.checks.iter_mut().find(|check| check.name == PANIC);
@@ -135,6 +144,23 @@ fn run_with_guard(
     })
 }
 
+/// The run itself reports only a limit that has ended its events.
+fn report_memory_limit(memory: &MemoryGuard, outcome: &mut Outcome) {
+    outcome.causes.extend(memory.find_cause());
+
+    if outcome.verdict == Verdict::Unknown
+        && outcome.checks.iter().all(|check| check.name != LIMITS)
+        && let Some(limit) = memory.describe_reached_limit()
+    {
+        outcome.checks.push(CheckResult {
+            name: LIMITS,
+            verdict: Verdict::Unknown,
+            detail: Some(format!("the checks were cut short: {limit}")),
+            at: None,
+        });
+    }
+}
+
 /// Returns the time and a description of the event that follows `completed` events.
 ///
 /// A second run finds the event that caused a panic, because tracing every run would be slow. The
@@ -179,6 +205,22 @@ struct RunInterrupter<'w> {
     is_checking: bool,
     events: u64,
     digest: Digest,
+    work_per_event: u64,
+    /// The work after which the run next compares the time with the deadline of `interrupt`.
+    work_left: u64,
+}
+
+impl RunInterrupter<'_> {
+    #[inline]
+    fn look_for_interrupt(&mut self, work: u64) {
+        self.is_interrupted |= self.interrupt.is_interrupted();
+
+        self.work_left = self.work_left.saturating_sub(work);
+        if self.work_left == 0 {
+            self.work_left = WORK_PER_CHECK_STEP;
+            self.is_interrupted |= self.interrupt.is_past_deadline();
+        }
+    }
 }
 
 impl Watcher for RunInterrupter<'_> {
@@ -213,7 +255,7 @@ impl Watcher for RunInterrupter<'_> {
     fn on_events(&mut self, digests: &[Digest]) -> bool {
         self.events += digests.len() as u64;
         self.digest = digests.last().copied().unwrap_or(self.digest);
-        self.is_interrupted |= self.interrupt.is_interrupted();
+        self.look_for_interrupt(digests.len() as u64 * self.work_per_event);
 
         self.watcher.on_events(digests)
             && !self.is_interrupted
@@ -226,9 +268,17 @@ impl Watcher for RunInterrupter<'_> {
             .or_else(|| self.watcher.describe_reached_limit())
     }
 
+    fn reserve_for_checks(&mut self, bytes: u64) {
+        self.memory.reserve_for_checks(bytes);
+    }
+
+    fn max_search_bytes(&self) -> u64 {
+        self.memory.max_search_bytes()
+    }
+
     fn on_check_step(&mut self) -> bool {
         self.is_checking = true;
-        self.is_interrupted |= self.interrupt.is_interrupted();
+        self.look_for_interrupt(WORK_PER_CHECK_STEP);
         self.watcher.on_check_step()
             && !self.is_interrupted
             && !self.memory.is_exhausted_by_checks()

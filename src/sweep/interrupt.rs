@@ -10,7 +10,9 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+
+use super::Stopwatch;
 
 /// The exit code after Ctrl-C is 128 + SIGINT, as in a shell.
 #[doc(hidden)]
@@ -21,8 +23,10 @@ pub const INTERRUPTED_CODE: u8 = 130;
 #[derive(Clone, Debug, Default)]
 pub struct Interrupt {
     is_set: Arc<AtomicBool>,
-    signal: Arc<AtomicI32>,
+    signal: Arc<AtomicUsize>,
     set_by_signals: bool,
+    /// A start, and the seconds after it.
+    deadline: Option<(Stopwatch, f64)>,
 }
 
 /// The error of a run that an [`Interrupt`] has ended before it had an outcome.
@@ -50,9 +54,16 @@ impl Interrupt {
 
         let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
         let is_handled = |signal: &i32| !ignores_signal(&status, *signal);
-        let mut signals = Signals::new([SIGHUP, SIGINT, SIGTERM].into_iter().filter(is_handled))?;
+        let handled = [SIGHUP, SIGINT, SIGTERM].into_iter().filter(is_handled);
+        let mut signals = Signals::new(handled.clone())?;
+
+        // On a busy machine, the command can finish before the thread below sees the signal.
+        for signal in handled {
+            signal_hook::flag::register_usize(signal, Arc::clone(&self.signal), signal as usize)?;
+        }
+
         let interrupt = self.clone();
-        let watch = super::Stopwatch::start();
+        let watch = Stopwatch::start();
 
         let handle_signals = move || {
             let mut first = None;
@@ -60,7 +71,7 @@ impl Interrupt {
                 if is_second_stop_request(&mut first, watch.elapsed_seconds()) {
                     interrupt.end_process_by_signal();
                 } else if !interrupt.is_interrupted() {
-                    interrupt.signal.store(signal, Ordering::Relaxed);
+                    interrupt.signal.store(signal as usize, Ordering::Relaxed);
                     interrupt.stop_tasks();
                     crate::guest::abandon_current_turns();
                 }
@@ -110,13 +121,26 @@ impl Interrupt {
         let signal = self.signal.load(Ordering::Relaxed);
         if signal != 0 {
             // `emulate_default_handler` fails only for unknown signals.
-            let _ = signal_hook::low_level::emulate_default_handler(signal);
+            let _ = signal_hook::low_level::emulate_default_handler(signal as i32);
         }
     }
 
     #[cfg(not(unix))]
     #[doc(hidden)]
     pub fn end_process_by_signal(&self) {}
+
+    /// Returns a clone that also ends long runs when `watch` reaches `seconds`.
+    pub(crate) fn with_deadline(&self, watch: Stopwatch, seconds: Option<f64>) -> Self {
+        Interrupt {
+            deadline: seconds.map(|seconds| (watch, seconds)),
+            ..self.clone()
+        }
+    }
+
+    pub(crate) fn is_past_deadline(&self) -> bool {
+        self.deadline
+            .is_some_and(|(watch, seconds)| watch.elapsed_seconds() >= seconds)
+    }
 
     /// Sets the flag for good. Each run that uses this interrupt ends within a few events.
     pub fn stop_tasks(&self) {

@@ -3,12 +3,17 @@
 //! The simulator cannot measure the state of a node, so the guard measures the memory of the whole
 //! process. This works only on Linux. Unlike other limits, the memory limit ends a run at an
 //! unpredictable event.
+//!
+//! Some steps cannot stop halfway, such as indexing a history or writing a page. The guard counts
+//! their memory in advance, as a *reserve*.
 
 use std::fs;
 use std::path::Path;
 use std::sync::LazyLock;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use super::allocator::release_free_memory;
 use crate::run::{Cause, LIMITS, Outcome};
 
 /// Saved results have no causes. In them, this text in the check `limits` shows that the memory
@@ -20,82 +25,169 @@ pub(super) const EVENTS_PER_CLOCK_READING: usize = 16;
 /// The clock advances in ticks of the kernel, which last 1 to 10 ms.
 const MIN_MEASUREMENT_INTERVAL: Duration = Duration::from_micros(3_500);
 
-pub(super) struct MemoryGuard {
-    /// In bytes.
-    limit: u64,
+/// The sum of `check_reserve` of all guards, because parallel runs can end at the same time.
+static CHECK_RESERVES: AtomicU64 = AtomicU64::new(0);
+
+/// All sizes are in bytes.
+pub(crate) struct MemoryGuard {
+    max_resident: u64,
+    /// `ulimit -v`.
+    max_mapped: Option<u64>,
+    check_reserve: u64,
+    /// Other guards ignore this reserve, so optional work ends before it would end a run.
+    pub(crate) own_reserve: u64,
     next_measurement: Duration,
     /// The number of events at which the guard next reads the clock.
     next_clock_reading: u64,
-    /// The memory of the process at the last measurement, in bytes.
-    resident: Option<u64>,
-    is_exhausted: bool,
+    last: Option<MemoryUse>,
+    has_released_free_memory: bool,
+    is_checking: bool,
+    has_ended_events: bool,
     has_ended_checks: bool,
 }
 
+/// The memory of the whole process, in bytes.
+#[derive(Clone, Copy, Default)]
+struct MemoryUse {
+    resident: u64,
+    mapped: u64,
+    reserved: u64,
+}
+
 impl MemoryGuard {
-    pub(super) fn new(limit: Option<u64>) -> Self {
+    pub(crate) fn new(limit: Option<u64>) -> Self {
         static DEFAULT_LIMIT: LazyLock<u64> = LazyLock::new(|| find_default_limit(read_file));
-        let limit = limit.unwrap_or_else(|| *DEFAULT_LIMIT);
+
         MemoryGuard {
-            limit,
+            max_resident: limit.unwrap_or_else(|| *DEFAULT_LIMIT),
+            max_mapped: find_address_space_limit(),
+            check_reserve: 0,
+            own_reserve: 0,
             next_measurement: read_coarse_clock() + MIN_MEASUREMENT_INTERVAL,
             next_clock_reading: EVENTS_PER_CLOCK_READING as u64,
-            resident: None,
-            is_exhausted: false,
+            last: None,
+            has_released_free_memory: false,
+            is_checking: false,
+            has_ended_events: false,
             has_ended_checks: false,
         }
     }
 
+    pub(super) fn reserve_for_checks(&mut self, bytes: u64) {
+        self.check_reserve += bytes;
+        CHECK_RESERVES.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    /// A search can double its tables between two measurements, so it has a limit of its own.
+    pub(super) fn max_search_bytes(&self) -> u64 {
+        let unmapped = self.max_mapped.map_or(u64::MAX, |max| {
+            max.saturating_sub(read_memory_use().unwrap_or_default().mapped)
+        });
+
+        self.max_resident.min(unmapped) / 2
+    }
+
     /// `events` is the number of events of the run so far.
     #[inline]
-    pub(super) fn is_exhausted(&mut self, events: u64) -> bool {
+    pub(crate) fn is_exhausted(&mut self, events: u64) -> bool {
         if events >= self.next_clock_reading {
             self.next_clock_reading = events + EVENTS_PER_CLOCK_READING as u64;
-            self.measure_if_due();
+            self.has_ended_events |= self.measure_if_due();
         }
-        self.is_exhausted
+        self.has_ended_events
     }
 
     /// If the limit has ended the events of a run, its history is still checked, because it may
     /// show a violation.
     pub(super) fn is_exhausted_by_checks(&mut self) -> bool {
-        if !self.is_exhausted {
-            self.measure_if_due();
-            self.has_ended_checks = self.is_exhausted;
-        }
+        self.is_checking = true;
+        self.has_ended_checks = self.has_ended_checks || self.measure_if_due();
         self.has_ended_checks
     }
 
+    /// Returns true if the memory has grown beyond a limit.
     #[cold]
-    fn measure_if_due(&mut self) {
+    fn measure_if_due(&mut self) -> bool {
         let now = read_coarse_clock();
-        if now >= self.next_measurement {
-            self.next_measurement = now + MIN_MEASUREMENT_INTERVAL;
-            self.add_measurement(read_resident_memory().unwrap_or(0));
+        if now < self.next_measurement {
+            return false;
         }
+
+        self.next_measurement = now + MIN_MEASUREMENT_INTERVAL;
+        let used = self.measure();
+        self.add_measurement(used)
+    }
+
+    fn measure(&mut self) -> MemoryUse {
+        let mut used = read_memory_use().unwrap_or_default();
+        if !self.is_checking {
+            used.reserved = self.own_reserve + CHECK_RESERVES.load(Ordering::Relaxed);
+        }
+
+        if self.exceeds_limit(used) && !self.has_released_free_memory {
+            self.has_released_free_memory = true;
+            release_free_memory();
+            return self.measure();
+        }
+
+        used
     }
 
     /// The allocator may keep the memory of earlier runs, so only growth beyond the limit ends a
     /// run.
-    fn add_measurement(&mut self, resident: u64) {
-        let earlier = self.resident.replace(resident);
-        self.is_exhausted = earlier.is_some_and(|earlier| resident > earlier.max(self.limit));
+    fn add_measurement(&mut self, used: MemoryUse) -> bool {
+        let total = |used: MemoryUse| used.resident + used.reserved;
+        let has_grown = self.last.is_some_and(|last| total(used) > total(last));
+        self.last = Some(used);
+
+        has_grown && self.exceeds_limit(used)
     }
 
-    /// Returns the cause of the check `limits`, if the guard has ended the run.
+    fn exceeds_limit(&self, used: MemoryUse) -> bool {
+        // The checks of a run that has reached the limit still need some room.
+        let tolerance = if self.has_ended_events {
+            self.max_resident / 4
+        } else {
+            0
+        };
+
+        // A full vector doubles its mapping at once. The large tables of checks have a budget.
+        let growth = if self.is_checking {
+            used.resident / 4
+        } else {
+            used.resident.max(2 * used.reserved)
+        };
+
+        used.resident + used.reserved > self.max_resident.saturating_add(tolerance)
+            || self
+                .max_mapped
+                .is_some_and(|max| used.mapped + growth > max / 16 * 15)
+    }
+
+    /// Returns the cause of the check `limits`, if the guard has ended the run or its checks.
     pub(super) fn find_cause(&self) -> Option<Cause> {
-        self.is_exhausted.then(|| Cause::new(LIMITS, OUT_OF_MEMORY))
+        (self.has_ended_events || self.has_ended_checks).then(|| Cause::new(LIMITS, OUT_OF_MEMORY))
     }
 
     pub(super) fn describe_reached_limit(&self) -> Option<String> {
-        if !self.is_exhausted {
-            return None;
+        self.find_cause()?;
+        let used = self.last?;
+
+        let mut text = format!("the program uses {} MiB of memory", used.resident >> 20);
+        if used.reserved >> 20 > 0 {
+            text += &format!(" and needs {} MiB for checks", used.reserved >> 20);
+        }
+        if let Some(max) = self.max_mapped {
+            text += &format!(", with `ulimit -v` at {} MiB", max >> 20);
         }
 
-        let mebibytes = self.resident? >> 20;
-        Some(format!(
-            "the program uses {mebibytes} MiB of memory: {MEMORY_LIMIT_HINT}"
-        ))
+        Some(format!("{text}: {MEMORY_LIMIT_HINT}"))
+    }
+}
+
+impl Drop for MemoryGuard {
+    fn drop(&mut self) {
+        CHECK_RESERVES.fetch_sub(self.check_reserve, Ordering::Relaxed);
     }
 }
 
@@ -103,15 +195,11 @@ pub(crate) fn has_exhausted_memory(outcome: &Outcome) -> bool {
     outcome.causes.contains(&Cause::new(LIMITS, OUT_OF_MEMORY))
 }
 
-/// Lets the allocator keep the memory of a run for the next run, which saves page faults.
-///
-/// glibc returns free memory to the system if it exceeds twice the largest block that the program
-/// has freed, and counts only blocks below 32 MiB (`mallopt(3)`). The block is never touched.
-pub(crate) fn keep_memory_between_runs() {
-    let mut block: Vec<u8> = Vec::new();
-    // Without the block, runs are only slower.
-    let _ = block.try_reserve_exact(31 << 20);
-    std::hint::black_box(&block);
+/// Returns `ulimit -v` in bytes.
+pub(super) fn find_address_space_limit() -> Option<u64> {
+    static LIMIT: LazyLock<Option<u64>> =
+        LazyLock::new(|| find_number(&read_file("/proc/self/limits"), "Max address space"));
+    *LIMIT
 }
 
 /// Unlike the precise clock, this one does not wait for the processor to finish earlier work.
@@ -127,9 +215,9 @@ fn read_coarse_clock() -> Duration {
     Duration::ZERO
 }
 
-/// Returns bytes. The file stays open, because a sweep reads it hundreds of times a second.
+/// The file stays open, because a sweep reads it hundreds of times a second.
 #[cfg(target_os = "linux")]
-fn read_resident_memory() -> Option<u64> {
+fn read_memory_use() -> Option<MemoryUse> {
     use std::os::unix::fs::FileExt;
 
     static STATM: LazyLock<Option<fs::File>> =
@@ -138,14 +226,22 @@ fn read_resident_memory() -> Option<u64> {
     let mut line = [0; 64];
     let len = STATM.as_ref()?.read_at(&mut line, 0).ok()?;
 
-    // The second number counts the resident pages (`proc_pid_statm(5)`).
+    // The line begins with the numbers of mapped and of resident pages (`proc_pid_statm(5)`).
     let mut numbers = str::from_utf8(&line[..len]).ok()?.split(' ');
-    let pages: u64 = numbers.nth(1)?.parse().ok()?;
-    Some(pages * rustix::param::page_size() as u64)
+    let mut read_bytes = || {
+        let pages: u64 = numbers.next()?.parse().ok()?;
+        Some(pages * rustix::param::page_size() as u64)
+    };
+
+    Some(MemoryUse {
+        mapped: read_bytes()?,
+        resident: read_bytes()?,
+        reserved: 0,
+    })
 }
 
 #[cfg(not(target_os = "linux"))]
-fn read_resident_memory() -> Option<u64> {
+fn read_memory_use() -> Option<MemoryUse> {
     None
 }
 
@@ -194,14 +290,7 @@ fn find_default_limit(read: impl Fn(&str) -> String) -> u64 {
         .filter_map(|file| find_number(&read(&file), ""))
         .chain(machine);
 
-    // `ulimit -v` also counts reserved memory, and a growing vector reserves up to twice its size.
-    let address_space =
-        find_number(&read("/proc/self/limits"), "Max address space").map(|bytes| bytes / 2);
-    physical
-        .map(|bytes| bytes / 4 * 3)
-        .chain(address_space)
-        .min()
-        .unwrap_or(u64::MAX)
+    physical.min().map_or(u64::MAX, |bytes| bytes / 4 * 3)
 }
 
 #[cfg(test)]
@@ -213,8 +302,10 @@ mod tests {
         let exhausts = |measurements: [u64; 3]| {
             let mut guard = MemoryGuard::new(Some(100));
             measurements.map(|resident| {
-                guard.add_measurement(resident);
-                guard.describe_reached_limit().is_some()
+                guard.add_measurement(MemoryUse {
+                    resident,
+                    ..MemoryUse::default()
+                })
             })
         };
         assert_eq!(exhausts([50, 100, 101]), [false, false, true]);
@@ -224,30 +315,44 @@ mod tests {
     #[test]
     #[cfg(target_os = "linux")]
     fn resident_memory_includes_a_block_written_after_the_first_reading() {
-        assert!(read_resident_memory().is_some());
+        assert!(read_memory_use().is_some());
 
         let block = std::hint::black_box(vec![1u8; 64 << 20]);
-        let resident = read_resident_memory().unwrap();
+        let resident = read_memory_use().unwrap().resident;
         assert!((block.len() as u64..2 * read_peak_memory()).contains(&resident));
     }
 
     #[test]
+    fn limits_leave_room_for_reserves_and_growing_vectors() {
+        let mut guard = MemoryGuard::new(Some(1_000));
+        guard.max_mapped = Some(1_600);
+        let exceeds = |resident, mapped, reserved| {
+            guard.exceeds_limit(MemoryUse {
+                resident,
+                mapped,
+                reserved,
+            })
+        };
+
+        assert!(!exceeds(700, 700, 300));
+        assert!(exceeds(700, 700, 301));
+        assert!(exceeds(700, 801, 0));
+        assert!(exceeds(100, 700, 401));
+    }
+
+    #[test]
     fn default_limit_follows_the_smallest_limit_of_the_system() {
-        let limit = |container: &str, address_space: &str| {
+        let limit = |container: &str| {
             find_default_limit(|path| match path {
                 "/proc/meminfo" => "MemTotal:        8 kB\nMemFree: 1 kB".to_owned(),
                 "/proc/self/cgroup" => "0::/user/tests\n".to_owned(),
                 "/sys/fs/cgroup/user/memory.max" => format!("{container}\n"),
-                "/proc/self/limits" => {
-                    format!("Max address space   {address_space}   unlimited   bytes")
-                }
                 _ => String::new(),
             })
         };
 
-        assert_eq!(limit("max", "unlimited"), 6 * 1024);
-        assert_eq!(limit("4000", "unlimited"), 3_000);
-        assert_eq!(limit("4000", "5000"), 2_500);
+        assert_eq!(limit("max"), 6 * 1024);
+        assert_eq!(limit("4000"), 3_000);
         assert_eq!(find_default_limit(|_| String::new()), u64::MAX);
     }
 }

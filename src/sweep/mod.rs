@@ -10,6 +10,7 @@
 //!   records.
 //! * [`Statistics`] counts the verdicts of many runs.
 
+mod allocator;
 mod check;
 mod coverage;
 mod determinism;
@@ -24,6 +25,7 @@ mod statistics;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use allocator::{fit_arenas_into_address_space, keep_memory_between_runs};
 pub use check::{
     CheckLimits, ConsistencyAnalysis, RequestedConsistency, check_consistency, check_history,
 };
@@ -43,7 +45,7 @@ pub use guide::{Guide, StateCoverage};
 pub use interrupt::INTERRUPTED_CODE;
 pub use interrupt::{Interrupt, Interrupted};
 pub(crate) use memory::{
-    find_free_address_space, has_exhausted_memory, keep_memory_between_runs, read_peak_memory,
+    MEMORY_LIMIT_HINT, MemoryGuard, find_free_address_space, has_exhausted_memory, read_peak_memory,
 };
 pub(crate) use pool::{MAX_UNDELIVERED, in_batches, in_order_with_window};
 pub use pool::{Stopwatch, count_available_threads, in_order};

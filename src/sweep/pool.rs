@@ -14,6 +14,8 @@ use std::sync::{Condvar, Mutex, MutexGuard, PoisonError, mpsc};
 use std::thread::{self, Builder, available_parallelism};
 use std::time::{Duration, Instant};
 
+use super::memory::find_address_space_limit;
+
 /// The maximum number of undelivered results for each thread.
 pub(crate) const MAX_UNDELIVERED: usize = 32;
 /// The time after which the results of an incomplete batch are delivered one by one.
@@ -142,6 +144,13 @@ fn run_tasks<T: Send, E: From<io::Error>>(
     delivery
 }
 
+/// Stacks count in full towards `ulimit -v`, and may take an eighth of it.
+fn count_affordable_threads() -> usize {
+    find_address_space_limit().map_or(usize::MAX, |bytes| {
+        (bytes / 8 / STACK_BYTES as u64) as usize
+    })
+}
+
 /// A panic of a task is raised again when its turn comes, so a poisoned lock is no error.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
@@ -161,6 +170,7 @@ fn schedule_tasks(
         batch,
     } = schedule;
     let threads = threads
+        .min(count_affordable_threads())
         .max(1)
         .min(usize::try_from(count).unwrap_or(usize::MAX));
     let (add_index, indices) = mpsc::channel();

@@ -458,6 +458,8 @@ fn run_all_seeds(
     (bar, watch): (&ProgressBar, Stopwatch),
     session: &mut CommandContext,
 ) -> Result<(), SweepEarlyStop> {
+    session.interrupt = session.interrupt.with_deadline(watch, plan.seconds);
+
     let runner = session.runner;
     let interrupt = session.interrupt.clone();
     let threads = plan
@@ -469,11 +471,8 @@ fn run_all_seeds(
     let fingerprints: Vec<_> = scenarios.map(|one| one.scenario.fingerprint()).collect();
 
     let work = |index| {
-        // After the time limit, started runs still finish, so that the seeds in the table have no
-        // gap.
-        if let Some(seconds) = plan.seconds
-            && watch.elapsed_seconds() >= seconds
-        {
+        // The first run without a result ends the sweep, so the seeds in the table have no gap.
+        if index > 0 && interrupt.is_past_deadline() {
             return Ok(None);
         }
 
@@ -488,9 +487,13 @@ fn run_all_seeds(
         let verification = Verification::select(scenario, plan.options.check_determinism, is_first);
         let known = (scenario, fingerprints[task.subject]);
         let run =
-            FinishedRun::run_one_of_many_seeds(runner, known, &seed, verification, &interrupt)?;
+            FinishedRun::run_one_of_many_seeds(runner, known, &seed, verification, &interrupt);
 
-        Ok(Some(Box::new(run.discard_history_unless_failed())))
+        match run {
+            Ok(run) => Ok(Some(Box::new(run.discard_history_unless_failed()))),
+            Err(Interrupted) if interrupt.is_interrupted() => Err(Interrupted),
+            Err(Interrupted) => Ok(None),
+        }
     };
 
     keep_memory_between_runs();
@@ -499,6 +502,10 @@ fn run_all_seeds(
     let mut has_reported_memory_limit = false;
     let deliver = |index, execution: Result<Option<Box<FinishedRun>>, Interrupted>| {
         let Some(mut execution) = execution? else {
+            if index == 0 {
+                let note = "note: `--for` ended the first run before it had a verdict";
+                let _ = bar.suspend(|| writeln!(session.err, "{note}"));
+            }
             return Err(SweepEarlyStop::default());
         };
 
