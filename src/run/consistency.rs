@@ -1,6 +1,6 @@
 //! Checks the client history of a run against the consistency levels that the scenario requires.
 
-use std::cell::OnceCell;
+use std::cell::{OnceCell, RefCell};
 use std::fmt;
 
 use super::cause::{Cause, classify_durability_violation, classify_level_violation};
@@ -69,14 +69,15 @@ impl HistoryChecker<'_> {
                 }
                 (ConsistencyPromise::Level(Level::Sequential), _) => {
                     summarize_consistency_level_check(
-                        search_for_sequential_order(case, self.watcher),
+                        search_for_sequential_order(case, specification.ok(), self.watcher),
                         case,
                     )
                 }
                 (_, Err(why)) => unknown(why),
                 (ConsistencyPromise::Level(level), Ok(model)) => {
                     let weaker = weaker.get_or_init(|| WeakLevelChecker::new(case, model));
-                    summarize_consistency_level_check(weaker.check_level(*level), case)
+                    let found = check_weak_level(weaker, *level, self.watcher);
+                    summarize_consistency_level_check(found, case)
                 }
                 (ConsistencyPromise::LinearizableWrites, Ok(model)) => {
                     self.check_linearizable_writes(model)
@@ -293,7 +294,15 @@ struct LimitedSearch<'a> {
     watcher: &'a mut dyn Watcher,
 }
 
-impl LimitedSearch<'_> {
+impl<'a> LimitedSearch<'a> {
+    fn new(watcher: &'a mut dyn Watcher) -> Self {
+        LimitedSearch {
+            budget: Budget::new(0, MAX_BYTES.min(watcher.max_search_bytes())),
+            steps_left: MAX_STEPS,
+            watcher,
+        }
+    }
+
     /// Returns `None` if the search takes too many steps, or if `Watcher::on_check_step` returns
     /// false.
     fn run<T>(&mut self, mut search: impl FnMut(&mut Budget) -> Option<T>) -> Option<T> {
@@ -309,11 +318,7 @@ impl LimitedSearch<'_> {
 }
 
 fn search_for_linearization(case: &CheckInput, watcher: &mut dyn Watcher) -> Report {
-    let mut effort = LimitedSearch {
-        budget: Budget::new(0, MAX_BYTES),
-        steps_left: MAX_STEPS,
-        watcher,
-    };
+    let mut effort = LimitedSearch::new(watcher);
     let mut horizon = None;
 
     let check_partition = |place| {
@@ -336,16 +341,49 @@ fn search_for_linearization(case: &CheckInput, watcher: &mut dyn Watcher) -> Rep
     case.merge_object_results((0..case.partitions.len()).map(check_partition).collect())
 }
 
-fn search_for_sequential_order(case: &CheckInput, watcher: &mut dyn Watcher) -> LevelResult {
+fn search_for_sequential_order(
+    case: &CheckInput,
+    model: Option<&Specification>,
+    watcher: &mut dyn Watcher,
+) -> LevelResult {
     let mut check = SequentialConsistencyCheck::new(case);
-    let mut effort = LimitedSearch {
-        budget: Budget::new(0, MAX_BYTES),
-        steps_left: MAX_STEPS,
-        watcher,
-    };
+    let mut effort = LimitedSearch::new(watcher);
+
+    if effort.run(|budget| check.search_timed_order(budget)) == Some(false)
+        && check.is_complete_search_slow()
+        && let Some(model) = model
+        && let Some(violation) = find_weaker_violation(case, model, effort.watcher)
+    {
+        return violation;
+    }
+
     effort
         .run(|budget| check.run(budget))
         .unwrap_or_else(|| check.stop_search_early(&mut effort.budget))
+}
+
+/// A violation of a weaker level also violates `sequential`, and is much faster to find.
+fn find_weaker_violation(
+    case: &CheckInput,
+    model: &Specification,
+    watcher: &mut dyn Watcher,
+) -> Option<LevelResult> {
+    let checker = WeakLevelChecker::new(case, model);
+
+    [Level::ReadYourWrites, Level::MonotonicReads]
+        .into_iter()
+        .chain(checker.sort_causal_levels_by_cost())
+        .map(|level| check_weak_level(&checker, level, watcher))
+        .find(|result| result.verdict == Verdict::Invalid)
+}
+
+fn check_weak_level(
+    checker: &WeakLevelChecker<'_>,
+    level: Level,
+    watcher: &mut dyn Watcher,
+) -> LevelResult {
+    let watcher = RefCell::new(watcher);
+    checker.check_level_with_time_limit(level, &|| watcher.borrow_mut().on_check_step())
 }
 
 pub(super) fn expect_valid_history<T, E: fmt::Display>(result: Result<T, E>) -> T {

@@ -17,6 +17,7 @@ mod leases;
 mod liveness;
 mod liveness_check;
 mod proven_losses;
+mod sequential_load;
 mod stopped_clusters;
 mod timeouts;
 

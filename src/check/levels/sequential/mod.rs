@@ -4,20 +4,23 @@
 //! The problem is NP-complete even for one register (Gibbons & Korach, *Testing Shared Memories*,
 //! 1997).
 //!
-//! 1. The module `constraints` derives constraints that every legal order satisfies.
-//! 2. The module `search` looks for a legal order.
-//! 3. If no legal order exists, the check finds the shortest prefix of the history without a legal
+//! 1. The module `timed_order` finds the order of most valid histories, in almost linear time.
+//! 2. Otherwise, the module `constraints` derives constraints that every legal order satisfies.
+//! 3. The module `search` looks for a legal order.
+//! 4. If no legal order exists, the check finds the shortest prefix of the history without a legal
 //!    order.
 
 mod constraints;
 mod search;
 #[cfg(test)]
 mod tests;
+mod timed_order;
 
 use constraints::{
     Cycle, OperationsToOrder, OpsBySession, OrderEdge, PrecedenceConstraints, SessionOp,
 };
 use search::{OrderSearch, SearchInput};
+use timed_order::TimedOrderSearch;
 
 use super::graph::find_shortest_path;
 use super::{Level, LevelResult, LevelViolation};
@@ -29,12 +32,17 @@ const LEVEL: Level = Level::Sequential;
 
 /// The description of a violation contains at most `EDGES_MAX` constraints.
 const EDGES_MAX: usize = 8;
+/// The search for a timed order gives up after this number of steps for each operation.
+const TIMED_STEPS_PER_OPERATION: u64 = 1_000;
 
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct SequentialConsistencyCheck<'c> {
     case: &'c CheckInput,
     operations: OpsBySession,
+    /// `None` after the search has ended, or if it does not support the history.
+    timed: Option<TimedOrderSearch>,
+    timed_steps: u64,
     attempt: Option<OrderSearchAttempt>,
     /// The check has found a legal order for the first `possible` responses.
     possible: usize,
@@ -114,6 +122,8 @@ impl<'c> SequentialConsistencyCheck<'c> {
 
         Self {
             case,
+            timed: TimedOrderSearch::new(case, &operations),
+            timed_steps: TIMED_STEPS_PER_OPERATION * operations.all.len() as u64,
             operations,
             attempt: None,
             possible: 0,
@@ -132,6 +142,8 @@ impl<'c> SequentialConsistencyCheck<'c> {
             let why = "the time limit expired before the operations were sorted by key";
             return Some(LevelResult::new_unknown(LEVEL, why));
         }
+
+        self.search_timed_order(budget)?;
 
         while let Some(responses) = self.choose_history_prefix_to_check() {
             let is_locating = self.impossible.is_some();
@@ -190,6 +202,33 @@ impl<'c> SequentialConsistencyCheck<'c> {
         Some(LevelResult::new_invalid(LEVEL, 1, vec![violation]))
     }
 
+    /// Runs only the first, fast step of the check. Returns true if the history is known to be valid,
+    /// and `None` if `budget` has no steps left.
+    pub(crate) fn search_timed_order(&mut self, budget: &mut Budget) -> Option<bool> {
+        let responses = self.operations.completed.len();
+
+        if let Some(search) = &mut self.timed {
+            let run = |budget: &mut Budget| search.run(&self.operations, budget);
+            match budget.run_with_step_limit(&mut self.timed_steps, run) {
+                SearchResult::OutOfSteps if self.timed_steps > 0 => return None,
+                SearchResult::Found => self.possible = responses,
+                _ => {}
+            }
+            self.release_memory_of_attempt(budget);
+        }
+
+        Some(self.possible == responses)
+    }
+
+    /// Returns true if the complete search takes seconds or more. For each operation, it compares all
+    /// pairs of sessions.
+    pub(crate) fn is_complete_search_slow(&self) -> bool {
+        const MAX_COMPARISONS: u128 = 50_000_000;
+
+        let sessions = self.operations.sessions.len() as u128;
+        self.operations.all.len() as u128 * sessions * sessions > MAX_COMPARISONS
+    }
+
     pub fn stop_search_early(mut self, budget: &mut Budget) -> LevelResult {
         self.release_memory_of_attempt(budget);
         self.result_of_stopped_search("steps")
@@ -224,6 +263,10 @@ impl<'c> SequentialConsistencyCheck<'c> {
     }
 
     fn release_memory_of_attempt(&mut self, budget: &mut Budget) {
+        if let Some(search) = self.timed.take() {
+            budget.release_memory(search.reserved);
+        }
+
         if let Some(OrderSearchAttempt {
             precedence, search, ..
         }) = self.attempt.take()

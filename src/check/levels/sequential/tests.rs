@@ -28,7 +28,14 @@ fn check_sequential_consistency_with_budget(
     let case: CheckInput = specification
         .case(history, history.operations().unwrap())
         .unwrap();
-    SequentialConsistencyCheck::new(&case).run(budget)
+    let whole = SequentialConsistencyCheck::new(&case).run(&mut budget.clone());
+
+    // A timed order would hide most valid histories from the complete search.
+    let mut complete = SequentialConsistencyCheck::new(&case);
+    complete.timed = None;
+    assert_eq!(complete.run(budget), whole);
+
+    whole
 }
 
 fn check_sequential_consistency_of_text(text: &str) -> Verdict {
@@ -884,4 +891,58 @@ fn history_with_100_000_operations_has_a_legal_order() {
             .verdict,
         Verdict::Valid
     );
+}
+
+/// Keeps the order of each process and of the writes, but lets each operation overlap others.
+fn overlap_operations(history: &History, seed: u64) -> History {
+    let mut random = PseudoRandomGenerator(seed);
+    let mut open: Vec<Event> = Vec::new();
+    let mut events = Vec::new();
+
+    for pair in history.events.chunks(2) {
+        let returns = |event: &mut Event| {
+            event.process == pair[0].process || random.draw_number_below(20) == 0
+        };
+        events.extend(open.extract_if(.., returns));
+        events.push(pair[0].clone());
+        open.push(pair[1].clone());
+    }
+
+    History::new([events, open].concat())
+}
+
+/// The oracle is the complete search.
+#[test]
+fn timed_order_is_found_only_in_valid_histories() {
+    let specification = create_register_specification();
+    let has_timed_order = |history: &History| {
+        let case = specification
+            .case(history, history.operations().unwrap())
+            .unwrap();
+        SequentialConsistencyCheck::new(&case).search_timed_order(&mut Budget::UNLIMITED.clone())
+            == Some(true)
+    };
+
+    let mut invalid = 0;
+    for seed in 0..100 {
+        let store = LaggingStore {
+            operations: 120,
+            clients: 3 + seed % 7,
+            keys: 1 + seed % 4,
+            writes: 2,
+        };
+        let history = overlap_operations(&store.generate_history(seed), seed);
+        assert!(has_timed_order(&history), "seed {seed}");
+
+        if let Some(stale) = replace_result_with_older_value(history) {
+            assert_eq!(
+                check_sequential_consistency(&specification, &stale).verdict,
+                Verdict::Invalid
+            );
+            assert!(!has_timed_order(&stale), "seed {seed}");
+            invalid += 1;
+        }
+    }
+
+    assert!(invalid > 20, "{invalid}");
 }
