@@ -35,6 +35,8 @@ pub(super) struct FinishedRun {
     pub(super) explanation: Vec<String>,
     pub(super) cause_time: Option<SimTime>,
     pub(super) page: Option<String>,
+    /// Says why the timeline is smaller than usual, or missing.
+    pub(super) timeline_note: Option<String>,
 }
 
 /// Says which runs are repeated to verify that they are deterministic.
@@ -144,28 +146,27 @@ impl FinishedRun {
             explanation: Vec::new(),
             cause_time: None,
             page: None,
+            timeline_note: None,
         }
     }
 
-    /// Repeats the run to record it.
-    pub(super) fn add_timeline(
-        &mut self,
-        scenario: &Scenario,
-        session: &CommandContext,
-    ) -> Result<(), Interrupted> {
+    /// Repeats the run to record it. This takes much more time and memory than the run, so callers
+    /// save the results first.
+    pub(super) fn add_timeline(&mut self, scenario: &Scenario, session: &mut CommandContext) {
         let may_continue = || !session.interrupt.is_interrupted();
         let timeline =
             Timeline::record_again(session.runner, scenario, &self.outcome, &may_continue);
-        if may_continue() {
+        if !may_continue() {
+            self.timeline_note = Some("interrupted before the timeline was drawn".to_owned());
+            session.exit_code = ExitCode::Interrupted;
+            return;
+        }
+
+        self.timeline_note = timeline.describe_reached_limit();
+        if timeline.max_events() > 0 {
             self.explanation = timeline.explain_failure(&self.outcome);
             self.cause_time = timeline.find_cause_time(&self.outcome);
             self.page = Some(timeline.render_page(&self.outcome, &PageNotes::default()));
-        }
-
-        if may_continue() {
-            Ok(())
-        } else {
-            Err(Interrupted)
         }
     }
 
@@ -190,8 +191,10 @@ impl FinishedRun {
             Some(page) if self.page.is_some() => {
                 text + &format!("\nTo see the run, open {}\n", page.display())
             }
-            Some(_) => text + &format!("\nTo see the run in {TIMELINE}, add --timeline.\n"),
-            None => text,
+            Some(_) if self.timeline_note.is_none() => {
+                text + &format!("\nTo see the run in {TIMELINE}, add --timeline.\n")
+            }
+            _ => text,
         }
     }
 
@@ -309,6 +312,10 @@ impl FinishedRun {
             text += &self.format_explanation(new_results);
         }
 
+        if let Some(note) = &self.timeline_note {
+            text += &format!("note: {note}\n");
+        }
+
         let note = match &earlier.note {
             Some(note) if results.is_some() && !session.quiet => format!("\n{note}\n"),
             _ => String::new(),
@@ -373,12 +380,13 @@ pub(super) fn repeat_and_find_cause_time(
         return None;
     }
 
-    let may_continue = || !interrupt.is_interrupted();
+    let may_continue = || !interrupt.is_interrupted() && !interrupt.is_past_deadline();
     let timeline = Timeline::record_again(runner, &scenario, &outcome, &may_continue);
-    let cause = timeline
-        .find_cause_time(&outcome)
-        .filter(|_| may_continue())?;
+    if timeline.describe_reached_limit().is_some() {
+        return None;
+    }
 
+    let cause = timeline.find_cause_time(&outcome)?;
     Some((outcome, cause.min(violation.unwrap_or(cause))))
 }
 

@@ -23,7 +23,7 @@ use crate::sweep::{
     EventDigestRecorder, RegressionSeed, RegressionsFile, Stopwatch, has_exhausted_memory,
     run_guarded,
 };
-use crate::timeline::{MAX_EVENTS, Timeline};
+use crate::timeline::Timeline;
 
 /// Run one seed again and print every event
 #[derive(Debug, Args)]
@@ -157,7 +157,7 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
     let regression = path.as_deref().zip(known_seed);
 
     let TracedRun {
-        run,
+        mut run,
         file,
         is_trace_truncated,
         event,
@@ -180,14 +180,20 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
     };
 
     // A replay does not replace the results of an earlier program version.
-    let saved = if difference.keeps_results {
+    let mut saved = if difference.keeps_results {
         Ok(())
     } else {
         file.and_then(|(_, draft)| results_folder::write_run_files(draft, &scenario, &run))
     };
 
+    run.add_timeline(&scenario, session);
+    if !difference.keeps_results {
+        saved = saved.and_then(|()| results_folder::save_timeline(&folder, run.page.as_deref()));
+    }
+    let printed_for_viewer = print_trace_for_viewer(args, &scenario, &run.outcome, session);
+
     let results = saved.is_ok().then_some(&*folder);
-    let written = match print_error {
+    let written = match print_error.or(printed_for_viewer.err()) {
         // The trace could not be printed, so the report on the same stream would fail, too.
         Some(error) => Err(error),
         None => print_report(
@@ -261,7 +267,7 @@ fn run_with_trace(
         ..
     } = tracer;
     let event = recorder.find_first_different_event();
-    let mut run = FinishedRun {
+    let run = FinishedRun {
         trail: recorder.trail,
         ..FinishedRun::new(scenario, outcome?, watch)
     };
@@ -270,16 +276,13 @@ fn run_with_trace(
     let _ = session.out.flush();
     report_warnings_of_run(&run.outcome)?;
 
-    run.add_timeline(scenario, session)?;
-    let printed_for_viewer = print_trace_for_viewer(args, scenario, &run.outcome, session)?;
-
     Ok(TracedRun {
         run,
         file,
         is_trace_truncated: bytes_left.is_none(),
         event,
         line: line.filter(|line| Some(line.event) == event),
-        print_error: print_error.or(printed_for_viewer.err()),
+        print_error,
     })
 }
 
@@ -319,15 +322,14 @@ fn print_report(
     }
 }
 
-/// The inner result is that of printing. If printing fails, the replay still saves its results.
 fn print_trace_for_viewer(
     args: &ReplayArguments,
     scenario: &Scenario,
     outcome: &Outcome,
     session: &mut CommandContext,
-) -> Result<io::Result<()>> {
+) -> io::Result<()> {
     let Some(format) = args.find_viewer_format() else {
-        return Ok(Ok(()));
+        return Ok(());
     };
 
     let period = args.from.unwrap_or(SimTime::ZERO)..args.until.unwrap_or(SimTime::MAX);
@@ -335,21 +337,32 @@ fn print_trace_for_viewer(
     let timeline =
         Timeline::record_period(session.runner, scenario, outcome, period, &may_continue);
     if !may_continue() {
-        return Err(CommandError::Interrupted);
+        session.exit_code = ExitCode::Interrupted;
+        return Ok(());
+    }
+
+    let max_events = timeline.max_events();
+    if max_events == 0 {
+        let _ = writeln!(
+            session.err,
+            "note: the memory limit leaves no room for this format; try --trace jsonl"
+        );
+        session.exit_code = session.exit_code.choose_worse_exit_code(ExitCode::Unknown);
+        return Ok(());
     }
 
     if let Some(end) = timeline.find_truncation_time() {
         let rest = format!("--from {end} prints the next part");
         let _ = writeln!(
             session.err,
-            "note: the trace is limited to {MAX_EVENTS} events; {rest}"
+            "note: the trace is limited to {max_events} events; {rest}"
         );
     }
 
-    Ok(match format {
+    match format {
         TraceFormat::Chrome => timeline.write_chrome_trace(session.out),
         _ => timeline.write_shiviz_log(session.out),
-    })
+    }
 }
 
 struct TraceWriter<'a> {

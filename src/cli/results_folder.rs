@@ -334,13 +334,10 @@ pub(super) fn save_run_results(
     let mut old_logs = find_log_files(dir);
     old_logs.retain(|old| written.iter().all(|(name, _)| name != old));
 
-    let mut outdated = vec![TRACE];
+    let mut outdated = vec![TRACE, TIMELINE];
     outdated.extend(old_logs.iter().map(String::as_str));
     if !scenario.varies_by_seed() {
         outdated.push(SCENARIO);
-    }
-    if run.page.is_none() {
-        outdated.push(TIMELINE);
     }
 
     report::remove_old_files(dir, &outdated, &[RESULTS, HISTORY, OPERATIONS, TRAIL])
@@ -357,7 +354,6 @@ pub(super) fn write_run_files(
         operations,
         results,
         trail,
-        page,
         ..
     } = run;
     let results = RunResults {
@@ -389,12 +385,19 @@ pub(super) fn write_run_files(
         draft.write(&name, |file| file.write_all(text.as_bytes()))?;
     }
 
-    if let Some(page) = page {
-        draft.write(TIMELINE, |file| file.write_all(page.as_bytes()))?;
-    }
-
     draft.write(TRAIL, |file| file.write_all(trail))?;
     draft.save_files()
+}
+
+/// Without a `page`, removes the timeline of an earlier run.
+pub(super) fn save_timeline(folder: &Path, page: Option<&str>) -> Result<(), FileError> {
+    let Some(page) = page else {
+        return report::remove_old_files(folder, &[TIMELINE], &[]);
+    };
+
+    let mut batch = FileBatch::new(folder)?;
+    batch.write(TIMELINE, |file| file.write_all(page.as_bytes()))?;
+    batch.save_files()
 }
 
 /// Returns the name and the content of a file for each program that has printed to stderr.

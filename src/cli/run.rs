@@ -92,10 +92,6 @@ fn run_one_seed(
     )?;
     report_warnings_of_run(&run.outcome)?;
 
-    if run.mismatch.is_none() && (args.timeline || run.outcome.verdict == Verdict::Invalid) {
-        run.add_timeline(scenario, session)?;
-    }
-
     session.exit_code = run.code;
     let folder = results_folder::prepare_results_folder(&options.out, scenario, session);
     let folder = folder.join(seed.to_string());
@@ -103,11 +99,16 @@ fn run_one_seed(
 
     // The results of a run that is not deterministic cannot be reproduced, and are not saved.
     let is_deterministic = run.mismatch.is_none();
-    let saved = if is_deterministic {
+    let mut saved = if is_deterministic {
         results_folder::save_run_results(&folder, scenario, &run)
     } else {
         Ok(())
     };
+
+    if is_deterministic && (args.timeline || run.outcome.verdict == Verdict::Invalid) {
+        run.add_timeline(scenario, session);
+        saved = saved.and_then(|()| results_folder::save_timeline(&folder, run.page.as_deref()));
+    }
 
     let results = (is_deterministic && saved.is_ok()).then_some(&*folder);
     let command = run.format_replay_command(argument, &options.set, &options.out);

@@ -55,14 +55,17 @@ use crate::check::{CheckInput, LevelViolation, Report, Verdict};
 use crate::history::{History, OutcomeCounts};
 use crate::run::{LIVENESS, Outcome, Watcher, catch_panic};
 use crate::scenario::Scenario;
+use crate::sweep::MEMORY_LIMIT_HINT;
 use explanation::Explanation;
 use operations::Operations;
 use page::Heading;
-use recorder::{RunRecorder, Window};
+use recorder::{OutOfMemory, RunRecorder, Window};
 use recording::Recording;
 
 /// A timeline contains at most this number of consecutive events of a run.
 pub const MAX_EVENTS: u64 = 500_000;
+/// If the memory limit allows fewer events, the timeline is empty.
+const MIN_EVENTS: u64 = 1_500;
 
 /// An obsolete timer before a fork or a check of the recovery gets an event number, but is not
 /// counted.
@@ -73,6 +76,8 @@ pub struct Timeline {
     recording: Recording,
     operations: Operations,
     description: Option<String>,
+    /// Below [`MAX_EVENTS`] if the memory limit demands it, and 0 if no recording fits.
+    max_events: u64,
 }
 
 /// Additional content for the side panel of a page.
@@ -102,6 +107,8 @@ impl Timeline {
 
     /// Records the run that had `outcome`. Of a long run, the timeline contains the events around
     /// the failure, or else the first events. If `may_continue` returns false, the recording ends.
+    ///
+    /// To stay within `limits.memory_bytes` and `ulimit -v`, a timeline can have fewer events, or none.
     pub fn record_again(
         runner: impl Fn(&Scenario, Seed, &mut dyn Watcher) -> Outcome,
         scenario: &Scenario,
@@ -109,29 +116,21 @@ impl Timeline {
         may_continue: &dyn Fn() -> bool,
     ) -> Self {
         let record = |window| RunRecorder::record(&runner, scenario, outcome, window, may_continue);
-        let mut window = Window::FIRST_EVENTS;
         let events = outcome.counters.events + MAX_EMPTY_EVENTS;
-        if events > MAX_EVENTS
-            && let Some(violation) = outcome.violation()
-        {
-            // The events are only counted, because the window begins after the last event.
-            let count = |at| {
-                record(Window {
-                    first_event: u64::MAX,
-                    period: SimTime::ZERO..at,
-                })
-            };
+        let mut failing_event = None;
 
-            let at = violation
-                .at
-                .filter(|at| *at < outcome.ended && violation.name != LIVENESS);
-            let last = at.map_or(events, |at| {
-                events.min(count(at).last_event + MAX_EVENTS / 10)
-            });
-            window.first_event = last.saturating_sub(MAX_EVENTS);
-        }
+        Timeline::fit_into_memory(scenario, outcome, &mut |max_events| {
+            if events > max_events && failing_event.is_none() {
+                failing_event = find_failing_event(outcome, &record)?;
+            }
 
-        Timeline::new(record(window), scenario, outcome)
+            let last = failing_event.map_or(0, |failing| events.min(failing + max_events / 10));
+            record(Window {
+                first_event: last.saturating_sub(max_events),
+                period: SimTime::ZERO..SimTime::MAX,
+                max_events,
+            })
+        })
     }
 
     /// Records the first events in `period` of the run that had `outcome`.
@@ -142,27 +141,74 @@ impl Timeline {
         period: Range<SimTime>,
         may_continue: &dyn Fn() -> bool,
     ) -> Self {
-        let window = Window {
-            first_event: 0,
-            period,
-        };
-        Timeline::new(
-            RunRecorder::record(&runner, scenario, outcome, window, may_continue),
-            scenario,
-            outcome,
-        )
+        Timeline::fit_into_memory(scenario, outcome, &mut |max_events| {
+            let window = Window {
+                first_event: 0,
+                period: period.clone(),
+                max_events,
+            };
+            RunRecorder::record(&runner, scenario, outcome, window, may_continue)
+        })
     }
 
-    fn new(mut recording: Recording, scenario: &Scenario, outcome: &Outcome) -> Self {
-        let operations = Operations::from_run(&mut recording, outcome);
+    /// Calls `record` with ever smaller numbers of events, until a recording fits.
+    fn fit_into_memory(
+        scenario: &Scenario,
+        outcome: &Outcome,
+        record: &mut dyn FnMut(u64) -> Result<Recording, OutOfMemory>,
+    ) -> Self {
+        let mut max_events = MAX_EVENTS;
+        let mut recording = loop {
+            let recorded = match record(max_events) {
+                Ok(recording) => break recording,
+                Err(OutOfMemory { recorded_events }) => recorded_events.min(max_events),
+            };
+
+            // A later window has less room, because the state of the run grows. With few possible
+            // sizes, two runs of a seed usually get the same page.
+            while max_events > recorded * 2 / 3 {
+                max_events /= 2;
+            }
+
+            if max_events < MIN_EVENTS {
+                max_events = 0;
+                break Recording {
+                    is_truncated: true,
+                    ..Recording::default()
+                };
+            }
+        };
+
         Timeline {
+            operations: Operations::from_run(&mut recording, outcome),
             recording,
-            operations,
             description: scenario.description.clone(),
+            max_events,
         }
     }
 
-    /// Returns the time of the last recorded event if [`MAX_EVENTS`] has ended the recording.
+    /// Returns 0 if the memory limit leaves no room for a recording.
+    pub(crate) fn max_events(&self) -> u64 {
+        self.max_events
+    }
+
+    /// Says what the timeline lacks because of a limit of memory or of real time.
+    pub(crate) fn describe_reached_limit(&self) -> Option<String> {
+        if self.recording.is_cancelled {
+            let end = explanation::format_time(self.recording.period.end);
+            return Some(format!("no time was left to record the events after {end}"));
+        }
+
+        let loss = match self.max_events {
+            MAX_EVENTS => return None,
+            0 => "leaves no room for a timeline".to_owned(),
+            events => format!("reduces the timeline to {events} events"),
+        };
+        Some(format!("the memory limit {loss}: {MEMORY_LIMIT_HINT}"))
+    }
+
+    /// Returns the time of the last recorded event if a limit, such as [`MAX_EVENTS`], has ended the
+    /// recording.
     pub fn find_truncation_time(&self) -> Option<SimTime> {
         self.recording
             .is_truncated
@@ -199,10 +245,12 @@ impl Timeline {
         if self.recording.is_truncated || start > SimTime::ZERO {
             let start = explanation::format_time(start);
             let end = explanation::format_time(end);
+            let events = self.max_events;
             facts.push(format!(
-                "the page is limited to {MAX_EVENTS} events, from {start} to {end}"
+                "the page is limited to {events} events, from {start} to {end}"
             ));
         }
+        facts.extend(self.describe_reached_limit());
 
         let description = self.description.as_deref();
         let heading = Heading {
@@ -231,6 +279,28 @@ impl Timeline {
     pub fn write_shiviz_log(&self, out: &mut dyn Write) -> io::Result<()> {
         shiviz::write_log(&self.recording, &self.operations, out)
     }
+}
+
+/// Returns the number of the event at which the run fails, or `None` if it has no violation.
+fn find_failing_event(
+    outcome: &Outcome,
+    record: &dyn Fn(Window) -> Result<Recording, OutOfMemory>,
+) -> Result<Option<u64>, OutOfMemory> {
+    let Some(violation) = outcome.violation() else {
+        return Ok(None);
+    };
+    let is_early = |at: &SimTime| *at < outcome.ended && violation.name != LIVENESS;
+    let Some(at) = violation.at.filter(is_early) else {
+        return Ok(Some(outcome.counters.events + MAX_EMPTY_EVENTS));
+    };
+
+    // The events are only counted, because the window begins after the last event.
+    let counted = record(Window {
+        first_event: u64::MAX,
+        period: SimTime::ZERO..at,
+        max_events: MAX_EVENTS,
+    })?;
+    Ok(Some(counted.last_event))
 }
 
 /// The results of `atropos check`.

@@ -18,9 +18,10 @@ use crate::monitor::{
 };
 use crate::run::{
     LIMITS, MessageDetail, NodeRoles, Outcome, PANIC, RunDetail, Watcher, catch_panic,
-    describe_message_loss,
+    describe_message_loss, estimate_check_bytes,
 };
 use crate::scenario::Scenario;
+use crate::sweep::MemoryGuard;
 
 /// One event can send a message to each node, or report each entry of a log. These limits bound the
 /// memory.
@@ -28,17 +29,20 @@ const MAX_MESSAGES: usize = 4 * MAX_EVENTS as usize;
 const MAX_OBSERVATIONS: usize = 8 * MAX_EVENTS as usize;
 const MAX_SAMPLES: usize = 8 * MAX_EVENTS as usize;
 
+/// The memory that the states, the explanation and the page need for each recorded item.
+const PAGE_BYTES_PER_STEP_OR_MESSAGE: usize = 100;
+const PAGE_BYTES_PER_STATE_CHANGE: usize = 300;
+
 /// The recording begins when both `first_event` and `period.start` are reached.
 pub(super) struct Window {
     pub(super) first_event: u64,
     pub(super) period: Range<SimTime>,
+    pub(super) max_events: u64,
 }
 
-impl Window {
-    pub(super) const FIRST_EVENTS: Window = Window {
-        first_event: 0,
-        period: SimTime::ZERO..SimTime::MAX,
-    };
+/// The window does not fit into the memory limit.
+pub(super) struct OutOfMemory {
+    pub(super) recorded_events: u64,
 }
 
 pub(super) struct RunRecorder<'a> {
@@ -59,6 +63,10 @@ pub(super) struct RunRecorder<'a> {
     max_event: u64,
     now: SimTime,
     is_stopped: bool,
+    memory: MemoryGuard,
+    /// The memory for placing the operations of the whole history.
+    history_reserve: u64,
+    is_out_of_memory: bool,
     may_continue: &'a dyn Fn() -> bool,
 }
 
@@ -86,7 +94,7 @@ impl<'a> RunRecorder<'a> {
         outcome: &Outcome,
         window: Window,
         may_continue: &'a dyn Fn() -> bool,
-    ) -> Recording {
+    ) -> Result<Recording, OutOfMemory> {
         let has_check = |name| outcome.checks.iter().any(|check| check.name == name);
         let mut recorder = RunRecorder {
             recording: Recording::default(),
@@ -106,11 +114,19 @@ impl<'a> RunRecorder<'a> {
             },
             now: SimTime::ZERO,
             is_stopped: false,
+            memory: MemoryGuard::new(scenario.limits.memory_bytes),
+            history_reserve: estimate_check_bytes(&outcome.history.events),
+            is_out_of_memory: false,
             may_continue,
         };
 
         let scenario = scenario.with_forks(&outcome.forked_seed());
         let again = catch_panic(|| runner(&scenario, outcome.seed, &mut recorder));
+        if recorder.is_out_of_memory {
+            let recorded_events = recorder.count_recorded_events();
+            return Err(OutOfMemory { recorded_events });
+        }
+
         let has_begun = recorder.first_recorded_event.is_some();
         let RunRecorder {
             mut recording,
@@ -153,7 +169,26 @@ impl<'a> RunRecorder<'a> {
         name_hashes_by_requests(&mut recording, &hash_names);
         recording.faults = faults.finish();
         recording.states = samples.finish(&recording, &hash_names);
-        recording
+        Ok(recording)
+    }
+
+    fn count_recorded_events(&self) -> u64 {
+        self.first_recorded_event
+            .map_or(0, |first| self.recording.last_event - first)
+    }
+
+    fn is_full(&self) -> bool {
+        self.count_recorded_events() >= self.window.max_events
+            || self.recording.messages.len() >= MAX_MESSAGES
+            || self.recording.observations.len() >= MAX_OBSERVATIONS
+            || self.samples.count() >= MAX_SAMPLES
+    }
+
+    fn estimate_page_bytes(&self) -> u64 {
+        let drawn = self.recording.steps.len() + self.recording.messages.len();
+        let changes = self.recording.observations.len() + self.samples.count();
+
+        (drawn * PAGE_BYTES_PER_STEP_OR_MESSAGE + changes * PAGE_BYTES_PER_STATE_CHANGE) as u64
     }
 
     /// Begins or ends the recording at the edges of the window.
@@ -569,20 +604,14 @@ impl Watcher for RunRecorder<'_> {
     }
 
     fn on_event(&mut self, _: Digest) -> bool {
-        let Recording {
-            last_event,
-            messages,
-            observations,
-            is_truncated,
-            ..
-        } = &mut self.recording;
-        *is_truncated = self
-            .first_recorded_event
-            .is_some_and(|first| *last_event >= first + MAX_EVENTS)
-            || messages.len() >= MAX_MESSAGES
-            || observations.len() >= MAX_OBSERVATIONS
-            || self.samples.count() >= MAX_SAMPLES;
-        self.is_stopped |= *is_truncated || *last_event > self.max_event || !(self.may_continue)();
+        let event = self.recording.last_event;
+        self.memory.own_reserve = self.history_reserve + self.estimate_page_bytes();
+        self.is_out_of_memory = self.memory.is_exhausted(event);
+
+        self.recording.is_cancelled = !(self.may_continue)();
+        self.recording.is_truncated = self.is_full() || self.recording.is_cancelled;
+        self.is_stopped |=
+            self.recording.is_truncated || self.is_out_of_memory || event > self.max_event;
 
         !self.is_stopped
     }

@@ -24,6 +24,8 @@ pub(super) struct Recording {
     pub(super) period: Range<SimTime>,
     /// True if the run or history has more events than the recording can hold.
     pub(super) is_truncated: bool,
+    /// True if the caller has ended the recording.
+    pub(super) is_cancelled: bool,
     /// True if the history has no usable times. A time is then the number of a history event.
     pub(super) counts_history_events: bool,
     /// True if the recorded run had another digest than the first run.

@@ -15,6 +15,7 @@ mod history_evidence;
 mod history_forms;
 mod history_limits;
 mod levels;
+mod limits;
 mod measures;
 mod programs;
 mod reference;

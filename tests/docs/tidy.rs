@@ -45,6 +45,7 @@ const ALLOWED_IN_LAYER: &[(&str, &str)] = &[
     ("compare", "report"),
     ("shrink", "report"),
     ("shrink", "sweep"),
+    ("timeline", "sweep"),
 ];
 
 /// The highest layer that the state machine of a protocol may import. Only its `protocol.rs` may
