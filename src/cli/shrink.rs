@@ -1,6 +1,7 @@
 //! `atropos shrink`: writes a small scenario that fails for the same reason as a seed, and reports
 //! why it fails.
 
+use std::cell::Cell;
 use std::fs;
 use std::io::{self, ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
@@ -94,7 +95,7 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     let saved = read_saved_result(&folder, &scenario, &outcome, session)?;
 
     let shrunk = search_with_progress(args, (&scenario, &files), &outcome, watch, session)?;
-    let small = read_variant(session.protocols, &scenario.name, &files, &shrunk.text)
+    let small = read_variant(session.protocols, &scenario, &files, &shrunk.text)
         .map_err(CommandError::Scenario)?;
     let run = run_guarded(
         session.runner,
@@ -119,14 +120,23 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
         .and_then(|()| scenario_file.flush());
     written.map_err(|error| batch.create_file_error(SCENARIO, error))?;
 
-    let timeline = Timeline::record_again(session.runner, &small, &run, &|| true);
-    let explanation = timeline.explain_failure(&run);
-    write_timeline(&timeline, &run, &shrunk, &mut batch)?;
-
-    let mut report = create_report(&scenario, &seed, &shrunk, &run, &json!(explanation));
+    // The result of the search is saved before the timeline, which needs much more memory.
+    let mut report = create_report(&scenario, &seed, &shrunk, &run);
     add_warnings_to_report(&mut report, &scenario, [&outcome, &run]);
-    batch.write(REPORT, |file| writeln!(file, "{report:#}"))?;
-    batch.save_files()?;
+    save_report(batch, &report)?;
+    results_folder::save_timeline(&folder, None)?;
+    drop(outcome);
+
+    let timeline = record_in_time(&small, &run, args.time, watch, session);
+    let mut explanation = Vec::new();
+    if timeline.max_events() > 0 {
+        explanation = timeline.explain_failure(&run);
+        report["explanation"] = json!(explanation);
+
+        let mut batch = FileBatch::new(&folder)?;
+        write_timeline(&timeline, &run, &shrunk, &mut batch)?;
+        save_report(batch, &report)?;
+    }
 
     let seconds = watch.elapsed_seconds();
     let mut details = if session.quiet {
@@ -134,6 +144,9 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     } else {
         shrunk.format_report(&explanation, seconds)
     };
+    if let Some(limit) = timeline.describe_reached_limit() {
+        details += &format!("note: {limit}\n");
+    }
     if session.interrupt.is_interrupted() {
         details += "interrupted: the scenario is the smallest so far\n";
     }
@@ -151,6 +164,39 @@ fn check_result_paths(folder: &Path, batch: &FileBatch) -> Result<()> {
     }
 
     Ok(())
+}
+
+fn save_report(mut batch: FileBatch, report: &Value) -> Result<()> {
+    batch.write(REPORT, |file| writeln!(file, "{report:#}"))?;
+    Ok(batch.save_files()?)
+}
+
+/// Recording takes many times as long as running, so it also ends at the time limit.
+fn record_in_time(
+    scenario: &Scenario,
+    run: &Outcome,
+    limit: Option<SimTime>,
+    watch: Stopwatch,
+    session: &CommandContext,
+) -> Timeline {
+    /// Most shrunk runs are shorter, and get their whole timeline even if no time is left.
+    const MIN_EVENTS: u64 = 5_000;
+    /// The search can use up the whole limit.
+    const OVERTIME_SHARE: f64 = 0.1;
+
+    // The explanation and the page take about as long as the recording.
+    let end = limit.map_or(f64::INFINITY, |limit| {
+        limit.as_secs_f64() * (1.0 + OVERTIME_SHARE)
+    });
+    let deadline = watch.elapsed_seconds().midpoint(end);
+
+    let events = Cell::new(0);
+    let may_continue = || {
+        events.set(events.get() + 1);
+        events.get() <= MIN_EVENTS || watch.elapsed_seconds() < deadline
+    };
+
+    Timeline::record_again(session.runner, scenario, run, &may_continue)
 }
 
 fn write_timeline(
@@ -176,7 +222,6 @@ fn create_report(
     seed: &ForkedSeed,
     shrunk: &ShrunkScenario,
     run: &Outcome,
-    explanation: &Value,
 ) -> Value {
     json!({
         "scenario": scenario.name,
@@ -192,7 +237,7 @@ fn create_report(
         "removed_kinds": shrunk.removed_kinds,
         "ineffective_kinds": shrunk.ineffective_kinds,
         "ablation": shrunk.ablation,
-        "explanation": explanation,
+        "explanation": [],
         "runs": shrunk.runs,
     })
 }
@@ -310,7 +355,12 @@ fn print_result(
         find_program_name(),
         quote_file_name(&path.to_string_lossy())
     );
-    let page = folder.join(results_folder::TIMELINE).display().to_string();
+    let page = folder.join(results_folder::TIMELINE);
+    let page = if page.exists() {
+        page.display().to_string()
+    } else {
+        "none".to_owned()
+    };
     let out = session.choose_output_stream();
     out.write_all(details.as_bytes())?;
 
@@ -349,7 +399,7 @@ fn search_with_progress(
 
     let environment = Environment {
         runner: session.runner,
-        read: &|text| read_variant(protocols, &scenario.name, files, text).ok(),
+        read: &|text| read_variant(protocols, scenario, files, text).ok(),
         threads: args
             .threads
             .map_or_else(count_available_threads, usize::from),
@@ -389,7 +439,7 @@ fn search_with_progress(
 
 fn read_variant(
     protocols: &[ProtocolSpec],
-    name: &str,
+    original: &Scenario,
     files: &ReferencedFiles,
     text: &str,
 ) -> Result<Scenario, Diagnostics> {
@@ -402,11 +452,14 @@ fn read_variant(
 
     let source = Source {
         path: SCENARIO,
-        name: name.to_owned(),
+        name: original.name.clone(),
         text: text.as_bytes(),
     };
 
-    Reader::new(protocols).opener(&open).read(source)
+    // The limit holds for the whole command, even if an edit has removed it from the text.
+    let mut variant = Reader::new(protocols).opener(&open).read(source)?;
+    variant.limits.memory_bytes = original.limits.memory_bytes;
+    Ok(variant)
 }
 
 /// Copies the files that `text` refers to, such as a latency matrix. Returns the text with the

@@ -528,3 +528,47 @@ fn kinds_of_failure_with_one_message_look_different() {
     );
     std::fs::remove_dir_all(folder).unwrap();
 }
+
+#[test]
+fn results_are_saved_before_the_timeline_is_recorded() {
+    for args in [&["run", "--timeline"][..], &["replay"]] {
+        let folder = create_test_folder("saved-first");
+        let interrupt = Interrupt::default();
+        let runner = |scenario: &Scenario, seed, watcher: &mut dyn Watcher| {
+            if watcher.needs_details() && folder.join("calm/0x0/results.json").exists() {
+                interrupt.stop_tasks();
+            }
+            registry::run(scenario, seed, watcher)
+        };
+
+        let (code, text) = execute_command_in_folder(&folder, &runner, &interrupt, args);
+        assert_eq!(code, ExitCode::Interrupted);
+        assert!(text.contains("interrupted before the timeline"), "{text}");
+        std::fs::remove_dir_all(folder).unwrap();
+    }
+}
+
+#[test]
+fn shrink_runs_and_records_little_after_its_time_limit() {
+    let folder = create_test_folder("shrink-late");
+    let runs = AtomicU64::new(0);
+    let recorded_events = AtomicU64::new(0);
+    let runner = |scenario: &Scenario, seed, watcher: &mut dyn Watcher| {
+        let outcome = registry::run(scenario, seed, watcher);
+        if watcher.needs_details() {
+            recorded_events.fetch_add(outcome.counters.events, Ordering::Relaxed);
+        } else {
+            runs.fetch_add(1, Ordering::Relaxed);
+        }
+        outcome
+    };
+
+    let command = "atropos shrink zookeeper-failover/unfenced-pause --seed 1 --for 1ns --out";
+    let words: Vec<&str> = command.split(' ').chain(folder.to_str()).collect();
+    let (_, text) = execute_command_line(&words, &[], &runner, &Interrupt::default()).unwrap();
+
+    assert_eq!(runs.into_inner(), 4);
+    assert_eq!(recorded_events.into_inner(), 5_001);
+    assert!(text.contains("no time was left to record"), "{text}");
+    std::fs::remove_dir_all(folder).unwrap();
+}

@@ -23,7 +23,7 @@ use crate::base::{Digest, ForkedSeed, Latency, Seed, SimDuration, SimTime};
 use crate::engine::{InjectionLog, ModelRun};
 use crate::run::{Cause, CheckResult, FaultOccurrence, Outcome, Watcher};
 use crate::scenario::Scenario;
-use crate::sweep::{Interrupt, in_order_with_window, run_guarded};
+use crate::sweep::{Interrupt, has_exhausted_memory, in_order_with_window, run_guarded};
 
 /// A draft and a seed with which the draft fails.
 #[derive(Clone, Debug)]
@@ -271,7 +271,7 @@ impl<'a> Search<'a> {
 
         let seed = outcome.forked_seed();
         search.has_control =
-            !scenario.bugs.is_empty() && search.passes_without_bugs(scenario, &seed, u64::MAX);
+            !scenario.bugs.is_empty() && search.passes_without_bugs(scenario, &seed);
         search.exceeds_disk_limit = search.damages_too_many_disks(scenario, &seed);
 
         Some(search)
@@ -285,11 +285,14 @@ impl<'a> Search<'a> {
         seed: &ForkedSeed,
         max_events: u64,
     ) -> Option<Outcome> {
+        if self.is_past_time_limit() {
+            return None;
+        }
+
         let runner = self.environment.runner;
         let scenario = scenario.with_forks(seed);
         let mut limit = RunLimit {
             events_left: max_events,
-            steps: 0,
             is_late: &|| self.is_past_time_limit(),
         };
 
@@ -320,13 +323,14 @@ impl<'a> Search<'a> {
             .unwrap_or_default()
     }
 
-    fn passes_without_bugs(&self, scenario: &Scenario, seed: &ForkedSeed, max_events: u64) -> bool {
+    /// The control runs to its end, because it can fail much later than the run with the bugs.
+    fn passes_without_bugs(&self, scenario: &Scenario, seed: &ForkedSeed) -> bool {
         let correct = Scenario {
             bugs: Vec::new(),
             ..scenario.clone()
         };
-        self.run(&correct, seed, max_events)
-            .is_some_and(|outcome| outcome.violation().is_none())
+        self.run(&correct, seed, u64::MAX)
+            .is_some_and(|outcome| outcome.violation().is_none() && !has_exhausted_memory(&outcome))
     }
 
     /// Returns the case if `draft` fails with `seed` for the original reason, whatever its cost.
@@ -388,7 +392,7 @@ impl<'a> Search<'a> {
 
             if let Some(case) = Case::new(draft, scenario, &outcome)
                 && accepts(&case)
-                && self.has_original_cause(scenario, seed, max_events)
+                && self.has_original_cause(scenario, seed)
             {
                 trial.found = Some(case);
                 break;
@@ -400,13 +404,13 @@ impl<'a> Search<'a> {
 
     /// Returns false if the edits may have caused the failure: the variant damages too many disks,
     /// or it also fails without its planted bugs.
-    fn has_original_cause(&self, scenario: &Scenario, seed: &ForkedSeed, max_events: u64) -> bool {
+    fn has_original_cause(&self, scenario: &Scenario, seed: &ForkedSeed) -> bool {
         if !self.exceeds_disk_limit && self.damages_too_many_disks(scenario, seed) {
             return false;
         }
 
         // A run that ended at the time limit proves nothing.
-        (!self.has_control || self.passes_without_bugs(scenario, seed, max_events))
+        (!self.has_control || self.passes_without_bugs(scenario, seed))
             && !self.is_past_time_limit()
     }
 
@@ -845,15 +849,15 @@ pub(super) fn has_explicit_faults(draft: &Draft) -> bool {
 
 struct RunLimit<'a> {
     events_left: u64,
-    /// Counts the events, and the steps of checks.
-    steps: u64,
     is_late: &'a dyn Fn() -> bool,
 }
 
 impl Watcher for RunLimit<'_> {
     fn on_event(&mut self, _: Digest) -> bool {
+        const EVENTS_PER_TIME_CHECK: u64 = 64;
+
         self.events_left = self.events_left.saturating_sub(1);
-        self.on_check_step()
+        !self.events_left.is_multiple_of(EVENTS_PER_TIME_CHECK) || self.on_check_step()
     }
 
     fn describe_reached_limit(&self) -> Option<String> {
@@ -862,10 +866,7 @@ impl Watcher for RunLimit<'_> {
 
     /// The history of a run that ended at the limit needs no check.
     fn on_check_step(&mut self) -> bool {
-        const STEPS_PER_TIME_CHECK: u64 = 64;
-
-        self.steps += 1;
-        if self.steps.is_multiple_of(STEPS_PER_TIME_CHECK) && (self.is_late)() {
+        if (self.is_late)() {
             self.events_left = 0;
         }
 

@@ -369,3 +369,18 @@ fn rare_failure_loses_its_faults_and_single_operations() {
         "{report:#}"
     );
 }
+
+/// The search lowers `max_queue`, until a correct balancer would exceed it later in the run.
+#[test]
+fn shrunk_scenario_has_no_violation_without_its_bug() {
+    let folder = Folder::new("shrink-control");
+    let failure = "deep/sharded --set bugs=['sharded/stale-metrics'] --seed 0x3b20bc5";
+    folder
+        .atropos(&format!("shrink {failure} --effort 1"))
+        .with(0);
+
+    let shrunk = "results/deep/sharded/shrunk-0x3b20bc5/scenario.toml";
+    let control = folder.atropos(&format!("run {shrunk} --set bugs=[] --json"));
+    let results: Value = serde_json::from_str(&control.out).unwrap();
+    assert_ne!(results["verdict"], "invalid", "{}", folder.read(shrunk));
+}
