@@ -23,6 +23,7 @@ mod latency;
 mod link_load;
 pub(crate) mod long_text;
 mod numbering;
+mod plural;
 mod prefetch;
 #[cfg(test)]
 mod properties;
@@ -46,6 +47,7 @@ pub use latency::{Latency, LatencySamples};
 pub use link_load::LinkLoad;
 pub(crate) use link_load::PACKET_BYTES;
 pub(crate) use numbering::{GroupNames, name_nodes_of_group, name_nodes_of_role};
+pub(crate) use plural::pluralize;
 pub(crate) use prefetch::prefetch_memory;
 #[cfg(test)]
 pub(crate) use properties::check_property;

@@ -16,6 +16,7 @@ use super::check_transactions::{
 use super::check_workloads::check_workload_file;
 use super::history_file::{HistoryFile, suggest_initial_value, suggest_models};
 use super::{CommandContext, CommandError, ExitCode, Result, results_folder};
+use crate::base::pluralize;
 use crate::check::transactions::TransactionModel;
 use crate::check::workloads::{WorkloadAlias, WorkloadModel};
 use crate::check::{
@@ -25,7 +26,6 @@ use crate::check::{
 use crate::history::{History, HistoryError, HistoryOperation, KeyDetection, ReaderConfig, Value};
 use crate::report::FileBatch;
 use crate::report::history_check::HistoryCheckResults;
-use crate::report::summary_line::pluralize;
 use crate::sweep::{
     self, CheckLimits, Interrupt, RequestedConsistency, Stopwatch, read_peak_memory,
 };

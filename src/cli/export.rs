@@ -12,7 +12,7 @@ use super::exit_code::format_name_suggestion;
 use super::history_file::HistoryFile;
 use super::output::format_command_line_option;
 use super::{CommandContext, CommandError, Result};
-use crate::base::HashTable;
+use crate::base::{HashTable, pluralize};
 use crate::history::{
     Event, Format, Function, History, KeyDetection, Kind, Value, find_similar_name,
     suggest_valid_names, write_edn_for_checkers, write_elle_json, write_jsonl,
@@ -83,7 +83,8 @@ pub(super) fn export_history(args: &ExportArguments, session: &mut CommandContex
 
         writeln!(
             session.out,
-            "{shown} is written: {events} events of {file} as {}{count}",
+            "{shown} is written: {} of {file} as {}{count}",
+            pluralize(events, "event", "events"),
             args.to
         )?;
     }

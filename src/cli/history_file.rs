@@ -11,7 +11,7 @@ use super::check_transactions::{guess_transaction_model, has_registers};
 use super::line_blocks::{BLOCK_BYTES, ParallelReader};
 use super::output::quote_for_shell;
 use super::{CommandError, Result};
-use crate::base::{SimDuration, decode_text};
+use crate::base::{SimDuration, decode_text, pluralize};
 use crate::check::workloads::WorkloadModel;
 use crate::check::{ModelName, ReportedOperation, Specification};
 use crate::history::{
@@ -19,7 +19,6 @@ use crate::history::{
     KeyDetection, Kind, ReaderConfig, is_polysi_text, read_history_with_config, read_polysi,
     shorten_text, suggest_valid_names,
 };
-use crate::report::summary_line::pluralize;
 
 const MAX_MESSAGE_LENGTH: usize = 1000;
 const MAX_LISTED_PROCESSES: usize = 3;

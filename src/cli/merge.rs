@@ -11,6 +11,7 @@ use super::sweep::{
     ScenarioSweep, ShardFile, ShardHeader, StopReason, SweepPlan, SweepScenario, SweepTable,
 };
 use super::{CommandContext, CommandError, ExitCode, Result, results_folder, scenario_file};
+use crate::base::pluralize;
 use crate::report::palette::{WARNING, style_text};
 use crate::sweep::Record;
 
@@ -60,8 +61,8 @@ pub(super) fn merge_shards(args: &MergeArguments, session: &mut CommandContext) 
             Err(CommandError::Interrupted) if merged > 0 => {
                 let _ = writeln!(
                     session.err,
-                    "interrupted after {merged} of {} scenarios",
-                    sweeps.len()
+                    "interrupted after {merged} of {}",
+                    pluralize(sweeps.len(), "scenario", "scenarios")
                 );
                 session.exit_code = ExitCode::Interrupted;
                 break;
@@ -233,9 +234,9 @@ fn describe_missing_shards(shards: &[ShardFile]) -> String {
             Some(shard) if shard.has_all_seeds() => continue,
             Some(shard) => {
                 let progress = format!(
-                    "{} of {} seeds",
+                    "{} of {}",
                     shard.records.len(),
-                    shard.expected_records
+                    pluralize(shard.expected_records, "seed", "seeds")
                 );
                 format!("missing  shard {index}/{of}: interrupted after {progress}")
             }

@@ -9,6 +9,7 @@ use serde::Serialize;
 
 use super::sweep::create_progress_bar;
 use super::{CommandContext, Result};
+use crate::base::pluralize;
 use crate::placement::{
     PlacementExperiment, PlacementMethod, PlacementSettings, ReplicaCounts, Trial, measure_trials,
 };
@@ -126,7 +127,9 @@ impl PlacementArguments {
         let replicas = self.replicas;
         if servers <= replicas {
             let problem = format!(
-                "{servers} servers cannot store {replicas} replicas after one server has left"
+                "{} cannot store {} after one server has left",
+                pluralize(servers, "server", "servers"),
+                pluralize(replicas, "replica", "replicas")
             );
             return Err(format!("{problem}: set `--servers` to {} or more", replicas + 1).into());
         }

@@ -14,7 +14,7 @@ use super::execution::FinishedRun;
 use super::run_options::{SeedRange, Shard};
 use super::scenario_file::relocate_programs;
 use super::sweep::SweepScenario;
-use crate::base::ForkedSeed;
+use crate::base::{ForkedSeed, pluralize};
 use crate::history::write_jsonl;
 use crate::report::{
     self, FileBatch, FileError, RunResults, lock_folder, write_operations_with_shards,
@@ -171,8 +171,8 @@ pub(super) fn publish_results(
         ))
     } else if !lost.is_empty() {
         Some(format!(
-            "replaced the results of {} seeds",
-            lost.join(" and ")
+            "replaced the results of {}",
+            pluralize(lost.join(" and "), "seed", "seeds")
         ))
     } else {
         None

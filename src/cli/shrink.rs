@@ -17,7 +17,7 @@ use super::scenario_file::{self, ReferencedFiles};
 use super::warnings::{add_new_mistakes, report_mistakes};
 use super::{CommandContext, CommandError, ExitCode, Result, results_folder};
 use crate::base::keys::quote_for_toml;
-use crate::base::{Digest, ForkedSeed, SimTime};
+use crate::base::{Digest, ForkedSeed, SimTime, pluralize};
 use crate::report::palette::{FAINT, style_text};
 use crate::report::{FileBatch, convert_warning_to_json};
 use crate::run::{Outcome, TraceLine, Watcher};
@@ -412,7 +412,10 @@ fn search_with_progress(
         report_progress: &|progress| match progress {
             Progress::Searching { runs, work, size } => {
                 bar.set_position(work);
-                bar.set_message(format!("{runs} runs; smallest: {size}"));
+                bar.set_message(format!(
+                    "{}; smallest: {size}",
+                    pluralize(runs, "run", "runs")
+                ));
             }
             Progress::Measuring => bar.set_message("trying other seeds for the report"),
             Progress::Restarting { max_work } => bar.set_length(max_work),

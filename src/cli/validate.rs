@@ -4,9 +4,9 @@ use clap::Args;
 
 use super::warnings::{add_new_mistakes, fail_at_errors, format_warning};
 use super::{CommandContext, CommandError, ExitCode, Result, scenario_file};
+use crate::base::pluralize;
 use crate::report::Json;
 use crate::report::palette::{GOOD, style_text};
-use crate::report::summary_line::pluralize;
 use crate::run::ProtocolMistake;
 use crate::scenario::{LocatedError, Scenario};
 

@@ -6,6 +6,7 @@ use super::{
     Comparison, ContestantResults, LATENCY_STATISTICS, LoadTestResult, MEASURES, MeasureId,
     list_available_measures,
 };
+use crate::base::pluralize;
 use crate::history::shorten_text;
 use crate::monitor::ProtocolEvents;
 use crate::report::accounts::prefix_lower_bound;
@@ -16,7 +17,6 @@ use crate::report::charts::{
 };
 use crate::report::figures::{NOT_REPORTED, repeats_account};
 use crate::report::palette::{HEADING, escape_for_terminal, style_text};
-use crate::report::summary_line::pluralize;
 use crate::report::{Table, format_counter_name};
 
 #[doc(hidden)]
@@ -291,7 +291,10 @@ fn describe_skipped_faults(comparison: &Comparison) -> Vec<String> {
     let line = |contestant: &ContestantResults| {
         let name = shorten_text(&contestant.name);
         let count = contestant.runs_with_skipped_faults;
-        format!("{name}: {count} of {runs} runs skipped a fault that had no matching target")
+        format!(
+            "{name}: {count} of {} skipped a fault that had no matching target",
+            pluralize(runs, "run", "runs")
+        )
     };
 
     comparison
@@ -494,9 +497,10 @@ pub fn create_html_page(comparison: &Comparison, pictures: &[ComparisonChart]) -
     let lead = format!(
         "{description}\n\
          \n\
-         {count} seeds. Each run lasts {duration}, and its first {warmup} are ignored. With the \
+         {}. Each run lasts {duration}, and its first {warmup} are ignored. With the \
          same seed, all contestants get the same operations, delays, losses and faults, so \
-         results are compared seed by seed."
+         results are compared seed by seed.",
+        pluralize(count, "seed", "seeds")
     );
 
     let mut sections = String::new();

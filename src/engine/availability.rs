@@ -1,6 +1,6 @@
 //! Checks whether available nodes form the quorums that operations need.
 
-use crate::base::{Address, ClientId, LinkId, NodeId, SimDuration};
+use crate::base::{Address, ClientId, LinkId, NodeId, SimDuration, pluralize};
 use crate::history::Value;
 use crate::network::Partitions;
 use crate::process::{MAX_NAMED, Quorum, format_node_list};
@@ -209,7 +209,10 @@ impl dyn ClusterView + '_ {
 
         let mut lines: Vec<String> = nodes.iter().map(describe).collect();
         if omitted > 0 {
-            lines.push(format!("and {omitted} more nodes"));
+            lines.push(format!(
+                "and {}",
+                pluralize(omitted, "more node", "more nodes")
+            ));
         }
         lines
     }

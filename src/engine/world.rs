@@ -17,7 +17,7 @@ use super::timers::PoppedTimer;
 use crate::base::keys::Moment;
 use crate::base::{
     ClientId, Digest, Draw, Fork, JournalId, LinkId, NodeId, Probability, RandomStreamId, Seed,
-    SimDuration, SimTime, cold_path, prefetch_memory,
+    SimDuration, SimTime, cold_path, pluralize, prefetch_memory,
 };
 use crate::clocks::ClockConfig;
 use crate::faults::{Action, Fault, FaultTrigger, Healing, NodeChange};
@@ -1048,7 +1048,10 @@ fn check_world_config<P: Process>(config: &WorldConfig<P>) {
     let count = config.nodes;
     let check_nodes = |place: &str, nodes: &[NodeId]| {
         if let Some(unknown) = nodes.iter().find(|node| node.0 >= count) {
-            panic!("{place} names {unknown}, but the cluster has {count} nodes, from n0");
+            panic!(
+                "{place} names {unknown}, but the cluster has {}, from n0",
+                pluralize(count, "node", "nodes")
+            );
         }
     };
 

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::base::SimTime;
+use crate::base::{SimTime, pluralize};
 
 /// Later lines are only counted.
 const MAX_BYTES: usize = 16 << 20;
@@ -31,8 +31,9 @@ impl NodeLog {
             0 if self.text.is_empty() => None,
             0 => Some(self.text.clone()),
             omitted => Some(format!(
-                "{}{omitted} more lines exceed the limit of {} MiB\n",
+                "{}{} the limit of {} MiB\n",
                 self.text,
+                pluralize(omitted, "more line exceeds", "more lines exceed"),
                 MAX_BYTES >> 20
             )),
         }

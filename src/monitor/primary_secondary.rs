@@ -11,7 +11,7 @@ use super::{
     Observations, ProtocolEvents, Violations, ensure,
 };
 use crate::base::keys::CheckSpec;
-use crate::base::{NodeId, SimDuration, SimTime};
+use crate::base::{NodeId, SimDuration, SimTime, pluralize};
 use crate::concat_slices;
 
 /// The observations of replicas and supervisors that [`PrimarySecondaryMonitors`] checks.
@@ -403,8 +403,9 @@ impl InSyncReplicaCompleteness {
         let holders = (0..).map(NodeId).zip(logs).filter(is_holder).count();
         ensure(holders >= required as usize, || {
             let message = format!(
-                "{primary} acknowledges index {index} on {holders} replicas, but {required} are \
-                 required"
+                "{primary} acknowledges index {index} on {}, but {required} are \
+                 required",
+                pluralize(holders, "replica", "replicas")
             );
             Evidence::new("too-few-replicas", message)
                 .with_nodes([primary])

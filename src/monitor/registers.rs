@@ -9,7 +9,7 @@ use super::{
     ensure,
 };
 use crate::base::keys::CheckSpec;
-use crate::base::{HashTable, NodeId, SimTime};
+use crate::base::{HashTable, NodeId, SimTime, pluralize};
 
 /// An incarnation lasts from the start of a node to its next crash.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -239,7 +239,10 @@ impl RegisterMonitors {
             .count();
 
         ensure(tag == Tag::NONE || count >= self.write_quorum, || {
-            let holders = format!("{count} of {} required nodes", self.write_quorum);
+            let holders = format!(
+                "{count} of {}",
+                pluralize(self.write_quorum, "required node", "required nodes")
+            );
             let message = format!(
                 "a client read or wrote tag {tag:?} of key {key}, but only {holders} hold it"
             );

@@ -3,7 +3,7 @@
 use super::log::{Invariant, ObservedEvent};
 use super::{Evidence, LogEvent, Observations};
 use crate::base::keys::CheckSpec;
-use crate::base::{NodeId, PushInPlace, SimTime};
+use crate::base::{NodeId, PushInPlace, SimTime, pluralize};
 
 #[derive(Clone, Default, Debug)]
 pub(super) struct StateMachineSafety {
@@ -279,7 +279,8 @@ impl ReplicaConvergence {
             if last < required {
                 let expected = format!("{first} had applied {required} at {since}");
                 return Err(format!(
-                    "{node} has applied only {last} entries, but {expected}"
+                    "{node} has applied only {}, but {expected}",
+                    pluralize(last, "entry", "entries")
                 ));
             }
 
@@ -289,7 +290,8 @@ impl ReplicaConvergence {
                 .zip(furthest.find_state_after_entry(both));
             if states.is_some_and(|(one, other)| one != other) {
                 return Err(format!(
-                    "after {both} entries, the states of {node} and {first} differ"
+                    "after {}, the states of {node} and {first} differ",
+                    pluralize(both, "entry", "entries")
                 ));
             }
         }
@@ -366,7 +368,7 @@ mod tests {
             Ok(())
         );
 
-        let behind = "n1 has applied only 1 entries, but n2 had applied 2 at 0.000000010s";
+        let behind = "n1 has applied only 1 entry, but n2 had applied 2 at 0.000000010s";
         assert_eq!(
             check_convergence_of_replicas([&[1, 2, 11], &[3], &[2, 3]], &[0, 1, 2]),
             Err(behind.to_owned())

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::links::{Arrival, Delivery, Loss, draws};
-use crate::base::{LinkId, NodeId, Probability, SimDuration, SimTime, SkipAhead};
+use crate::base::{LinkId, NodeId, Probability, SimDuration, SimTime, SkipAhead, pluralize};
 
 /// The effect of a link fault.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -43,7 +43,9 @@ impl fmt::Display for LinkEffect {
             LinkEffect::Duplicate(chance) => write!(f, "duplicate {}", chance.as_f64()),
             LinkEffect::Corrupt(chance) => write!(f, "corrupt {}", chance.as_f64()),
             LinkEffect::Reorder(chance, by) => write!(f, "reorder {} by {by}", chance.as_f64()),
-            LinkEffect::Narrow(bandwidth) => write!(f, "{bandwidth} bytes per second"),
+            LinkEffect::Narrow(bandwidth) => {
+                write!(f, "{} per second", pluralize(bandwidth, "byte", "bytes"))
+            }
         }
     }
 }

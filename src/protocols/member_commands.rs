@@ -112,6 +112,9 @@ pub(super) fn check_member_command(
                 format_node_range(members)
             )
         }
+        ("add" | "add-learner", []) | ("replace", [] | [_]) if command.nodes == 1 => {
+            format!("the only node is already a {role}; raise `nodes`, and set `{members_key}`")
+        }
         ("add" | "add-learner", []) | ("replace", [] | [_]) if members == command.nodes => {
             format!(
                 "all {members} nodes are already {role}s; set `{members_key}` to keep some nodes \

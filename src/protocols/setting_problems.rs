@@ -1,7 +1,7 @@
 //! Validates settings that several protocols share.
 
-use crate::base::SimDuration;
 use crate::base::keys::{KeyProblem, Settings, format_exact_duration};
+use crate::base::{SimDuration, pluralize};
 use crate::replication::{PaxosPhase, QuorumSystem};
 
 pub(super) fn check_node_count(nodes: u32, max: u32) -> Option<KeyProblem> {
@@ -15,7 +15,12 @@ pub(super) fn check_node_count_of_role(
     count: u32,
     nodes: u32,
 ) -> Option<KeyProblem> {
-    let message = || format!("{nodes} nodes cannot have {count} {role}");
+    let message = || {
+        format!(
+            "{} cannot have {count} {role}",
+            pluralize(nodes, "node", "nodes")
+        )
+    };
     (count > nodes).then(|| KeyProblem::new(role, message()).conflicting_with("nodes"))
 }
 
@@ -108,7 +113,10 @@ pub(super) fn check_quorum_grid(
             .count(key)
             .is_some_and(|written| written != size as u64)
         {
-            let row_or_column = format!("a complete row or column of {size} nodes");
+            let row_or_column = format!(
+                "a complete row or column of {}",
+                pluralize(size, "node", "nodes")
+            );
             let message = format!("in this grid, a quorum of this phase is {row_or_column}");
             problems.push(KeyProblem::new(key, message).conflicting_with("grid_rows"));
         }

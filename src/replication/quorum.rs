@@ -1,8 +1,8 @@
 //! Majorities, and the quorum systems of Paxos.
 
 use super::NodeSet;
-use crate::base::NodeId;
 use crate::base::keys::Settings;
+use crate::base::{NodeId, pluralize};
 
 /// Returns the smallest number that is more than half of `nodes`.
 pub const fn majority_size(nodes: usize) -> usize {
@@ -147,14 +147,20 @@ impl QuorumSystem {
 
         Some(match self {
             QuorumSystem::Sizes { .. } if one.min(two) == 0 || one.max(two) > count => {
-                format!("quorums of {one} and {two} are impossible with {count} members")
+                format!(
+                    "quorums of {one} and {two} are impossible with {}",
+                    pluralize(count, "member", "members")
+                )
             }
             QuorumSystem::Sizes { .. } if one + two <= count => {
                 let rule = format!("their sum must exceed {count}");
                 format!("quorums of {one} and {two} members do not always intersect: {rule}")
             }
             QuorumSystem::Grid { rows } if rows == 0 || !count.is_multiple_of(rows as usize) => {
-                format!("{count} members cannot be arranged in {rows} rows of equal length")
+                format!(
+                    "{} cannot be arranged in {rows} rows of equal length",
+                    pluralize(count, "member", "members")
+                )
             }
             _ => return None,
         })

@@ -10,8 +10,7 @@ use super::figures::FigureField::{
 use super::figures::FigureGroup::{self, Losses, Outages};
 use super::figures::{FigureUnit, NOT_REPORTED, RunFigures};
 use super::palette::{HEADING, style_text};
-use super::summary_line::pluralize;
-use crate::base::SimDuration;
+use crate::base::{SimDuration, pluralize};
 
 /// Clients asked for only reads, or only writes.
 pub(super) const NONE_REQUESTED: &str = "none requested";
@@ -132,8 +131,12 @@ pub(super) fn describe_lost_writes(figures: &RunFigures) -> Option<String> {
         figures.get(Losses, Lost)?,
     );
     Some(format!(
-        "{lost} of {} acknowledged writes lost",
-        figures.get(Losses, Acknowledged)?
+        "{lost} of {} lost",
+        pluralize(
+            figures.get(Losses, Acknowledged)?,
+            "acknowledged write",
+            "acknowledged writes"
+        )
     ))
 }
 

@@ -14,9 +14,8 @@ use super::figures::{
     CounterCombination, FIGURES, Figure, FigureUnit, NOT_REPORTED, OptionalFigure, RunFigures,
     nest_figures, repeats_account,
 };
-use super::summary_line::pluralize;
 use super::{Json, Table, ValueHistogram, format_counter_name};
-use crate::base::ForkedSeed;
+use crate::base::{ForkedSeed, pluralize};
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct FigureStatistics {
@@ -321,7 +320,10 @@ impl FigureStatistics {
         if known == self.runs {
             title.to_owned()
         } else {
-            format!("{title} ({known} of {} runs)", self.runs)
+            format!(
+                "{title} ({known} of {})",
+                pluralize(self.runs, "run", "runs")
+            )
         }
     }
 
@@ -372,7 +374,8 @@ impl FigureStatistics {
         );
 
         Some(format!(
-            "{total} of {acknowledged} acknowledged writes lost, in {runs}"
+            "{total} of {} lost, in {runs}",
+            pluralize(acknowledged, "acknowledged write", "acknowledged writes")
         ))
     }
 

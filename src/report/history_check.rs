@@ -5,10 +5,10 @@
 use super::Json;
 use super::palette::{BAD, HEADING, WARNING, style_text};
 use super::summary_line::{
-    pluralize, summarize_durability, summarize_history, summarize_level_result,
-    summarize_staleness, summarize_strongest_levels,
+    summarize_durability, summarize_history, summarize_level_result, summarize_staleness,
+    summarize_strongest_levels,
 };
-use crate::base::SimDuration;
+use crate::base::{SimDuration, pluralize};
 use crate::check::{
     CheckInput, ConsistencyReport, Durability, Level, LevelResult, Quantiles, ReadEvidence, Report,
     ReportedOperation, Staleness, Verdict,
@@ -592,14 +592,15 @@ const DURABILITY_GROUPS: [DurabilityCategory; 8] = [
 
 fn explain_durability(found: &Durability) -> String {
     let mut text = format!(
-        "durability: {}: {} writes acknowledged",
-        found.verdict, found.acknowledged
+        "durability: {}: {} acknowledged",
+        found.verdict,
+        pluralize(found.acknowledged, "write", "writes")
     );
     if found.verdict == Verdict::Invalid {
         text += &format!(
-            "; at least {} lost, at least {} dirty reads",
+            "; at least {} lost, at least {}",
             found.lost.len(),
-            found.dirty.len()
+            pluralize(found.dirty.len(), "dirty read", "dirty reads")
         );
     }
 

@@ -3,7 +3,7 @@
 use super::Json;
 use super::history_check::convert_value_to_json;
 use super::palette::{BAD, HEADING, WARNING, style_text};
-use super::summary_line::pluralize;
+use crate::base::pluralize;
 use crate::check::transactions::{
     Anomaly, AnomalyType, Certainty, Dependency, IsolationCheck, IsolationLevel, IsolationReport,
     IsolationResult, ReportedTransaction, TransactionModel,
@@ -184,8 +184,9 @@ impl IsolationCheckResults<'_> {
         if all.any(|one| one == Certainty::BudgetExhausted) {
             let steps = self.report.search_steps;
             notes.push(format!(
-                "the searches for an order of versions stopped after {steps} steps; \
-                 --search-steps sets the limit of each"
+                "the searches for an order of versions stopped after {}; \
+                 --search-steps sets the limit of each",
+                pluralize(steps, "step", "steps")
             ));
         }
 

@@ -2,6 +2,7 @@
 
 use super::palette::escape_for_terminal;
 use super::{Json, Table};
+use crate::base::pluralize;
 use crate::history::OutcomeCounts;
 use crate::run::{Cause, Outcome, ProgramReport};
 use crate::workload::RequestCounts;
@@ -108,7 +109,10 @@ fn format_remarks(report: &ProgramReport, operations: OutcomeCounts) -> String {
     if without_id > 0 {
         row(
             "ignored",
-            format!("{without_id} responses without `in_reply_to`"),
+            format!(
+                "{} without `in_reply_to`",
+                pluralize(without_id, "response", "responses")
+            ),
         );
     }
 

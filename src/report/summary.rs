@@ -6,11 +6,10 @@ use super::accounts::format_accounts;
 use super::figures::{NOT_REPORTED, OptionalFigure, RunFigures, repeats_account};
 use super::palette::{BAD, FAINT, HEADING, choose_verdict_style, escape_for_terminal, style_text};
 use super::program::format_program_figures;
-use super::summary_line::pluralize;
 use super::timeline::draw_timeline;
 use super::{LatencySummary, RequiredEventResult, RunResults, Table, format_counter_name};
-use crate::base::SimDuration;
 use crate::base::long_text::shorten_message;
+use crate::base::{SimDuration, pluralize};
 use crate::check::{Measure, Outage, Verdict};
 use crate::history::{Completion, HistoryOperation, OutcomeCounts};
 use crate::monitor::Election;
@@ -119,7 +118,10 @@ fn format_run_figures(outcome: &Outcome, results: &RunResults, figures: &RunFigu
         .map_or(String::new(), |seconds| format!(" (took {seconds:.2} s)"));
     row(
         "run",
-        format!("{events} events in {sim_seconds:.3} simulated seconds{wall}, digest {digest}"),
+        format!(
+            "{} in {sim_seconds:.3} simulated seconds{wall}, digest {digest}",
+            pluralize(events, "event", "events")
+        ),
     );
 
     text
@@ -163,7 +165,10 @@ pub(crate) fn summarize_panicked_run(
     let RunResults { events, digest, .. } = results;
     format_run_heading(scenario, outcome, results)
         + &format!("\n{}", format_checks(outcome, verbose))
-        + &format!("\nThe run ended in a panic after {events} events, digest {digest}.\n")
+        + &format!(
+            "\nThe run ended in a panic after {}, digest {digest}.\n",
+            pluralize(events, "event", "events")
+        )
         + "The history and the counters of this run are lost.\n"
 }
 
@@ -186,7 +191,7 @@ pub fn format_failed_checks(outcome: &Outcome) -> String {
 
 fn format_run_heading(scenario: &Scenario, outcome: &Outcome, results: &RunResults) -> String {
     let RunResults { protocol, seed, .. } = results;
-    let nodes = pluralize(scenario.nodes.into(), "node", "nodes");
+    let nodes = pluralize(scenario.nodes, "node", "nodes");
     let name = style_text(HEADING, escape_for_terminal(&results.scenario));
     let mut text = format!("{name}: {protocol}, {nodes}, seed {seed}\n");
     text.extend(
@@ -354,8 +359,9 @@ fn describe_write_losses(found: &WriteLosses) -> String {
     let others = describe_other_anomalies(found);
 
     format!(
-        "at least {lost} of {acknowledged} acknowledged writes lost, dirty reads at least \
-         {dirty_reads}; {others}"
+        "at least {lost} of {} lost, dirty reads at least \
+         {dirty_reads}; {others}",
+        pluralize(acknowledged, "acknowledged write", "acknowledged writes")
     )
 }
 
@@ -374,7 +380,11 @@ fn describe_other_anomalies(found: &WriteLosses) -> String {
 }
 
 fn describe_read_staleness(found: &ReadStaleness) -> String {
-    let mut text = format!("{} of {} reads stale", found.stale, found.reads);
+    let mut text = format!(
+        "{} of {} stale",
+        found.stale,
+        pluralize(found.reads, "read", "reads")
+    );
     if found.stale > 0 {
         let time = found
             .time_behind

@@ -321,7 +321,7 @@ fn format_inconclusive_result(note: Option<&str>) -> String {
 }
 
 pub fn pluralize(count: u64, one: &str, many: &str) -> String {
-    format!("{count} {}", if count == 1 { one } else { many })
+    crate::base::pluralize(count, one, many)
 }
 
 fn shorten_reason(text: &str) -> String {

@@ -3,7 +3,7 @@
 use super::Json;
 use super::history_check::convert_value_to_json;
 use super::palette::{BAD, HEADING, WARNING, style_text};
-use super::summary_line::pluralize;
+use crate::base::pluralize;
 use crate::check::workloads::{
     STABLE_LATENCY_QUANTILES, WorkloadAnomaly, WorkloadModel, WorkloadReport, WorkloadViolation,
 };

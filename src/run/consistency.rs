@@ -7,7 +7,7 @@ use super::cause::{Cause, classify_durability_violation, classify_level_violatio
 use super::losses::LossAccount;
 use super::outcome::{CheckResult, LINEARIZABILITY};
 use super::trace::Watcher;
-use crate::base::SimTime;
+use crate::base::{SimTime, pluralize};
 use crate::check::{
     Budget, CheckInput, ConsistencyPromise, Durability, Level, LevelResult, LevelViolation,
     LinearizableWritesCheck, PerObjectCheck, Progress, ReadEvidence, Report, ReportedOperation,
@@ -250,17 +250,21 @@ fn check_durability(
     let [lost, dirty] = exact.map_or(proven, |losses| [losses.lost, losses.dirty_reads]);
     let bound = if exact.is_some() { "" } else { "at least " };
     let mut detail = format!(
-        "of {} acknowledged writes {bound}{lost} lost; dirty reads {bound}{dirty}, reads of \
+        "of {} {bound}{lost} lost; dirty reads {bound}{dirty}, reads of \
          failed writes {}, reads without a matching write {}",
-        found.acknowledged,
+        pluralize(
+            found.acknowledged,
+            "acknowledged write",
+            "acknowledged writes"
+        ),
         found.failed_seen.len(),
         found.unexpected.len()
     );
 
     if proven[0] > lost {
         detail += &format!(
-            "; clients saw {} writes disappear, some of which survive on other nodes",
-            proven[0]
+            "; clients saw {} disappear, some of which survive on other nodes",
+            pluralize(proven[0], "write", "writes")
         );
     }
 

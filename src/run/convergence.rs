@@ -2,7 +2,7 @@
 
 use super::cause::Cause;
 use super::consistency::LevelVerdict;
-use crate::base::NodeId;
+use crate::base::{NodeId, pluralize};
 use crate::check::{ConsistencyPromise, Verdict};
 use crate::engine::ClusterView;
 use crate::history::Value;
@@ -63,7 +63,10 @@ impl Convergence {
         let more = if rest.is_empty() {
             String::new()
         } else {
-            format!(" (and {} more keys differ)", rest.len())
+            format!(
+                " (and {})",
+                pluralize(rest.len(), "more key differs", "more keys differ")
+            )
         };
         let difference = format!(
             "replicas differ in key {key}: {}{more}",

@@ -1,6 +1,6 @@
 //! Ends runs that exceed a limit, such as the number of events or the size of messages.
 
-use crate::base::{Address, SimTime};
+use crate::base::{Address, SimTime, pluralize};
 use crate::engine::EventQueue;
 use crate::history::{Event, Value};
 use crate::scenario::Limits;
@@ -136,16 +136,24 @@ impl RunLimitChecker {
 
         let at_once = events - self.instant.1;
         let (what, limit) = if events >= limits.events {
-            (format!("after {events} events"), "events")
+            (
+                format!("after {}", pluralize(events, "event", "events")),
+                "events",
+            )
         } else if at_once >= limits.events_at_once {
             let place = receiver.map_or(String::new(), |node| {
                 format!("; the next event is at {node}")
             });
-            let what =
-                format!("with {at_once} events at {next} and no progress in simulated time{place}");
+            let what = format!(
+                "with {} at {next} and no progress in simulated time{place}",
+                pluralize(at_once, "event", "events")
+            );
             (what, "events_at_once")
         } else if operations >= limits.operations {
-            (format!("after {operations} operations"), "operations")
+            (
+                format!("after {}", pluralize(operations, "operation", "operations")),
+                "operations",
+            )
         } else if pending as u64 <= self.max_pending {
             // Each simulated event starts at most one operation.
             let soonest = (limits.operations - operations).min(limits.events_at_once - at_once);

@@ -9,7 +9,7 @@ use super::{
     OutagePeriod, PartialOutages, ProgramReport, ProtocolMistake, ReachedState,
 };
 use crate::base::keys::CheckSpec;
-use crate::base::{Digest, Fork, ForkedSeed, Seed, SimDuration, SimTime};
+use crate::base::{Digest, Fork, ForkedSeed, Seed, SimDuration, SimTime, pluralize};
 use crate::check::transactions::Anomaly;
 use crate::check::{
     CheckInput, Durability, Measure, Outage, Report, SelectedModel, Staleness, Verdict,
@@ -405,7 +405,10 @@ impl<T> MeasurementResult<T> {
 }
 
 fn add_note_about_unexplained_reads(note: Option<String>, unexplained: u64) -> Option<String> {
-    let more = format!("{unexplained} more reads returned values that were never written");
+    let more = format!(
+        "{} returned values that were never written",
+        pluralize(unexplained, "more read", "more reads")
+    );
     let notes: Vec<String> = note
         .into_iter()
         .chain((unexplained > 0).then_some(more))
@@ -554,7 +557,7 @@ mod tests {
         );
         assert_eq!(
             lags.note.unwrap(),
-            "1 more reads returned values that were never written"
+            "1 more read returned values that were never written"
         );
     }
 
@@ -607,7 +610,7 @@ mod tests {
 
         let (losses, _) = measure_anomalies(&[("write", "1", "ok"), ("read", "7", "ok")]);
         let note =
-            "no later read covers the writes; 1 more reads returned values that were never written";
+            "no later read covers the writes; 1 more read returned values that were never written";
         assert_eq!(losses, MeasurementResult::without_value(note));
     }
 }

@@ -4,7 +4,7 @@ use super::consistency::expect_valid_history;
 use super::isolation::find_search_steps;
 use super::{Cause, CheckResult, Outcome};
 use crate::base::keys::CheckSpec;
-use crate::base::{NodeId, Probability, SimDuration};
+use crate::base::{NodeId, Probability, SimDuration, pluralize};
 use crate::check::workloads::{
     STABLE_LATENCY_QUANTILES, WorkloadAnomaly, WorkloadModel, WorkloadReport, WorkloadViolation,
     check_workload_within,
@@ -157,7 +157,10 @@ impl ProgramReport {
         let cause = match (&counts.example, self.clients.responses_without_id) {
             (Some(example), _) => example.clone(),
             (None, 0) => "no response came in time".to_owned(),
-            (None, count) => format!("{count} responses lack `in_reply_to`"),
+            (None, count) => format!(
+                "{} `in_reply_to`",
+                pluralize(count, "response lacks", "responses lack")
+            ),
         };
         let detail = format!("0 of {} `{request}` succeeded: {cause}", counts.total());
 
@@ -284,8 +287,9 @@ fn check_availability(min: Probability, operations: OutcomeCounts) -> Finding {
     }
 
     let detail = format!(
-        "{} of {total} operations succeeded; expected a share of at least {}",
+        "{} of {} succeeded; expected a share of at least {}",
         operations.ok,
+        pluralize(total, "operation", "operations"),
         min.as_f64()
     );
     create_finding(AVAILABILITY, Verdict::Invalid, Some(detail))

@@ -22,7 +22,7 @@ use super::program::ProgramReport;
 use super::recovery::{Cluster, RecoveryResults};
 use super::trace::Watcher;
 use crate::base::keys::Settings;
-use crate::base::{NodeId, Seed, SimDuration, SimTime};
+use crate::base::{NodeId, Seed, SimDuration, SimTime, pluralize};
 use crate::check::{ConsistencyPromise, Model, ModelName, ReadEvidence, SelectedModel, Verdict};
 use crate::engine::{NodeConfig, World, WorldConfig};
 use crate::monitor::{LeaderTracker, Monitor};
@@ -801,7 +801,10 @@ fn decide_verdict(outcome: &mut Outcome, own_workload: Option<(&str, u64)>) {
             (0, Some((_, 1..))) => return,
             (0, Some((name, _))) => format!("there were no client operations, and no {name}"),
             (0, None) => "clients started no operation".to_owned(),
-            (total, _) => format!("0 of {total} operations succeeded"),
+            (total, _) => format!(
+                "0 of {} succeeded",
+                pluralize(total, "operation", "operations")
+            ),
         };
         outcome.verdict = Verdict::Unknown;
         outcome.checks.push(CheckResult {

@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::details::{MessageDetail, RunDetail};
 use super::node_roles::NodeRoles;
-use crate::base::{Digest, LinkId, NodeId, SimTime, name_nodes_of_role};
+use crate::base::{Digest, LinkId, NodeId, SimTime, name_nodes_of_role, pluralize};
 use crate::engine::{DiskFaultEffect, Happening, Loss, LossCause};
 use crate::monitor::ObservationId;
 use crate::process::{DEFAULT_MESSAGE_KIND, Payload, Process};
@@ -193,7 +193,11 @@ impl TraceLine {
                 client.to_string(),
                 format!("client timer {}", timer.0),
             ),
-            Durable { node, writes } => ("durable", node.to_string(), format!("{writes} writes")),
+            Durable { node, writes } => (
+                "durable",
+                node.to_string(),
+                pluralize(writes, "write", "writes"),
+            ),
             Moment { node, peer, name } => {
                 let peer = peer.map_or_else(String::new, |peer| format!(", with {peer}"));
                 ("moment", node.to_string(), format!("{name}{peer}"))
@@ -216,7 +220,10 @@ impl TraceLine {
             } => (
                 "crash",
                 node.to_string(),
-                format!("{writes_lost} unsynced writes lost"),
+                format!(
+                    "{} lost",
+                    pluralize(writes_lost, "unsynced write", "unsynced writes")
+                ),
             ),
             Paused { node, lasts, .. } => ("pause", node.to_string(), format!("for {lasts}")),
             Disk { node, trouble } => ("disk", node.to_string(), describe_disk_fault(*trouble)),
@@ -277,13 +284,22 @@ fn describe_disk_fault(trouble: DiskFaultEffect) -> String {
     match trouble {
         DiskFaultEffect::Stalled { until } => format!("a sync stalls until {until}"),
         DiskFaultEffect::Failed { writes } => {
-            format!("a sync fails: {writes} writes are not durable")
+            format!(
+                "a sync fails: {} not durable",
+                pluralize(writes, "write is", "writes are")
+            )
         }
         DiskFaultEffect::Refused { writes } => {
-            format!("the disk is full: {writes} writes rejected")
+            format!(
+                "the disk is full: {} rejected",
+                pluralize(writes, "write", "writes")
+            )
         }
         DiskFaultEffect::Forgot { writes } => {
-            format!("{writes} writes lost that were reported as durable")
+            format!(
+                "{} reported as durable",
+                pluralize(writes, "write lost that was", "writes lost that were")
+            )
         }
         DiskFaultEffect::Rotted => "a durable record is corrupted".to_owned(),
         DiskFaultEffect::Lost => "the disk and all its records are lost".to_owned(),

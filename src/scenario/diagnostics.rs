@@ -8,6 +8,7 @@ use super::decode::Span;
 use super::sources::{ScenarioFiles, SourceFile};
 use crate::base::keys::Origin;
 pub(super) use crate::base::keys::quote_input;
+use crate::base::pluralize;
 
 pub(super) const MAX_RENDERED: usize = 50;
 
@@ -183,7 +184,8 @@ impl Diagnostics {
         let omitted = self.list.len().saturating_sub(MAX_RENDERED) + self.dropped_count;
         if omitted > 0 {
             out += &format!(
-                "… and {omitted} more problems in {}\n\n",
+                "… and {} in {}\n\n",
+                pluralize(omitted, "more problem", "more problems"),
                 self.sources.files[0].path
             );
         }

@@ -11,7 +11,7 @@ use crate::base::keys::{
     AdminArguments, AdminCommand, AdminRequest, KeyProblem, Moment, MomentCondition, ScenarioItem,
     SettingValue, Settings, Target, format_exact_duration,
 };
-use crate::base::{Latency, Probability, SimTime};
+use crate::base::{Latency, Probability, SimTime, pluralize};
 use crate::faults::swarm::{
     Swarm, SwarmSettings, find_clock_faults_unsafe_for_leases, find_unsafe_clock_faults,
     list_random_fault_kinds,
@@ -307,7 +307,10 @@ impl Decoder<'_> {
                 }
             }
             1 if count > 1 => format!("`{name}` names one node at most, found {count}"),
-            max if count > max => format!("`{name}` names {max} nodes at most, found {count}"),
+            max if count > max => format!(
+                "`{name}` names {} at most, found {count}",
+                pluralize(max, "node", "nodes")
+            ),
             _ => {
                 let Some(invalid) = arguments.iter().find(is_invalid) else {
                     return true;

@@ -5,8 +5,7 @@ use super::random_faults::RandomFault;
 use super::search::Case;
 use crate::base::keys::{SettingValue, Settings, Target};
 use crate::base::long_text::shorten_message;
-use crate::base::{NodeId, SimTime};
-use crate::report::summary_line::pluralize;
+use crate::base::{NodeId, SimTime, pluralize};
 
 /// A description lists at most this number of faults.
 const MAX_FAULTS: usize = 8;
@@ -31,7 +30,7 @@ fn describe_all_faults(case: &Case) -> String {
     if faults.len() > MAX_FAULTS {
         let more = faults.len() - MAX_FAULTS;
         faults.truncate(MAX_FAULTS);
-        faults.push(format!("{more} more faults"));
+        faults.push(pluralize(more, "more fault", "more faults"));
     }
 
     faults.extend(case.random_faults.iter().map(RandomFault::describe));

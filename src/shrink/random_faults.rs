@@ -2,8 +2,8 @@
 //! does not list.
 
 use super::draft::Draft;
+use crate::base::pluralize;
 use crate::engine::Counters;
-use crate::report::summary_line::pluralize;
 use crate::scenario::SectionSettings;
 
 /// A probability of a draft, and the number of its faults in one run.

@@ -4,10 +4,9 @@ use std::fmt::{self, Write as _};
 
 use super::ablation::{FailingFutures, OTHER_SEEDS};
 use super::{RunSize, ShrunkScenario};
-use crate::base::SimTime;
+use crate::base::{SimTime, pluralize};
 use crate::report::Table;
 use crate::report::palette::{HEADING, style_text};
-use crate::report::summary_line::pluralize;
 
 impl fmt::Display for RunSize {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

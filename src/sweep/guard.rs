@@ -7,7 +7,7 @@ use std::fmt;
 use super::determinism::TraceWatcher;
 use super::memory::{EVENTS_PER_CLOCK_READING, MemoryGuard};
 use super::{Interrupt, Interrupted};
-use crate::base::{Digest, Seed, SimTime};
+use crate::base::{Digest, Seed, SimTime, pluralize};
 use crate::check::Verdict;
 use crate::engine::Counters;
 use crate::run::{
@@ -118,7 +118,10 @@ fn run_with_guard(
     } else {
         (None, String::new())
     };
-    let detail = Some(format!("after {events} events: {panic}{place}"));
+    let detail = Some(format!(
+        "after {}: {panic}{place}",
+        pluralize(events, "event", "events")
+    ));
 
     Ok(Outcome {
         scenario: scenario.name.clone(),
@@ -316,7 +319,7 @@ mod tests {
         let detail = check.detail.as_deref().unwrap();
         assert_eq!(check.name, "panic");
         assert!(
-            detail.starts_with("after 1 events: two leaders in term 7 (at src/sweep/guard.rs:"),
+            detail.starts_with("after 1 event: two leaders in term 7 (at src/sweep/guard.rs:"),
             "{detail}"
         );
     }

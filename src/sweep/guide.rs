@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use crate::base::{
     Draw, Fork, ForkedSeed, HashTable, RandomStream, RandomStreamId, Seed, SimDuration, SimTime,
+    pluralize,
 };
 use crate::process::AbstractState;
 use crate::report::Table;
@@ -231,9 +232,10 @@ impl StateCoverage {
         } = self;
 
         format!(
-            "{table}{forked_runs} of {runs} runs continued an earlier run, so shares and \
+            "{table}{forked_runs} of {} continued an earlier run, so shares and \
              intervals are no estimates\n\
-             critical moments that no run reached: {missing}\n"
+             critical moments that no run reached: {missing}\n",
+            pluralize(runs, "run", "runs")
         )
     }
 

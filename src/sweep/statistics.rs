@@ -3,14 +3,13 @@
 use serde_json::{Map, Value, json};
 
 use super::FaultCoverage;
-use crate::base::{ForkedSeed, SimDuration};
+use crate::base::{ForkedSeed, SimDuration, pluralize};
 use crate::check::{Measure, Verdict};
 use crate::engine::COUNTERS;
 use crate::monitor::{Election, ProtocolEvents};
 use crate::report::figures::{NOT_REPORTED, OptionalFigure};
 use crate::report::measures::{COLUMNS, MeasureColumn, RunMeasurements};
 use crate::report::palette::{self, style_text};
-use crate::report::summary_line::pluralize;
 use crate::report::{FigureStatistics, Table, ValueHistogram, format_counter_name};
 
 fn calculate_ratio(part: u64, whole: u64) -> f64 {
@@ -484,9 +483,9 @@ impl MeasurementStatistics {
                 .max()
                 .unwrap_or(0);
             let heading = format!(
-                "{} (data from {known} of {} runs)",
+                "{} (data from {known} of {})",
                 measure.name(),
-                self.runs
+                pluralize(self.runs, "run", "runs")
             );
 
             table.add_heading(&heading, ["in runs", "p50", "p99", "max", "total"]);

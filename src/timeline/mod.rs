@@ -49,7 +49,7 @@ mod workloads;
 use std::io::{self, Write};
 use std::ops::Range;
 
-use crate::base::{Seed, SimTime};
+use crate::base::{Seed, SimTime, pluralize};
 use crate::check::transactions::Anomaly;
 use crate::check::{CheckInput, LevelViolation, Report, Verdict};
 use crate::history::{History, OutcomeCounts};
@@ -108,7 +108,8 @@ impl Timeline {
     /// Records the run that had `outcome`. Of a long run, the timeline contains the events around
     /// the failure, or else the first events. If `may_continue` returns false, the recording ends.
     ///
-    /// To stay within `limits.memory_bytes` and `ulimit -v`, a timeline can have fewer events, or none.
+    /// To stay within `limits.memory_bytes` and `ulimit -v`, a timeline can have fewer events, or
+    /// none.
     pub fn record_again(
         runner: impl Fn(&Scenario, Seed, &mut dyn Watcher) -> Outcome,
         scenario: &Scenario,
@@ -234,8 +235,8 @@ impl Timeline {
             outcome.protocol.clone(),
             format!("seed {}", outcome.forked_seed()),
             format!(
-                "{} events in {}",
-                outcome.counters.events,
+                "{} in {}",
+                pluralize(outcome.counters.events, "event", "events"),
                 outcome.ended.since(SimTime::ZERO)
             ),
             describe_operation_counts(outcome.operations),

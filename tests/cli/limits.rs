@@ -3,6 +3,29 @@
 use crate::folder::Folder;
 
 #[test]
+fn count_of_one_has_a_singular_noun() {
+    let folder = Folder::new("singular");
+    folder.write("one.toml", "protocol = 'raft'\nduration = '1s'");
+
+    for (command, expected) in [
+        ("run one.toml --set limits.events=1", "after 1 event:"),
+        (
+            "run one.toml --set limits.operations=1",
+            "after 1 operation:",
+        ),
+        ("replay one.toml --kind durable", " 1 write\n"),
+        ("sweep one.toml --seeds 0..1", "1 seed:"),
+    ] {
+        let out = folder.atropos(command).out;
+        assert!(out.contains(expected), "{command}: {out}");
+
+        for plural in ["events", "operations", "runs", "seeds", "writes"] {
+            assert!(!out.contains(&format!(" 1 {plural}")), "{command}: {out}");
+        }
+    }
+}
+
+#[test]
 fn sweep_abandons_a_long_run_at_its_time_limit() {
     let folder = Folder::new("long-run");
     folder.write("long.toml", "protocol = 'raft'\nduration = '10m'");

@@ -415,7 +415,7 @@ fn impossible_settings_are_explained() {
         ),
         (
             "sharded = { spare_groups = 1, spare_servers = 1 }".to_owned(),
-            "1 spare servers cannot host 3",
+            "1 spare server cannot host 3",
         ),
         (
             "network.latency = '40ms'\nsharded.move_timeout = '150ms'".to_owned(),

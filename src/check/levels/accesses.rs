@@ -8,7 +8,7 @@
 
 use std::ops::Index;
 
-use crate::base::HashTable;
+use crate::base::{HashTable, pluralize};
 pub(super) use crate::check::automaton::NONE;
 use crate::check::{ModelName, NilReads, Specification};
 use crate::history::{
@@ -89,7 +89,9 @@ impl HistoryOperations<'_> {
             .map_or(String::new(), |k| format!(" on key {}", k.to_short_text()));
 
         let value = match (find_read_value(operation), find_written_value(operation)) {
-            (Some(Value::List(list)), None) => format!("of {} elements", list.len()),
+            (Some(Value::List(list)), None) => {
+                format!("of {}", pluralize(list.len(), "element", "elements"))
+            }
             (Some(value), None) => value.to_short_text(),
             _ => operation.input.to_short_text(),
         };

@@ -14,7 +14,7 @@ use super::run_options::{RunOptions, SeedRange};
 use super::sweep::create_progress_bar;
 use super::warnings::{add_new_mistakes, fail_at_errors, print_warning, report_mistakes};
 use super::{CommandContext, CommandError, ExitCode, Result, scenario_file};
-use crate::base::SimTime;
+use crate::base::{SimTime, pluralize};
 use crate::compare::statistics::MIN_SAMPLE;
 use crate::compare::{
     BaselineDiff, Comparison, ComparisonReport, ContestantResults, LoadTestResult, MeasureId,
@@ -24,7 +24,6 @@ use crate::compare::{
 };
 use crate::history::shorten_text;
 use crate::report::palette::{BAD, FAINT, HEADING, WARNING, style_text};
-use crate::report::summary_line::pluralize;
 use crate::run::CaveatTally;
 use crate::scenario::{Contestant, ContestantSelection, ProtocolSpec};
 use crate::sweep::{Interrupted, count_available_threads, in_order};
@@ -439,7 +438,8 @@ fn write_comparison_report(
 
     let count = comparison.contestants.len() as u64 * comparison.runs;
     let summary_line = format!(
-        "{count} runs compared{result}.{}",
+        "{} compared{result}.{}",
+        pluralize(count, "run", "runs"),
         summarize_losses_and_outages(comparison)
     );
 
@@ -533,7 +533,8 @@ fn decide_verdict(
         ExitCode::Mismatch => (ExitCode::Mismatch, "not deterministic".to_owned()),
         _ if worse.is_some() => (ExitCode::Violation, worse.unwrap_or_default()),
         _ if is_incomplete => unknown(&format!(
-            "{cut} of {count} seeds have a run that was cut short"
+            "{cut} of {} a run that was cut short",
+            pluralize(count, "seed has", "seeds have")
         )),
         _ if is_inconclusive => unknown("too many runs of a contestant are inconclusive"),
         _ if shares_no_contestant => unknown("the baseline has none of these contestants"),

@@ -19,9 +19,8 @@ use super::warnings::{add_new_mistakes, fail_at_errors, print_warning, report_mi
 use super::{
     CommandContext, CommandError, ExitCode, Result, regressions, results_folder, scenario_file,
 };
-use crate::base::{ForkedSeed, Seed, SimTime};
+use crate::base::{ForkedSeed, Seed, SimTime, pluralize};
 use crate::report::palette::{FAINT, style_text};
-use crate::report::summary_line::pluralize;
 use crate::report::{FileBatch, FileError};
 use crate::run::Outcome;
 use crate::scenario::{ProtocolSpec, Scenario};
@@ -410,7 +409,10 @@ fn print_total(
     };
 
     let scenarios = plan.scenarios.len();
-    let total = format!("{scenarios} scenarios, {finished} runs in {seconds:.2} s: {result}");
+    let total = format!(
+        "{scenarios} scenarios, {} in {seconds:.2} s: {result}",
+        pluralize(finished, "run", "runs")
+    );
     let total = style_text(code.choose_verdict_color(), total);
     let label = style_text(FAINT, "together ");
 
@@ -676,7 +678,8 @@ fn describe_save_error(
     };
 
     format!(
-        "{error}\n{finished} of {count} seeds were finished{printed}; tables not saved: {tables}"
+        "{error}\n{finished} of {} finished{printed}; tables not saved: {tables}",
+        pluralize(count, "seed was", "seeds were")
     )
     .into()
 }

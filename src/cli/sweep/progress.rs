@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::table::SavedSweep;
 use super::{SweepPlan, SweepScenario, SweepTable};
-use crate::base::{DIGEST_SCHEME, ForkedSeed, SimTime};
+use crate::base::{DIGEST_SCHEME, ForkedSeed, SimTime, pluralize};
 use crate::check::{Measure, Verdict};
 use crate::cli::execution::{FinishedRun, find_cause_time_of_record, report_nondeterminism};
 use crate::cli::output::{
@@ -16,9 +16,7 @@ use crate::cli::output::{
 use crate::cli::{CommandContext, CommandError, ExitCode, Result, regressions, results_folder};
 use crate::report::figures::{FigureField, FigureGroup, OptionalFigure};
 use crate::report::palette::{self, BAD, FAINT, HEADING, WARNING, style_text};
-use crate::report::summary_line::{
-    LevelsOfLosses, format_violation_reason, pluralize, surround_verdict,
-};
+use crate::report::summary_line::{LevelsOfLosses, format_violation_reason, surround_verdict};
 use crate::report::{FileError, Table as TextTable, convert_warning_to_json};
 use crate::run::CaveatTally;
 use crate::scenario::{LocatedError, RequiredEvent};
@@ -1096,7 +1094,10 @@ impl<'a> ScenarioSweep<'a> {
 
         match self.plan.seconds {
             Some(_) => Some(format!("{stop} {}", pluralize(finished, "seed", "seeds"))),
-            None if finished < count => Some(format!("{stop} {finished} of {count} seeds")),
+            None if finished < count => Some(format!(
+                "{stop} {finished} of {}",
+                pluralize(count, "seed", "seeds")
+            )),
             None => None,
         }
     }

@@ -1,7 +1,7 @@
 //! The scenario keys of ABD, their validation, and the planted bugs.
 
-use crate::base::SimDuration;
 use crate::base::keys::{Key, KeyKind, KeyProblem, Section, Settings, Variation, settings};
+use crate::base::{SimDuration, pluralize};
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
 use crate::protocols::planted_bugs::planted_bugs;
@@ -119,7 +119,12 @@ impl AbdConfig {
             return vec![problem];
         }
 
-        let impossible = |size| format!("a quorum of {size} is impossible with {nodes} nodes");
+        let impossible = |size| {
+            format!(
+                "a quorum of {size} is impossible with {}",
+                pluralize(nodes, "node", "nodes")
+            )
+        };
         let (key, message, against) = if read > nodes {
             ("read_quorum", impossible(read), "nodes")
         } else if write > nodes {

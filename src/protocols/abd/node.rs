@@ -9,7 +9,7 @@ use super::{
     Version,
 };
 use crate::base::{
-    ClientId, DiskError, HashTable, JournalId, NodeId, SimDuration, SimTime, Ticket,
+    ClientId, DiskError, HashTable, JournalId, NodeId, SimDuration, SimTime, Ticket, pluralize,
 };
 use crate::monitor::{Incarnation, RegisterEvent, Tag};
 use crate::process::{
@@ -347,7 +347,8 @@ impl Process for Abd {
         if let NodeStatus::Recovering { copied, .. } = self.status {
             let min = self.config.max_quorum_size();
             let text = format!(
-                "has lost its disk and copies its state from {min} nodes; done: {copied:?}"
+                "has lost its disk and copies its state from {}; done: {copied:?}",
+                pluralize(min, "node", "nodes")
             );
             return Some(text);
         }
@@ -369,7 +370,10 @@ impl Process for Abd {
         let more = if more == 0 {
             String::new()
         } else {
-            format!(" (and {more} more operations)")
+            format!(
+                " (and {})",
+                pluralize(more, "more operation", "more operations")
+            )
         };
 
         Some(format!("{request} and {phase}{more}"))

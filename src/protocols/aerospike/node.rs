@@ -20,7 +20,7 @@ use super::roles::{Planner, Roles};
 use super::storage::{DiskRecord, Storage};
 use super::survivors::Lineages;
 use super::transaction::{Transaction, reject};
-use crate::base::{ClientId, Draw, HashTable, NodeId, SimDuration};
+use crate::base::{ClientId, Draw, HashTable, NodeId, SimDuration, pluralize};
 use crate::process::{Boot, BootKind, Context, Process, Quorum, RequestId};
 use crate::replication::Pacer;
 
@@ -236,7 +236,12 @@ impl Process for Aerospike {
 
         let members = self.cluster.members;
         Some(format!(
-            "has {unavailable} unavailable partitions in the cluster {members:?}"
+            "has {} in the cluster {members:?}",
+            pluralize(
+                unavailable,
+                "unavailable partition",
+                "unavailable partitions"
+            )
         ))
     }
 }

@@ -5,7 +5,7 @@
 
 use super::{MultiPaxos, MultiPaxosConfig, Role, Slot};
 use crate::base::keys::{AdminArguments, AdminCommand, AdminRequest, KeyProblem};
-use crate::base::{NodeId, mix_bits};
+use crate::base::{NodeId, mix_bits, pluralize};
 use crate::monitor::SlotEvent;
 use crate::process::Context;
 use crate::protocols::member_commands::{
@@ -156,7 +156,10 @@ impl MultiPaxosAdmin {
                     command.has_fixed_members || !config.supports_member_changes();
                 let has_member = command.target_nodes()?.iter().any(|node| node.0 < members);
                 let first = format_node_range(members);
-                let message = format!("only members can lead, and only {first} are members");
+                let message = format!(
+                    "only members can lead, and only {}",
+                    pluralize(first, "is a member", "are members")
+                );
 
                 if has_fixed_members && !has_member {
                     Some(KeyProblem::new("target", message).conflicting_with("members"))

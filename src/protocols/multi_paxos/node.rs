@@ -6,7 +6,9 @@ use super::{
     Bug, CandidateState, CatchUpState, Command, DiskRecord, LeaderState, Membership, Message,
     MessageOf, MultiPaxosAdmin, MultiPaxosConfig, ReadMode, RecordOf, Slot, SlotLog, Snapshot,
 };
-use crate::base::{ClientId, DiskError, Draw, JournalId, NodeId, SimDuration, SimTime, Ticket};
+use crate::base::{
+    ClientId, DiskError, Draw, JournalId, NodeId, SimDuration, SimTime, Ticket, pluralize,
+};
 use crate::history::Value;
 use crate::monitor::{self, SlotEvent};
 use crate::process::{
@@ -306,7 +308,10 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
         Some(match (&self.role, self.leader) {
             (Role::Stopped, _) => return None,
             (Role::Follower, Some(leader)) => {
-                format!("follows {leader}, with {applied} slots applied")
+                format!(
+                    "follows {leader}, with {} applied",
+                    pluralize(applied, "slot", "slots")
+                )
             }
             (Role::Follower, None) => {
                 format!("has no leader and has promised ballot {:?}", self.promised)
@@ -331,7 +336,7 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
             }
             (Role::Leader(leader), _) => {
                 let progress = match leader.proposals.front() {
-                    None => format!("all {applied} slots chosen"),
+                    None => format!("all {} chosen", pluralize(applied, "slot", "slots")),
                     Some(proposed) => {
                         let by = proposed.accepted_by;
                         format!("and waits for slot {next}, which {by:?} have accepted")

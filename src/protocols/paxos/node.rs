@@ -10,6 +10,7 @@ use super::{
 };
 use crate::base::{
     ClientId, DiskError, Draw, HashTable, JournalId, NodeId, SimDuration, SimTime, Ticket,
+    pluralize,
 };
 use crate::monitor::{Role, SlotEvent};
 use crate::process::{
@@ -340,7 +341,10 @@ impl Process for Paxos {
         let more = if more == 0 {
             String::new()
         } else {
-            format!(" (and {more} more proposals)")
+            format!(
+                " (and {})",
+                pluralize(more, "more proposal", "more proposals")
+            )
         };
 
         Some(format!("{stage} for instance {instance}{more}"))

@@ -7,7 +7,7 @@ use super::{
     Assignment, Bug, Config, Epoch, Message, Replica, ReplicaStatus, ReplicationMode, Role, Timer,
 };
 use crate::base::keys::{AdminArguments, AdminCommand, AdminRequest, KeyProblem};
-use crate::base::{NodeId, SimTime};
+use crate::base::{NodeId, SimTime, pluralize};
 use crate::process::{CommandId, Context};
 use crate::protocols::member_commands::{COMMAND, admin_commands, parse_admin_command};
 use crate::protocols::moments;
@@ -81,7 +81,8 @@ impl Admin {
             ),
             Admin::ForceFailover if supervisors > 0 => problem(
                 &format!(
-                    "the command is rejected, because {supervisors} supervisors choose the primary"
+                    "the command is rejected, because {} the primary",
+                    pluralize(supervisors, "supervisor chooses", "supervisors choose")
                 ),
                 "supervisors",
             ),

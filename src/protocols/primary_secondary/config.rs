@@ -6,7 +6,7 @@ use crate::base::keys::{
     Key, KeyKind, KeyProblem, REORDERED_MESSAGES, Section, Settings, Variation, VariedValue,
     choices, format_exact_duration, settings,
 };
-use crate::base::{NodeId, SimDuration};
+use crate::base::{NodeId, SimDuration, pluralize};
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
 use crate::protocols::extremes::{NONE_OR_ONE, ONE_TO_THREE, vary_window};
@@ -422,8 +422,10 @@ impl Config {
 
         if form == ReplicationMode::SemiSynchronous && acks >= replicas {
             let message = format!(
-                "{acks} secondaries cannot hold a write: one of the {replicas} replicas is the \
-                 primary"
+                "{} cannot hold a write: one of the {} is the \
+                 primary",
+                pluralize(acks, "secondary", "secondaries"),
+                pluralize(replicas, "replica", "replicas")
             );
             problems.push(KeyProblem::new("acks", message).conflicting_with("nodes"));
         }

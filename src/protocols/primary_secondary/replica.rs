@@ -9,7 +9,7 @@ use super::{
     Message, MessageOf, PrimaryState, ReadMode, RecordOf, ReplicaStatus, ReplicationMode, Snapshot,
     SupervisorClient, Timer,
 };
-use crate::base::{ClientId, DiskError, NodeId, SimDuration, SimTime, Ticket};
+use crate::base::{ClientId, DiskError, NodeId, SimDuration, SimTime, Ticket, pluralize};
 use crate::history::Value;
 use crate::monitor::{self, LogEvent, PrimarySecondaryEvent};
 use crate::process::{AbstractState, Boot, BootKind, Context, Process, Quorum, RequestId};
@@ -461,8 +461,9 @@ impl<M: StateMachine> Process for Replica<M> {
 
                 let needed = self.awaited_secondaries();
                 format!(
-                    "is the primary of epoch {epoch}, with {commit} of {last} entries committed; \
-                     needs {needed:?}{stop}{change}"
+                    "is the primary of epoch {epoch}, with {commit} of {} committed; \
+                     needs {needed:?}{stop}{change}",
+                    pluralize(last, "entry", "entries")
                 )
             }
         })

@@ -9,7 +9,7 @@ use super::monitor::{Failure, Observation};
 use super::services::ServiceName;
 use crate::base::keys::Moment;
 use crate::base::long_text::shorten_message;
-use crate::base::{ClientId, Draw, NodeId, SimDuration, SimTime};
+use crate::base::{ClientId, Draw, NodeId, SimDuration, SimTime, pluralize};
 use crate::guest::{Guest, GuestFailure, Input, Output, Program, Turn};
 use crate::process::{
     Boot, Context, DiskError, JournalId, Payload, Process, RequestId, StateDescription, Ticket,
@@ -307,7 +307,10 @@ impl ProgramNode {
         self.messages_in_window += 1;
         let max = self.cluster.config.max_messages;
         if self.messages_in_window > max {
-            let text = format!("sent more than {max} messages in {FLOOD_WINDOW} (`max_messages`)");
+            let text = format!(
+                "sent more than {} in {FLOOD_WINDOW} (`max_messages`)",
+                pluralize(max, "message", "messages")
+            );
             return Err(Failure::Storm(text));
         }
         Ok(())

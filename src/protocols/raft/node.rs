@@ -9,7 +9,7 @@ use super::{
     Membership, Message, MessageOf, RaftAdmin, RaftConfig, ReadMode, ReadRequester, RecordOf,
     Snapshot, Term, VoteKind,
 };
-use crate::base::{ClientId, DiskError, JournalId, NodeId, SimTime, Ticket};
+use crate::base::{ClientId, DiskError, JournalId, NodeId, SimTime, Ticket, pluralize};
 use crate::history::Value;
 use crate::monitor::{self, LogEvent};
 use crate::process::{
@@ -436,11 +436,15 @@ impl<M: StateMachine> Process for Raft<M> {
                 let is_behind = |node: &NodeId| leader.progress[node.index()].match_index.0 < last;
                 let behind: Vec<NodeId> = self.peers().filter(is_behind).collect();
                 if behind.is_empty() || commit == last {
-                    format!("leads {term}, all {commit} entries committed")
+                    format!(
+                        "leads {term}, all {} committed",
+                        pluralize(commit, "entry", "entries")
+                    )
                 } else {
                     format!(
-                        "leads {term}, {commit} of {last} entries committed, and waits for \
-                         {behind:?}"
+                        "leads {term}, {commit} of {} committed, and waits for \
+                         {behind:?}",
+                        pluralize(last, "entry", "entries")
                     )
                 }
             }

@@ -8,7 +8,7 @@ use crate::base::keys::{
     Key, KeyKind, KeyProblem, Moment, Section, Settings, Variation, choices, format_exact_duration,
     settings,
 };
-use crate::base::{Latency, SimDuration};
+use crate::base::{Latency, SimDuration, pluralize};
 use crate::concat_slices;
 use crate::placement::PlacementMethod;
 use crate::protocols::extremes::ONE_TO_THREE;
@@ -217,20 +217,29 @@ impl Config {
             } else {
                 ""
             };
-            let message =
-                format!("{servers} servers{regular} cannot host {replicas} replicas of a group");
+            let message = format!(
+                "{}{regular} cannot host {} of a group",
+                pluralize(servers, "server", "servers"),
+                pluralize(replicas, "replica", "replicas")
+            );
             problems.push(KeyProblem::new("replicas", message).conflicting_with("nodes"));
         }
 
         if spare_groups >= groups {
-            let message =
-                format!("all {groups} groups would be spare, but one group must store the shards");
+            let all = match groups {
+                1 => "the only group".to_owned(),
+                _ => format!("all {groups} groups"),
+            };
+            let message = format!("{all} would be spare, but one group must store the shards");
             problems.push(KeyProblem::new("spare_groups", message).conflicting_with("groups"));
         }
 
         if (1..replicas).contains(&spare_servers) {
-            let message =
-                format!("{spare_servers} spare servers cannot host {replicas} replicas of a group");
+            let message = format!(
+                "{} cannot host {} of a group",
+                pluralize(spare_servers, "spare server", "spare servers"),
+                pluralize(replicas, "replica", "replicas")
+            );
             problems.push(KeyProblem::new("spare_servers", message).conflicting_with("replicas"));
         }
 

@@ -11,7 +11,7 @@ use super::server::Server;
 use super::shard_map::MapVersion;
 use super::{Config, GroupId, GroupProtocol, Layout, ReadMode, ReplicaId, ShardMap, ShardStore};
 use crate::balancing::Balancer;
-use crate::base::{ClientId, DiskError, NodeId, SimTime, Ticket};
+use crate::base::{ClientId, DiskError, NodeId, SimTime, Ticket, pluralize};
 use crate::process::{AbstractState, Boot, BootKind, Context, Either, Process, Quorum, RequestId};
 
 #[derive(Clone, Debug)]
@@ -199,7 +199,10 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Process for Shard
         let server = self.as_server()?;
         let led = server.count_led_groups();
         let hosted = server.count_hosted_groups();
-        let groups = format!("leads {led} of its {hosted} groups");
+        let groups = format!(
+            "leads {led} of its {}",
+            pluralize(hosted, "group", "groups")
+        );
 
         let Some(controller) = &server.controller else {
             return Some(groups);

@@ -8,8 +8,8 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use super::{Bug, Bugs, Config, GroupId, KeyRange, Layout};
-use crate::base::Digest;
 use crate::base::debug_as_number;
+use crate::base::{Digest, pluralize};
 use crate::placement::{Placement, Server};
 use crate::replication::{LogResponse, StateMachine, payload_sizes};
 
@@ -145,7 +145,7 @@ impl fmt::Debug for MapVersion {
 
         let more = self.shards.len().saturating_sub(MAX_LISTED);
         if more > 0 {
-            write!(f, ", and {more} more shards")?;
+            write!(f, ", and {}", pluralize(more, "more shard", "more shards"))?;
         }
 
         Ok(())

@@ -14,7 +14,7 @@ use super::ids::{BranchId, Decision, Epoch, Site, Timestamp, TxnId};
 use super::ledger::Record;
 use super::message::{AbortReason, Event, Message, Request, Response, Timer};
 use super::server::Server;
-use crate::base::{ClientId, NodeId};
+use crate::base::{ClientId, NodeId, pluralize};
 use crate::process::RequestId;
 use crate::workload::{Step, StoredValue, Transaction, TransactionId, TransactionReply};
 
@@ -223,9 +223,13 @@ impl Coordinator {
 
     pub(super) fn describe(&self) -> String {
         format!(
-            "coordinates {} undecided and {} unacknowledged transactions",
+            "coordinates {} undecided and {}",
             self.undecided.len(),
-            self.finishing.len()
+            pluralize(
+                self.finishing.len(),
+                "unacknowledged transaction",
+                "unacknowledged transactions"
+            )
         )
     }
 

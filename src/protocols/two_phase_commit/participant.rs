@@ -21,7 +21,7 @@ use super::ledger::{PreparedBranch, Record};
 use super::locks::{LockSet, LockTable, list_needed_locks};
 use super::message::{AbortReason, Event, Message, Timer};
 use super::server::Server;
-use crate::base::NodeId;
+use crate::base::{NodeId, pluralize};
 use crate::workload::{Step, StoredValue};
 
 /// A participant forces one record for all snapshots of the next second.
@@ -158,7 +158,14 @@ impl Participant {
     }
 
     pub(super) fn describe(&self, server: &Server) -> String {
-        let waiting = format!("has {} transactions that wait for locks", self.queue.len());
+        let waiting = format!(
+            "has {} for locks",
+            pluralize(
+                self.queue.len(),
+                "transaction that waits",
+                "transactions that wait"
+            )
+        );
         match server.ledger.prepared.keys().next() {
             Some(txn) => format!("waits for the outcome of {txn:?}, and {waiting}"),
             None => waiting,

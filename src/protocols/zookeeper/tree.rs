@@ -7,7 +7,7 @@ use std::ops::Bound;
 
 use super::api::ZNODE_BYTES;
 use super::{Body, Change, Path, Position, SessionId, Transaction, Znode, Zxid};
-use crate::base::{Digest, SimDuration};
+use crate::base::{Digest, SimDuration, pluralize};
 use crate::process::Lineage;
 
 /// The state of a server after some transactions.
@@ -234,6 +234,11 @@ impl fmt::Debug for Tree {
         let znodes = self.znodes.len();
         let sessions = self.sessions.len();
         let last = self.last.zxid;
-        write!(f, "{znodes} znodes and {sessions} sessions at {last}")
+        write!(
+            f,
+            "{} and {} at {last}",
+            pluralize(znodes, "znode", "znodes"),
+            pluralize(sessions, "session", "sessions")
+        )
     }
 }

@@ -135,7 +135,7 @@ function formatTime(time, resolution = 1000) {
 }
 
 function formatDuration(duration) {
-  if (summary.countsEvents) return `${Math.round(duration)} events`;
+  if (summary.countsEvents) return Math.round(duration) === 1 ? "1 event" : `${Math.round(duration)} events`;
   const [size, unit] = [[1e9, "s"], [1e6, "ms"], [1e3, "µs"]].find(([size]) => duration >= size) ?? [1, "ns"];
   return `${Number((duration / size).toPrecision(3))}${unit}`;
 }

@@ -24,6 +24,7 @@ use timed_order::TimedOrderSearch;
 
 use super::graph::find_shortest_path;
 use super::{Level, LevelResult, LevelViolation};
+use crate::base::pluralize;
 use crate::check::linearizability::SearchResult;
 use crate::check::{Budget, CheckInput};
 use crate::history::{Completion, HistoryOperation, shorten_text};
@@ -281,7 +282,10 @@ impl<'c> SequentialConsistencyCheck<'c> {
         let Some((responses, cause)) = self.impossible else {
             let longest = self.longest_order;
             let all = self.operations.all.len();
-            let progress = format!("the longest legal order has {longest} of {all} operations");
+            let progress = format!(
+                "the longest legal order has {longest} of {}",
+                pluralize(all, "operation", "operations")
+            );
             let note = format!("the search ran out of {resource}: {progress}");
             return LevelResult::new_unknown(LEVEL, note);
         };
@@ -378,17 +382,22 @@ impl<'c> SequentialConsistencyCheck<'c> {
         if cycle.len() > EDGES_MAX {
             let more = cycle.len() - EDGES_MAX;
             reasons.push(format!(
-                "and {more} more constraints, which lead back to the first operation"
+                "and {}, leading back to the first operation",
+                pluralize(more, "more constraint", "more constraints")
             ));
         }
 
         let last = self.describe_operation(culprit);
-        let earlier = responses - 1;
+        let earlier = pluralize(
+            responses - 1,
+            "operation with an earlier response has",
+            "operations with earlier responses have",
+        );
         let reasons = reasons.join(", ");
         let colon = if reasons.is_empty() { "" } else { ": " };
         let story = format!(
             "no legal order of all operations explains {last} and keeps the order of each process \
-             (the {earlier} operations with earlier responses have such an order){colon}{reasons}"
+             (the {earlier} such an order){colon}{reasons}"
         );
 
         LevelViolation::new(story, operations, self.find_operation_index(culprit))
