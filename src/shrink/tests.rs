@@ -95,6 +95,11 @@ disk.sync = '1ms'
 clients.calm_share = 1.0";
 
     for protocol in registry::specs() {
+        // Its scenarios need a program file.
+        if protocol.name == "program" {
+            continue;
+        }
+
         let swarm = try_read(&format!(
             "protocol = '{}'
 {keys}",
