@@ -10,8 +10,9 @@ use super::trace::Watcher;
 use crate::base::{SimTime, pluralize};
 use crate::check::{
     Budget, CheckInput, ConsistencyPromise, Durability, Level, LevelResult, LevelViolation,
-    LinearizableWritesCheck, PerObjectCheck, Progress, ReadEvidence, Report, ReportedOperation,
-    SelectedModel, SequentialConsistencyCheck, Specification, Verdict, WeakLevelChecker,
+    LinearizableWritesCheck, PerObjectCheck, Progress, ReachedLimit, ReadEvidence, Report,
+    ReportedOperation, SelectedModel, SequentialConsistencyCheck, Specification, Verdict,
+    WeakLevelChecker,
 };
 use crate::history::{History, OutcomeCounts};
 
@@ -20,6 +21,8 @@ pub(super) struct HistoryChecker<'a> {
     pub(super) case: &'a CheckInput,
     pub(super) model: &'a SelectedModel,
     pub(super) losses: Option<LossAccount>,
+    /// The value of `check.search_steps`.
+    pub(super) max_steps: Option<u64>,
     pub(super) watcher: &'a mut dyn Watcher,
     pub(super) causes: &'a mut Vec<Cause>,
 }
@@ -43,7 +46,10 @@ impl HistoryChecker<'_> {
         let mut results = Vec::new();
         let linearizable = ConsistencyPromise::Level(Level::Linearizable);
         if promises.contains(&linearizable) {
-            report = search_for_linearization(self.case, self.watcher);
+            report = search_for_linearization(
+                self.case,
+                LimitedSearch::new(self.max_steps, self.watcher),
+            );
             results.push((
                 LINEARIZABILITY,
                 summarize_linearizability(&report, stopped, self.case),
@@ -69,7 +75,11 @@ impl HistoryChecker<'_> {
                 }
                 (ConsistencyPromise::Level(Level::Sequential), _) => {
                     summarize_consistency_level_check(
-                        search_for_sequential_order(case, specification.ok(), self.watcher),
+                        search_for_sequential_order(
+                            case,
+                            specification.ok(),
+                            LimitedSearch::new(self.max_steps, self.watcher),
+                        ),
                         case,
                     )
                 }
@@ -107,7 +117,10 @@ impl HistoryChecker<'_> {
     /// Checks only the writes, because reads may return stale values.
     fn check_linearizable_writes(&mut self, model: &Specification) -> ClassifiedVerdict {
         let writes = expect_valid_history(LinearizableWritesCheck::new(self.history, model));
-        let report = search_for_linearization(&writes.case, self.watcher);
+        let report = search_for_linearization(
+            &writes.case,
+            LimitedSearch::new(self.max_steps, self.watcher),
+        );
         let Some(first) = report.first_impossible else {
             return ((report.verdict, report.note, None), None);
         };
@@ -131,6 +144,9 @@ impl ConsistencyPromise {
     }
 }
 
+/// Why a check that needs reads is not judged.
+pub(super) const ONLY_WRITES: &str = "clients only wrote";
+
 /// Applies the rule of [`ReadEvidence`] to the `checks` of a history. Removes and returns those
 /// that had nothing to judge, because clients only wrote.
 pub(super) fn weigh_reads(
@@ -151,7 +167,7 @@ pub(super) fn weigh_reads(
             };
 
             let open = checks.extract_if(.., needs_reads);
-            open.map(|check| CheckResult::not_judged(check.name, "clients only wrote"))
+            open.map(|check| CheckResult::not_judged(check.name, ONLY_WRITES))
                 .collect()
         }
         ReadEvidence::NoneSucceeded => {
@@ -287,7 +303,7 @@ fn find_violating_event(example: Option<&LevelViolation>, case: &CheckInput) -> 
 }
 
 /// A search of 400 million steps takes a few minutes on one core.
-const MAX_STEPS: u64 = 400_000_000;
+const DEFAULT_STEPS: u64 = 400_000_000;
 const MAX_BYTES: u64 = 1 << 30;
 /// A search of 100,000 steps takes tens of milliseconds.
 const STEPS_PER_CALL: u64 = 100_000;
@@ -299,10 +315,10 @@ struct LimitedSearch<'a> {
 }
 
 impl<'a> LimitedSearch<'a> {
-    fn new(watcher: &'a mut dyn Watcher) -> Self {
+    fn new(max_steps: Option<u64>, watcher: &'a mut dyn Watcher) -> Self {
         LimitedSearch {
             budget: Budget::new(0, MAX_BYTES.min(watcher.max_search_bytes())),
-            steps_left: MAX_STEPS,
+            steps_left: max_steps.unwrap_or(DEFAULT_STEPS),
             watcher,
         }
     }
@@ -319,10 +335,19 @@ impl<'a> LimitedSearch<'a> {
         }
         result
     }
+
+    /// Adds the key that helps to the `note` of a search that ran out of steps.
+    fn add_hint(&self, verdict: Verdict, note: &mut Option<String>) {
+        if let Some(note) = note
+            && verdict == Verdict::Unknown
+            && self.steps_left == 0
+        {
+            *note = format!("{note}: {}", ReachedLimit::Steps.suggest_key());
+        }
+    }
 }
 
-fn search_for_linearization(case: &CheckInput, watcher: &mut dyn Watcher) -> Report {
-    let mut effort = LimitedSearch::new(watcher);
+fn search_for_linearization(case: &CheckInput, mut effort: LimitedSearch<'_>) -> Report {
     let mut horizon = None;
 
     let check_partition = |place| {
@@ -342,16 +367,18 @@ fn search_for_linearization(case: &CheckInput, watcher: &mut dyn Watcher) -> Rep
         result
     };
 
-    case.merge_object_results((0..case.partitions.len()).map(check_partition).collect())
+    let results = (0..case.partitions.len()).map(check_partition).collect();
+    let mut report = case.merge_object_results(results);
+    effort.add_hint(report.verdict, &mut report.note);
+    report
 }
 
 fn search_for_sequential_order(
     case: &CheckInput,
     model: Option<&Specification>,
-    watcher: &mut dyn Watcher,
+    mut effort: LimitedSearch<'_>,
 ) -> LevelResult {
     let mut check = SequentialConsistencyCheck::new(case);
-    let mut effort = LimitedSearch::new(watcher);
 
     if effort.run(|budget| check.search_timed_order(budget)) == Some(false)
         && check.is_complete_search_slow()
@@ -361,9 +388,11 @@ fn search_for_sequential_order(
         return violation;
     }
 
-    effort
+    let mut result = effort
         .run(|budget| check.run(budget))
-        .unwrap_or_else(|| check.stop_search_early(&mut effort.budget))
+        .unwrap_or_else(|| check.stop_search_early(&mut effort.budget));
+    effort.add_hint(result.verdict, &mut result.note);
+    result
 }
 
 /// A violation of a weaker level also violates `sequential`, and is much faster to find.

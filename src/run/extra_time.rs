@@ -18,7 +18,7 @@ use super::invariants::check_invariants;
 use super::limits::RunLimitChecker;
 use super::liveness::{LivenessChecker, LivenessVerdict};
 use super::observer::RunObserver;
-use super::outcome::{CheckResult, Outcome};
+use super::outcome::{CheckResult, LIVENESS, Outcome};
 use super::panics::{CaughtPanic, catch_panic_in_sweep};
 use super::recovery::{Backlog, Cluster, RecoveryResults};
 use super::trace::Watcher;
@@ -125,7 +125,8 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
         );
         outcome.checks.extend(results.judged);
         outcome.causes.extend(results.causes);
-        outcome.not_judged = results.not_judged;
+        outcome.not_judged.retain(|check| check.name != LIVENESS);
+        outcome.not_judged.extend(results.not_judged);
         outcome.has_extra_time = true;
     }
 

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 
 use super::cause::Cause;
-use super::consistency::expect_valid_history;
+use super::consistency::{ONLY_WRITES, expect_valid_history};
 use super::outcome::CheckResult;
 use super::trace::Watcher;
 use crate::check::transactions::{
@@ -14,30 +14,30 @@ use crate::history::History;
 use crate::scenario::{CheckSettings, Scenario, sections};
 use crate::workload::TransactionWorkload;
 
-/// Returns a check for each isolation level of `scenario`, and the anomalies that violate the first
-/// invalid level.
+/// Each isolation level of a scenario is in `checks` or in `without_reads`.
+#[derive(Default)]
+pub(super) struct IsolationResults {
+    pub(super) checks: Vec<CheckResult>,
+    pub(super) without_reads: Vec<CheckResult>,
+    /// The anomalies that violate the first invalid level.
+    pub(super) anomalies: Vec<Anomaly>,
+}
+
 pub(super) fn check_isolation(
     scenario: &Scenario,
     history: &History,
     watcher: &mut dyn Watcher,
     causes: &mut Vec<Cause>,
-) -> (Vec<CheckResult>, Vec<Anomaly>) {
-    let mut checks = Vec::new();
-    let mut anomalies = Vec::new();
+) -> IsolationResults {
+    let mut results = IsolationResults::default();
     let Some(config) = scenario.transactions() else {
-        return (checks, anomalies);
+        return results;
     };
 
     let model = match config.workload {
         TransactionWorkload::ListAppend => TransactionModel::ListAppend,
         TransactionWorkload::RwRegister => TransactionModel::RwRegister,
         TransactionWorkload::Bank => TransactionModel::Bank,
-    };
-
-    let watcher = RefCell::new(watcher);
-    let limits = SearchLimits {
-        max_bytes: u64::MAX,
-        may_continue: &|| watcher.borrow_mut().on_check_step(),
     };
 
     for promise in &scenario.promises {
@@ -53,8 +53,16 @@ pub(super) fn check_isolation(
                 Some(i64::from(config.initial_balance) * i64::from(scenario.clients.keys));
         }
 
-        let mut report = expect_valid_history(check_transactions_within(history, &check, limits));
+        let search = |limits: SearchLimits<'_>| check_transactions_within(history, &check, limits);
+        let mut report = expect_valid_history(search_within_limits(watcher, search));
         report.anomalies.retain(|one| one.kind.violates(level));
+
+        if report.certainty == Certainty::OnlyWrites {
+            results
+                .without_reads
+                .push(CheckResult::not_judged(level.name(), ONLY_WRITES));
+            continue;
+        }
 
         let mut result = CheckResult {
             name: level.name(),
@@ -71,13 +79,27 @@ pub(super) fn check_isolation(
             causes.push(Cause::new(level.name(), first.kind.name()));
         }
 
-        if anomalies.is_empty() {
-            anomalies = report.anomalies;
+        if results.anomalies.is_empty() {
+            results.anomalies = report.anomalies;
         }
-        checks.push(result);
+        results.checks.push(result);
     }
 
-    (checks, anomalies)
+    results
+}
+
+/// Gives `search` the limits of memory and time that `watcher` enforces.
+pub(super) fn search_within_limits<T>(
+    watcher: &mut dyn Watcher,
+    search: impl FnOnce(SearchLimits<'_>) -> T,
+) -> T {
+    let max_bytes = watcher.max_search_bytes();
+    let watcher = RefCell::new(watcher);
+
+    search(SearchLimits {
+        max_bytes,
+        may_continue: &|| watcher.borrow_mut().on_check_step(),
+    })
 }
 
 pub(super) fn find_search_steps(scenario: &Scenario) -> Option<u64> {

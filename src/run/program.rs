@@ -1,15 +1,15 @@
 //! Checks the run of a program against Maelstrom's demands, and keeps its figures and logs.
 
 use super::consistency::expect_valid_history;
-use super::isolation::find_search_steps;
-use super::{Cause, CheckResult, Outcome};
+use super::isolation::{find_search_steps, search_within_limits};
+use super::{Cause, CheckResult, Outcome, Watcher};
 use crate::base::keys::CheckSpec;
 use crate::base::{NodeId, Probability, SimDuration, pluralize};
 use crate::check::workloads::{
     STABLE_LATENCY_QUANTILES, WorkloadAnomaly, WorkloadModel, WorkloadReport, WorkloadViolation,
     check_workload_within,
 };
-use crate::check::{ReachedLimit, SearchLimits, Verdict};
+use crate::check::{ReachedLimit, Verdict};
 use crate::guest::NodeLog;
 use crate::history::{Completion, Function, HistoryOperation, OutcomeCounts};
 use crate::scenario::Scenario;
@@ -85,7 +85,13 @@ impl ProgramReport {
     }
 
     /// Adds the checks and the report to `outcome`.
-    pub(super) fn judge(mut self, scenario: &Scenario, is_complete: bool, outcome: &mut Outcome) {
+    pub(super) fn judge(
+        mut self,
+        scenario: &Scenario,
+        is_complete: bool,
+        watcher: &mut dyn Watcher,
+        outcome: &mut Outcome,
+    ) {
         self.is_complete = is_complete;
 
         let config = MaelstromConfig::from_settings(&scenario.protocol_settings);
@@ -102,7 +108,7 @@ impl ProgramReport {
         }
 
         if let Some(model) = config.workload.model() {
-            let finding = self.check_history(model, scenario, outcome);
+            let finding = self.check_history(model, scenario, watcher, outcome);
             add(outcome, finding);
         }
 
@@ -188,10 +194,13 @@ impl ProgramReport {
         &mut self,
         model: WorkloadModel,
         scenario: &Scenario,
+        watcher: &mut dyn Watcher,
         outcome: &Outcome,
     ) -> Finding {
         let max_steps = find_search_steps(scenario);
-        let checked = check_workload_within(&outcome.history, model, max_steps, SearchLimits::NONE);
+        let checked = search_within_limits(watcher, |limits| {
+            check_workload_within(&outcome.history, model, max_steps, limits)
+        });
         let mut report = expect_valid_history(checked);
 
         let has_missing_data = report.violations.iter().any(|one| one.is_eventual);

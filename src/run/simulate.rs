@@ -11,7 +11,7 @@ use super::convergence::Convergence;
 use super::event_loop::{RunEnd, execute_run};
 use super::extra_time::ExtraTime;
 use super::invariants::check_invariants;
-use super::isolation::check_isolation;
+use super::isolation::{check_isolation, find_search_steps};
 use super::liveness::{LivenessChecker, has_scheduled_faults};
 use super::mistakes::check_admin_parser;
 use super::node_roles::NamedRole;
@@ -450,6 +450,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             case: &case,
             model: &model,
             losses,
+            max_steps: find_search_steps(scenario),
             watcher,
             causes: &mut causes,
         };
@@ -460,12 +461,12 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         convergence.replace_cause(&mut causes);
 
         let reads = ReadEvidence::of_objects(&case);
-        let without_reads = weigh_reads(reads, operations, &mut history_checks);
-        let has_only_writes = !without_reads.is_empty();
+        let mut without_reads = weigh_reads(reads, operations, &mut history_checks);
 
-        let (isolation_checks, anomalies) =
-            check_isolation(scenario, &history, watcher, &mut causes);
-        history_checks.splice(..0, isolation_checks);
+        let isolation = check_isolation(scenario, &history, watcher, &mut causes);
+        history_checks.splice(..0, isolation.checks);
+        without_reads.splice(..0, isolation.without_reads);
+        let has_only_writes = !without_reads.is_empty();
 
         let own_workload = monitor.own_workload();
         let mut not_judged = [without_reads, recovery.not_judged].concat();
@@ -503,7 +504,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             history,
             paired_operations: Some(case.into_operations()),
             report,
-            anomalies,
+            anomalies: isolation.anomalies,
             measures,
             losses,
             outages,
@@ -536,7 +537,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         }
 
         if let Some(program) = program {
-            program.judge(scenario, is_complete, &mut outcome);
+            program.judge(scenario, is_complete, watcher, &mut outcome);
         }
 
         decide_verdict(&mut outcome, own_workload);

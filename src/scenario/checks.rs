@@ -46,9 +46,10 @@ settings! {
         /// reads under a lease, even if no client reads. The key has no effect if no node gets a
         /// lease, as in Raft and Multi-Paxos without `reads = "lease"`.
         pub checks_leases as leases: bool = const { false };
-        /// Maximum number of steps of a search for an order of the versions in transactions, or for
-        /// the sum of a program's counter. If a search needs more, the verdict is unknown. The
-        /// default for transactions grows with the history.
+        /// Maximum number of steps of a search for an order of operations, for an order of the
+        /// versions in transactions, or for the sum of a program's counter. If a search needs more,
+        /// the verdict is unknown. The default is 400,000,000 for an order of operations, and grows
+        /// with the history for transactions.
         pub search_steps: Option<u64> = None, KeyKind::count(1..=1_000_000_000_000, "steps");
     }
     pub fn from_settings(settings: &Settings) -> Self;

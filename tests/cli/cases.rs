@@ -271,6 +271,17 @@ fn workload_without_reads_is_valid_and_says_so() {
 }
 
 #[test]
+fn search_without_enough_steps_is_unknown_and_names_the_key() {
+    for level in ["linearizable", "sequential"] {
+        let folder = create_folder(&format!(
+            "protocol = 'raft'\nduration = '2s'\ncheck = {{ levels = ['{level}'], search_steps = 1 }}"
+        ));
+        let ended = folder.atropos("run a.toml").with(3);
+        assert_contains(&ended.out, "raise `check.search_steps`");
+    }
+}
+
+#[test]
 fn reads_that_all_fail_are_unknown_but_no_violation() {
     let folder = create_folder(
         "protocol = 'raft'\nduration = '2s'\nclients = { cas = 0, timeout = '500ms' }\n\
