@@ -235,8 +235,16 @@ fn check_with_model(args: &CheckArguments, session: &mut CommandContext) -> Resu
     let mut levels = None;
     let mut report = None;
     if let Some(asked) = question {
-        let mut found =
-            sweep::check_consistency(&case, specification()?, asked, threads, &limits, interrupt)?;
+        let max_weak_bytes = memory.count_bytes().min(args.memory.unwrap_or(u64::MAX));
+        let mut found = sweep::check_consistency_within(
+            &case,
+            specification()?,
+            asked,
+            threads,
+            &limits,
+            max_weak_bytes,
+            interrupt,
+        )?;
         require_evidence_for_levels(&mut found.ladder, &case);
         levels = Some(found);
     } else if args.has_analysis() {

@@ -61,7 +61,10 @@ impl HistoryCheckResults<'_> {
         };
         let is_unknown = match (self.level, self.report) {
             (Some((_, ladder)), _) if self.lists_all_levels => {
-                ladder.level_results().iter().any(is_open)
+                // If any level holds, only a limit can leave a weak level open.
+                let is_supported = !ladder.strongest().is_empty();
+                let mut results = ladder.level_results().iter();
+                results.any(|one| is_open(one) || (is_supported && one.verdict == Verdict::Unknown))
             }
             (Some((result, _)), _) => is_open(result),
             (None, report) => report.is_some_and(|report| report.verdict == Verdict::Unknown),

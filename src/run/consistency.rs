@@ -11,10 +11,11 @@ use crate::base::{SimTime, pluralize};
 use crate::check::{
     Budget, CheckInput, ConsistencyPromise, Durability, Level, LevelResult, LevelViolation,
     LinearizableWritesCheck, PerObjectCheck, Progress, ReachedLimit, ReadEvidence, Report,
-    ReportedOperation, SelectedModel, SequentialConsistencyCheck, Specification, Verdict,
-    WeakLevelChecker,
+    ReportedOperation, SearchLimits, SelectedModel, SequentialConsistencyCheck, Specification,
+    Verdict, WeakLevelChecker,
 };
 use crate::history::{History, OutcomeCounts};
+use crate::scenario::{CheckSettings, Scenario, sections};
 
 pub(super) struct HistoryChecker<'a> {
     pub(super) history: &'a History,
@@ -415,10 +416,29 @@ fn check_weak_level(
     level: Level,
     watcher: &mut dyn Watcher,
 ) -> LevelResult {
-    let watcher = RefCell::new(watcher);
-    checker.check_level_with_time_limit(level, &|| watcher.borrow_mut().on_check_step())
+    search_within_limits(watcher, |limits| {
+        checker.check_level_within(level, limits, ReachedLimit::suggest_key)
+    })
 }
 
 pub(super) fn expect_valid_history<T, E: fmt::Display>(result: Result<T, E>) -> T {
     result.unwrap_or_else(|error| panic!("a client recorded an inconsistent history: {error}"))
+}
+
+/// Gives `search` the limits of memory and time that `watcher` enforces.
+pub(super) fn search_within_limits<T>(
+    watcher: &mut dyn Watcher,
+    search: impl FnOnce(SearchLimits<'_>) -> T,
+) -> T {
+    let max_bytes = watcher.max_search_bytes();
+    let watcher = RefCell::new(watcher);
+
+    search(SearchLimits {
+        max_bytes,
+        may_continue: &|| watcher.borrow_mut().on_check_step(),
+    })
+}
+
+pub(super) fn find_search_steps(scenario: &Scenario) -> Option<u64> {
+    CheckSettings::from_settings(&scenario.section_settings(&sections::CHECK)).search_steps
 }

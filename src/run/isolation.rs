@@ -1,9 +1,9 @@
 //! Checks the transactions of a run against an isolation level.
 
-use std::cell::RefCell;
-
 use super::cause::Cause;
-use super::consistency::{ONLY_WRITES, expect_valid_history};
+use super::consistency::{
+    ONLY_WRITES, expect_valid_history, find_search_steps, search_within_limits,
+};
 use super::outcome::CheckResult;
 use super::trace::Watcher;
 use crate::check::transactions::{
@@ -11,7 +11,7 @@ use crate::check::transactions::{
 };
 use crate::check::{ConsistencyPromise, ReachedLimit, SearchLimits, Verdict};
 use crate::history::History;
-use crate::scenario::{CheckSettings, Scenario, sections};
+use crate::scenario::Scenario;
 use crate::workload::TransactionWorkload;
 
 /// Each isolation level of a scenario is in `checks` or in `without_reads`.
@@ -86,24 +86,6 @@ pub(super) fn check_isolation(
     }
 
     results
-}
-
-/// Gives `search` the limits of memory and time that `watcher` enforces.
-pub(super) fn search_within_limits<T>(
-    watcher: &mut dyn Watcher,
-    search: impl FnOnce(SearchLimits<'_>) -> T,
-) -> T {
-    let max_bytes = watcher.max_search_bytes();
-    let watcher = RefCell::new(watcher);
-
-    search(SearchLimits {
-        max_bytes,
-        may_continue: &|| watcher.borrow_mut().on_check_step(),
-    })
-}
-
-pub(super) fn find_search_steps(scenario: &Scenario) -> Option<u64> {
-    CheckSettings::from_settings(&scenario.section_settings(&sections::CHECK)).search_steps
 }
 
 /// Returns a phrase such as `no read succeeded`, or `None` for a proof.

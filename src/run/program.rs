@@ -1,7 +1,6 @@
 //! Checks the run of a program against Maelstrom's demands, and keeps its figures and logs.
 
-use super::consistency::expect_valid_history;
-use super::isolation::{find_search_steps, search_within_limits};
+use super::consistency::{expect_valid_history, find_search_steps, search_within_limits};
 use super::{Cause, CheckResult, Outcome, Watcher};
 use crate::base::keys::CheckSpec;
 use crate::base::{NodeId, Probability, SimDuration, pluralize};

@@ -6,12 +6,12 @@ use std::ops::Range;
 
 use super::accounts::{Accounts, DataDescription, EndedRun, Sharding};
 use super::caveats::Caveats;
-use super::consistency::{HistoryChecker, expect_valid_history, weigh_reads};
+use super::consistency::{HistoryChecker, expect_valid_history, find_search_steps, weigh_reads};
 use super::convergence::Convergence;
 use super::event_loop::{RunEnd, execute_run};
 use super::extra_time::ExtraTime;
 use super::invariants::check_invariants;
-use super::isolation::{check_isolation, find_search_steps};
+use super::isolation::check_isolation;
 use super::liveness::{LivenessChecker, has_scheduled_faults};
 use super::mistakes::check_admin_parser;
 use super::node_roles::NamedRole;

@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use super::{Interrupt, Stopwatch, in_order};
 use crate::check::{
     Budget, CheckInput, ConsistencyReport, Level, LevelResult, PerObjectCheck, PerObjectResult,
-    Progress, Report, SequentialConsistencyCheck, Specification, Verbosity, Verdict,
-    WeakLevelChecker,
+    Progress, ReachedLimit, Report, SearchLimits, SequentialConsistencyCheck, Specification,
+    Verbosity, Verdict, WeakLevelChecker,
 };
 
 const MAX_PORTION: u64 = 20_000;
@@ -250,6 +250,27 @@ pub fn check_consistency(
     limits: &CheckLimits,
     interrupt: &Interrupt,
 ) -> io::Result<ConsistencyAnalysis> {
+    check_consistency_within(
+        case,
+        specification,
+        question,
+        threads,
+        limits,
+        u64::MAX,
+        interrupt,
+    )
+}
+
+/// The levels below `sequential` need no search, and may use `max_weak_bytes`.
+pub(crate) fn check_consistency_within(
+    case: &CheckInput,
+    specification: &Specification,
+    question: RequestedConsistency,
+    threads: usize,
+    limits: &CheckLimits,
+    max_weak_bytes: u64,
+    interrupt: &Interrupt,
+) -> io::Result<ConsistencyAnalysis> {
     let is_empty = case.counts.total() == 0;
     let note = if is_empty {
         "the history has no operations"
@@ -270,6 +291,7 @@ pub fn check_consistency(
         case,
         specification,
         weaker: OnceCell::new(),
+        max_weak_bytes,
         threads,
         limits,
         interrupt,
@@ -308,6 +330,7 @@ struct LevelChecks<'c> {
     case: &'c CheckInput,
     specification: &'c Specification,
     weaker: OnceCell<WeakLevelChecker<'c>>,
+    max_weak_bytes: u64,
     threads: usize,
     limits: &'c CheckLimits,
     interrupt: &'c Interrupt,
@@ -342,10 +365,15 @@ impl<'c> LevelChecks<'c> {
 
     fn check_weak_consistency_level(&mut self, level: Level) {
         if self.is_consistency_level_undecided(level) {
-            let may_continue = || !self.limits.is_check_cancelled(self.interrupt);
-            let result = self
-                .weak_level_checker()
-                .check_level_with_time_limit(level, &may_continue);
+            let limits = SearchLimits {
+                max_bytes: self.max_weak_bytes,
+                may_continue: &|| !self.limits.is_check_cancelled(self.interrupt),
+            };
+            let result = self.weak_level_checker().check_level_within(
+                level,
+                limits,
+                ReachedLimit::suggest_flag,
+            );
             self.analysis.ladder.add_level_result(result);
         }
     }

@@ -26,6 +26,7 @@ mod statistics;
 mod tests;
 
 pub(crate) use allocator::{fit_arenas_into_address_space, keep_memory_between_runs};
+pub(crate) use check::check_consistency_within;
 pub use check::{
     CheckLimits, ConsistencyAnalysis, RequestedConsistency, check_consistency, check_history,
 };

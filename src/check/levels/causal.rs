@@ -27,13 +27,14 @@ use super::graph::{
 use super::sessions::OrderConstraints;
 use super::{Level, LevelResult};
 use crate::base::HashTable;
+use crate::check::ReachedLimit;
 
 pub(super) fn check_causal_memory(
     accesses: &KeyAccesses<'_>,
     order: &CausalOrder,
     is_consistent: &[bool],
     may_continue: &dyn Fn() -> bool,
-) -> LevelResult {
+) -> Result<LevelResult, ReachedLimit> {
     let shared = list_edges_of_all_sessions(accesses, order);
     let mut batches = ReadDependencies::new(accesses, order);
     let mut edges = Vec::new();
@@ -44,7 +45,7 @@ pub(super) fn check_causal_memory(
         (0..accesses.sessions.len() as u32).filter(|&session| !is_consistent[session as usize])
     {
         if !may_continue() {
-            return LevelResult::new_unknown(Level::Causal, "the time limit expired");
+            return Err(ReachedLimit::Time);
         }
 
         let reads = batches.find_dependencies_of_reads(session);
@@ -64,7 +65,7 @@ pub(super) fn check_causal_memory(
         edges,
         stale_initial_reads,
     };
-    accesses.explain_violations(
+    Ok(accesses.explain_violations(
         Level::Causal,
         &contradictions,
         &order.cyclic_reads,
@@ -76,7 +77,7 @@ pub(super) fn check_causal_memory(
                 last_writes.find_cycle(accesses, &shared, *edge)
             })
         },
-    )
+    ))
 }
 
 /// Lists the edges of the causal order, except for edges that close a causal cycle.
@@ -568,11 +569,12 @@ mod tests {
                 let order = CausalOrder::new(accesses);
                 let witness = WitnessSearchResult::new(accesses);
                 let some =
-                    check_causal_memory(accesses, &order, &witness.explained_sessions, &|| true);
+                    check_causal_memory(accesses, &order, &witness.explained_sessions, &|| true)
+                        .unwrap();
                 let none = vec![false; accesses.sessions.len()];
                 assert_eq!(
                     some,
-                    check_causal_memory(accesses, &order, &none, &|| true),
+                    check_causal_memory(accesses, &order, &none, &|| true).unwrap(),
                     "{text}"
                 );
                 explained += witness.explained_sessions.iter().filter(|&&is| is).count();

@@ -23,7 +23,7 @@ use super::accesses::{
 use super::graph::CausalOrder;
 use super::sessions::{SessionConstraints, SessionGuaranteeChecker};
 use super::{Level, LevelResult, causal};
-use crate::check::{CheckInput, Specification};
+use crate::check::{CheckInput, ReachedLimit, SearchLimits, Specification};
 use crate::history::{Completion, Function, HistoryOperation};
 
 /// With more than `MANY_SESSIONS` sessions, [`Level::Causal`] is faster than
@@ -102,6 +102,19 @@ impl<'o> WeakLevelChecker<'o> {
         level: Level,
         may_continue: &dyn Fn() -> bool,
     ) -> LevelResult {
+        let limits = SearchLimits {
+            may_continue,
+            ..SearchLimits::NONE
+        };
+        self.check_level_within(level, limits, ReachedLimit::suggest_flag)
+    }
+
+    pub(crate) fn check_level_within(
+        &self,
+        level: Level,
+        limits: SearchLimits<'_>,
+        suggest: fn(ReachedLimit) -> &'static str,
+    ) -> LevelResult {
         let unknown = |why: &str| LevelResult {
             algorithm: "none",
             ..LevelResult::new_unknown(level, why)
@@ -128,16 +141,23 @@ impl<'o> WeakLevelChecker<'o> {
         });
         let explained = &witness.explained_sessions;
 
-        match level {
-            Level::Causal => causal::check_causal_memory(accesses, order, explained, may_continue),
+        let result = match level {
+            Level::Causal => {
+                causal::check_causal_memory(accesses, order, explained, limits.may_continue)
+            }
             _ => SessionGuaranteeChecker {
                 accesses,
                 order,
                 own,
-                may_continue,
+                limits,
             }
             .check_level(level),
-        }
+        };
+
+        result.unwrap_or_else(|limit| {
+            let why = format!("the check reached a limit: {}", suggest(limit));
+            LevelResult::new_unknown(level, &why)
+        })
     }
 }
 

@@ -32,7 +32,7 @@ use super::graph::{
 };
 use super::{Level, LevelResult};
 use crate::base::HashTable;
-use crate::check::Verdict;
+use crate::check::{ReachedLimit, SearchLimits};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct OrderConstraints {
@@ -143,31 +143,37 @@ pub(super) struct SessionGuaranteeChecker<'a> {
     pub(super) accesses: &'a KeyAccesses<'a>,
     pub(super) order: &'a CausalOrder,
     pub(super) own: &'a SessionConstraints,
-    pub(super) may_continue: &'a dyn Fn() -> bool,
+    pub(super) limits: SearchLimits<'a>,
 }
 
 impl SessionGuaranteeChecker<'_> {
-    pub(super) fn check_level(&self, level: Level) -> LevelResult {
-        let result = match level {
+    pub(super) fn check_level(&self, level: Level) -> Result<LevelResult, ReachedLimit> {
+        match level {
             Level::Session => self.check_all_session_guarantees(),
             Level::CausalConvergent => self.check_causal_convergence(),
             _ => self.check_session_guarantee(level),
-        };
-        result.unwrap_or_else(|| LevelResult::new_unknown(level, "the time limit expired"))
+        }
     }
 
-    fn check_all_session_guarantees(&self) -> Option<LevelResult> {
+    fn check_all_session_guarantees(&self) -> Result<LevelResult, ReachedLimit> {
         let level = Level::Session;
         let guarantees = Level::GUARANTEES.map(|one| self.check_level(one));
-        let violations = guarantees.iter().map(|result| result.violations).sum();
+        let violations = guarantees
+            .iter()
+            .flatten()
+            .map(|result| result.violations)
+            .sum();
         if violations == 0 {
-            let is_known = guarantees
-                .iter()
-                .all(|result| result.verdict != Verdict::Unknown);
-            return is_known.then(|| LevelResult::new_valid(level));
+            let limit = guarantees.into_iter().find_map(Result::err);
+            return limit.map_or(Ok(LevelResult::new_valid(level)), Err);
         }
 
-        let violated = || guarantees.iter().filter(|result| result.violations > 0);
+        let violated = || {
+            guarantees
+                .iter()
+                .flatten()
+                .filter(|result| result.violations > 0)
+        };
         let names: Vec<&str> = violated().map(|result| result.level.name()).collect();
 
         // The same operations may violate several guarantees.
@@ -178,13 +184,13 @@ impl SessionGuaranteeChecker<'_> {
             .take(EXAMPLES);
         let note = Some(format!("broken: {}", names.join(", ")));
 
-        Some(LevelResult {
+        Ok(LevelResult {
             note,
             ..LevelResult::new_invalid(level, violations, examples.cloned().collect())
         })
     }
 
-    fn check_causal_convergence(&self) -> Option<LevelResult> {
+    fn check_causal_convergence(&self) -> Result<LevelResult, ReachedLimit> {
         let SessionGuaranteeChecker {
             accesses,
             order,
@@ -208,7 +214,7 @@ impl SessionGuaranteeChecker<'_> {
         };
 
         let find_return_path = |edge: &Edge| find_cycle_path(edges.clone(), edge);
-        Some(accesses.explain_violations(
+        Ok(accesses.explain_violations(
             Level::CausalConvergent,
             &contradictions,
             &[],
@@ -216,7 +222,7 @@ impl SessionGuaranteeChecker<'_> {
         ))
     }
 
-    fn check_session_guarantee(&self, level: Level) -> Option<LevelResult> {
+    fn check_session_guarantee(&self, level: Level) -> Result<LevelResult, ReachedLimit> {
         let SessionGuaranteeChecker {
             accesses,
             order,
@@ -266,7 +272,7 @@ impl SessionGuaranteeChecker<'_> {
             &[]
         };
 
-        Some(
+        Ok(
             accesses.explain_violations(level, &contradictions, cyclic_reads, &|edge| {
                 let session = accesses[edge.proof].session as usize;
                 find_cycle_path([&shared.all[..], &by_session[session]].concat(), edge)
@@ -274,19 +280,22 @@ impl SessionGuaranteeChecker<'_> {
         )
     }
 
-    /// Returns `None` if the time limit expires.
-    fn derive_ordering_constraints(&self, level: Level) -> Option<OrderConstraints> {
+    fn derive_ordering_constraints(&self, level: Level) -> Result<OrderConstraints, ReachedLimit> {
         let mut builder = ConstraintBuilder::new(self.accesses, self.order, level);
         for accesses in self.order.all.chunks(ACCESSES_PER_TIME_CHECK) {
-            if !(self.may_continue)() {
-                return None;
+            if !(self.limits.may_continue)() {
+                return Err(ReachedLimit::Time);
             }
+
             for &access in accesses.iter() {
                 builder.derive_constraints_from_access(access);
+                if builder.estimate_peak_bytes() > self.limits.max_bytes {
+                    return Err(ReachedLimit::Memory);
+                }
             }
         }
 
-        Some(builder.constraints)
+        Ok(builder.constraints)
     }
 }
 
@@ -337,6 +346,10 @@ fn find_violating_edges(
 }
 
 const ACCESSES_PER_TIME_CHECK: usize = 256;
+/// The search for cycles keeps each edge in up to three growing vectors.
+const BYTES_PER_EDGE: usize = 6 * size_of::<Edge>();
+/// An entry of a hash table, while the table doubles.
+const BYTES_PER_HANDLED_COUNT: usize = 96;
 
 struct ConstraintBuilder<'a> {
     accesses: &'a KeyAccesses<'a>,
@@ -361,6 +374,8 @@ struct ConstraintBuilder<'a> {
     /// For `(pair, is_read, other session)`, counts the accesses of the other session from which
     /// the reads or the writes of the pair already have constraints.
     handled_counts: HashTable<(usize, bool, u32), u32>,
+    /// The number of elements in `clocks` and `snapshots`.
+    clock_entries: usize,
     constraints: OrderConstraints,
 }
 
@@ -397,8 +412,18 @@ impl<'a> ConstraintBuilder<'a> {
             by_pair,
             ordered_counts: vec![Vec::new(); pairs],
             handled_counts: HashTable::new(),
+            clock_entries: 0,
             constraints: OrderConstraints::default(),
         }
+    }
+
+    /// Counts what grows with the product of accesses and sessions.
+    fn estimate_peak_bytes(&self) -> u64 {
+        let edges = self.constraints.edges.len() + self.constraints.stale_initial_reads.len();
+        let clocks = self.clock_entries * size_of::<u32>();
+        let handled = self.handled_counts.len() * BYTES_PER_HANDLED_COUNT;
+
+        (edges * BYTES_PER_EDGE + clocks + handled) as u64
     }
 
     fn derive_constraints_from_access(&mut self, number: u32) {
@@ -421,7 +446,9 @@ impl<'a> ConstraintBuilder<'a> {
             };
 
             self.add_constraints_for_visible_versions(number, visible);
+            self.clock_entries -= self.clocks[session].count_entries();
             self.clocks[session].add_visible_accesses(visible, position + 1);
+            self.clock_entries += self.clocks[session].count_entries();
             self.read_at[pair] = position + 1;
 
             if self.level == Level::WritesFollowReads {
@@ -438,6 +465,8 @@ impl<'a> ConstraintBuilder<'a> {
             self.remaining_reads[version] -= 1;
             if self.remaining_reads[version] > 0 {
                 self.snapshots[version] = snapshot;
+            } else {
+                self.clock_entries -= snapshot.len();
             }
         } else {
             if self.level == Level::WritesFollowReads {
@@ -450,6 +479,7 @@ impl<'a> ConstraintBuilder<'a> {
                 // For `writes-follow-reads`, the vector clock of a write does not count the write
                 // itself.
                 seen[session] = position + u32::from(self.level == Level::CausalConvergent);
+                self.clock_entries += seen.len();
                 self.snapshots[version] = seen;
             }
 
@@ -457,7 +487,7 @@ impl<'a> ConstraintBuilder<'a> {
         }
 
         if self.accesses.sessions[session].last() == Some(&number) {
-            self.clocks[session] = VectorClock::default();
+            self.clock_entries -= mem::take(&mut self.clocks[session]).count_entries();
         }
     }
 
@@ -546,6 +576,10 @@ impl<'a> ConstraintBuilder<'a> {
 }
 
 impl VectorClock {
+    fn count_entries(&self) -> usize {
+        self.seen.capacity() + self.grown_at.capacity()
+    }
+
     /// `counts[i]` is the number of visible accesses of session `first + i`.
     fn add_visible_accesses(&mut self, (first, counts): (u32, &[u32]), now: u32) {
         let first = first as usize;

@@ -4,6 +4,7 @@ use quickcheck::{Arbitrary, Gen};
 
 use super::*;
 use crate::base::check_property;
+use crate::check::SearchLimits;
 use crate::check::levels::causal;
 use crate::check::levels::checker::WitnessSearchResult;
 use crate::check::levels::graph::CausalOrder;
@@ -17,15 +18,15 @@ fn list_violated_levels(text: &str) -> String {
             accesses,
             order: &order,
             own: &own,
-            may_continue: &|| true,
+            limits: SearchLimits::NONE,
         };
         let explained = WitnessSearchResult::new(accesses).explained_sessions;
         let mut results = vec![
-            checker.check_level(Level::CausalConvergent),
-            causal::check_causal_memory(accesses, &order, &explained, &|| true),
+            checker.check_level(Level::CausalConvergent).unwrap(),
+            causal::check_causal_memory(accesses, &order, &explained, &|| true).unwrap(),
         ];
 
-        results.extend(Level::GUARANTEES.map(|level| checker.check_level(level)));
+        results.extend(Level::GUARANTEES.map(|level| checker.check_level(level).unwrap()));
         let violated = results
             .iter()
             .filter(|result| result.verdict == Verdict::Invalid);
