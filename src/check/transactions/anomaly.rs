@@ -241,6 +241,8 @@ pub struct Dependency {
     pub to_value: Value,
     /// True if no read shows the order of the two versions, and the search has chosen it.
     pub is_inferred: bool,
+    /// True if `to` appended a value that no read has.
+    pub(super) is_unread: bool,
 }
 
 /// The facts of an anomaly, apart from its cycle and its key. Each variant lists

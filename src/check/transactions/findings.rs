@@ -17,6 +17,8 @@ pub(super) struct Findings<'t> {
     max_examples: usize,
     /// For each type, the number of cases and the examples.
     by_type: BTreeMap<AnomalyType, (u64, Vec<Anomaly>)>,
+    /// The steps of the committed appends that no read has, in ascending order.
+    pub(super) unread_appends: Vec<u32>,
 }
 
 impl<'t> Findings<'t> {
@@ -30,6 +32,7 @@ impl<'t> Findings<'t> {
             commits,
             max_examples: max_examples.max(1),
             by_type: BTreeMap::new(),
+            unread_appends: Vec::new(),
         }
     }
 
@@ -109,7 +112,7 @@ impl<'t> Findings<'t> {
         *count += 1;
 
         if examples.len() < self.max_examples {
-            let mut draft = Draft::new(self.transactions, kind);
+            let mut draft = Draft::new(self.transactions, &self.unread_appends, kind);
             fill(&mut draft);
             draft.include_witnesses(self.commits);
             examples.push(draft.anomaly);
@@ -137,6 +140,7 @@ impl<'t> Findings<'t> {
 /// An example under construction.
 struct Draft<'t> {
     transactions: &'t Transactions<'t>,
+    unread_appends: &'t [u32],
     anomaly: Anomaly,
     /// The number of each transaction in `anomaly.transactions`.
     numbers: Vec<u32>,
@@ -145,7 +149,7 @@ struct Draft<'t> {
 }
 
 impl<'t> Draft<'t> {
-    fn new(transactions: &'t Transactions, kind: AnomalyType) -> Self {
+    fn new(transactions: &'t Transactions, unread_appends: &'t [u32], kind: AnomalyType) -> Self {
         let anomaly = Anomaly {
             kind,
             transactions: Vec::new(),
@@ -159,6 +163,7 @@ impl<'t> Draft<'t> {
 
         Draft {
             transactions,
+            unread_appends,
             anomaly,
             numbers: Vec::new(),
             indices: HashTable::new(),
@@ -193,6 +198,7 @@ impl<'t> Draft<'t> {
             from_value: version(link.from.step),
             to_value: version(link.to.step),
             is_inferred: link.is_inferred,
+            is_unread: self.unread_appends.binary_search(&link.to.step).is_ok(),
         };
 
         cycle.iter().map(describe).collect()

@@ -445,9 +445,11 @@ impl<'a> ListAnalysis<'a, '_> {
                 is_write: true,
                 access: write.access,
             });
+            self.findings.unread_appends.push(write.access.step);
             open.push(write, []);
         }
 
+        self.findings.unread_appends.sort_unstable();
         self.tails.sort_unstable();
         self.graph.add_missed_writes(&self.tails);
         open

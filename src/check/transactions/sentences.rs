@@ -62,6 +62,12 @@ impl Anomaly {
             DependencyType::WriteWrite if !self.has_lists() && !dependency.is_inferred => {
                 format!("{from} wrote {old} to {key} before {to} read it and wrote {new}")
             }
+            DependencyType::WriteWrite if dependency.is_unread && !dependency.is_inferred => {
+                format!(
+                    "{from} appended {old} to {key} before {to} appended {new} (a read has {old}, \
+                     and none has {new})"
+                )
+            }
             DependencyType::WriteWrite => {
                 format!("{from} {wrote} {old} to {key} before {to} {wrote} {new}")
             }

@@ -1,6 +1,6 @@
 //! Finds the writes that survive a run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::config::Variant;
 use super::ids::{Decision, Site, TxnId};
@@ -8,6 +8,7 @@ use super::ledger::Ledger;
 use super::log::{GroupLogs, Log};
 use super::node::Node;
 use crate::process::{FinalState, Lineage};
+use crate::workload::StoredValue;
 
 /// The writes of a prepared branch survive if its coordinator would answer an inquiry with a
 /// commit.
@@ -37,7 +38,7 @@ pub(super) fn list_surviving_writes<L: GroupLogs>(
 
     let mut lineages = Vec::new();
     for ledger in ledgers.values() {
-        let mut lineage = ledger.lineage.clone();
+        let mut lineage = remove_overwritten_appends(ledger);
         for (_, branch) in ledger.prepared.iter().filter(|(txn, _)| will_commit(txn)) {
             branch.add_writes_to(&mut lineage);
         }
@@ -45,4 +46,25 @@ pub(super) fn list_surviving_writes<L: GroupLogs>(
     }
 
     lineages
+}
+
+/// A branch stores the whole list. Without isolation, that list can lack an earlier append.
+fn remove_overwritten_appends(ledger: &Ledger) -> Lineage {
+    let mut lineage = Lineage::default();
+    let mut keys_of_lists = BTreeSet::new();
+
+    for (key, value) in ledger.lineage.writes() {
+        let (_, StoredValue::List(elements)) = ledger.read_latest(key) else {
+            lineage.add_write(key, value);
+            continue;
+        };
+
+        if keys_of_lists.insert(key) {
+            for element in elements.iter() {
+                lineage.add_write(key, *element);
+            }
+        }
+    }
+
+    lineage
 }
