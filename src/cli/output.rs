@@ -11,7 +11,7 @@ use crate::base::SimTime;
 use crate::base::long_text::is_terminal_control;
 use crate::check::Verdict;
 use crate::report::palette::{FAINT, HEADING, is_invisible_control_character, style_text};
-use crate::scenario::ExpectedVerdict;
+use crate::scenario::{ExpectedVerdict, NO_VIOLATION};
 
 #[derive(Clone, Copy, Debug, Args)]
 pub(super) struct OutputOptions {
@@ -204,6 +204,9 @@ pub(super) fn format_verdict(
     let Some((expect, is_met)) = expected else {
         return verdict.to_string();
     };
+    if is_met && expect.verdict == NO_VIOLATION && verdict == Verdict::Unknown {
+        return format!("{verdict}, and no violation, as expected");
+    }
     if is_met {
         return format!("{verdict}, as expected");
     }

@@ -1,9 +1,12 @@
 //! Records whether each fault of the schedule has had an effect, and the fate of each admin command.
 
+use std::collections::BTreeMap;
+
 use super::Counters;
-use crate::base::{NodeId, SimTime};
+use crate::base::{NodeId, SimDuration, SimTime};
 use crate::faults::{Action, list_schedulable_fault_kinds};
 use crate::process::CommandId;
+use crate::storage::DiskFault;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FaultEffects {
@@ -11,6 +14,10 @@ pub(crate) struct FaultEffects {
     faults: Vec<FaultRecord>,
     /// One element for each receiver of each command, indexed by [`CommandId`].
     commands: Vec<CommandRecord>,
+    /// The commands that wait for the commit of each log entry.
+    uncommitted: BTreeMap<u64, CommandId>,
+    /// The faults that have found a node down, each with the node and the end of the fault.
+    dormant: Vec<(u32, NodeId, SimTime)>,
     /// The command whose handler runs.
     pub(super) current_command: CommandId,
 }
@@ -24,8 +31,13 @@ pub(super) struct FaultRecord {
     /// Only for faults of single messages.
     pub(super) hit_message: bool,
     pub(super) exceeds_disk_limit: bool,
-    /// The counter of the fault's kind, and its value before the first occurrence.
+    /// The counter of the fault's kind, and its value before the first occurrence that may have
+    /// raised it.
     counter: Option<(&'static str, u64)>,
+    /// After this time, the occurrences so far cannot raise the counter.
+    ends_at: SimTime,
+    /// True if the fault has ended without raising the counter, which another fault may now raise.
+    has_ended_idle: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -46,7 +58,7 @@ pub(crate) enum MissingEffect {
     /// For example, the target of a crash was already down.
     Skipped,
     NoMessage,
-    /// This counter has not grown since the fault began.
+    /// The fault has not raised this counter.
     NothingCounted(&'static str),
     /// Of `sent` occurrences of a command, no node has executed `refused`. The time and the reason
     /// are those of the first one.
@@ -61,6 +73,16 @@ pub(crate) enum MissingEffect {
 /// Limits the memory of a run that sends commands without a pause.
 const MAX_COMMANDS: usize = 100_000;
 
+impl Action {
+    /// Returns true if the fault lasts, but does nothing while its node is down.
+    pub(crate) fn needs_running_node(&self) -> bool {
+        match self {
+            Action::Disk { ailment, .. } => !matches!(ailment, DiskFault::Rots),
+            other => matches!(other, Action::SlowNode { .. }),
+        }
+    }
+}
+
 impl FaultEffects {
     pub(super) fn of_fault(&mut self, fault: u32) -> &mut FaultRecord {
         let index = fault as usize;
@@ -70,16 +92,62 @@ impl FaultEffects {
         &mut self.faults[index]
     }
 
-    pub(super) fn begin_occurrence(&mut self, fault: u32, action: &Action, counters: &Counters) {
+    pub(super) fn begin_occurrence(
+        &mut self,
+        fault: u32,
+        action: &Action,
+        now: SimTime,
+        lasts: Option<SimDuration>,
+        counters: &Counters,
+    ) {
+        let name = self.of_fault(fault).counter.map(|(name, _)| name);
+        let name = name.or_else(|| {
+            list_schedulable_fault_kinds()
+                .find(|kind| kind.name == action.kind())?
+                .counter
+        });
+        let counter = name.and_then(|name| Some((name, counters.get(name)?)));
+
+        for other in &mut self.faults {
+            other.has_ended_idle |= other.ends_at < now && other.counter == counter;
+        }
+
         let record = self.of_fault(fault);
         record.occurrences += 1;
+        if record.occurrences == 1 || record.has_ended_idle {
+            record.counter = counter;
+            record.has_ended_idle = false;
+        }
 
-        if record.occurrences == 1 {
-            let name = action.kind();
-            let counter = list_schedulable_fault_kinds()
-                .find(|kind| kind.name == name)
-                .and_then(|kind| kind.counter);
-            record.counter = counter.and_then(|name| Some((name, counters.get(name)?)));
+        let may_count_later = action.damages_durable_data()
+            || matches!(
+                action,
+                Action::Clock { .. } | Action::CrashLoop { .. } | Action::RollingRestart { .. }
+            );
+        let end = lasts
+            .filter(|_| !may_count_later)
+            .map_or(SimTime::MAX, |lasts| now + lasts);
+        record.ends_at = record.ends_at.max(end);
+    }
+
+    /// The fault counts as injected only if `node` restarts before `end`.
+    pub(super) fn await_restart(&mut self, fault: u32, node: NodeId, end: SimTime) {
+        match self
+            .dormant
+            .iter_mut()
+            .find(|(own, target, _)| (*own, *target) == (fault, node))
+        {
+            Some((.., known)) => *known = end.max(*known),
+            None => self.dormant.push((fault, node, end)),
+        }
+    }
+
+    pub(super) fn on_restart(&mut self, node: NodeId, now: SimTime) {
+        for (fault, _, end) in self
+            .dormant
+            .extract_if(.., |(_, target, _)| *target == node)
+        {
+            self.faults[fault as usize].was_injected |= now < end;
         }
     }
 
@@ -127,6 +195,19 @@ impl FaultEffects {
         }
     }
 
+    pub(super) fn await_commit(&mut self, command: CommandId, entry: u64) {
+        if command != CommandId::default() {
+            self.refuse_command(command, "its log entry was never committed");
+            self.uncommitted.insert(entry, command);
+        }
+    }
+
+    pub(super) fn report_commit(&mut self, entry: u64) {
+        if let Some(CommandId(Some(index))) = self.uncommitted.remove(&entry) {
+            self.commands[index as usize].refusal = None;
+        }
+    }
+
     pub(crate) fn exceeds_disk_limit(&self, fault: usize) -> bool {
         self.faults
             .get(fault)
@@ -155,7 +236,8 @@ impl FaultEffects {
             }
             _ => {
                 let (name, before) = record.counter?;
-                (counters.get(name) == Some(before)).then_some(MissingEffect::NothingCounted(name))
+                let is_idle = record.has_ended_idle || counters.get(name) == Some(before);
+                is_idle.then_some(MissingEffect::NothingCounted(name))
             }
         }
     }

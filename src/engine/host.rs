@@ -277,7 +277,6 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
             .cancel_timer(timer);
     }
 
-    #[inline(always)]
     fn command_id(&self) -> CommandId {
         self.core.effects.current_command
     }
@@ -286,12 +285,21 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
         self.core.effects.refuse_command(command, reason);
     }
 
+    fn await_commit(&mut self, command: CommandId, entry: u64) {
+        self.core.effects.await_commit(command, entry);
+    }
+
+    fn report_commit(&mut self, entry: u64) {
+        self.core.effects.report_commit(entry);
+    }
+
     fn link_load(&mut self, peer: NodeId) -> LinkLoad {
         self.core
             .network
             .measure_load(self.node, peer, self.core.now)
     }
 
+    #[inline(always)]
     fn draw_random_number(&mut self) -> u64 {
         let stream = self.core.prepare_draws(self.node, DrawPurpose::Protocol);
         self.core.decisions.random_stream(stream).next_u64()

@@ -80,6 +80,18 @@ pub trait ProcessHost<P: Process> {
     fn abandon_command(&mut self, command: CommandId, reason: &'static str) {
         let _ = (command, reason);
     }
+
+    /// Reports that an admin command has an effect only if its log entry commits. `entry` is any
+    /// number that identifies the entry on all nodes.
+    fn await_commit(&mut self, command: CommandId, entry: u64) {
+        let _ = (command, entry);
+    }
+
+    /// Reports that an entry of [`await_commit`](Self::await_commit) has committed. Any node may do
+    /// so, and more than once.
+    fn report_commit(&mut self, entry: u64) {
+        let _ = entry;
+    }
 }
 
 /// Identifies an admin command that a node has received. The default identifies none.

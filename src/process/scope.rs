@@ -143,6 +143,14 @@ impl<P: Process, Q: Process, S: OutputWrapper<P, Q>> ProcessHost<Q>
         self.outer.abandon_command(command, reason);
     }
 
+    fn await_commit(&mut self, command: CommandId, entry: u64) {
+        self.outer.await_commit(command, entry);
+    }
+
+    fn report_commit(&mut self, entry: u64) {
+        self.outer.report_commit(entry);
+    }
+
     fn link_load(&mut self, peer: NodeId) -> LinkLoad {
         self.outer.link_load(self.scope.to_cluster_node_id(peer))
     }

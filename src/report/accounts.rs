@@ -78,6 +78,20 @@ pub(super) fn summarize_partial_outages<'a>(
         }
     }
 
+    // If clients move on to new keys, no key shows the whole outage of its shard.
+    let find_longest = |(group, _): &(FigureGroup, &str)| find_run(*group)?.get(*group, Longest);
+    let of_subjects = FigureGroup::SUBJECTS.iter().filter_map(find_longest).max();
+    if let Some(of_shards @ (group, operations)) =
+        FigureGroup::OPERATIONS.into_iter().max_by_key(find_longest)
+        && find_longest(&of_shards) > of_subjects.or(Some(0))
+        && let Some(figures) = find_run(group)
+    {
+        parts.push(format!(
+            "of {operations}: {}",
+            describe_longest_outage(figures, group)
+        ));
+    }
+
     (!parts.is_empty()).then(|| format!("longest outage {}", parts.join("; ")))
 }
 

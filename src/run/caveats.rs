@@ -12,7 +12,7 @@ use crate::base::keys::{Origin, SettingValue, Settings, Target};
 use crate::base::{ForkedSeed, SimDuration};
 use crate::engine::{COUNTERS, MissingEffect};
 use crate::faults::Action;
-use crate::history::{Completion, HistoryOperation};
+use crate::history::{Completion, Function, HistoryOperation};
 use crate::scenario::{LocatedError, Scenario};
 use crate::workload::SECTION as CLIENTS;
 
@@ -172,6 +172,7 @@ fn describe_missing_effect(missing: MissingEffect, action: &Action, table: &Sett
         MissingEffect::Skipped => match action {
             Action::Crash(_) | Action::Pause(_) => "its target was already down",
             Action::Restart(_) => "its target was not down",
+            _ if action.needs_running_node() => "its target was down",
             Action::Disk { .. } => "the disk had no record",
             _ => "it selected no link that it could change",
         }
@@ -233,7 +234,8 @@ fn count_unread_keys(scenario: &Scenario, outcome: &Outcome) -> Option<(usize, u
 
     let count_keys = |operations: &[HistoryOperation], only_final_reads: bool| {
         let is_final_read = |one: &HistoryOperation| {
-            one.f.is_read()
+            // A proposal returns the decided value.
+            (one.f.is_read() || one.f == Function::Propose)
                 && one.outcome == Completion::Ok
                 && outcome.history.events[one.invoked].time >= Some(start)
         };

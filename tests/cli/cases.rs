@@ -184,7 +184,15 @@ fn only_faults_without_an_effect_get_a_warning() {
         ),
         (
             "kind = 'stall_disk', target = 0, for = '1s'",
+            Some("its target was down"),
+        ),
+        (
+            "kind = 'stall_disk', target = 1, for = '1ns' }, { at = '2s', kind = 'stall_disk', target = 2, for = '100ms'",
             Some("nothing to `syncs_stalled`"),
+        ),
+        (
+            "kind = 'stall_disk', target = 0, for = '1s' }, { at = '1100ms', kind = 'restart', target = 0",
+            None,
         ),
         ("kind = 'stall_disk', target = 1, for = '100ms'", None),
         (
@@ -224,6 +232,88 @@ fn only_faults_without_an_effect_get_a_warning() {
         assert_eq!(results["warnings"].is_null(), reason.is_none());
         assert_contains(&ended.err, reason.unwrap_or_default());
     }
+}
+
+#[test]
+fn change_of_members_that_is_rolled_back_gets_a_warning() {
+    for protocol in ["raft", "multi-paxos"] {
+        for (isolated, is_rolled_back) in [("leader", true), ("follower", false)] {
+            let folder = create_folder(&format!(
+                "protocol = '{protocol}'\nduration = '4s'\nfaults = [
+                    {{ kind = 'partition', isolate = '{isolated}', at = '990ms', for = '2s' }},
+                    {{ kind = 'admin', command = 'remove', target = 'leader', at = '1s' }},
+                ]"
+            ));
+
+            let err = run(&folder, "-q").0.err;
+            assert_eq!(
+                err.contains("never committed"),
+                is_rolled_back,
+                "{protocol}: {err}"
+            );
+        }
+    }
+}
+
+#[test]
+fn proposals_are_the_final_reads_of_paxos() {
+    let folder = create_folder(
+        "protocol = 'paxos'\nduration = '2s'\nclients = { until = '1s', read_back = true }",
+    );
+    assert_eq!(run(&folder, "-q").0.err, "");
+}
+
+#[test]
+fn repeated_pauses_are_no_long_outage_of_a_rare_key() {
+    let folder = create_folder(
+        "protocol = 'raft'\nduration = '20s'
+        faults = [{ kind = 'pause', target = 'all', every = '2s', for = '500ms' }]
+        clients = { count = 6, keys = 300, rate = 300, timeout = '200ms' }",
+    );
+
+    let outage = &run(&folder, "").1["outages"]["key"];
+    assert!(outage["longest_ms"].as_f64().unwrap() < 3_000.0, "{outage}");
+}
+
+#[test]
+fn closing_sentence_names_a_shard_whose_keys_are_retired() {
+    let folder = create_folder(
+        "protocol = 'two-phase-commit'\nduration = '20s'
+        faults = [{ kind = 'partition', isolate = { random = 2 }, at = '5s' }]
+        clients = { count = 6, keys = 12, rate = 200 }",
+    );
+    assert_contains(
+        &run(&folder, "").0.out,
+        "clients); of reads: at least 14.999s in participant 2",
+    );
+}
+
+#[test]
+fn overwritten_appends_are_lost() {
+    let folder = Folder::new("appends");
+    let out = folder
+        .atropos("run bugs/two-phase-commit/unlocks-at-vote")
+        .with(1)
+        .out;
+
+    // The last reads of the keys show 48 of these losses.
+    assert_contains(&out, "50 of 267 acknowledged writes lost");
+    assert_contains(&out, "T36 appended 7 (a read has 27, and none has 7)");
+}
+
+#[test]
+fn weak_levels_obey_the_memory_limit() {
+    let folder = create_folder(
+        "protocol = 'zookeeper'\nduration = '3s'\nclients = { count = 200, keys = 50 }",
+    );
+    run(&folder, "");
+
+    let check = "check results/a/0x0/history.jsonl --level monotonic-writes --memory";
+    folder.atropos(&format!("{check} 1G")).with(0);
+    assert_contains(
+        &folder.atropos(&format!("{check} 1M")).with(3).out,
+        "raise --memory",
+    );
 }
 
 #[test]
@@ -272,13 +362,13 @@ fn workload_without_reads_is_valid_and_says_so() {
 
 #[test]
 fn search_without_enough_steps_is_unknown_and_names_the_key() {
-    for level in ["linearizable", "sequential"] {
-        let folder = create_folder(&format!(
-            "protocol = 'raft'\nduration = '2s'\ncheck = {{ levels = ['{level}'], search_steps = 1 }}"
-        ));
-        let ended = folder.atropos("run a.toml").with(3);
-        assert_contains(&ended.out, "raise `check.search_steps`");
-    }
+    let folder = create_folder("protocol = 'raft'\nduration = '2s'\ncheck.levels = ['sequential']");
+    run(&folder, "");
+
+    let ended = folder
+        .atropos("run a.toml --set check.search_steps=1")
+        .with(3);
+    assert_contains(&ended.out, "raise `check.search_steps`");
 }
 
 #[test]

@@ -171,7 +171,7 @@ fn list_outages(rows: &[&Row], all: &[Row], shard: Option<&str>, limits: &Limits
             && shard.is_none_or(|own| row.shard == own)
     };
     let others: Vec<&Row> = all.iter().filter(is_other).collect();
-    slice_run(rows, &others, all, usize::MAX, limits)
+    slice_run(rows, &others, all, None, limits)
 }
 
 /// `others` are the further operations of the same key or client.
@@ -179,18 +179,23 @@ pub(crate) fn list_outages_of_subject(
     rows: &[&Row],
     others: &[&Row],
     all: &[Row],
+    of_cluster: &[Outage],
     limits: &Limits,
 ) -> Vec<Outage> {
-    slice_run(rows, others, all, 5, limits)
+    slice_run(rows, others, all, Some(of_cluster), limits)
+}
+
+pub(crate) fn list_outages_of_cluster(all: &[Row], limits: &Limits) -> Vec<Outage> {
+    slice_run(&Vec::from_iter(all), &[], all, None, limits)
 }
 
 /// Cuts the run at each invocation and each end, and asks for each slice whether an operation
-/// waited in it. No pause ends an outage of `lasting` waits.
+/// waited in it. Only a key or client has `of_cluster`, for the rule of five waits.
 fn slice_run(
     rows: &[&Row],
     others: &[&Row],
     all: &[Row],
-    lasting: usize,
+    of_cluster: Option<&[Outage]>,
     limits: &Limits,
 ) -> Vec<Outage> {
     let mut times: Vec<u64> = rows
@@ -234,15 +239,18 @@ fn slice_run(
             .map(|[start, end]| end - start)
             .sum::<u64>()
             .max(1_000_000_000);
-        let waits = 1 + slices
-            .windows(2)
-            .filter(|pair| pair[0][1] < pair[1][0])
-            .count();
+        let own_waits = of_cluster.map_or(0, |known| {
+            let waits = slices.chunk_by(|one, next| one[1] == next[0]);
+            let middles = waits.map(|wait| (wait[0][0] + wait.last().unwrap()[1]) / 2);
+            middles
+                .filter(|at| !known.iter().any(|one| (one.start..one.end).contains(at)))
+                .count()
+        });
         let mut groups: Vec<Vec<[u64; 2]>> = Vec::new();
 
         for slice in slices {
             let continues = |end| {
-                waits >= lasting
+                own_waits >= 5
                     || slice[0] <= end + max_pause
                     || !has_answer(&everything, end, slice[0])
             };

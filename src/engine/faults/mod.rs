@@ -181,9 +181,13 @@ impl<P: Process, C> World<P, C> {
         }
 
         self.schedule.occurrences[fault as usize] += 1;
-        self.core
-            .effects
-            .begin_occurrence(fault, &action, &self.core.counters);
+        self.core.effects.begin_occurrence(
+            fault,
+            &action,
+            self.core.now,
+            lasts,
+            &self.core.counters,
+        );
         if targets.is_empty() && action.target().is_some() {
             self.core.counters.misses += 1;
             return;
@@ -273,6 +277,12 @@ impl<P: Process, C> World<P, C> {
             _ => {
                 attempts = targets.len() as u64;
                 for node in targets {
+                    if action.needs_running_node() && !self.core.nodes[node.index()].is_up() {
+                        let end = self.core.now + lasts.unwrap_or_default();
+                        self.core.effects.await_restart(fault, node, end);
+                        attempts -= 1;
+                    }
+
                     self.inject_node_fault(fault, node, &action, lasts, observer);
                 }
             }

@@ -164,6 +164,8 @@ impl<P: Process, C> World<P, C> {
         }
 
         self.core.counters.restarts += 1;
+        self.core.effects.on_restart(node, self.core.now);
+
         let writes = self.core.nodes[node.index()].writes.as_mut();
         let is_replacement = writes.is_some_and(|writes| writes.disk.is_empty_replacement_disk());
         let kind = if is_replacement {

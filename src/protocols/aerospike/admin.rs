@@ -158,6 +158,12 @@ impl Aerospike {
             }
             Admin::Revive => self.revive(ctx)?,
             Admin::RosterSet(nodes) => self.set_roster(nodes, ctx)?,
+            Admin::Quiesce if self.pending.is_quiesced => {
+                ctx.refuse_command("the node is already quiesced");
+            }
+            Admin::QuiesceUndo if !self.pending.is_quiesced => {
+                ctx.refuse_command("the node is not quiesced");
+            }
             Admin::Quiesce => self.pending.is_quiesced = true,
             Admin::QuiesceUndo => self.pending.is_quiesced = false,
             Admin::Stop => {

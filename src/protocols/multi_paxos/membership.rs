@@ -5,7 +5,7 @@
 
 use super::{MultiPaxos, MultiPaxosConfig, Role, Slot};
 use crate::base::keys::{AdminArguments, AdminCommand, AdminRequest, KeyProblem};
-use crate::base::{NodeId, mix_bits, pluralize};
+use crate::base::{Digest, NodeId, mix_bits};
 use crate::monitor::SlotEvent;
 use crate::process::Context;
 use crate::protocols::member_commands::{
@@ -156,10 +156,12 @@ impl MultiPaxosAdmin {
                     command.has_fixed_members || !config.supports_member_changes();
                 let has_member = command.target_nodes()?.iter().any(|node| node.0 < members);
                 let first = format_node_range(members);
-                let message = format!(
-                    "only members can lead, and only {}",
-                    pluralize(first, "is a member", "are members")
-                );
+                let are = if members == 1 {
+                    "is a member"
+                } else {
+                    "are members"
+                };
+                let message = format!("only members can lead, and only {first} {are}");
 
                 if has_fixed_members && !has_member {
                     Some(KeyProblem::new("target", message).conflicting_with("members"))
@@ -244,6 +246,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         }
 
         let slot = leader.enqueue_membership_change(new, self.config.alpha, self.applied);
+        ctx.await_commit(ctx.command_id(), Digest::of((slot, new)));
         ctx.observe(SlotEvent::Configured { slot: slot.0 });
         self.propose_pending_commands(ctx);
         ctx.report_moment(&moments::RECONFIGURED, None);

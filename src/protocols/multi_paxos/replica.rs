@@ -14,7 +14,7 @@ use super::{
     Bug, Command, DiskRecord, Membership, Message, MessageOf, MultiPaxos, Role, Slot, SlotLog,
     Timer,
 };
-use crate::base::{NodeId, SimDuration};
+use crate::base::{Digest, NodeId, SimDuration};
 use crate::monitor::SlotEvent;
 use crate::process::{Context, Payload};
 use crate::protocols::kv_log::state_digest;
@@ -107,6 +107,8 @@ impl<M: StateMachine> MultiPaxos<M> {
     ) -> Option<LogResponse<M::Answer>> {
         self.applied = self.applied.next();
         if let Command::Configure(members) = *command {
+            ctx.report_commit(Digest::of((self.applied, members)));
+
             let alpha = if self.has_planted_bug(Bug::ConfiguresAtOnce) {
                 1
             } else {

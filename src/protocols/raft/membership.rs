@@ -13,11 +13,13 @@
 //! After an election, the new leader ends a joint configuration, but continues no other membership
 //! change.
 
+use std::mem;
+
 use super::{
     AppendResult, Bug, Candidate, Command, Entry, FollowerProgress, LogIndex, MembershipActivation,
     MembershipChangeMethod, Message, MessageOf, Raft, RaftAdmin, Role, Term,
 };
-use crate::base::{NodeId, SimTime, mix_bits};
+use crate::base::{Digest, NodeId, SimTime, mix_bits};
 use crate::process::{CommandId, Context, Payload, Quorum};
 use crate::protocols::member_commands::{MIN_MEMBERS, pick_node_by_hash, refusals};
 use crate::protocols::moments;
@@ -315,7 +317,8 @@ impl<M: StateMachine> Raft<M> {
             MembershipChangeMethod::Single => change_one_voter(now, goal, self.id),
         };
 
-        leader.change.command = CommandId::default();
+        let command = mem::take(&mut leader.change.command);
+        ctx.await_commit(command, Digest::of((self.term, step)));
         self.propose_configuration(step, ctx);
     }
 

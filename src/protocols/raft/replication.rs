@@ -21,7 +21,7 @@ use super::{
     MessageOf, PendingReads, Raft, RaftConfig, ReadMode, ReadRequester, Role, SnapshotMetadata,
     Term, Timer,
 };
-use crate::base::{NodeId, PushInPlace, SimDuration, Ticket};
+use crate::base::{Digest, NodeId, PushInPlace, SimDuration, Ticket};
 use crate::monitor::LogEvent;
 use crate::process::{CommandId, Context};
 use crate::protocols::kv_log::{RequestOrigin, state_digest};
@@ -613,7 +613,10 @@ impl<M: StateMachine> Raft<M> {
 
         let is_due = || ctx.now().since(self.session_expired_at) > SimDuration::from_secs(1);
         match entry.command {
-            Command::Configure(_) => self.membership.activate_configuration(index),
+            Command::Configure(members) => {
+                self.membership.activate_configuration(index);
+                ctx.report_commit(Digest::of((entry.term, members)));
+            }
             Command::Kv(_) if self.has_bug(Bug::SessionsByClock) && is_due() => {
                 self.session_expired_at = ctx.now();
                 if let Some(sessions) = self.machine.sessions_mut() {

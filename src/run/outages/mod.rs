@@ -136,10 +136,28 @@ enum AttemptResult {
 
 /// The owner of a series of attempts.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Scope {
+enum Scope<'a> {
     Cluster,
     Part(u32),
-    KeyOrClient,
+    /// Has the outages of all operations of the whole cluster, in order.
+    KeyOrClient(&'a [OutagePeriod]),
+}
+
+impl Scope<'_> {
+    /// A wait in an outage of the whole cluster says nothing about one key or client.
+    fn has_lasting_outage(self, waits: &[Period]) -> bool {
+        let Scope::KeyOrClient(of_cluster) = self else {
+            return false;
+        };
+
+        let is_own = |(start, end): &&Period| {
+            let middle = *start + SimDuration::from_ns(end.since(*start).as_ns() / 2);
+            let begun = of_cluster.partition_point(|outage| outage.start <= middle);
+            let latest = of_cluster[..begun].last();
+            latest.is_none_or(|outage| outage.start + outage.duration <= middle)
+        };
+        waits.iter().filter(is_own).count() >= WAITS_OF_LASTING_OUTAGE
+    }
 }
 
 /// A start and an end.
@@ -381,11 +399,11 @@ impl OutageMeter<'_> {
         [attempts, others]: [&[Attempt]; 2],
         list_own_answers: impl FnOnce() -> Vec<SimTime>,
         cluster: &ClusterView,
-        scope: Scope,
+        scope: Scope<'_>,
     ) -> Vec<OutagePeriod> {
         let part = match scope {
             Scope::Part(part) => Some(part),
-            Scope::Cluster | Scope::KeyOrClient => None,
+            Scope::Cluster | Scope::KeyOrClient(_) => None,
         };
 
         let waits = self.find_waits(attempts, cluster.since);
@@ -403,7 +421,7 @@ impl OutageMeter<'_> {
             let waited = streak.iter().fold(SimDuration::ZERO, |sum, (start, end)| {
                 sum + end.since(*start)
             });
-            let is_lasting = scope == Scope::KeyOrClient && streak.len() >= WAITS_OF_LASTING_OUTAGE;
+            let is_lasting = scope.has_lasting_outage(&streak);
             let is_short_pause = |(_, from): &Period, (to, _): &Period| {
                 is_lasting
                     || to.since(*from) <= waited.max(MIN_LONG_PAUSE)

@@ -58,9 +58,17 @@ impl OutageMeter<'_> {
         keys: &[Option<&Value>],
         cluster: &ClusterView,
     ) -> PartialOutages {
+        let answers = || cluster.answers.clone();
+        let of_cluster = if cluster.delays.is_empty() {
+            Vec::new()
+        } else {
+            self.find_outages([attempts, &[]], answers, cluster, Scope::Cluster)
+        };
+        let scope = Scope::KeyOrClient(&of_cluster);
+
         let of_keys = keys.iter().any(Option::is_some).then(|| {
             let mut outage =
-                self.measure_subjects(attempts, keys.len(), |one| one.key as usize, cluster);
+                self.measure_subjects(attempts, keys.len(), |one| one.key as usize, cluster, scope);
             outage.id = outage.id.and_then(|number| match keys[number as usize] {
                 Some(Value::Int(key)) => u64::try_from(*key).ok(),
                 _ => None,
@@ -69,8 +77,9 @@ impl OutageMeter<'_> {
         });
 
         let clients = self.clients as usize;
-        let of_clients = (clients > 0)
-            .then(|| self.measure_subjects(attempts, clients, |one| one.client as usize, cluster));
+        let of_clients = (clients > 0).then(|| {
+            self.measure_subjects(attempts, clients, |one| one.client as usize, cluster, scope)
+        });
 
         PartialOutages {
             of_keys,
@@ -85,8 +94,10 @@ impl OutageMeter<'_> {
         subjects: usize,
         find_subject: impl Fn(&Attempt) -> usize,
         cluster: &ClusterView,
+        scope: Scope<'_>,
     ) -> PartialOutage {
-        let outages = self.list_outages_of_subjects(attempts, subjects, &find_subject, cluster);
+        let outages =
+            self.list_outages_of_subjects(attempts, subjects, &find_subject, cluster, scope);
 
         // Of equally long outages, the first one is reported.
         let Some(longest) = outages.iter().rev().max_by_key(|one| one.period.duration) else {
@@ -136,6 +147,7 @@ impl OutageMeter<'_> {
         subjects: usize,
         find_subject: impl Fn(&Attempt) -> usize,
         cluster: &ClusterView,
+        scope: Scope<'_>,
     ) -> Vec<SubjectOutage> {
         let mut outages = Vec::new();
         if cluster.delays.is_empty() {
@@ -171,8 +183,7 @@ impl OutageMeter<'_> {
                 (Series::Reads, &reads, &writes),
             ] {
                 let answers = || list_answers(own);
-                for period in self.find_outages([own, others], answers, cluster, Scope::KeyOrClient)
-                {
+                for period in self.find_outages([own, others], answers, cluster, scope) {
                     outages.push(SubjectOutage {
                         subject,
                         series,
