@@ -97,6 +97,13 @@ impl MemoryGuard {
         self.has_ended_events
     }
 
+    /// Measures at once, because short work can end before the first measurement is due.
+    pub(crate) fn has_room_for_reserves(&mut self) -> bool {
+        self.has_released_free_memory = false;
+        let used = self.measure();
+        !self.exceeds_limit(used)
+    }
+
     /// If the limit has ended the events of a run, its history is still checked, because it may
     /// show a violation.
     pub(super) fn is_exhausted_by_checks(&mut self) -> bool {

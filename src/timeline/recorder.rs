@@ -122,7 +122,7 @@ impl<'a> RunRecorder<'a> {
 
         let scenario = scenario.with_forks(&outcome.forked_seed());
         let again = catch_panic(|| runner(&scenario, outcome.seed, &mut recorder));
-        if recorder.is_out_of_memory {
+        if recorder.is_out_of_memory || !recorder.memory.has_room_for_reserves() {
             let recorded_events = recorder.count_recorded_events();
             return Err(OutOfMemory { recorded_events });
         }
