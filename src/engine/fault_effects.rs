@@ -100,12 +100,14 @@ impl FaultEffects {
         lasts: Option<SimDuration>,
         counters: &Counters,
     ) {
-        let name = self.of_fault(fault).counter.map(|(name, _)| name);
-        let name = name.or_else(|| {
-            list_schedulable_fault_kinds()
-                .find(|kind| kind.name == action.kind())?
-                .counter
-        });
+        let record = self.of_fault(fault);
+        let name = if record.occurrences == 0 {
+            let name = action.kind();
+            let kind = list_schedulable_fault_kinds().find(|kind| kind.name == name);
+            kind.and_then(|kind| kind.counter)
+        } else {
+            record.counter.map(|(name, _)| name)
+        };
         let counter = name.and_then(|name| Some((name, counters.get(name)?)));
 
         for other in &mut self.faults {
