@@ -57,13 +57,20 @@ impl dyn ClusterView + '_ {
             return Ok(());
         }
 
+        // Without the other nodes, a group may know only an earlier set of members.
+        let largest = self.find_largest_connected_group(&available);
+        let needed = if needed.iter().all(|quorum| quorum.is_met(&largest)) {
+            self.list_required_quorums(&largest, quorum)
+        } else {
+            needed
+        };
+
         let mut missing: Vec<String> = needed
             .iter()
             .map(|quorum| self.describe_missing_quorum(quorum))
             .collect();
         missing.dedup();
 
-        let largest = self.find_largest_connected_group(&available);
         let connected = match &largest[..] {
             [] | [_] => "no two of them can communicate".to_owned(),
             _ => format!(

@@ -1,7 +1,7 @@
 //! Runs whose verdict needs more than the history: too little evidence, lost quorums, clock steps,
 //! stale replicas.
 
-use atropos::base::ForkedSeed;
+use atropos::base::{ForkedSeed, Seed};
 use atropos::check::Verdict;
 use atropos::registry;
 
@@ -118,4 +118,17 @@ fn stall_is_found_if_the_run_ends_exactly_at_the_bound() {
         outcome.violation().map(|check| check.name),
         Some("liveness")
     );
+}
+
+/// Only the leader and a learner have the entry that ends a joint configuration. Without the leader,
+/// the voters still need a majority of the old members.
+#[test]
+fn configuration_of_a_learner_gives_raft_no_quorum() {
+    let scenario = crate::support::shipped::scenario("deep/raft", &[]);
+    let outcome = registry::run(&scenario, Seed(0x1_a169_6025), &mut ());
+
+    assert_eq!(outcome.verdict, Verdict::Valid, "{:?}", outcome.violation());
+
+    let why = why_not(&outcome);
+    assert!(why.contains("3 of the voting members"), "{why}");
 }

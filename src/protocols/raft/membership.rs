@@ -556,6 +556,12 @@ impl<M: StateMachine> Raft<M> {
             .collect()
     }
 
+    pub(super) fn has_majorities(&self, nodes: &[(NodeId, &Self)]) -> bool {
+        let ids: Vec<_> = nodes.iter().map(|(id, _)| *id).collect();
+        let majorities = self.required_majorities();
+        majorities.iter().all(|quorum| quorum.is_met(&ids))
+    }
+
     pub(super) fn can_win_election(&self, available: &[(NodeId, &Self)]) -> bool {
         let index = self.log.last_index();
         let term = self.log.last_term();
@@ -570,12 +576,10 @@ impl<M: StateMachine> Raft<M> {
         let voters: Vec<_> = available
             .iter()
             .filter(|(_, node)| grants(node))
-            .map(|(id, _)| *id)
+            .copied()
             .collect();
 
-        let majorities = self.required_majorities();
-        self.membership.can_campaign(self.id, self.commit_index)
-            && majorities.iter().all(|quorum| quorum.is_met(&voters))
+        self.membership.can_campaign(self.id, self.commit_index) && self.has_majorities(&voters)
     }
 }
 

@@ -395,7 +395,14 @@ impl<M: StateMachine> Process for Raft<M> {
         // A node that can win an election has the latest committed configuration. A removed node
         // may lack it.
         let electable = nodes.iter().find(|node| node.can_win_election(available));
-        let node = electable.unwrap_or(latest);
+
+        // A learner can have the latest configuration, but only a leader could pass it on. Until
+        // then, the best candidate needs the majorities of its own configuration.
+        let candidate = nodes.iter().find(|node| node.can_campaign());
+        let blocked = candidate
+            .filter(|node| !node.has_majorities(available) && latest.has_majorities(available));
+
+        let node = electable.or(blocked).unwrap_or(latest);
 
         let mut quorums = node.required_majorities();
         let learners = node.membership.active_members.learners;
