@@ -57,10 +57,10 @@ impl<P: Process, C> World<P, C> {
         let boot = Boot::new(kind, state.incarnation, records);
         let mut host = IsolatedHost {
             node,
-            now: self.core.now,
+            now: self.core.env.now,
             calls: 0,
         };
-        let config = select_config(&*self.config, &self.node_configs, node, self.core.now);
+        let config = select_config(&*self.config, &self.node_configs, node, self.core.env.now);
 
         P::start(config, boot, &mut host)
     }

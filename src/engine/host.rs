@@ -3,7 +3,8 @@
 //! Each call first finds the place of a payload, and then moves the payload there. If the payload
 //! passed through another function, the compiler would copy it on the stack.
 
-use super::core::{EngineState, Route, SendPath};
+use super::core::{EngineState, Route};
+use super::environment::SendPath;
 use super::event::{CriticalMomentNodes, Event, report_unexpected_kind};
 use super::node::{DelayedOutput, DelayedOutputs, NodeState};
 use super::observer::{Happening, Observer};
@@ -71,7 +72,9 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
             flags.has_write_barrier = true;
         }
 
-        let slot = writes.disk.reserve_write(self.core.now, journal, ticket);
+        let slot = writes
+            .disk
+            .reserve_write(self.core.env.now, journal, ticket);
         (ticket, slot)
     }
 
@@ -121,7 +124,7 @@ impl<P: Process> EngineState<P> {
         {
             match *output {
                 DelayedOutput::Observation(ref observation) => {
-                    observer.on_observation(self.now, node, observation);
+                    observer.on_observation(self.env.now, node, observation);
                     match delayed.pop_front() {
                         Some((_, DelayedOutput::Observation(observation))) => drop(observation),
                         other => report_unexpected_kind(other),
@@ -169,7 +172,7 @@ fn take_message<P: Process>(delayed: &mut DelayedOutputs<P>, from: NodeId) -> Ev
 
 impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> {
     fn now(&self) -> SimTime {
-        self.core.reads_clocks.set();
+        self.core.env.reads_clocks.set();
         self.core.read_node_clock(self.node)
     }
 
@@ -197,7 +200,7 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
     }
 
     fn send_to_each(&mut self, receivers: &[NodeId], message: &P::Message, when: SendTiming) {
-        if self.core.send_path == SendPath::Plain
+        if self.core.env.send_path == SendPath::Plain
             && !(when == SendTiming::Durable && self.has_write_barrier())
         {
             return self.core.send_to_each_on_fast_path(
@@ -229,11 +232,11 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
     }
 
     fn write_record(&mut self, journal: JournalId, record: P::Record, barrier: bool) -> Ticket {
-        if self.core.reports_sends {
+        if self.core.env.reports_sends {
             cold_path();
             let records = std::slice::from_ref(&record);
             self.observer
-                .on_write(self.core.now, self.node, journal, records, false);
+                .on_write(self.core.env.now, self.node, journal, records, false);
         }
 
         let (ticket, slot) = self.begin_write(journal, barrier);
@@ -242,9 +245,9 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
     }
 
     fn compact_journal(&mut self, journal: JournalId, records: Vec<P::Record>) -> Ticket {
-        if self.core.reports_sends {
+        if self.core.env.reports_sends {
             self.observer
-                .on_write(self.core.now, self.node, journal, &records, true);
+                .on_write(self.core.env.now, self.node, journal, &records, true);
         }
 
         let (ticket, slot) = self.begin_write(journal, true);
@@ -259,8 +262,8 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
             return self.core.set_timer_on_node_clock(self.node, timer, after);
         }
 
-        let deadline = self.core.now + after;
-        let sequence = self.core.queue.take_sequence_number();
+        let deadline = self.core.env.now + after;
+        let sequence = self.core.env.queue.take_sequence_number();
         let (index, must_push) = state.timers.get_or_init().set(timer, deadline, sequence);
         if must_push {
             let node = self.node;
@@ -278,31 +281,35 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
     }
 
     fn command_id(&self) -> CommandId {
-        self.core.effects.current_command
+        self.core.env.effects.current_command
     }
 
     fn abandon_command(&mut self, command: CommandId, reason: &'static str) {
-        self.core.effects.refuse_command(command, reason);
+        self.core.env.effects.refuse_command(command, reason);
     }
 
     fn await_commit(&mut self, command: CommandId, entry: u64) {
-        self.core.effects.await_commit(command, entry);
+        self.core.env.effects.await_commit(command, entry);
     }
 
     fn report_commit(&mut self, entry: u64) {
-        self.core.effects.report_commit(entry);
+        self.core.env.effects.report_commit(entry);
     }
 
     fn link_load(&mut self, peer: NodeId) -> LinkLoad {
         self.core
+            .env
             .network
-            .measure_load(self.node, peer, self.core.now)
+            .measure_load(self.node, peer, self.core.env.now)
     }
 
     #[inline(always)]
     fn draw_random_number(&mut self) -> u64 {
-        let stream = self.core.prepare_draws(self.node, DrawPurpose::Protocol);
-        self.core.decisions.random_stream(stream).next_u64()
+        let stream = self
+            .core
+            .env
+            .prepare_draws(self.node, DrawPurpose::Protocol);
+        self.core.env.decisions.random_stream(stream).next_u64()
     }
 
     fn has_monitors(&self) -> bool {
@@ -311,16 +318,16 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
 
     #[inline]
     fn report_moment(&mut self, moment: &'static Moment, peer: Option<NodeId>) {
-        if self.core.records_names {
+        if self.core.env.records_names {
             cold_path();
-            self.core.reported_moments.record(moment.name);
+            self.core.env.reported_moments.record(moment.name);
         }
 
-        if self.core.reports_moments {
+        if self.core.env.reports_moments {
             let node = self.node;
             let name = moment.name;
             self.observer
-                .on_happening(self.core.now, &Happening::Moment { node, peer, name });
+                .on_happening(self.core.env.now, &Happening::Moment { node, peer, name });
             self.core
                 .schedule_faults_of_critical_moment(name, CriticalMomentNodes { node, peer });
         }
@@ -336,7 +343,7 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
             delayed.push_back((write, DelayedOutput::Observation(observation)));
         } else {
             self.observer
-                .on_observation(self.core.now, self.node, &observation);
+                .on_observation(self.core.env.now, self.node, &observation);
         }
     }
 }
@@ -349,7 +356,7 @@ pub(super) struct ClientOutputHandler<'a, P: Process, O> {
 
 impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O> {
     fn now(&self) -> SimTime {
-        self.core.now
+        self.core.env.now
     }
 
     fn id(&self) -> ClientId {
@@ -365,18 +372,18 @@ impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O>
             "{client} sends a request to {to}, which is not a node"
         );
 
-        let nth = core.clients[client.index()]
+        let nth = core.env.clients[client.index()]
             .send_counter
-            .assign_message_index(core.now);
+            .assign_message_index(core.env.now);
         let size = core.measure_payload_size(&request, 1);
         let sent = SentMessage {
             link: LinkId::new(client, to),
-            now: core.now,
+            now: core.env.now,
             size,
             nth,
         };
 
-        match core.reserve_arrival(core.client_send_path, sent, &request) {
+        match core.reserve_arrival(core.env.client_send_path, sent, &request) {
             Route::Fast(slot) => slot.fill(Event::Request {
                 client,
                 to,
@@ -398,9 +405,9 @@ impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O>
 
     #[inline]
     fn set_timer(&mut self, timer: ClientTimer, after: SimDuration) {
-        let deadline = self.core.now + after;
-        let sequence = self.core.queue.take_sequence_number();
-        let (index, must_push) = self.core.clients[self.client.index()]
+        let deadline = self.core.env.now + after;
+        let sequence = self.core.env.queue.take_sequence_number();
+        let (index, must_push) = self.core.env.clients[self.client.index()]
             .timers
             .set_client_timer(timer, deadline, sequence);
 
@@ -413,51 +420,57 @@ impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O>
     }
 
     fn cancel_timer(&mut self, timer: ClientTimer) {
-        self.core.clients[self.client.index()]
+        self.core.env.clients[self.client.index()]
             .timers
             .cancel_client_timer(timer);
     }
 
     fn draw_random_number(&mut self) -> u64 {
-        let stream = self.core.prepare_draws(self.client, DrawPurpose::Routing);
-        self.core.decisions.random_stream(stream).next_u64()
+        let stream = self
+            .core
+            .env
+            .prepare_draws(self.client, DrawPurpose::Routing);
+        self.core.env.decisions.random_stream(stream).next_u64()
     }
 
     fn draw_random_workload_number(&mut self) -> u64 {
-        let stream = self.core.prepare_draws(self.client, DrawPurpose::Workload);
-        self.core.decisions.random_stream(stream).next_u64()
+        let stream = self
+            .core
+            .env
+            .prepare_draws(self.client, DrawPurpose::Workload);
+        self.core.env.decisions.random_stream(stream).next_u64()
     }
 
     #[inline]
     fn skips_operation(&mut self) -> bool {
         let pinned_start = self.find_pinned_start();
         let core = &mut *self.core;
-        let share = core.calm_share;
+        let share = core.env.calm_share;
 
         let skips = match pinned_start {
-            Some(start) => start > core.now,
+            Some(start) => start > core.env.now,
             None if share == Probability::ALWAYS || !core.has_no_recent_faults() => false,
             None => {
-                let stream = core.prepare_draws(self.client, DrawPurpose::Routing);
-                !core.decisions.random_stream(stream).chance(share)
+                let stream = core.env.prepare_draws(self.client, DrawPurpose::Routing);
+                !core.env.decisions.random_stream(stream).chance(share)
             }
         };
 
-        if !skips && let Some(pinner) = &mut core.pinner {
-            pinner.start_operation(self.client, core.now, &mut core.decisions);
+        if !skips && let Some(pinner) = &mut core.env.pinner {
+            pinner.start_operation(self.client, core.env.now, &mut core.env.decisions);
         }
 
         skips
     }
 
     fn find_pinned_start(&self) -> Option<SimTime> {
-        let pinner = self.core.pinner.as_ref()?;
-        pinner.find_next_start(self.client, self.core.now)
+        let pinner = self.core.env.pinner.as_ref()?;
+        pinner.find_next_start(self.client, self.core.env.now)
     }
 
     #[inline]
     fn shared_answers(&mut self) -> Option<&mut SharedAnswers> {
-        self.core.shared_answers.as_mut()
+        self.core.env.shared_answers.as_mut()
     }
 
     fn record(&mut self, event: history::Event) {

@@ -1,9 +1,6 @@
 //! Answers questions about a [`World`] without changing it.
 
-use std::collections::BTreeSet;
-
 use super::availability::ClusterView;
-use super::core::CriticalMomentFault;
 use super::event::Event;
 use super::world::World;
 use crate::base::{Address, ClientId, NodeId, SimDuration, SimTime};
@@ -23,23 +20,18 @@ impl<P: Process, C> World<P, C> {
 
     /// Lists each moment for which a fault still waits, in alphabetical order.
     pub(crate) fn list_unreached_moments(&self) -> Vec<String> {
-        let faults = self.core.moment_faults.iter();
-        let moments: BTreeSet<&str> = faults
-            .filter_map(CriticalMomentFault::find_unreached_moment)
-            .collect();
-
-        moments.into_iter().map(str::to_owned).collect()
+        self.core.env.list_unreached_moments()
     }
 
     /// Returns true if a `delay` fault still holds back a message.
     pub(crate) fn has_delayed_messages(&self) -> bool {
-        self.core.now < self.core.latest_delayed_arrival
+        self.core.env.now < self.core.env.latest_delayed_arrival
     }
 
     /// Returns the time until which steps of clocks by `clock.poll` affect timers, or zero without
     /// such steps.
     pub(crate) fn find_end_of_clock_steps(&self) -> SimTime {
-        self.core.clock_steps_end
+        self.core.env.clock_steps_end
     }
 
     /// Returns `None` if the node is down.
@@ -65,20 +57,21 @@ impl<P: Process, C> World<P, C> {
     }
 
     pub(crate) fn has_default_message_size(&self) -> bool {
-        self.core.has_default_message_size == Some(true)
+        self.core.env.has_default_message_size == Some(true)
     }
 
     /// Returns an upper bound of the total size of all sent messages, in bytes.
     pub(crate) fn count_sent_bytes(&self) -> u64 {
         self.core
+            .env
             .counters
             .bytes_sent
-            .wrapping_add(self.core.undeclared_bytes)
+            .wrapping_add(self.core.env.undeclared_bytes)
     }
 
     /// Returns the node or client that handles the next message, timer or sync.
     pub(crate) fn find_next_receiver(&self) -> Option<Address> {
-        let slot = self.core.queue.peek_next_slot()?;
+        let slot = self.core.env.queue.peek_next_slot()?;
         match self.core.events.peek_value(slot)? {
             Event::ClientTimer { client, .. } => Some((*client).into()),
             Event::Timer { node, .. } | Event::SyncEnd { node, .. } | Event::Wake { node, .. } => {
@@ -108,7 +101,7 @@ impl<P: Process, C> World<P, C> {
 
     /// Returns true if the protocol tolerates damage to the disk of `node`.
     pub(super) fn tolerates_disk_damage(&self, node: NodeId) -> bool {
-        let disks = &self.core.damaged_disks;
+        let disks = &self.core.env.damaged_disks;
         let intact = self
             .view()
             .filter_nodes(&|other| other != node && !disks.is_disk_damaged(other));
@@ -170,13 +163,15 @@ impl<P: Process, C> ClusterView for World<P, C> {
     }
 
     fn partitions(&self) -> &Partitions {
-        &self.core.network.partitions
+        &self.core.env.network.partitions
     }
 
     fn explain_node_unavailability(&self, node: NodeId) -> Option<&'static str> {
         match self.process(node) {
             None => Some("has crashed"),
-            Some(_) if self.core.nodes[node.index()].is_paused(self.core.now) => Some("is paused"),
+            Some(_) if self.core.nodes[node.index()].is_paused(self.core.env.now) => {
+                Some("is paused")
+            }
             Some(process) => (!process.takes_part()).then_some("is running but unavailable"),
         }
     }
@@ -192,7 +187,7 @@ impl<P: Process, C> ClusterView for World<P, C> {
     }
 
     fn backlog(&self, node: NodeId) -> Option<SimDuration> {
-        let service_time = self.core.service_times[node.index()];
+        let service_time = self.core.env.service_times[node.index()];
         if service_time.is_zero() {
             return None;
         }

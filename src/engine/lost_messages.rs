@@ -41,13 +41,13 @@ impl<P: Process> EngineState<P> {
         why: Loss,
         observer: &mut O,
     ) {
-        self.counters.count_lost_message(why);
-        if self.reports_lost_contents {
+        self.env.counters.count_lost_message(why);
+        if self.env.reports_lost_contents {
             self.report_content_of_network_loss(event, why, observer);
         }
 
         let kind = event.kind();
-        observer.on_happening(self.now, &Happening::Lost { link, kind, why });
+        observer.on_happening(self.env.now, &Happening::Lost { link, kind, why });
     }
 
     #[inline(never)]
@@ -62,10 +62,10 @@ impl<P: Process> EngineState<P> {
             Event::Fault(FaultEvent::Corrupted(message)) => {
                 if let Some(slot) = message.original {
                     let original = self.corrupted_originals.take(slot);
-                    observer.on_lost_message(self.now, &original.as_happening(), cause);
+                    observer.on_lost_message(self.env.now, &original.as_happening(), cause);
                 }
             }
-            _ => observer.on_lost_message(self.now, &event.as_happening(), cause),
+            _ => observer.on_lost_message(self.env.now, &event.as_happening(), cause),
         }
     }
 

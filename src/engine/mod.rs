@@ -15,8 +15,10 @@
 //! clients through [`ClientHost`](crate::process::ClientHost). Clients have no inbox.
 
 mod availability;
+mod config;
 mod core;
 mod counters;
+mod environment;
 mod event;
 mod fault_effects;
 mod faults;
@@ -26,6 +28,7 @@ mod host;
 mod injections;
 mod inspection;
 mod lost_messages;
+mod moments;
 mod node;
 mod observer;
 mod pins;
@@ -35,6 +38,7 @@ mod timers;
 mod world;
 
 pub(crate) use availability::ClusterView;
+pub use config::WorldConfig;
 pub use counters::{COUNTERS, CounterSpec, Counters};
 pub(crate) use fault_effects::MissingEffect;
 pub(crate) use faults::ExceededMaxDown;
@@ -47,8 +51,8 @@ pub use observer::{DiskFaultEffect, Happening, Observer};
 pub use pins::Pins;
 pub(crate) use pins::{DrawPurpose, ModelRun, Pin, PinSubject, PinnedOperation};
 pub(crate) use queue::EventQueue;
+pub use world::World;
 pub(crate) use world::{LAST_TIME, NodeConfig, Step};
-pub use world::{World, WorldConfig};
 
 #[allow(deprecated)]
 pub use crate::deprecated::DiskTrouble;

@@ -360,14 +360,18 @@ impl NodeClock {
 
 impl<P: Process> EngineState<P> {
     pub(super) fn initialize_node_clocks(&mut self) {
-        if self.clock.has_exact_clocks() {
+        if self.env.clock.has_exact_clocks() {
             return;
         }
 
         for node in (0..self.nodes.len() as u32).map(NodeId) {
-            let mut draws = self.decisions.random_stream(RandomStreamId::Clock(node));
-            let clock = self.clock.create_clock_with_random_error(&mut draws);
+            let mut draws = self
+                .env
+                .decisions
+                .random_stream(RandomStreamId::Clock(node));
+            let clock = self.env.clock.create_clock_with_random_error(&mut draws);
             let first_poll = self
+                .env
                 .clock
                 .poll
                 .map(|poll| SimDuration::from_ns(draws.below(poll.as_ns())));
@@ -383,15 +387,18 @@ impl<P: Process> EngineState<P> {
         timer: P::Timer,
         after: SimDuration,
     ) {
-        let sequence = self.queue.take_sequence_number();
+        let sequence = self.env.queue.take_sequence_number();
         let state = &mut self.nodes[node.index()];
         let own = state.clock.get_or_init();
         let timers = state.timers.get_or_init();
-        let reading = own.clock.calculate_clock_reading(self.now) + after;
+        let reading = own.clock.calculate_clock_reading(self.env.now) + after;
 
         // A slow or stopped clock may have shown its current reading for some time.
-        let deadline = own.clock.find_time_of_clock_reading(reading).max(self.now);
-        self.counters.timers_skewed += u64::from(deadline != self.now + after);
+        let deadline = own
+            .clock
+            .find_time_of_clock_reading(reading)
+            .max(self.env.now);
+        self.env.counters.timers_skewed += u64::from(deadline != self.env.now + after);
         let (index, must_push) = timers.set(timer, deadline, sequence);
         own.store_timer_deadline_on_node_clock(index, reading);
 
@@ -408,7 +415,7 @@ impl<P: Process> EngineState<P> {
         node: NodeId,
         change: &mut dyn FnMut(&mut Clock, SimTime),
     ) -> bool {
-        let now = self.now;
+        let now = self.env.now;
         let state = &mut self.nodes[node.index()];
         let timers = state.timers.get_or_init();
         if state.clock.as_ref().is_none() {
@@ -432,8 +439,8 @@ impl<P: Process> EngineState<P> {
                 continue;
             }
 
-            self.counters.timers_skewed += 1;
-            let sequence = self.queue.take_sequence_number();
+            self.env.counters.timers_skewed += 1;
+            let sequence = self.env.queue.take_sequence_number();
             if state
                 .timers
                 .get_or_init()
@@ -448,9 +455,14 @@ impl<P: Process> EngineState<P> {
     }
 
     pub(super) fn synchronize_node_clock(&mut self, node: NodeId) {
-        let Some(poll) = self.clock.poll else { return };
-        let mut draws = self.decisions.random_stream(RandomStreamId::Clock(node));
-        let error = self.clock.draw_clock_measurement_error(&mut draws);
+        let Some(poll) = self.env.clock.poll else {
+            return;
+        };
+        let mut draws = self
+            .env
+            .decisions
+            .random_stream(RandomStreamId::Clock(node));
+        let error = self.env.clock.draw_clock_measurement_error(&mut draws);
         let before = self.read_node_clock(node);
         self.change_clock(node, &mut |clock, now| {
             clock.start_ntp_correction(now, poll, error);
@@ -459,7 +471,10 @@ impl<P: Process> EngineState<P> {
         // A step back delays pending timers by its size.
         let after = self.read_node_clock(node);
         if after != before {
-            self.clock_steps_end = self.clock_steps_end.max(self.now + before.since(after));
+            self.env.clock_steps_end = self
+                .env
+                .clock_steps_end
+                .max(self.env.now + before.since(after));
         }
 
         self.schedule_fault_event(Some(poll), FaultEvent::ClockPoll { node });

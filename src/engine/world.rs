@@ -3,77 +3,28 @@
 use std::hash::Hash;
 use std::sync::Arc;
 
+use super::config::{EnvironmentConfig, WorldConfig, check_config};
 use super::core::EngineState;
 use super::counters::{Counters, increase_counter};
-use super::event::{Event, FaultEvent};
-use super::faults::FaultSchedule;
+use super::event::Event;
 use super::host::{ClientOutputHandler, NodeOutputHandler};
 use super::injections::InjectionLog;
 use super::node::{DiskWrites, InboxItem, NodeState};
 use super::observer::{Happening, Observer};
-use super::pins::{Pinner, Pins};
+use super::pins::Pins;
 use super::queue::Entry;
 use super::timers::PoppedTimer;
 use crate::base::keys::Moment;
 use crate::base::{
-    ClientId, Digest, Draw, Fork, JournalId, LinkId, NodeId, Probability, RandomStreamId, Seed,
-    SimDuration, SimTime, cold_path, pluralize, prefetch_memory,
+    ClientId, Digest, Draw, Fork, JournalId, LinkId, NodeId, Probability, RandomStreamId,
+    SimDuration, SimTime, cold_path, prefetch_memory,
 };
-use crate::clocks::ClockConfig;
-use crate::faults::{Action, Fault, FaultTrigger, Healing, NodeChange};
-use crate::network::{Loss, NetworkConfig};
+use crate::network::Loss;
 use crate::process::{
     Boot, BootKind, Client, ClientTimer, CommandId, Context, NoClient, Process, RandomDrawId,
     RequestId, SharedAnswers,
 };
-use crate::storage::{DiskConfig, SyncResult};
-
-/// Configures a [`World`]. Override fields of [`WorldConfig::new`], because later versions may add
-/// fields.
-#[derive(Clone, Debug)]
-pub struct WorldConfig<P: Process> {
-    /// Determines every random draw.
-    pub seed: Seed,
-    /// The nodes have the ids `0..nodes`.
-    pub nodes: u32,
-    /// Latencies and random faults of the links.
-    pub network: NetworkConfig,
-    /// Sync times and random faults of the disk of each node.
-    pub disk: DiskConfig,
-    /// The errors of the clocks of the nodes.
-    pub clock: ClockConfig,
-    /// Time that a node needs to handle an event.
-    pub service_time: SimDuration,
-    /// The fault schedule. Each fault draws from its own random stream, selected by its position.
-    pub faults: Vec<Fault>,
-    /// The faults that occur at critical moments of the protocol.
-    pub triggers: Vec<FaultTrigger>,
-    /// If `healing` is set, all faults end at a fixed time.
-    pub healing: Option<Healing>,
-    /// Parses the admin commands of the fault schedule.
-    pub admin: fn(&str) -> Option<P::Admin>,
-    /// Maximum number of disks that random faults can damage at the same time.
-    pub damaged_most: u32,
-}
-
-impl<P: Process> WorldConfig<P> {
-    /// Creates a configuration without faults. Writes take no time, and clocks are exact.
-    pub fn new(seed: Seed, nodes: u32) -> Self {
-        WorldConfig {
-            seed,
-            nodes,
-            network: NetworkConfig::default(),
-            disk: DiskConfig::default(),
-            clock: ClockConfig::default(),
-            service_time: SimDuration::ZERO,
-            faults: Vec::new(),
-            triggers: Vec::new(),
-            healing: None,
-            admin: |_| None,
-            damaged_most: nodes,
-        }
-    }
-}
+use crate::storage::SyncResult;
 
 /// Deadlines that overflow become [`SimTime::MAX`]. Events at [`SimTime::MAX`] never occur.
 pub(crate) const LAST_TIME: SimTime = SimTime::from_ns(u64::MAX - 2);
@@ -122,7 +73,7 @@ pub struct World<P: Process, C = NoClient> {
     pub(super) core: EngineState<P>,
     pub(super) processes: Vec<Option<P>>,
     clients: Vec<C>,
-    pub(super) schedule: FaultSchedule<P>,
+    pub(super) parse_command: fn(&str) -> Option<P::Admin>,
 }
 
 /// `derive(Clone)` would require `P::Config: Clone`.
@@ -134,7 +85,7 @@ impl<P: Process + Clone, C: Clone> Clone for World<P, C> {
             core: self.core.clone(),
             processes: self.processes.clone(),
             clients: self.clients.clone(),
-            schedule: self.schedule.clone(),
+            parse_command: self.parse_command,
         }
     }
 }
@@ -146,9 +97,13 @@ impl<P: Process, C: Client<P>> World<P, C> {
     /// The function panics if `world` names an unknown node or fault, or if a latency has an
     /// invalid range.
     pub fn new(world: WorldConfig<P>, protocol: P::Config, clients: Vec<C>) -> Self {
-        check_world_config(&world);
-        let mut core = EngineState::new(&world, clients.len());
-        for node in (0..world.nodes).map(NodeId) {
+        let nodes = world.nodes;
+        let parse_command = world.admin;
+        let config = EnvironmentConfig::from(world);
+        check_config(&config, &|command| parse_command(command).is_some());
+
+        let mut core = EngineState::new(config, clients.len());
+        for node in (0..nodes).map(NodeId) {
             core.schedule_event(SimTime::ZERO, Event::Start { node });
         }
 
@@ -156,21 +111,11 @@ impl<P: Process, C: Client<P>> World<P, C> {
             core.schedule_event(SimTime::ZERO, Event::StartClient { client });
         }
 
-        for (fault, entry) in (0..).zip(&world.faults) {
-            let mut draws = core.decisions.random_stream(RandomStreamId::Nemesis(fault));
-            if let Some(first) = entry.when.first_fault_time(&mut draws) {
-                core.schedule_event(first, Event::Fault(FaultEvent::Occurrence { fault }));
-            }
+        for (at, event) in core.env.list_first_fault_events() {
+            core.schedule_event(at, Event::Fault(event));
         }
 
-        if let Some(healing) = world.healing {
-            core.schedule_event(healing.at, Event::Fault(FaultEvent::ClearAll));
-        }
-
-        let awaits_role = |fault: &Fault| matches!(&fault.action, Action::Hold(hold) if hold.release.change() == NodeChange::Role);
-        if world.faults.iter().any(awaits_role)
-            || core.has_fault_at_moment(Moment::ROLE_CHANGED.name)
-        {
+        if core.env.has_fault_at_new_role() {
             for node in &mut core.nodes {
                 node.flags.is_role_watched = true;
             }
@@ -180,42 +125,42 @@ impl<P: Process, C: Client<P>> World<P, C> {
             config: Arc::new(protocol),
             node_configs: Arc::new([]),
             core,
-            processes: (0..world.nodes).map(|_| None).collect(),
+            processes: (0..nodes).map(|_| None).collect(),
             clients,
-            schedule: FaultSchedule::new(world),
+            parse_command,
         }
     }
 
     /// Simulated time.
     pub fn now(&self) -> SimTime {
-        self.core.now
+        self.core.env.now
     }
 
     /// Returns the time of the next event, or `None` if no event is pending.
     #[inline(always)]
     pub fn next_due_time(&mut self) -> Option<SimTime> {
-        self.core.queue.next_time()
+        self.core.env.queue.next_time()
     }
 
     /// Number of pending events.
     pub fn pending(&self) -> usize {
-        self.core.queue.len()
+        self.core.env.queue.len()
     }
 
     /// Returns the hash of all executed events.
     pub fn digest(&self) -> Digest {
-        self.core.digest
+        self.core.env.digest
     }
 
     /// Returns the number of events and faults since the start of the run.
     pub fn counters(&self) -> &Counters {
-        &self.core.counters
+        &self.core.env.counters
     }
 
     /// The random draw `name` returns `word` instead of a random number.
     pub fn override_random_draw(&mut self, name: RandomDrawId, word: u64) {
-        self.core.decisions.override_random_draw(name, word);
-        self.core.update_link_fault_flags();
+        self.core.env.decisions.override_random_draw(name, word);
+        self.core.env.update_link_fault_flags();
     }
 
     /// Advances to the time of `fork`, and makes all later random choices with the seed of `fork`.
@@ -225,16 +170,16 @@ impl<P: Process, C: Client<P>> World<P, C> {
     #[track_caller]
     pub fn fork<O: Observer<P>>(&mut self, fork: Fork, observer: &mut O) {
         let is_next =
-            self.core.now <= fork.at && self.next_due_time().is_none_or(|next| next >= fork.at);
+            self.core.env.now <= fork.at && self.next_due_time().is_none_or(|next| next >= fork.at);
         assert!(
             is_next,
             "run the world until just before the fork at {}",
             fork.at
         );
-        self.core.now = fork.at;
-        self.core.decisions.change_seed(fork.seed);
+        self.core.env.now = fork.at;
+        self.core.env.decisions.change_seed(fork.seed);
 
-        let nodes = self.core.latest_moment;
+        let nodes = self.core.env.latest_moment;
         let name = Moment::FORK.name;
         observer.on_happening(
             fork.at,
@@ -249,20 +194,20 @@ impl<P: Process, C: Client<P>> World<P, C> {
 
     /// Reports critical moments to observers, even if no fault needs them.
     pub(crate) fn report_moments(&mut self) {
-        self.core.reports_moments = true;
+        self.core.env.reports_moments = true;
     }
 
     /// Reports each sent message to [`Observer::on_send`]. The run is slower, but has the same
     /// events.
     pub fn report_sends(&mut self) {
-        self.core.reports_sends = true;
-        self.core.update_link_fault_flags();
+        self.core.env.reports_sends = true;
+        self.core.env.update_link_fault_flags();
     }
 
     /// Reports each lost message to [`Observer::on_lost_message`]. Call this function before the
     /// first event.
     pub(crate) fn report_lost_contents(&mut self) {
-        self.core.reports_lost_contents = true;
+        self.core.env.reports_lost_contents = true;
     }
 
     /// Counts the writes of `node` if they need a sync, and the outputs that wait for a sync.
@@ -276,36 +221,18 @@ impl<P: Process, C: Client<P>> World<P, C> {
     }
 
     pub(crate) fn record_injections(&mut self) {
-        self.core.injections = Some(Box::default());
-        self.core.update_link_fault_flags();
+        self.core.env.injections = Some(Box::default());
+        self.core.env.update_link_fault_flags();
     }
 
     /// Call this function after `record_injections`. `faults_end` is the time of the healing.
     pub(crate) fn pin_timing(&mut self, pins: &Pins, faults_end: SimTime) {
-        let records = self.core.injections.is_some();
-        if records || !pins.is_empty() {
-            let pinner = Pinner::new(pins, self.clients.len(), faults_end, records);
-            self.core.pinner = Some(Box::new(pinner));
-            self.core.update_link_fault_flags();
-        }
+        self.core.env.pin_timing(pins, faults_end);
     }
 
     /// Also ends all pins, because clients must follow their random workload in extra time.
     pub(crate) fn take_injections(&mut self) -> InjectionLog {
-        let pinner = self.core.pinner.take();
-
-        let mut effects = std::mem::take(&mut self.core.effects);
-        for fault in &self.core.held.effective_faults {
-            effects.of_fault(*fault).hit_message = true;
-        }
-
-        InjectionLog {
-            timing: pinner.map(|pinner| pinner.into_log()).unwrap_or_default(),
-            effects,
-            reads_clocks: self.core.reads_clocks.is_set(),
-            exceeded_max_down: self.exceeded_max_down().cloned(),
-            ..*self.core.injections.take().unwrap_or_default()
-        }
+        self.core.env.take_injections()
     }
 
     pub(crate) fn find_longest_detour(&self) -> SimDuration {
@@ -317,16 +244,16 @@ impl<P: Process, C: Client<P>> World<P, C> {
     }
 
     pub(crate) fn reduce_workload_between_faults(&mut self, share: Probability) {
-        self.core.calm_share = share;
+        self.core.env.calm_share = share;
     }
 
     pub(crate) fn share_answers_of_clients(&mut self, probe_chance: Probability) {
-        self.core.shared_answers = Some(SharedAnswers::new(probe_chance));
+        self.core.env.shared_answers = Some(SharedAnswers::new(probe_chance));
     }
 
     /// Replaces [`WorldConfig::service_time`] for one node, before the run begins.
     pub(crate) fn set_service_time(&mut self, node: NodeId, time: SimDuration) {
-        self.core.service_times[node.index()] = time;
+        self.core.env.service_times[node.index()] = time;
     }
 
     pub(crate) fn start_extra_time_of_clients<O: Observer<P>>(&mut self, observer: &mut O) {
@@ -347,7 +274,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
             "a command is sent to {node}, which is not a node"
         );
         self.core
-            .schedule_event(self.core.now, Event::Admin { node, command });
+            .schedule_event(self.core.env.now, Event::Admin { node, command });
     }
 
     /// Runs until the time `end` or the event count `events`. Returns true if the run reached
@@ -359,19 +286,32 @@ impl<P: Process, C: Client<P>> World<P, C> {
         observer: &mut O,
     ) -> bool {
         let end = end.min(LAST_TIME);
-        while self.core.counters.events < events && self.execute_next_event_if_due(end, observer) {}
-        self.core.queue.next_time().is_none_or(|time| time > end)
+        while self.core.env.counters.events < events
+            && self.execute_next_event_if_due(end, observer)
+        {}
+        self.core
+            .env
+            .queue
+            .next_time()
+            .is_none_or(|time| time > end)
     }
 
     /// Executes the next event. Returns false if no event is pending.
     pub fn step<O: Observer<P>>(&mut self, observer: &mut O) -> bool {
-        self.step_until(LAST_TIME, observer)
+        self.execute_next_event_if_due(LAST_TIME, observer)
     }
 
-    /// Executes the next event. Returns false if no event is due until `end`.
-    #[inline(always)]
+    /// Like `execute_next_event_if_due`, but all messages take the slow path. A second loop with
+    /// the fast paths would compile the handlers of each protocol again.
+    #[inline(never)]
     pub(crate) fn step_until<O: Observer<P>>(&mut self, end: SimTime, observer: &mut O) -> bool {
-        self.execute_next_event_if_due(end.min(LAST_TIME), observer)
+        while let Some(entry) = self.core.env.queue.pop_entry_if_due(end.min(LAST_TIME)) {
+            if self.execute_queued_event::<O, false>(entry, observer) {
+                return true;
+            }
+        }
+
+        false
     }
 
     /// Executes the next event. Returns false if no event is due until `end`.
@@ -395,13 +335,13 @@ impl<P: Process, C: Client<P>> World<P, C> {
         let mut until = end;
         let mut step = Step::NothingDue;
 
-        while let Some(entry) = self.core.queue.pop_entry_if_due(until) {
-            if self.core.queue.len() >= MIN_PENDING_FOR_PREFETCH {
+        while let Some(entry) = self.core.env.queue.pop_entry_if_due(until) {
+            if self.core.env.queue.len() >= MIN_PENDING_FOR_PREFETCH {
                 cold_path();
                 self.prefetch_next_events();
             }
 
-            if self.execute_queued_event(entry, observer) {
+            if self.execute_queued_event::<O, true>(entry, observer) {
                 return Step::Event;
             }
 
@@ -414,14 +354,15 @@ impl<P: Process, C: Client<P>> World<P, C> {
 
     #[inline]
     fn prefetch_next_events(&self) {
-        if let Some(slot) = self.core.queue.guess_later_slot(PREFETCH_EVENT_AHEAD) {
+        if let Some(slot) = self.core.env.queue.guess_later_slot(PREFETCH_EVENT_AHEAD) {
             self.core.events.prefetch_value(slot);
         }
 
-        let slot = self.core.queue.guess_later_slot(PREFETCH_NODE_AHEAD);
+        let slot = self.core.env.queue.guess_later_slot(PREFETCH_NODE_AHEAD);
         let next = slot.and_then(|slot| self.core.events.peek_value(slot));
         if let Some(Event::Message { to, .. } | Event::Timer { node: to, .. }) = next {
             self.core
+                .env
                 .decisions
                 .prefetch_random_stream(RandomStreamId::Node(*to));
             prefetch_memory(&self.core.nodes[to.index()]);
@@ -434,15 +375,21 @@ impl<P: Process, C: Client<P>> World<P, C> {
     /// The frequent kinds of event have fast paths. These move a payload only once, from its slot
     /// to the handler, because a copy of a large message is expensive.
     #[inline(always)]
-    fn execute_queued_event<O: Observer<P>>(&mut self, entry: Entry, observer: &mut O) -> bool {
+    fn execute_queued_event<O: Observer<P>, const FAST: bool>(
+        &mut self,
+        entry: Entry,
+        observer: &mut O,
+    ) -> bool {
         let core = &mut self.core;
         let event = core.events.get(entry.slot);
         match *event {
             Event::Message { from, to, .. }
-                if core.is_node_idle(to) && core.is_node_link_open(LinkId::new(from, to)) =>
+                if FAST
+                    && core.is_node_idle(to)
+                    && core.env.is_node_link_open(LinkId::new(from, to)) =>
             {
-                event.report_arrival(entry.time, &mut core.digest, observer);
-                core.count_delivery(entry.time);
+                event.report_arrival(entry.time, &mut core.env.digest, observer);
+                core.env.count_delivery(entry.time);
 
                 let process = self.processes[to.index()].as_mut().expect("the node is up");
                 let message = core.events.take_part(entry.slot, Event::into_message);
@@ -455,10 +402,12 @@ impl<P: Process, C: Client<P>> World<P, C> {
                 self.finish_node_event(to, observer);
             }
             Event::Request { client, to, id, .. }
-                if core.is_node_idle(to) && core.is_client_link_open(LinkId::new(client, to)) =>
+                if FAST
+                    && core.is_node_idle(to)
+                    && core.env.is_client_link_open(LinkId::new(client, to)) =>
             {
-                event.report_arrival(entry.time, &mut core.digest, observer);
-                core.count_delivery(entry.time);
+                event.report_arrival(entry.time, &mut core.env.digest, observer);
+                core.env.count_delivery(entry.time);
 
                 let process = self.processes[to.index()].as_mut().expect("the node is up");
                 let request = core.events.take_part(entry.slot, Event::into_request);
@@ -472,9 +421,9 @@ impl<P: Process, C: Client<P>> World<P, C> {
             }
             Event::Response {
                 from, client, id, ..
-            } if core.is_client_link_open(LinkId::new(from, client)) => {
-                event.report_arrival(entry.time, &mut core.digest, observer);
-                core.count_delivery(entry.time);
+            } if FAST && core.env.is_client_link_open(LinkId::new(from, client)) => {
+                event.report_arrival(entry.time, &mut core.env.digest, observer);
+                core.env.count_delivery(entry.time);
 
                 let receiver = &mut self.clients[client.index()];
                 let response = core.events.take_part(entry.slot, Event::into_response);
@@ -506,7 +455,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
                 self.deliver_through_inbox(node, InboxItem::Timer { index, sequence }, observer);
             }
             Event::ClientTimer { client, index } => {
-                let timers = &mut core.clients[client.index()].timers;
+                let timers = &mut core.env.clients[client.index()].timers;
                 let Some(timer) = timers.fire(index, entry.sequence) else {
                     let popped = timers.pop(index, entry.sequence);
                     core.skip_timer(entry, popped);
@@ -554,21 +503,21 @@ impl<P: Process, C: Client<P>> World<P, C> {
         let mut event = self.core.events.take(slot);
 
         if let Some(link) = event.find_network_link() {
-            if !self.core.held.is_idle() {
+            if !self.core.env.held.is_idle() {
                 match self.pass_hold_faults(event, link, sequence, observer) {
                     Some(passed) => event = passed,
                     None => return,
                 }
             }
 
-            if self.core.network.partitions.blocks_link(link) {
+            if self.core.env.network.partitions.blocks_link(link) {
                 return self
                     .core
                     .report_lost_message(link, &event, Loss::Blocked, observer);
             }
 
-            if self.core.network.link_faults.is_link_stalled(link) {
-                self.core.counters.messages_clogged += 1;
+            if self.core.env.network.link_faults.is_link_stalled(link) {
+                self.core.env.counters.messages_clogged += 1;
                 return self.core.stalled_messages.push(event);
             }
 
@@ -584,7 +533,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
 
             let is_corrupted = matches!(event, Event::Fault(_));
             increase_counter(
-                &mut self.core.counters.messages_delivered,
+                &mut self.core.env.counters.messages_delivered,
                 u64::from(!is_corrupted),
             );
         }
@@ -656,7 +605,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
             id,
             response: &response,
         };
-        observer.on_happening(self.core.now, &happening);
+        observer.on_happening(self.core.env.now, &happening);
 
         let mut host = ClientOutputHandler {
             core: &mut self.core,
@@ -673,8 +622,8 @@ impl<P: Process, C: Client<P>> World<P, C> {
         timer: ClientTimer,
         observer: &mut O,
     ) {
-        timer.hash(&mut self.core.digest);
-        observer.on_happening(self.core.now, &Happening::ClientTimer { client, timer });
+        timer.hash(&mut self.core.env.digest);
+        observer.on_happening(self.core.env.now, &Happening::ClientTimer { client, timer });
 
         let mut host = ClientOutputHandler {
             core: &mut self.core,
@@ -701,7 +650,8 @@ impl<P: Process, C> World<P, C> {
             .as_mut()
             .map_or(Vec::new(), |writes| writes.disk.recover_records());
         let boot = Boot::new(kind, incarnation, records);
-        let has_slow_syncs = !(self.core.disk.sync.is_zero() && self.core.disk.fail_sync.is_zero());
+        let has_slow_syncs =
+            !(self.core.env.disk.sync.is_zero() && self.core.env.disk.fail_sync.is_zero());
         let has_disk_fault = state
             .writes
             .as_ref()
@@ -709,16 +659,16 @@ impl<P: Process, C> World<P, C> {
 
         state.flags.is_down = false;
         state.flags.may_be_busy =
-            state.inbox.as_ref().is_some() || !self.core.service_times[node.index()].is_zero();
+            state.inbox.as_ref().is_some() || !self.core.env.service_times[node.index()].is_zero();
         state.flags.writes_need_sync = has_slow_syncs || has_disk_fault;
         state.incarnation += 1;
-        observer.on_happening(self.core.now, &Happening::Started { node, incarnation });
+        observer.on_happening(self.core.env.now, &Happening::Started { node, incarnation });
         self.notice_start(node, kind, observer);
-        if self.core.reports_sends {
-            observer.on_boot(self.core.now, node, &boot);
+        if self.core.env.reports_sends {
+            observer.on_boot(self.core.env.now, node, &boot);
         }
 
-        let config = select_config(&*self.config, &self.node_configs, node, self.core.now);
+        let config = select_config(&*self.config, &self.node_configs, node, self.core.env.now);
         let mut host = NodeOutputHandler {
             core: &mut self.core,
             observer,
@@ -751,10 +701,10 @@ impl<P: Process, C> World<P, C> {
         }
 
         let inbox = state.inbox.get_or_init();
-        let is_idle = self.core.now >= inbox.paused_until && inbox.items.is_empty();
-        let added_time = inbox.service_time_added_by_faults(self.core.now);
-        let service_time = self.core.service_times[node.index()] + added_time;
-        self.core.counters.deliveries_slowed += u64::from(!added_time.is_zero());
+        let is_idle = self.core.env.now >= inbox.paused_until && inbox.items.is_empty();
+        let added_time = inbox.service_time_added_by_faults(self.core.env.now);
+        let service_time = self.core.env.service_times[node.index()] + added_time;
+        self.core.env.counters.deliveries_slowed += u64::from(!added_time.is_zero());
         if is_idle && service_time.is_zero() {
             state.flags.may_be_busy = false;
             return self.handle_inbox_item(node, item, observer);
@@ -762,7 +712,7 @@ impl<P: Process, C> World<P, C> {
 
         inbox.items.push_back(item);
         if inbox.wakes_at.is_none() {
-            let at = self.core.now.max(inbox.paused_until) + service_time;
+            let at = self.core.env.now.max(inbox.paused_until) + service_time;
             inbox.wakes_at = Some(at);
             let incarnation = state.incarnation;
             self.core
@@ -771,7 +721,7 @@ impl<P: Process, C> World<P, C> {
     }
 
     fn handle_next_inbox_item<O: Observer<P>>(&mut self, node: NodeId, observer: &mut O) {
-        let now = self.core.now;
+        let now = self.core.env.now;
         let NodeState {
             inbox, incarnation, ..
         } = &mut self.core.nodes[node.index()];
@@ -788,7 +738,7 @@ impl<P: Process, C> World<P, C> {
             inbox.items.pop_front()
         };
         let service_time =
-            self.core.service_times[node.index()] + inbox.service_time_added_by_faults(now);
+            self.core.env.service_times[node.index()] + inbox.service_time_added_by_faults(now);
         inbox.wakes_at =
             (!inbox.items.is_empty()).then_some(now.max(inbox.paused_until) + service_time);
 
@@ -832,15 +782,16 @@ impl<P: Process, C> World<P, C> {
                     node,
                     command: &command,
                 };
-                observer.on_happening(self.core.now, &happening);
+                observer.on_happening(self.core.env.now, &happening);
 
                 self.core
+                    .env
                     .effects
                     .deliver_command(node, Digest::of(&command));
                 self.run_handler(node, observer, |process, ctx| {
                     process.on_admin(command, ctx);
                 });
-                self.core.effects.current_command = CommandId::default();
+                self.core.env.effects.current_command = CommandId::default();
             }
         }
     }
@@ -858,7 +809,7 @@ impl<P: Process, C> World<P, C> {
             to,
             message: &message,
         };
-        observer.on_happening(self.core.now, &happening);
+        observer.on_happening(self.core.env.now, &happening);
 
         self.run_handler(to, observer, |process, ctx| {
             process.on_message(from, message, ctx);
@@ -880,7 +831,7 @@ impl<P: Process, C> World<P, C> {
             id,
             request: &request,
         };
-        observer.on_happening(self.core.now, &happening);
+        observer.on_happening(self.core.env.now, &happening);
         self.run_handler(to, observer, |process, ctx| {
             process.on_request(client, id, request, ctx);
         });
@@ -888,9 +839,9 @@ impl<P: Process, C> World<P, C> {
 
     #[inline(always)]
     fn handle_timer<O: Observer<P>>(&mut self, node: NodeId, timer: P::Timer, observer: &mut O) {
-        increase_counter(&mut self.core.counters.timers, 1);
-        timer.hash(&mut self.core.digest);
-        observer.on_happening(self.core.now, &Happening::Timer { node, timer });
+        increase_counter(&mut self.core.env.counters.timers, 1);
+        timer.hash(&mut self.core.env.digest);
+        observer.on_happening(self.core.env.now, &Happening::Timer { node, timer });
         self.run_handler(node, observer, |process, ctx| process.on_timer(timer, ctx));
     }
 
@@ -901,7 +852,7 @@ impl<P: Process, C> World<P, C> {
         writes: u64,
         observer: &mut O,
     ) {
-        observer.on_happening(self.core.now, &Happening::Durable { node, writes });
+        observer.on_happening(self.core.env.now, &Happening::Durable { node, writes });
         self.deliver_disk_write_results(node, writes, observer);
         self.finish_node_event(node, observer);
     }
@@ -946,8 +897,8 @@ impl<P: Process, C> World<P, C> {
         journal: JournalId,
         observer: &mut O,
     ) {
-        let now = self.core.now;
-        let chance = self.core.disk.fail_sync;
+        let now = self.core.env.now;
+        let chance = self.core.env.disk.fail_sync;
         let may_fail = !chance.is_zero() && self.may_take_down(node);
         let NodeState {
             writes,
@@ -959,7 +910,7 @@ impl<P: Process, C> World<P, C> {
         } = writes.get_or_init();
 
         let incarnation = *incarnation;
-        let decisions = &mut self.core.decisions;
+        let decisions = &mut self.core.env.decisions;
 
         // A stalled sync can fail only after the stall has ended.
         let mut fails_by_chance = || {
@@ -992,7 +943,7 @@ impl<P: Process, C> World<P, C> {
         // A pin applies at each attempt to draw, even if no sync starts.
         let state = &mut self.core.nodes[node.index()];
         state.flags.has_unsynced_writes = false;
-        if state.writes.get_or_init().disk.needs_sync() || self.core.pinner.is_some() {
+        if state.writes.get_or_init().disk.needs_sync() || self.core.env.pinner.is_some() {
             self.core.start_disk_syncs(node);
         }
 
@@ -1020,8 +971,12 @@ impl<P: Process, C> World<P, C> {
             };
 
             if result.is_err() {
-                let observer = self.core.reports_lost_contents.then_some(&mut *observer);
-                writes.discard_outputs_of_failed_write(ticket, node, self.core.now, observer);
+                let observer = self
+                    .core
+                    .env
+                    .reports_lost_contents
+                    .then_some(&mut *observer);
+                writes.discard_outputs_of_failed_write(ticket, node, self.core.env.now, observer);
             }
 
             if state.flags.has_write_barrier {
@@ -1041,57 +996,4 @@ impl<P: Process, C> World<P, C> {
             process.on_durable(ticket, result, &mut host);
         }
     }
-}
-
-/// Panics if the configuration is invalid. Scenario files are validated before the simulation.
-fn check_world_config<P: Process>(config: &WorldConfig<P>) {
-    let count = config.nodes;
-    let check_nodes = |place: &str, nodes: &[NodeId]| {
-        if let Some(unknown) = nodes.iter().find(|node| node.0 >= count) {
-            panic!(
-                "{place} names {unknown}, but the cluster has {}, from n0",
-                pluralize(count, "node", "nodes")
-            );
-        }
-    };
-
-    for (number, fault) in (1..).zip(&config.faults) {
-        let place = format!("fault {number} (`{}`)", fault.action.kind());
-        check_nodes(&place, &fault.action.list_node_ids());
-
-        for duration in fault.lasts.iter().chain(&fault.when.every) {
-            duration.check_range(&place);
-        }
-
-        if let Action::Admin { command, .. } = &fault.action {
-            let is_known = (config.admin)(command).is_some();
-            assert!(
-                is_known,
-                "{place}: `Simulation::with_admin_commands` sets no parser for `{command}`"
-            );
-        }
-    }
-
-    for FaultTrigger { fault, condition } in &config.triggers {
-        assert!(
-            (*fault as usize) < config.faults.len(),
-            "a trigger names the missing fault number {fault}"
-        );
-        condition.after.check_range("the delay of a trigger");
-    }
-
-    for (number, link) in (1..).zip(&config.network.overrides) {
-        let place = format!("link {number}");
-        check_nodes(&place, &[&link.from[..], &link.to[..]].concat());
-        if let Some(latency) = &link.latency {
-            latency.check_range(&format!("the latency of {place}"));
-        }
-    }
-
-    config
-        .network
-        .links
-        .latency
-        .check_range("the latency of the network");
-    config.disk.sync.check_range("the sync time of the disk");
 }

@@ -1,15 +1,19 @@
 //! Injects link faults, partitions and message faults.
 
+use super::faulted_world::{FaultReport, FaultedWorld};
 use crate::base::keys::Target;
-use crate::base::{Address, Draw, LinkId, NetworkRngSeed, NodeId, RandomStreamId, Seed};
+use crate::base::{
+    Address, Draw, LinkId, NetworkRngSeed, NodeId, RandomStreamId, Seed, SimDuration,
+};
+use crate::engine::environment::Environment;
 use crate::engine::event::{Event, FaultEvent};
-use crate::engine::observer::{Happening, Observer};
+use crate::engine::queue::Entry;
 use crate::engine::world::World;
-use crate::faults::{Action, MessageEffect, PartitionShape, TargetedMessageFault};
-use crate::network::{LinkFault, LinkFaultId, PartialPartition, PartitionId, Shape};
+use crate::faults::{Action, HoldFault, MessageEffect, PartitionShape, TargetedMessageFault};
+use crate::network::{Delivery, LinkFault, LinkFaultId, PartialPartition, PartitionId, Shape};
 use crate::process::Process;
 
-impl<P: Process, C> World<P, C> {
+impl dyn FaultedWorld + '_ {
     /// Returns `None` if the partition would block no link.
     pub(super) fn choose_partition_shape(
         &mut self,
@@ -17,8 +21,8 @@ impl<P: Process, C> World<P, C> {
         shape: &PartitionShape,
         targets: &[NodeId],
     ) -> Option<Shape> {
-        let topology = self.core.network.config.topology.clone();
-        let clients = self.core.clients.len() as u32;
+        let topology = self.env().network.config.topology.clone();
+        let clients = self.env().clients.len() as u32;
         let split_clients =
             |place: &str| Some(topology.as_ref()?.split_clients_by_place(place, clients));
         let mut others = self.view().filter_nodes(&|node| !targets.contains(&node));
@@ -77,7 +81,7 @@ impl<P: Process, C> World<P, C> {
             PartitionShape::Drawn => unreachable!("`inject_fault` has drawn a shape"),
             PartitionShape::Random(chance) => {
                 let seed = self
-                    .core
+                    .env_mut()
                     .decisions
                     .random_stream(RandomStreamId::Nemesis(fault))
                     .next_u64();
@@ -89,35 +93,26 @@ impl<P: Process, C> World<P, C> {
         }
     }
 
-    pub(super) fn heal_partition<O: Observer<P>>(
-        &mut self,
-        partition: PartitionId,
-        observer: &mut O,
-    ) {
-        if self.core.network.partitions.heal_partition(partition) {
-            self.core.counters.heals += 1;
-            self.core.update_link_fault_flags();
-            self.report_connected_node_groups(observer);
+    pub(super) fn heal_partition(&mut self, partition: PartitionId) {
+        if self.env_mut().network.partitions.heal_partition(partition) {
+            self.env_mut().counters.heals += 1;
+            self.env_mut().update_link_fault_flags();
+            self.report_connected_node_groups();
         }
     }
 
     /// Only traces report connected groups, because the search is quadratic in the number of nodes.
-    pub(super) fn report_connected_node_groups<O: Observer<P>>(&mut self, observer: &mut O) {
-        if observer.traces() {
-            let running = self
-                .view()
-                .filter_nodes(&|node| self.core.nodes[node.index()].is_up());
+    pub(super) fn report_connected_node_groups(&mut self) {
+        if self.traces() {
+            let running = self.view().filter_nodes(&|node| self.is_up(node));
             let components = self
-                .core
+                .env()
                 .network
                 .partitions
                 .find_connected_components(&running);
-            observer.on_happening(
-                self.core.now,
-                &Happening::Connectivity {
-                    components: &components,
-                },
-            );
+            self.report(FaultReport::Connectivity {
+                components: &components,
+            });
         }
     }
 
@@ -126,7 +121,7 @@ impl<P: Process, C> World<P, C> {
             self.select_link_endpoints(fault, [&message_fault.from, &message_fault.to])
         {
             // A repeated fault replaces its previous occurrence.
-            self.core
+            self.env_mut()
                 .message_faults
                 .retain(|active| active.entry != fault);
 
@@ -136,46 +131,48 @@ impl<P: Process, C> World<P, C> {
                 fault: message_fault,
                 match_count: 0,
             };
-            self.core.message_faults.push(active);
+            self.env_mut().message_faults.push(active);
+        }
+    }
+
+    pub(super) fn inject_hold_fault(
+        &mut self,
+        fault: u32,
+        hold: &HoldFault,
+        lasts: Option<SimDuration>,
+    ) {
+        if let Some(ends) = self.select_link_endpoints(fault, [&hold.from, &hold.to]) {
+            let occurrence = self.env_mut().held.begin_fault(fault, ends, hold.clone());
+            self.schedule_after(lasts, FaultEvent::EndHold { occurrence });
         }
     }
 
     /// Messages that arrive exactly at the end of a `clog` fault must not overtake stalled
     /// messages.
-    pub(super) fn end_link_fault<O: Observer<P>>(
-        &mut self,
-        id: LinkFaultId,
-        last: bool,
-        observer: &mut O,
-    ) {
-        if !last && self.core.network.link_faults.is_clog_fault(id) {
+    pub(super) fn end_link_fault(&mut self, id: LinkFaultId, last: bool) {
+        if !last && self.env().network.link_faults.is_clog_fault(id) {
             let end = FaultEvent::EndLinkFault {
                 link_fault: id,
                 last: true,
             };
-            return self.core.schedule_event(self.core.now, Event::Fault(end));
+            return self.schedule_at(self.env().now, end);
         }
 
-        if let Some(ended) = self.core.network.link_faults.end_fault(id) {
-            self.report_end_of_link_fault(&ended, observer);
+        if let Some(ended) = self.env_mut().network.link_faults.end_fault(id) {
+            self.report_end_of_link_fault(&ended);
         }
 
-        self.core.update_link_fault_flags();
+        self.env_mut().update_link_fault_flags();
         self.release_stalled_messages();
     }
 
     /// `action` is about to begin. If it selects other links, it ends the previous occurrence.
-    pub(super) fn report_replaced_link_fault<O: Observer<P>>(
-        &self,
-        fault: u32,
-        action: &Action,
-        observer: &mut O,
-    ) {
+    pub(super) fn report_replaced_link_fault(&mut self, fault: u32, action: &Action) {
         let Action::Links { from, to, .. } = action else {
             return;
         };
 
-        let Some(previous) = self.core.network.link_faults.find_occurrence(fault) else {
+        let Some(previous) = self.env().network.link_faults.find_occurrence(fault) else {
             return;
         };
 
@@ -191,36 +188,106 @@ impl<P: Process, C> World<P, C> {
         }
 
         if is_moved {
-            self.report_end_of_link_fault(previous, observer);
+            self.report_end_of_link_fault(&previous.clone());
         }
     }
 
-    fn report_end_of_link_fault<O: Observer<P>>(&self, ended: &LinkFault, observer: &mut O) {
+    fn report_end_of_link_fault(&mut self, ended: &LinkFault) {
         let LinkFault {
             fault, from, to, ..
         } = ended;
-        let mut action = self.schedule.faults[*fault as usize].action.clone();
+        let mut action = self.env().schedule.faults[*fault as usize].action.clone();
         action.resolve_link_endpoints(
             |_, is_sender| if is_sender { from.clone() } else { to.clone() },
         );
 
-        observer.on_happening(
-            self.core.now,
-            &Happening::Over {
-                action: &action,
-                targets: &[],
-            },
-        );
+        self.report(FaultReport::EndOfLinkFault { action: &action });
     }
+}
 
+impl<P: Process, C> World<P, C> {
     pub(super) fn release_stalled_messages(&mut self) {
         for event in std::mem::take(&mut self.core.stalled_messages) {
             let link = event.find_network_link();
-            if link.is_some_and(|link| self.core.network.link_faults.is_link_stalled(link)) {
+            if link.is_some_and(|link| self.core.env.network.link_faults.is_link_stalled(link)) {
                 self.core.stalled_messages.push(event);
             } else {
-                self.core.schedule_event(self.core.now, event);
+                self.core.schedule_event(self.core.env.now, event);
             }
+        }
+    }
+
+    /// On FIFO links, a slow message would delay all later messages.
+    pub(super) fn deliver_pending_fifo_messages(&mut self) {
+        for Entry {
+            mut time,
+            mut sequence,
+            slot,
+        } in self.core.env.queue.remove_all_entries()
+        {
+            let link = self
+                .core
+                .events
+                .peek_value(slot)
+                .and_then(Event::find_network_link);
+
+            if link.is_some_and(|link| self.core.env.network.is_fifo_link(link)) {
+                time = self.core.env.now;
+                let old = sequence;
+                sequence = self.core.env.queue.take_sequence_number();
+                self.core.env.held.renumber(old, sequence);
+            }
+
+            self.core.env.queue.push(time, sequence, slot);
+        }
+    }
+}
+
+impl Environment {
+    /// All message faults that match count the message.
+    pub(in crate::engine) fn select_message_effect(
+        &mut self,
+        link: LinkId,
+        kind: &str,
+    ) -> Option<MessageEffect> {
+        let (fault, effect) =
+            find_message_fault_effect(&mut self.message_faults, link, kind).unzip();
+        if let Some(fault) = fault {
+            self.effects.of_fault(fault).hit_message = true;
+        }
+        if self.message_faults.is_empty() {
+            self.update_link_fault_flags();
+        }
+
+        effect
+    }
+
+    /// Applies the effect of a message fault, and then the pins.
+    pub(in crate::engine) fn adjust_delivery(
+        &mut self,
+        link: LinkId,
+        kind: &'static str,
+        effect: Option<MessageEffect>,
+        delivery: &mut Delivery,
+    ) {
+        match effect {
+            None | Some(MessageEffect::Drop) => {}
+            Some(MessageEffect::Delay(by)) => {
+                self.counters.messages_delayed += 1;
+                for copy in delivery.message_arrivals_mut() {
+                    copy.at += by;
+                }
+                self.latest_delayed_arrival = self.latest_delayed_arrival.max(delivery.first.at);
+            }
+            Some(MessageEffect::Duplicate) => {
+                self.counters.messages_repeated += u64::from(delivery.second.is_none());
+                delivery.second = delivery.second.or(Some(delivery.first));
+            }
+        }
+
+        if let Some(pinner) = &mut self.pinner {
+            let is_delayed = matches!(effect, Some(MessageEffect::Delay(_)));
+            pinner.pin_delivery(link, kind, self.now, delivery, is_delayed);
         }
     }
 }
@@ -257,7 +324,7 @@ impl ActiveMessageFault {
 
 /// Returns the index and the effect of the first fault that affects the message. All matching
 /// faults count the message.
-pub(crate) fn find_message_fault_effect(
+fn find_message_fault_effect(
     active: &mut Vec<ActiveMessageFault>,
     link: LinkId,
     kind: &str,

@@ -10,6 +10,7 @@
 use std::fmt;
 
 use super::choose_random_nodes;
+use super::faulted_world::FaultedWorld;
 use crate::base::{NodeId, RandomStreamId, SimTime};
 use crate::engine::world::World;
 use crate::process::{Process, format_node_list};
@@ -39,21 +40,12 @@ impl fmt::Display for ExceededMaxDown {
     }
 }
 
-impl<P: Process, C> World<P, C> {
-    /// Call this function before the first event. `None` sets no limit.
-    pub(crate) fn set_max_down(&mut self, max_down: Option<u32>) {
-        self.schedule.max_down = max_down.map(|nodes| nodes as usize);
-    }
-
-    pub(crate) fn exceeded_max_down(&self) -> Option<&ExceededMaxDown> {
-        self.schedule.exceeded_max_down.as_ref()
-    }
-
+impl dyn FaultedWorld + '_ {
     /// Removes the `targets` of a random fault that exceed the limit. A scripted fault keeps its
     /// targets, and the run records that it exceeded the limit.
     pub(super) fn apply_max_down(&mut self, index: u32, targets: &mut Vec<NodeId>) {
-        let fault = &self.schedule.faults[index as usize];
-        let Some(max_down) = self.schedule.max_down else {
+        let fault = &self.env().schedule.faults[index as usize];
+        let Some(max_down) = self.env().schedule.max_down else {
             return;
         };
         if !fault.action.takes_nodes_down() || targets.is_empty() {
@@ -70,14 +62,16 @@ impl<P: Process, C> World<P, C> {
         if fault.is_scripted() {
             down.extend(up);
             down.sort_unstable();
-            self.schedule
+            let exceeded = ExceededMaxDown {
+                at: self.env().now,
+                kind: fault.action.kind(),
+                down,
+                max_down,
+            };
+            self.env_mut()
+                .schedule
                 .exceeded_max_down
-                .get_or_insert(ExceededMaxDown {
-                    at: self.core.now,
-                    kind: fault.action.kind(),
-                    down,
-                    max_down,
-                });
+                .get_or_insert(exceeded);
             return;
         }
 
@@ -88,24 +82,19 @@ impl<P: Process, C> World<P, C> {
 
         // The first nodes of a target such as `all` would always be the same ones.
         let stream = RandomStreamId::Nemesis(index);
-        let chosen = choose_random_nodes(up, room, &mut self.core.decisions.random_stream(stream));
+        let chosen = choose_random_nodes(
+            up,
+            room,
+            &mut self.env_mut().decisions.random_stream(stream),
+        );
         targets.retain(|node| down.contains(node) || chosen.contains(node));
-    }
-
-    /// Returns true if `node` is down already, or if the limit allows one more node.
-    #[cold]
-    pub(in crate::engine) fn may_take_down(&self, node: NodeId) -> bool {
-        self.schedule.max_down.is_none_or(|max_down| {
-            let down = self.list_down_nodes();
-            down.len() + usize::from(!down.contains(&node)) <= max_down
-        })
     }
 
     /// Adds nodes to `healthy`, which stays sorted, until the remaining nodes and the nodes that
     /// are down fit the limit together. A recovering node needs the help of the others, and a node
     /// that stays isolated helps as little as a crashed one.
     pub(super) fn recover_nodes_above_max_down(&self, healthy: &mut Vec<NodeId>) {
-        let Some(max_down) = self.schedule.max_down else {
+        let Some(max_down) = self.env().schedule.max_down else {
             return;
         };
 
@@ -118,8 +107,24 @@ impl<P: Process, C> World<P, C> {
         healthy.extend(failing.into_iter().skip(room));
         healthy.sort_unstable();
     }
+}
 
-    fn list_down_nodes(&self) -> Vec<NodeId> {
+impl<P: Process, C> World<P, C> {
+    /// Call this function before the first event. `None` sets no limit.
+    pub(crate) fn set_max_down(&mut self, max_down: Option<u32>) {
+        self.core.env.schedule.max_down = max_down.map(|nodes| nodes as usize);
+    }
+
+    /// Returns true if `node` is down already, or if the limit allows one more node.
+    #[cold]
+    pub(in crate::engine) fn may_take_down(&self, node: NodeId) -> bool {
+        self.core.env.schedule.max_down.is_none_or(|max_down| {
+            let down = self.list_down_nodes();
+            down.len() + usize::from(!down.contains(&node)) <= max_down
+        })
+    }
+
+    pub(super) fn list_down_nodes(&self) -> Vec<NodeId> {
         self.view().filter_nodes(&|node| {
             !self.process(node).is_some_and(P::takes_part) || self.awaits_disk_error(node)
         })
@@ -131,7 +136,7 @@ impl<P: Process, C> World<P, C> {
             return false;
         };
 
-        writes.disk.faults.will_fail_writes(self.core.now)
+        writes.disk.faults.will_fail_writes(self.core.env.now)
             || writes.completed.iter().any(|(_, result)| result.is_err())
     }
 }

@@ -1,5 +1,7 @@
-//! Injects the faults of the schedule, and ends all faults before the liveness check.
+//! Injects the faults of the schedule.
 
+mod faulted_world;
+mod healing;
 mod links;
 mod max_down;
 mod node_changes;
@@ -9,25 +11,21 @@ use std::borrow::Cow;
 use std::hash::Hash;
 use std::sync::Arc;
 
-pub(super) use links::{
-    ActiveMessageFault, find_message_fault_effect, is_selected_by_message_fault,
-};
+pub(super) use links::{ActiveMessageFault, is_selected_by_message_fault};
 pub(crate) use max_down::ExceededMaxDown;
 
-use super::event::{CorruptedMessage, CriticalMomentNodes, Event, FaultEvent};
+use self::faulted_world::{FaultReport, FaultedWorld};
+use super::environment::Environment;
+use super::event::{CriticalMomentNodes, FaultEvent};
 use super::injections::{InjectedFault, InjectionLog};
-use super::observer::{Happening, Observer};
-use super::queue::Entry;
-use super::world::{World, WorldConfig};
-use crate::base::keys::Target;
-use crate::base::{Draw, LinkId, NodeId, Probability, RandomStreamId, SimDuration, SimTime};
-use crate::clocks::{Clock, ClockChange};
-use crate::faults::{Action, Fault, Healing, PartitionShape};
+use crate::base::keys::{Moment, Target};
+use crate::base::{Draw, LinkId, NodeId, RandomStreamId, SimDuration, SimTime};
+use crate::clocks::ClockChange;
+use crate::faults::{Action, Fault, Healing, NodeChange, PartitionShape};
 use crate::network::Shape;
-use crate::process::Process;
 
 #[derive(Clone, Debug)]
-pub(super) struct FaultSchedule<P: Process> {
+pub(super) struct FaultSchedule {
     /// Shared, so that a fault can be read while it changes the world.
     faults: Arc<[Fault]>,
     /// How often each of `faults` has occurred.
@@ -47,8 +45,7 @@ pub(super) struct FaultSchedule<P: Process> {
     /// Random faults leave at most this number of nodes down at the same time.
     max_down: Option<usize>,
     /// `None` while scripted faults have respected `max_down` too.
-    exceeded_max_down: Option<ExceededMaxDown>,
-    admin: fn(&str) -> Option<P::Admin>,
+    pub(super) exceeded_max_down: Option<ExceededMaxDown>,
 }
 
 /// An occurrence of a crash loop or a rolling restart.
@@ -59,83 +56,56 @@ struct CrashSequence {
     step: u64,
 }
 
-impl<P: Process> FaultSchedule<P> {
-    pub(super) fn new(config: WorldConfig<P>) -> Self {
+impl FaultSchedule {
+    pub(super) fn new(nodes: u32, faults: Vec<Fault>, healing: Option<Healing>) -> Self {
         FaultSchedule {
-            occurrences: vec![0; config.faults.len()],
-            faults: config.faults.into(),
+            occurrences: vec![0; faults.len()],
+            faults: faults.into(),
             sequences: Vec::new(),
             moment: None,
-            roles: vec![None; config.nodes as usize],
-            healing: config.healing,
+            roles: vec![None; nodes as usize],
+            healing,
             is_over: false,
             stay_crashed: Vec::new(),
             clock_faults_without_timer: Vec::new(),
             max_down: None,
             exceeded_max_down: None,
-            admin: config.admin,
         }
     }
 }
 
-impl<P: Process, C> World<P, C> {
-    /// Faults are rare, so their code stays out of the event loop.
-    #[cold]
-    #[inline(never)]
-    pub(super) fn execute_fault_event<O: Observer<P>>(
-        &mut self,
-        event: FaultEvent,
-        observer: &mut O,
-    ) {
-        if !matches!(
-            event,
-            FaultEvent::ClockPoll { .. } | FaultEvent::Corrupted(_)
-        ) && !self.schedule.is_over
-        {
-            self.core.latest_fault = self.core.now;
+impl Environment {
+    /// Draws the first time of each fault. The end of all faults comes last.
+    pub(super) fn list_first_fault_events(&mut self) -> Vec<(SimTime, FaultEvent)> {
+        let mut events = Vec::new();
+        for (fault, entry) in (0..).zip(self.schedule.faults.iter()) {
+            let mut draws = self.decisions.random_stream(RandomStreamId::Nemesis(fault));
+            if let Some(first) = entry.when.first_fault_time(&mut draws) {
+                events.push((first, FaultEvent::Occurrence { fault }));
+            }
         }
 
-        match event {
-            FaultEvent::Occurrence { .. }
-            | FaultEvent::AtMoment { .. }
-            | FaultEvent::NextStep { .. }
-            | FaultEvent::ClearAll
-                if self.schedule.is_over => {}
-            FaultEvent::Occurrence { fault } => self.inject_fault(fault, observer),
-            FaultEvent::AtMoment { fault, nodes } => {
-                if self.core.now < self.schedule.faults[fault as usize].when.until {
-                    self.schedule.moment = Some(nodes);
-                    self.inject_fault(fault, observer);
-                    self.schedule.moment = None;
-                }
-            }
-            FaultEvent::NextStep { sequence } => self.continue_crash_sequence(sequence, observer),
-            FaultEvent::Restart { node, incarnation } => {
-                let is_same = self.core.nodes[node.index()].incarnation == incarnation;
-                if is_same && !self.schedule.stay_crashed.contains(&node) {
-                    self.restart_node(node, observer);
-                }
-            }
-            FaultEvent::Heal { partition } => self.heal_partition(partition, observer),
-            FaultEvent::EndLinkFault { link_fault, last } => {
-                self.end_link_fault(link_fault, last, observer);
-            }
-            FaultEvent::EndHold { occurrence } => self.end_hold_faults(Some(occurrence), observer),
-            FaultEvent::EndClockFault { node, number } => {
-                self.end_clock_fault(node, number, observer);
-            }
-            FaultEvent::ClockPoll { node } => self.core.synchronize_node_clock(node),
-            FaultEvent::Corrupted(message) => {
-                let CorruptedMessage { link, why, .. } = *message;
-                let event = Event::Fault(FaultEvent::Corrupted(message));
-                self.core.report_lost_message(link, &event, why, observer);
-            }
-            FaultEvent::ClearAll => self.clear_all_faults(observer),
+        if let Some(healing) = self.schedule.healing {
+            events.push((healing.at, FaultEvent::ClearAll));
         }
+
+        events
     }
 
-    fn inject_fault<O: Observer<P>>(&mut self, fault: u32, observer: &mut O) {
-        let faults = Arc::clone(&self.schedule.faults);
+    pub(super) fn has_fault_at_new_role(&self) -> bool {
+        let awaits_role = |fault: &Fault| match &fault.action {
+            Action::Hold(hold) => hold.release.change() == NodeChange::Role,
+            _ => false,
+        };
+
+        self.schedule.faults.iter().any(awaits_role)
+            || self.has_fault_at_moment(Moment::ROLE_CHANGED.name)
+    }
+}
+
+impl dyn FaultedWorld + '_ {
+    fn inject_fault(&mut self, fault: u32) {
+        let faults = Arc::clone(&self.env().schedule.faults);
         let Fault {
             when,
             action,
@@ -144,15 +114,16 @@ impl<P: Process, C> World<P, C> {
         } = &faults[fault as usize];
         let mut action = Cow::Borrowed(action);
 
+        let now = self.env().now;
+        let nodes = self.view().count_nodes();
         let mut draws = self
-            .core
+            .env_mut()
             .decisions
             .random_stream(RandomStreamId::Nemesis(fault));
-        let mut next = when.next(self.core.now, &mut draws);
+        let mut next = when.next(now, &mut draws);
         let lasts = lasts.as_ref().map(|lasts| lasts.sample(&mut draws));
 
         if matches!(*action, Action::Partition(PartitionShape::Drawn)) {
-            let nodes = self.core.nodes.len() as u32;
             action = Cow::Owned(Action::Partition(PartitionShape::draw(nodes, &mut draws)));
             next = next
                 .map(|next| next + lasts.unwrap_or_default())
@@ -160,8 +131,7 @@ impl<P: Process, C> World<P, C> {
         }
 
         if let Some(next) = next {
-            self.core
-                .schedule_event(next, Event::Fault(FaultEvent::Occurrence { fault }));
+            self.schedule_at(next, FaultEvent::Occurrence { fault });
         }
 
         let mut targets = match action.target() {
@@ -180,37 +150,30 @@ impl<P: Process, C> World<P, C> {
             self.apply_max_down(fault, &mut targets);
         }
 
-        self.schedule.occurrences[fault as usize] += 1;
-        self.core.effects.begin_occurrence(
-            fault,
-            &action,
-            self.core.now,
-            lasts,
-            &self.core.counters,
-        );
+        let env = self.env_mut();
+        env.schedule.occurrences[fault as usize] += 1;
+        env.effects
+            .begin_occurrence(fault, &action, now, lasts, &env.counters);
         if targets.is_empty() && action.target().is_some() {
-            self.core.counters.misses += 1;
+            self.env_mut().counters.misses += 1;
             return;
         }
 
         let exceeds_disk_limit =
             action.damages_durable_data() && self.limit_damaged_disks(targets.clone()) != targets;
-        let misses_before = self.core.counters.misses;
+        let misses_before = self.env().counters.misses;
         let mut attempts = 1;
 
         let mut action = action.into_owned();
         action.resolve_link_endpoints(|word, _| self.select_fault_targets(word, fault));
         self.continue_burst(fault, &action, &targets);
-        targets.hash(&mut self.core.digest);
-        self.report_replaced_link_fault(fault, &action, observer);
-        observer.on_happening(
-            self.core.now,
-            &Happening::Fault {
-                action: &action,
-                targets: &targets,
-                lasts,
-            },
-        );
+        targets.hash(&mut self.env_mut().digest);
+        self.report_replaced_link_fault(fault, &action);
+        self.report(FaultReport::Fault {
+            action: &action,
+            targets: &targets,
+            lasts,
+        });
 
         if !matches!(
             action,
@@ -226,27 +189,26 @@ impl<P: Process, C> World<P, C> {
                     self.log_injection(fault, (&action, &targets, lasts), shape.as_ref());
                 }
 
-                let partitions = &mut self.core.network.partitions;
+                let partitions = &mut self.env_mut().network.partitions;
                 match shape.and_then(|shape| partitions.begin_partition(shape, lasts.is_none())) {
-                    None => self.core.counters.misses += 1,
+                    None => self.env_mut().counters.misses += 1,
                     Some(partition) => {
-                        self.core.counters.partitions += 1;
-                        self.core
-                            .schedule_fault_event(lasts, FaultEvent::Heal { partition });
-                        self.report_connected_node_groups(observer);
+                        self.env_mut().counters.partitions += 1;
+                        self.schedule_after(lasts, FaultEvent::Heal { partition });
+                        self.report_connected_node_groups();
                     }
                 }
             }
             Action::Heal => {
-                let healed = self.core.network.partitions.heal_all_partitions();
-                self.core.counters.heals += healed;
-                self.core.counters.heals_struck += healed;
-                self.report_connected_node_groups(observer);
+                let healed = self.env_mut().network.partitions.heal_all_partitions();
+                self.env_mut().counters.heals += healed;
+                self.env_mut().counters.heals_struck += healed;
+                self.report_connected_node_groups();
             }
             Action::Links { from, to, effect } => {
                 if let Some(ends) = self.select_link_endpoints(fault, [from, to]) {
                     let link_fault = self
-                        .core
+                        .env_mut()
                         .network
                         .link_faults
                         .begin_fault(fault, ends, *effect);
@@ -258,7 +220,7 @@ impl<P: Process, C> World<P, C> {
                         link_fault,
                         last: false,
                     };
-                    self.core.schedule_fault_event(lasts, end);
+                    self.schedule_after(lasts, end);
                 }
             }
             Action::Messages(messages) => self.inject_message_fault(fault, messages.clone().into()),
@@ -267,47 +229,113 @@ impl<P: Process, C> World<P, C> {
             }
             Action::Hold(hold) => self.inject_hold_fault(fault, hold, lasts),
             Action::CrashLoop { .. } | Action::RollingRestart { .. } => {
-                self.schedule.sequences.push(CrashSequence {
+                self.env_mut().schedule.sequences.push(CrashSequence {
                     fault,
                     targets,
                     step: 0,
                 });
-                self.continue_crash_sequence(self.schedule.sequences.len() as u32 - 1, observer);
+                self.continue_crash_sequence(self.env().schedule.sequences.len() as u32 - 1);
             }
             _ => {
                 attempts = targets.len() as u64;
                 for node in targets {
-                    if action.needs_running_node() && !self.core.nodes[node.index()].is_up() {
-                        let end = self.core.now + lasts.unwrap_or_default();
-                        self.core.effects.await_restart(fault, node, end);
+                    if action.needs_running_node() && !self.is_up(node) {
+                        let end = self.env().now + lasts.unwrap_or_default();
+                        self.env_mut().effects.await_restart(fault, node, end);
                         attempts -= 1;
                     }
 
-                    self.inject_node_fault(fault, node, &action, lasts, observer);
+                    self.inject_node_fault(fault, node, &action, lasts);
                 }
             }
         }
 
-        let record = self.core.effects.of_fault(fault);
+        let misses = self.env().counters.misses - misses_before;
+        let record = self.env_mut().effects.of_fault(fault);
         let is_sequence = matches!(
             action,
             Action::CrashLoop { .. } | Action::RollingRestart { .. }
         );
         record.had_target = true;
-        record.was_injected |= is_sequence || self.core.counters.misses - misses_before < attempts;
+        record.was_injected |= is_sequence || misses < attempts;
         record.exceeds_disk_limit |= exceeds_disk_limit;
 
-        self.core.update_link_fault_flags();
+        self.env_mut().update_link_fault_flags();
+    }
+
+    fn continue_crash_sequence(&mut self, sequence: u32) {
+        let env = self.env_mut();
+        let CrashSequence {
+            fault,
+            targets,
+            step,
+        } = &mut env.schedule.sequences[sequence as usize];
+        let Fault {
+            action,
+            lasts,
+            max_down,
+            ..
+        } = &env.schedule.faults[*fault as usize];
+
+        let index = *fault;
+        let limit = max_down.map(|max_down| (max_down, action.target().cloned()));
+        let mut draws = env.decisions.random_stream(RandomStreamId::Nemesis(*fault));
+        let lasts = lasts
+            .as_ref()
+            .map_or(SimDuration::ZERO, |lasts| lasts.sample(&mut draws));
+
+        let (mut crashing, steps, up, is_rolling) = match *action {
+            Action::CrashLoop { times, up, .. } => (targets.clone(), times, up, false),
+            Action::RollingRestart { up, .. } => (
+                vec![targets[*step as usize]],
+                targets.len() as u64,
+                up,
+                true,
+            ),
+            _ => return,
+        };
+
+        *step += 1;
+        if *step == steps {
+            targets.clear();
+        } else {
+            self.schedule_after(Some(lasts + up), FaultEvent::NextStep { sequence });
+        }
+
+        if let Some((max_down, target)) = limit {
+            self.limit_unavailable_nodes(max_down, target.as_ref(), &mut crashing);
+        }
+
+        self.apply_max_down(index, &mut crashing);
+        if !crashing.is_empty() {
+            self.log_injection(
+                index,
+                (&Action::Crash(Target::All), &crashing, Some(lasts)),
+                None,
+            );
+        }
+
+        let before = self.env().counters.crashes;
+        for node in crashing.iter() {
+            self.crash_node(*node, Some(lasts));
+        }
+
+        let crashes = self.env().counters.crashes - before;
+        if is_rolling {
+            self.env_mut().counters.crashes_in_turn += crashes;
+        } else {
+            self.env_mut().counters.crashes_in_loops += crashes;
+        }
     }
 
     /// Reports the moment `previous-fault` to the next fault of the schedule.
     fn continue_burst(&mut self, fault: u32, action: &Action, targets: &[NodeId]) {
-        if !self.core.has_following_fault(fault) {
+        let Some(following) = self.env().find_following_fault(fault) else {
             return;
-        }
+        };
 
         // A fault without a node of its own, such as `heal`, stands for the first node.
-        let nodes = self.schedule.moment.unwrap_or_else(|| {
+        let nodes = self.env().schedule.moment.unwrap_or_else(|| {
             let selected = [targets, &action.list_node_ids()].concat();
             CriticalMomentNodes {
                 node: selected.first().copied().unwrap_or_default(),
@@ -315,7 +343,9 @@ impl<P: Process, C> World<P, C> {
             }
         });
 
-        self.core.schedule_following_fault(fault, nodes);
+        if let Some((at, event)) = self.env_mut().trigger_fault(following, nodes) {
+            self.schedule_at(at, event);
+        }
     }
 
     /// Call this function before the fault takes effect.
@@ -325,7 +355,7 @@ impl<P: Process, C> World<P, C> {
         (action, targets, lasts): (&Action, &[NodeId], Option<SimDuration>),
         partition: Option<&Shape>,
     ) {
-        let Some(mut log) = self.core.injections.take() else {
+        let Some(mut log) = self.env_mut().injections.take() else {
             return;
         };
 
@@ -348,7 +378,7 @@ impl<P: Process, C> World<P, C> {
         };
 
         let blocked = partition.map(list_blocked).unwrap_or_default();
-        let at = self.core.now;
+        let at = self.env().now;
         let action = action.clone();
         let targets = targets.to_vec();
         log.faults.push(InjectedFault {
@@ -360,19 +390,19 @@ impl<P: Process, C> World<P, C> {
             blocked,
             matches_until_replaced: None,
         });
-        self.core.injections = Some(log);
+        self.env_mut().injections = Some(log);
     }
 
     /// A fault of single messages ends an earlier occurrence. A hold does so only between the same
     /// nodes.
     fn log_replaced_occurrence(&self, log: &mut InjectionLog, index: u32, action: &Action) {
         let mut earlier = log.faults.iter_mut().filter(|fault| fault.index == index);
-        let mut message_faults = self.core.message_faults.iter();
+        let mut message_faults = self.env().message_faults.iter();
 
         let (replaced, matches) = match action {
             Action::Hold(hold) => (
                 earlier.rfind(|fault| fault.action == *action),
-                self.core.held.count_matches(index, hold),
+                self.env().held.count_matches(index, hold),
             ),
             _ => (
                 earlier.next_back(),
@@ -411,15 +441,15 @@ impl<P: Process, C> World<P, C> {
 
     /// The limit on damaged disks applies to all `targets` together.
     fn limit_damaged_disks(&mut self, mut targets: Vec<NodeId>) -> Vec<NodeId> {
-        let before = self.core.damaged_disks.clone();
+        let before = self.env().damaged_disks.clone();
         targets.retain(|node| {
             let is_admitted = self.tolerates_disk_damage(*node);
             if is_admitted {
-                self.core.damaged_disks.mark_disk_damaged(*node);
+                self.env_mut().damaged_disks.mark_disk_damaged(*node);
             }
             is_admitted
         });
-        self.core.damaged_disks = before;
+        self.env_mut().damaged_disks = before;
 
         targets
     }
@@ -440,7 +470,7 @@ impl<P: Process, C> World<P, C> {
                 .map(|target| self.select_fault_targets(target, fault))
         });
         if ends.iter().flatten().any(Vec::is_empty) {
-            self.core.counters.misses += 1;
+            self.env_mut().counters.misses += 1;
             return None;
         }
         Some(ends.map(Option::unwrap_or_default))
@@ -463,12 +493,12 @@ impl<P: Process, C> World<P, C> {
 
         let count = match target {
             Target::Next => {
-                let occurrence = self.schedule.occurrences[fault as usize];
+                let occurrence = self.env().schedule.occurrences[fault as usize];
                 return vec![group[(occurrence % group.len() as u64) as usize]];
             }
             Target::Leader => return self.view().find_leader(&group).into_iter().collect(),
             Target::Itself | Target::Peer => {
-                let Some(CriticalMomentNodes { node, peer }) = self.schedule.moment else {
+                let Some(CriticalMomentNodes { node, peer }) = self.env().schedule.moment else {
                     return Vec::new();
                 };
 
@@ -495,7 +525,7 @@ impl<P: Process, C> World<P, C> {
 
         let count = count.min(candidates.len());
         let mut draws = self
-            .core
+            .env_mut()
             .decisions
             .random_stream(RandomStreamId::Nemesis(fault));
 
@@ -533,239 +563,4 @@ fn choose_random_nodes(mut nodes: Vec<NodeId>, count: usize, draws: &mut impl Dr
     nodes.truncate(count);
     nodes.sort_unstable();
     nodes
-}
-
-impl<P: Process, C> World<P, C> {
-    /// Nodes that do not recover stay crashed or partitioned until the end of the run.
-    fn clear_all_faults<O: Observer<P>>(&mut self, observer: &mut O) {
-        self.schedule.is_over = true;
-        let mut healthy = self.choose_nodes_to_recover();
-        self.recover_nodes_above_max_down(&mut healthy);
-        let faulty = self
-            .view()
-            .filter_nodes(&|node| healthy.binary_search(&node).is_err());
-        assert!(
-            healthy.len() > faulty.len(),
-            "only a minority of the nodes stays faulty"
-        );
-        (&healthy, &faulty).hash(&mut self.core.digest);
-        observer.on_happening(self.core.now, &Happening::Settled { core: &healthy });
-        self.core.counters.heals += self.core.network.partitions.heal_all_partitions();
-
-        // Each faulty node either crashes or is isolated by a partition, with equal probability.
-        let mut draws = self.core.decisions.random_stream(RandomStreamId::Healing);
-        let (isolated, crashed): (Vec<NodeId>, _) =
-            faulty.into_iter().partition(|_| draws.below(2) == 0);
-        self.schedule.stay_crashed = crashed.clone();
-
-        for node in crashed {
-            if self.core.nodes[node.index()].is_up() {
-                self.crash_node(node, None, observer);
-            }
-        }
-
-        if let Some(shape) = Shape::create_group_partition(&[healthy.clone(), isolated]) {
-            self.core.network.partitions.begin_partition(shape, true);
-        }
-
-        self.clear_faults_of_links_and_random_faults(observer);
-        for node in healthy {
-            self.recover_node(node, observer);
-        }
-        self.report_connected_node_groups(observer);
-    }
-
-    /// Ends all faults at the end of a run, except crashes and partitions that the scenario never
-    /// ends. The cluster must serve clients despite these.
-    pub(crate) fn end_faults<O: Observer<P>>(&mut self, end: SimTime, observer: &mut O) {
-        self.core.now = self.core.now.max(end);
-        let mut restarting = Vec::new();
-        let mut healing = Vec::new();
-
-        for event in self.core.events.iter() {
-            match event {
-                Event::Fault(FaultEvent::Heal { partition }) => healing.push(*partition),
-                Event::Fault(FaultEvent::Restart { node, incarnation })
-                    if self.core.nodes[node.index()].incarnation == *incarnation =>
-                {
-                    restarting.push(*node);
-                }
-                _ => {}
-            }
-        }
-
-        for action in self.list_future_actions() {
-            match action {
-                Action::Heal => {
-                    self.core.counters.heals += self.core.network.partitions.heal_all_partitions();
-                }
-                Action::Restart(
-                    Target::Nodes(nodes) | Target::Place { nodes, .. } | Target::Role { nodes, .. },
-                ) => {
-                    restarting.extend(nodes);
-                }
-                Action::Restart(_) => restarting = self.view().list_all_nodes(),
-                _ => {}
-            }
-        }
-
-        self.schedule.is_over = true;
-        self.core.clock.poll = None;
-        self.core.calm_share = Probability::ALWAYS;
-
-        for partition in healing {
-            self.core.network.partitions.heal_partition(partition);
-        }
-
-        self.clear_faults_of_links_and_random_faults(observer);
-
-        restarting.retain(|node| !self.schedule.stay_crashed.contains(node));
-        let recovering = self.view().filter_nodes(&|node| {
-            self.core.nodes[node.index()].is_up() || restarting.contains(&node)
-        });
-        for node in recovering {
-            self.recover_node(node, observer);
-        }
-    }
-
-    /// Lists the faults that would occur again if the run went on.
-    fn list_future_actions(&self) -> Vec<Action> {
-        if self.schedule.is_over {
-            return Vec::new();
-        }
-
-        let mut actions = Vec::new();
-        for fault in self.schedule.faults.iter() {
-            let recurs = fault.when.every.is_some() || fault.when.first.is_none();
-            if recurs && fault.when.until > self.core.now {
-                actions.push(fault.action.clone());
-            }
-        }
-
-        actions
-    }
-
-    fn clear_faults_of_links_and_random_faults(&mut self, observer: &mut impl Observer<P>) {
-        self.core.network.link_faults = Default::default();
-        self.core.network.clear_random_faults();
-        self.core.message_faults = Vec::new();
-        self.core.disk.clear_random_faults();
-        self.core.update_link_fault_flags();
-        self.end_hold_faults(None, observer);
-        self.release_stalled_messages();
-        self.deliver_pending_fifo_messages();
-    }
-
-    /// `healing.core` is the probability that only a random majority of the nodes recovers.
-    fn choose_nodes_to_recover(&mut self) -> Vec<NodeId> {
-        let all = self.view().list_all_nodes();
-        let majority = all.len() / 2 + 1;
-        let intact = self
-            .view()
-            .filter_nodes(&|node| !self.core.damaged_disks.is_disk_damaged(node));
-        let draws = &mut self.core.decisions.random_stream(RandomStreamId::Healing);
-        let is_partial = self
-            .schedule
-            .healing
-            .is_some_and(|healing| draws.chance(healing.core));
-        if !is_partial || intact.len() < majority {
-            return all;
-        }
-
-        let count = draws.between(majority as u64, intact.len() as u64) as usize;
-        let healthy = choose_random_nodes(intact, count, draws);
-        if self.view().is_majority_of_voters(&healthy) {
-            healthy
-        } else {
-            all
-        }
-    }
-
-    /// The recovery does not restore lost or corrupted records.
-    fn recover_node<O: Observer<P>>(&mut self, node: NodeId, observer: &mut O) {
-        let now = self.core.now;
-        let state = &mut self.core.nodes[node.index()];
-        let incarnation = state.incarnation;
-        let stalled = state
-            .writes
-            .as_mut()
-            .map_or(Vec::new(), |writes| writes.disk.clear_disk_faults(now));
-
-        if let Some(inbox) = state.inbox.as_mut() {
-            inbox.slowdowns.clear();
-
-            // A node without faults handles its next event no later than `latest`.
-            let latest = now + self.core.service_times[node.index()];
-            let is_late = inbox
-                .wakes_at
-                .is_some_and(|at| inbox.paused_until > now || at > latest);
-            inbox.paused_until = inbox.paused_until.min(now);
-
-            if is_late {
-                inbox.wakes_at = Some(now);
-                self.core
-                    .schedule_event(now, Event::Wake { node, incarnation });
-            }
-        }
-
-        for journal in stalled {
-            self.core.schedule_event(
-                now,
-                Event::SyncEnd {
-                    node,
-                    journal,
-                    incarnation,
-                },
-            );
-        }
-
-        if self.core.nodes[node.index()]
-            .clock
-            .as_ref()
-            .is_some_and(|own| own.clock.needs_correction(now))
-        {
-            self.core.change_clock(node, &mut Clock::clear_clock_faults);
-        }
-
-        if self.processes[node.index()]
-            .as_ref()
-            .is_some_and(|process| !process.takes_part())
-        {
-            self.crash_node(node, None, observer);
-        }
-
-        if !self.core.nodes[node.index()].is_up() {
-            self.restart_node(node, observer);
-        }
-
-        debug_assert!(
-            self.core.nodes[node.index()].is_up(),
-            "{node} is down after its recovery"
-        );
-    }
-
-    /// On FIFO links, a slow message would delay all later messages.
-    fn deliver_pending_fifo_messages(&mut self) {
-        for Entry {
-            mut time,
-            mut sequence,
-            slot,
-        } in self.core.queue.remove_all_entries()
-        {
-            let link = self
-                .core
-                .events
-                .peek_value(slot)
-                .and_then(Event::find_network_link);
-
-            if link.is_some_and(|link| self.core.network.is_fifo_link(link)) {
-                time = self.core.now;
-                let old = sequence;
-                sequence = self.core.queue.take_sequence_number();
-                self.core.held.renumber(old, sequence);
-            }
-
-            self.core.queue.push(time, sequence, slot);
-        }
-    }
 }

@@ -1,29 +1,16 @@
 //! Notices restarts and new roles of nodes, for the faults that wait for them.
 
 use crate::base::keys::Moment;
-use crate::base::{LinkId, NodeId, SimDuration};
-use crate::engine::core::EngineState;
-use crate::engine::event::{CriticalMomentNodes, Event, FaultEvent};
+use crate::base::{LinkId, NodeId};
+use crate::engine::environment::Environment;
+use crate::engine::event::{CriticalMomentNodes, Event};
 use crate::engine::held_messages::{Admission, Arriving, HeldMessages, LateMessage, ReleaseTiming};
 use crate::engine::observer::{Happening, Observer};
 use crate::engine::world::World;
-use crate::faults::{HoldFault, MessageEffect, NodeChange};
+use crate::faults::{MessageEffect, NodeChange};
 use crate::process::{BootKind, Process};
 
 impl<P: Process, C> World<P, C> {
-    pub(super) fn inject_hold_fault(
-        &mut self,
-        fault: u32,
-        hold: &HoldFault,
-        lasts: Option<SimDuration>,
-    ) {
-        if let Some(ends) = self.select_link_endpoints(fault, [&hold.from, &hold.to]) {
-            let occurrence = self.core.held.begin_fault(fault, ends, hold.clone());
-            self.core
-                .schedule_fault_event(lasts, FaultEvent::EndHold { occurrence });
-        }
-    }
-
     /// With `None`, all hold faults end.
     pub(super) fn end_hold_faults(
         &mut self,
@@ -31,7 +18,9 @@ impl<P: Process, C> World<P, C> {
         observer: &mut impl Observer<P>,
     ) {
         let core = &mut self.core;
-        core.held.end_faults(core.now, occurrence, &mut core.queue);
+        core.env
+            .held
+            .end_faults(core.env.now, occurrence, &mut core.env.queue);
         self.report_released_messages(observer);
     }
 
@@ -52,31 +41,32 @@ impl<P: Process, C> World<P, C> {
 
         let core = &mut self.core;
         let message = Arriving {
-            at: core.now,
+            at: core.env.now,
             link,
             kind: event.kind(),
-            is_fifo: core.network.is_fifo_link(link),
+            is_fifo: core.env.network.is_fifo_link(link),
         };
 
-        let passed = match core.held.admit(message, sequence, &mut core.queue) {
+        let passed = match core.env.held.admit(message, sequence, &mut core.env.queue) {
             Admission::Deliver => Some(event),
             Admission::Wait => {
                 let slot = core.events.insert(event);
-                core.held
-                    .delay_behind_earlier(slot, message, &mut core.queue);
+                core.env
+                    .held
+                    .delay_behind_earlier(slot, message, &mut core.env.queue);
                 None
             }
             Admission::Hold(hold) => {
                 let mut on_time = None;
                 if hold.fault.holds_copy {
-                    core.counters.messages_repeated += 1;
+                    core.env.counters.messages_repeated += 1;
                     on_time = event.copy_message(None);
                 } else {
-                    core.counters.messages_delayed += 1;
+                    core.env.counters.messages_delayed += 1;
                 }
 
                 let slot = core.events.insert(event);
-                let (held, mut timing) = core.borrow_held_messages();
+                let (held, mut timing) = core.env.borrow_held_messages();
                 held.hold(slot, message, hold, &mut timing);
                 on_time
             }
@@ -113,7 +103,7 @@ impl<P: Process, C> World<P, C> {
         observer: &mut impl Observer<P>,
     ) {
         let role = self.abstract_state(node).map(|state| state.role_and_term());
-        let previous = std::mem::replace(&mut self.schedule.roles[node.index()], role);
+        let previous = std::mem::replace(&mut self.core.env.schedule.roles[node.index()], role);
 
         if previous.is_some() && previous != role {
             self.release_held_messages(node, NodeChange::Role, observer);
@@ -127,28 +117,28 @@ impl<P: Process, C> World<P, C> {
         change: NodeChange,
         observer: &mut impl Observer<P>,
     ) {
-        let now = self.core.now;
-        let (held, mut timing) = self.core.borrow_held_messages();
+        let now = self.core.env.now;
+        let (held, mut timing) = self.core.env.borrow_held_messages();
         held.on_node_change(now, node, change, &mut timing);
         self.report_released_messages(observer);
     }
 
     fn report_released_messages(&mut self, observer: &mut impl Observer<P>) {
         let core = &mut self.core;
-        for late in std::mem::take(&mut core.held.unreported) {
+        for late in std::mem::take(&mut core.env.held.unreported) {
             let LateMessage {
                 first,
                 arrival,
                 is_copy,
             } = late;
-            core.latest_delayed_arrival = core.latest_delayed_arrival.max(arrival);
-            if !core.reports_sends {
+            core.env.latest_delayed_arrival = core.env.latest_delayed_arrival.max(arrival);
+            if !core.env.reports_sends {
                 continue;
             }
 
             if is_copy {
                 observer.on_message_fault(
-                    core.now,
+                    core.env.now,
                     first.link,
                     first.kind,
                     MessageEffect::Duplicate,
@@ -156,10 +146,10 @@ impl<P: Process, C> World<P, C> {
             }
 
             let delay = MessageEffect::Delay(arrival.since(first.at));
-            observer.on_message_fault(core.now, first.link, first.kind, delay);
+            observer.on_message_fault(core.env.now, first.link, first.kind, delay);
         }
 
-        core.update_link_fault_flags();
+        core.env.update_link_fault_flags();
     }
 
     /// Observers learn only of the built-in moments that a fault waits for.
@@ -170,18 +160,18 @@ impl<P: Process, C> World<P, C> {
         observer: &mut impl Observer<P>,
     ) {
         let name = moment.name;
-        if !self.core.has_fault_at_moment(name) {
+        if !self.core.env.has_fault_at_moment(name) {
             return;
         }
 
         let peer = None;
-        observer.on_happening(self.core.now, &Happening::Moment { node, peer, name });
+        observer.on_happening(self.core.env.now, &Happening::Moment { node, peer, name });
         self.core
             .schedule_faults_of_critical_moment(name, CriticalMomentNodes { node, peer });
     }
 }
 
-impl<P: Process> EngineState<P> {
+impl Environment {
     fn borrow_held_messages(&mut self) -> (&mut HeldMessages, ReleaseTiming<'_>) {
         let timing = ReleaseTiming {
             decisions: &mut self.decisions,

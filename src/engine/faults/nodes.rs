@@ -2,15 +2,14 @@
 
 use std::hash::Hash;
 
-use super::CrashSequence;
 use crate::base::keys::Target;
 use crate::base::{Digest, Draw, NodeId, RandomStreamId, SimDuration};
-use crate::clocks::ClockChange;
+use crate::clocks::{Clock, ClockChange};
 use crate::engine::event::{Event, FaultEvent};
 use crate::engine::observer::{DiskFaultEffect, Happening, Observer};
 use crate::engine::pins::DrawPurpose;
 use crate::engine::world::World;
-use crate::faults::{Action, Fault};
+use crate::faults::Action;
 use crate::process::{BootKind, Process};
 use crate::storage::{DiskFault, LostWriteCounts, SyncResult};
 
@@ -27,9 +26,9 @@ impl<P: Process, C> World<P, C> {
         match action {
             Action::Crash(_) => self.crash_node(node, lasts, observer),
             Action::Restart(_) => {
-                let before = self.core.counters.restarts;
+                let before = self.core.env.counters.restarts;
                 self.restart_node(node, observer);
-                self.core.counters.restarts_struck += self.core.counters.restarts - before;
+                self.core.env.counters.restarts_struck += self.core.env.counters.restarts - before;
             }
             Action::Pause(_) => self.pause_node(node, duration, observer),
             Action::Replace(_) => self.replace_disk(node, lasts, observer),
@@ -38,7 +37,7 @@ impl<P: Process, C> World<P, C> {
                 state.flags.may_be_busy = true;
                 let slowdowns = &mut state.inbox.get_or_init().slowdowns;
                 slowdowns.retain(|(other, ..)| *other != fault);
-                slowdowns.push((fault, *service_time, self.core.now + duration));
+                slowdowns.push((fault, *service_time, self.core.env.now + duration));
             }
             Action::Disk {
                 ailment: DiskFault::Rots,
@@ -49,7 +48,7 @@ impl<P: Process, C> World<P, C> {
                 ..
             } => {
                 if disk_fault.damages_durable_data() {
-                    self.core.damaged_disks.mark_disk_damaged(node);
+                    self.core.env.damaged_disks.mark_disk_damaged(node);
                 }
 
                 let state = &mut self.core.nodes[node.index()];
@@ -58,18 +57,19 @@ impl<P: Process, C> World<P, C> {
                     .get_or_init()
                     .disk
                     .faults
-                    .add_disk_fault(*disk_fault, self.core.now + duration);
+                    .add_disk_fault(*disk_fault, self.core.env.now + duration);
                 state.flags.writes_need_sync = true;
             }
             Action::Clock { change, .. } => self.inject_clock_fault(node, *change, lasts),
             Action::Admin { command, .. } => {
-                if let Some(command) = (self.schedule.admin)(command) {
+                if let Some(command) = (self.parse_command)(command) {
                     let hash = Digest::of(&command);
                     self.core
+                        .env
                         .effects
-                        .send_command(fault, self.core.now, node, hash);
+                        .send_command(fault, self.core.env.now, node, hash);
                     self.core
-                        .schedule_event(self.core.now, Event::Admin { node, command });
+                        .schedule_event(self.core.env.now, Event::Admin { node, command });
                 }
             }
             other => unreachable!("`{}` is not a fault of a single node", other.kind()),
@@ -85,26 +85,26 @@ impl<P: Process, C> World<P, C> {
     ) {
         let leads = self.view().is_leader(node);
         if !self.core.nodes[node.index()].is_up() {
-            self.core.counters.misses += 1;
+            self.core.env.counters.misses += 1;
             return;
         }
 
-        let lost_messages = if self.core.reports_lost_contents {
+        let lost_messages = if self.core.env.reports_lost_contents {
             self.core.take_volatile_messages(node)
         } else {
             Vec::new()
         };
 
-        let stream = self.core.prepare_draws(node, DrawPurpose::Disk);
+        let stream = self.core.env.prepare_draws(node, DrawPurpose::Disk);
         let state = &mut self.core.nodes[node.index()];
         state.clear_volatile_state();
         self.processes[node.index()] = None;
-        let mut draws = self.core.decisions.random_stream(stream);
+        let mut draws = self.core.env.decisions.random_stream(stream);
         let loss = state
             .writes
             .get_or_init()
             .disk
-            .simulate_crash(&self.core.disk, &mut draws);
+            .simulate_crash(&self.core.env.disk, &mut draws);
         let LostWriteCounts {
             lost,
             survived,
@@ -113,15 +113,15 @@ impl<P: Process, C> World<P, C> {
         } = loss;
 
         let incarnation = state.incarnation;
-        (lost, survived, torn).hash(&mut self.core.digest);
-        self.core.counters.crashes += 1;
-        self.core.counters.writes_lost += lost;
-        self.core.counters.writes_torn += torn;
+        (lost, survived, torn).hash(&mut self.core.env.digest);
+        self.core.env.counters.crashes += 1;
+        self.core.env.counters.writes_lost += lost;
+        self.core.env.counters.writes_torn += torn;
 
         if forgotten > 0 {
-            forgotten.hash(&mut self.core.digest);
-            self.core.damaged_disks.mark_disk_lost(node);
-            self.core.counters.writes_forgotten += forgotten;
+            forgotten.hash(&mut self.core.env.digest);
+            self.core.env.damaged_disks.mark_disk_lost(node);
+            self.core.env.counters.writes_forgotten += forgotten;
             self.report_disk_fault(
                 node,
                 DiskFaultEffect::Forgot { writes: forgotten },
@@ -129,10 +129,11 @@ impl<P: Process, C> World<P, C> {
             );
         }
 
-        let bit_rot = self.core.disk.bit_rot;
+        let bit_rot = self.core.env.disk.bit_rot;
         let rots = !bit_rot.is_zero()
             && self
                 .core
+                .env
                 .decisions
                 .random_stream(RandomStreamId::Rot(node))
                 .chance(bit_rot);
@@ -142,7 +143,7 @@ impl<P: Process, C> World<P, C> {
         }
 
         observer.on_happening(
-            self.core.now,
+            self.core.env.now,
             &Happening::Crashed {
                 node,
                 leads,
@@ -150,7 +151,7 @@ impl<P: Process, C> World<P, C> {
             },
         );
         for (message, cause) in lost_messages {
-            observer.on_lost_message(self.core.now, &message.as_happening(), cause);
+            observer.on_lost_message(self.core.env.now, &message.as_happening(), cause);
         }
 
         self.core
@@ -159,12 +160,12 @@ impl<P: Process, C> World<P, C> {
 
     pub(super) fn restart_node<O: Observer<P>>(&mut self, node: NodeId, observer: &mut O) {
         if self.core.nodes[node.index()].is_up() {
-            self.core.counters.misses += 1;
+            self.core.env.counters.misses += 1;
             return;
         }
 
-        self.core.counters.restarts += 1;
-        self.core.effects.on_restart(node, self.core.now);
+        self.core.env.counters.restarts += 1;
+        self.core.env.effects.on_restart(node, self.core.env.now);
 
         let writes = self.core.nodes[node.index()].writes.as_mut();
         let is_replacement = writes.is_some_and(|writes| writes.disk.is_empty_replacement_disk());
@@ -174,6 +175,69 @@ impl<P: Process, C> World<P, C> {
             BootKind::Restart
         };
         self.start_node(node, kind, observer);
+    }
+
+    /// The recovery does not restore lost or corrupted records.
+    pub(super) fn recover_node<O: Observer<P>>(&mut self, node: NodeId, observer: &mut O) {
+        let now = self.core.env.now;
+        let state = &mut self.core.nodes[node.index()];
+        let incarnation = state.incarnation;
+        let stalled = state
+            .writes
+            .as_mut()
+            .map_or(Vec::new(), |writes| writes.disk.clear_disk_faults(now));
+
+        if let Some(inbox) = state.inbox.as_mut() {
+            inbox.slowdowns.clear();
+
+            // A node without faults handles its next event no later than `latest`.
+            let latest = now + self.core.env.service_times[node.index()];
+            let is_late = inbox
+                .wakes_at
+                .is_some_and(|at| inbox.paused_until > now || at > latest);
+            inbox.paused_until = inbox.paused_until.min(now);
+
+            if is_late {
+                inbox.wakes_at = Some(now);
+                self.core
+                    .schedule_event(now, Event::Wake { node, incarnation });
+            }
+        }
+
+        for journal in stalled {
+            self.core.schedule_event(
+                now,
+                Event::SyncEnd {
+                    node,
+                    journal,
+                    incarnation,
+                },
+            );
+        }
+
+        if self.core.nodes[node.index()]
+            .clock
+            .as_ref()
+            .is_some_and(|own| own.clock.needs_correction(now))
+        {
+            self.core.change_clock(node, &mut Clock::clear_clock_faults);
+        }
+
+        if self.processes[node.index()]
+            .as_ref()
+            .is_some_and(|process| !process.takes_part())
+        {
+            self.crash_node(node, None, observer);
+        }
+
+        if !self.core.nodes[node.index()].is_up() {
+            self.restart_node(node, observer);
+        }
+
+        debug_assert!(
+            self.core.nodes[node.index()].is_up(),
+            "{node} is down after its recovery"
+        );
     }
 
     /// If the node is already down, the loss of its disk does not change the time of its restart.
@@ -193,8 +257,8 @@ impl<P: Process, C> World<P, C> {
             .get_or_init()
             .disk
             .replace_with_empty_disk();
-        self.core.damaged_disks.mark_disk_lost(node);
-        self.core.counters.disks_lost += 1;
+        self.core.env.damaged_disks.mark_disk_lost(node);
+        self.core.env.counters.disks_lost += 1;
         self.report_disk_fault(node, DiskFaultEffect::Lost, observer);
 
         if was_up && lasts.is_none() {
@@ -202,91 +266,19 @@ impl<P: Process, C> World<P, C> {
         }
     }
 
-    pub(super) fn continue_crash_sequence<O: Observer<P>>(
-        &mut self,
-        sequence: u32,
-        observer: &mut O,
-    ) {
-        let CrashSequence {
-            fault,
-            targets,
-            step,
-        } = &mut self.schedule.sequences[sequence as usize];
-        let Fault {
-            action,
-            lasts,
-            max_down,
-            ..
-        } = &self.schedule.faults[*fault as usize];
-
-        let index = *fault;
-        let limit = max_down.map(|max_down| (max_down, action.target().cloned()));
-        let mut draws = self
-            .core
-            .decisions
-            .random_stream(RandomStreamId::Nemesis(*fault));
-        let lasts = lasts
-            .as_ref()
-            .map_or(SimDuration::ZERO, |lasts| lasts.sample(&mut draws));
-
-        let (mut crashing, steps, up, is_rolling) = match *action {
-            Action::CrashLoop { times, up, .. } => (targets.clone(), times, up, false),
-            Action::RollingRestart { up, .. } => (
-                vec![targets[*step as usize]],
-                targets.len() as u64,
-                up,
-                true,
-            ),
-            _ => return,
-        };
-
-        *step += 1;
-        if *step == steps {
-            targets.clear();
-        } else {
-            self.core
-                .schedule_fault_event(Some(lasts + up), FaultEvent::NextStep { sequence });
-        }
-
-        if let Some((max_down, target)) = limit {
-            self.limit_unavailable_nodes(max_down, target.as_ref(), &mut crashing);
-        }
-
-        self.apply_max_down(index, &mut crashing);
-        if !crashing.is_empty() {
-            self.log_injection(
-                index,
-                (&Action::Crash(Target::All), &crashing, Some(lasts)),
-                None,
-            );
-        }
-
-        let before = self.core.counters.crashes;
-        for node in crashing.iter() {
-            self.crash_node(*node, Some(lasts), observer);
-        }
-
-        let crashes = self.core.counters.crashes - before;
-        if is_rolling {
-            self.core.counters.crashes_in_turn += crashes;
-        } else {
-            self.core.counters.crashes_in_loops += crashes;
-        }
-    }
-
     fn pause_node<O: Observer<P>>(&mut self, node: NodeId, lasts: SimDuration, observer: &mut O) {
         let state = &mut self.core.nodes[node.index()];
         if !state.is_up() {
-            self.core.counters.misses += 1;
+            self.core.env.counters.misses += 1;
             return;
         }
 
         state.flags.may_be_busy = true;
         let inbox = state.inbox.get_or_init();
-        inbox.paused_until = inbox.paused_until.max(self.core.now + lasts);
-        self.core.counters.pauses += 1;
+        inbox.paused_until = inbox.paused_until.max(self.core.env.now + lasts);
+        self.core.env.counters.pauses += 1;
         observer.on_happening(
-            self.core.now,
+            self.core.env.now,
             &Happening::Paused {
                 node,
                 leads: self.view().is_leader(node),
@@ -298,16 +290,17 @@ impl<P: Process, C> World<P, C> {
     fn corrupt_disk_record<O: Observer<P>>(&mut self, node: NodeId, observer: &mut O) {
         let mut draws = self
             .core
+            .env
             .decisions
             .random_stream(RandomStreamId::RottenRecord(node));
         let writes = self.core.nodes[node.index()].writes.as_mut();
         if !writes.is_some_and(|writes| writes.disk.corrupt_record(&mut draws)) {
-            self.core.counters.misses += 1;
+            self.core.env.counters.misses += 1;
             return;
         }
 
-        self.core.damaged_disks.mark_disk_damaged(node);
-        self.core.counters.records_rotted += 1;
+        self.core.env.damaged_disks.mark_disk_damaged(node);
+        self.core.env.counters.records_rotted += 1;
         self.report_disk_fault(node, DiskFaultEffect::Rotted, observer);
     }
 
@@ -320,8 +313,8 @@ impl<P: Process, C> World<P, C> {
         match end {
             SyncResult::Done { refused: 0 } => {}
             SyncResult::Done { refused } => {
-                refused.hash(&mut self.core.digest);
-                self.core.counters.writes_refused += refused;
+                refused.hash(&mut self.core.env.digest);
+                self.core.env.counters.writes_refused += refused;
                 self.report_disk_fault(
                     node,
                     DiskFaultEffect::Refused { writes: refused },
@@ -329,23 +322,23 @@ impl<P: Process, C> World<P, C> {
                 );
             }
             SyncResult::Failed { writes } => {
-                writes.hash(&mut self.core.digest);
-                self.core.counters.syncs_failed += 1;
-                self.core.counters.writes_failed += writes;
+                writes.hash(&mut self.core.env.digest);
+                self.core.env.counters.syncs_failed += 1;
+                self.core.env.counters.writes_failed += writes;
                 self.report_disk_fault(node, DiskFaultEffect::Failed { writes }, observer);
             }
             SyncResult::Stalled(until) => {
-                self.core.counters.syncs_stalled += 1;
+                self.core.env.counters.syncs_stalled += 1;
                 return self.report_disk_fault(node, DiskFaultEffect::Stalled { until }, observer);
             }
         }
 
-        self.core.counters.syncs += 1;
+        self.core.env.counters.syncs += 1;
         let writes = self.core.nodes[node.index()].writes.as_ref();
         let has_all_writes =
-            || writes.is_some_and(|writes| writes.disk.has_all_synced_writes(self.core.now));
-        if self.core.damaged_disks.is_disk_damaged(node) && has_all_writes() {
-            self.core.damaged_disks.mark_disk_repaired(node);
+            || writes.is_some_and(|writes| writes.disk.has_all_synced_writes(self.core.env.now));
+        if self.core.env.damaged_disks.is_disk_damaged(node) && has_all_writes() {
+            self.core.env.damaged_disks.mark_disk_repaired(node);
         }
     }
 
@@ -355,7 +348,7 @@ impl<P: Process, C> World<P, C> {
         trouble: DiskFaultEffect,
         observer: &mut O,
     ) {
-        observer.on_happening(self.core.now, &Happening::Disk { node, trouble });
+        observer.on_happening(self.core.env.now, &Happening::Disk { node, trouble });
     }
 
     /// A clock fault on a node without a pending timer counts as skipped.
@@ -375,23 +368,27 @@ impl<P: Process, C> World<P, C> {
         }
 
         if has_timer {
-            self.core.counters.count_clock_fault(change);
+            self.core.env.counters.count_clock_fault(change);
         } else {
-            self.core.counters.misses += 1;
-            self.schedule.clock_faults_without_timer.push(change);
+            self.core.env.counters.misses += 1;
+            self.core
+                .env
+                .schedule
+                .clock_faults_without_timer
+                .push(change);
         }
     }
 
     /// Clock faults also affect a protocol without timers if it reads clocks, for example for
     /// timestamps. Only the end of the run shows whether it does.
     pub(crate) fn count_clock_faults_without_timer(&mut self) {
-        if self.core.counters.timers > 0 || !self.core.reads_clocks.is_set() {
+        if self.core.env.counters.timers > 0 || !self.core.env.reads_clocks.is_set() {
             return;
         }
 
-        for change in self.schedule.clock_faults_without_timer.drain(..) {
-            self.core.counters.misses -= 1;
-            self.core.counters.count_clock_fault(change);
+        for change in self.core.env.schedule.clock_faults_without_timer.drain(..) {
+            self.core.env.counters.misses -= 1;
+            self.core.env.counters.count_clock_fault(change);
         }
     }
 
@@ -412,7 +409,7 @@ impl<P: Process, C> World<P, C> {
                 change,
             };
             observer.on_happening(
-                self.core.now,
+                self.core.env.now,
                 &Happening::Over {
                     action: &action,
                     targets: &[node],
