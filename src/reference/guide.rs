@@ -1,5 +1,6 @@
-//! Generates `docs/scenario.md`.
+//! Generates the scenario reference: `docs/scenario.md` and the pages in `docs/scenario/`.
 
+use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use super::explain::{DISTRIBUTIONS, describe_required_keys, find_fault_counter_name};
@@ -12,33 +13,124 @@ use crate::scenario::{OBSERVATIONS, ProtocolSpec, ScenarioSection};
 const INTRODUCTION: &str = include_str!("introduction.md");
 pub(super) const CHAPTERS: &str = include_str!("chapters.txt");
 
-impl Reference {
-    /// Returns the description of all keys and faults in Markdown, as in `docs/scenario.md`.
-    pub fn format_scenario_guide(&self) -> String {
-        let targets = Target::DESCRIPTIONS.map(|(target, nodes)| (format!("{target:?}"), nodes));
-        let mut text = INTRODUCTION
-            .replace(
-                "{latencies}",
-                &format_glossary(["value", "distribution"], DISTRIBUTIONS),
-            )
-            .replace(
-                "{targets}",
-                &format_glossary(["target", "selected nodes"], targets),
-            );
+#[derive(Clone, Copy)]
+enum Layout {
+    OnePage,
+    Pages,
+}
 
-        for entry in &self.sections {
-            text += &self.format_chapter_about_section(entry);
-            if entry.section.name == SECTION.name {
-                text += &self.format_fault_chapters();
+struct Chapter {
+    /// The name of the chapter's file in `docs/scenario/`, without `.md`.
+    page: String,
+    /// The level of the heading if all chapters are on one page.
+    level: usize,
+    heading: String,
+    text: String,
+}
+
+impl Chapter {
+    fn format(&self, level: usize) -> String {
+        format!("{} {}\n\n{}", "#".repeat(level), self.heading, self.text)
+    }
+}
+
+impl Reference {
+    /// Returns the description of all keys and faults as one page of Markdown.
+    pub fn format_scenario_guide(&self) -> String {
+        let mut text = format_introduction("");
+        for chapter in self.list_chapters(Layout::OnePage) {
+            text.push('\n');
+            text += &chapter.format(chapter.level);
+        }
+        text
+    }
+
+    /// Returns the same description with a page for each section and protocol. The keys are the
+    /// paths of the pages: `scenario.md` for the index, and paths such as `scenario/network.md`.
+    pub fn format_scenario_pages(&self) -> BTreeMap<String, String> {
+        let mut pages: BTreeMap<String, String> = BTreeMap::new();
+        for chapter in self.list_chapters(Layout::Pages) {
+            let page = pages.entry(format_page_path(&chapter.page)).or_default();
+
+            if page.is_empty() {
+                *page = chapter.format(1);
+            } else {
+                // Only the first chapter becomes the title.
+                page.push('\n');
+                *page += &chapter.format((chapter.level - 1).max(2));
             }
         }
 
+        for page in pages.values_mut() {
+            *page += "\nThe [scenario reference](../scenario.md) lists all sections, and the types of values.\n";
+        }
+
+        pages.insert(
+            "scenario.md".to_owned(),
+            format_introduction(&self.format_index()),
+        );
+        pages
+    }
+
+    fn format_index(&self) -> String {
+        let link = |text: &str, page: &str| format!("[{text}]({})", format_page_path(page));
+
+        let mut sections = Vec::new();
+        let mut protocols = Vec::new();
+        for entry in &self.sections {
+            let section = &entry.section;
+            let link = link(&format_section_heading(entry), find_page_name(section.name));
+
+            if self.protocol(section.name).is_some() {
+                protocols.push(link);
+            } else {
+                let first_sentence = section.doc.split_inclusive(". ").next().unwrap_or_default();
+                sections.push(vec![link, first_sentence.trim_end().to_owned()]);
+            }
+        }
+
+        let mut names = Vec::new();
+        for chapter in self.list_chapters_of_names(Layout::Pages) {
+            names.push(link(&chapter.heading, &chapter.page));
+        }
+
+        format!(
+            "{}\n\
+             **Protocols,** with their keys, planted bugs and admin commands: {}.\n\
+             \n\
+             **Names** that keys and commands accept: {}.\n\
+             \n",
+            format_markdown_table(&["section", "content"], &sections),
+            protocols.join(", "),
+            names.join(", ")
+        )
+    }
+
+    fn list_chapters(&self, layout: Layout) -> Vec<Chapter> {
+        let mut chapters = Vec::new();
+        for entry in &self.sections {
+            chapters.push(self.create_section_chapter(entry));
+
+            if entry.section.name == SECTION.name {
+                chapters.push(self.create_fault_overview(layout));
+                for kind in list_schedulable_fault_kinds() {
+                    chapters.push(self.create_fault_chapter(kind));
+                }
+            }
+        }
+
+        chapters.extend(self.protocols.iter().map(create_protocol_chapter));
+        chapters.extend(self.list_chapters_of_names(layout));
+        chapters
+    }
+
+    /// Fills the templates of `chapters.txt`. Each becomes a page with the name of its heading.
+    fn list_chapters_of_names(&self, layout: Layout) -> Vec<Chapter> {
         let is_counter = |name| COUNTERS.iter().any(|counter| counter.names.contains(&name));
         let others = OBSERVATIONS
             .iter()
             .filter(|observation| !is_counter(observation.name));
         let others = others.map(|observation| (observation.name, observation.doc));
-        let protocols: String = self.protocols.iter().map(format_protocol_chapter).collect();
         let moments = self
             .list_moments()
             .into_iter()
@@ -49,37 +141,53 @@ impl Reference {
         checks.retain(|check| !levels.contains(check));
 
         let models = self.list_names_in_category(NameCategory::Models);
-        text + &CHAPTERS
-            .replace(
-                "{observations}",
-                &format_glossary(["observation", "occurs if"], others),
-            )
-            .replace("{effects}", &format_counter_table(true))
-            .replace("{events}", &format_counter_table(false))
-            .replace("{protocols}", &protocols)
-            .replace(
-                "{moments}",
-                &format_glossary(["moment", "meaning"], moments),
-            )
-            .replace("{checks}", &format_glossary(["check", "meaning"], checks))
-            .replace("{levels}", &format_glossary(["level", "meaning"], levels))
-            .replace("{models}\n", &format_glossary(["model", "meaning"], models))
-    }
-
-    fn format_chapter_about_section(&self, entry: &ScenarioSection) -> String {
-        let section = &entry.section;
-        let header = format!("`{}`", entry.header());
-        let heading = if section.name.is_empty() {
-            "Top of the file"
-        } else {
-            &header
+        let docs_folder = match layout {
+            Layout::OnePage => "",
+            Layout::Pages => "../",
         };
 
-        format!(
-            "\n## {heading}\n\n{}\n\n{}",
-            section.doc,
-            self.format_key_table(section.name, section.keys)
-        )
+        let values = [
+            ("{docs}", docs_folder.to_owned()),
+            (
+                "{observations}",
+                format_glossary(["observation", "occurs if"], others),
+            ),
+            ("{effects}", format_counter_table(true)),
+            ("{events}", format_counter_table(false)),
+            ("{moments}", format_glossary(["moment", "meaning"], moments)),
+            ("{checks}", format_glossary(["check", "meaning"], checks)),
+            ("{levels}", format_glossary(["level", "meaning"], levels)),
+            ("{models}", format_glossary(["model", "meaning"], models)),
+        ];
+
+        let mut chapters = Vec::new();
+        for template in CHAPTERS.split("\n## ").skip(1) {
+            let heading = template.lines().next().unwrap_or_default();
+            let mut text = template[heading.len()..].to_owned();
+            for (placeholder, value) in &values {
+                text = text.replace(placeholder, value);
+            }
+
+            chapters.push(Chapter {
+                page: heading.to_lowercase().replace(' ', "-"),
+                level: 2,
+                heading: heading.to_owned(),
+                text: format!("{}\n", text.trim()),
+            });
+        }
+        chapters
+    }
+
+    fn create_section_chapter(&self, entry: &ScenarioSection) -> Chapter {
+        let section = &entry.section;
+        let keys = self.format_key_table(section.name, section.keys);
+
+        Chapter {
+            page: find_page_name(section.name).to_owned(),
+            level: 2,
+            heading: format_section_heading(entry),
+            text: format!("{}\n\n{keys}", section.doc),
+        }
     }
 
     fn format_key_table(&self, section: &str, keys: &[Key]) -> String {
@@ -111,8 +219,7 @@ impl Reference {
 
     fn format_value_range(&self, kind: KeyKind) -> String {
         let range = match kind {
-            // The table of keys omits the valid names, which other chapters of `docs/scenario.md`
-            // list.
+            // The table of keys omits the valid names, which other chapters list.
             KeyKind::Name(of) | KeyKind::Names(of) => Some(format!("any {}", of.name())),
             _ => self.describe_value_range(kind),
         };
@@ -126,17 +233,24 @@ impl Reference {
         range.into_iter().chain(unit).collect::<Vec<_>>().join(" ")
     }
 
-    fn format_fault_chapters(&self) -> String {
-        let names = self
-            .list_names_in_category(NameCategory::Faults)
-            .into_iter();
-        let links = names.map(|(name, _)| format!("[`{name}`](#{name})"));
-        let (keys, kinds): (Vec<_>, Vec<_>) = links.partition(|link| link.contains('.'));
-        let mut text = format!(
-            "\n\
-             ### Kinds of fault\n\
-             \n\
-             | faults | names |\n\
+    fn create_fault_overview(&self, layout: Layout) -> Chapter {
+        let mut kinds = Vec::new();
+        for FaultKind { name, .. } in list_schedulable_fault_kinds() {
+            kinds.push(format!("[`{name}`](#{name})"));
+        }
+
+        let mut keys = Vec::new();
+        for (entry, key) in self.list_keys_of_random_faults() {
+            let name = join_key_path(entry.section.name, key.name);
+            let file = match layout {
+                Layout::OnePage => String::new(),
+                Layout::Pages => format!("{}.md", find_page_name(entry.section.name)),
+            };
+            keys.push(format!("[`{name}`]({file}#{name})"));
+        }
+
+        let text = format!(
+            "| faults | names |\n\
              | --- | --- |\n\
              | scheduled in `[[faults]]` | {} |\n\
              | random, from keys in other sections | {} |\n",
@@ -144,13 +258,15 @@ impl Reference {
             keys.join(", ")
         );
 
-        for kind in list_schedulable_fault_kinds() {
-            text += &self.format_fault_chapter(kind);
+        Chapter {
+            page: SECTION.name.to_owned(),
+            level: 3,
+            heading: "Kinds of fault".to_owned(),
+            text,
         }
-        text
     }
 
-    fn format_fault_chapter(&self, kind: &FaultKind) -> String {
+    fn create_fault_chapter(&self, kind: &FaultKind) -> Chapter {
         let tolerance =
             match &self.list_matching_protocols(|spec| spec.survives.contains(&kind.name))[..] {
                 [] => "No protocol tolerates this fault".to_owned(),
@@ -172,19 +288,55 @@ impl Reference {
             .map_or(String::new(), |name| format!(" Counter: `{name}`."));
         let anchor = format!("<a id=\"{name}\"></a>");
 
-        format!(
-            "\n\
-             #### `{name}`\n\
-             \n\
-             {anchor}{doc} Needs {needs}. {tolerance}.{counter}\n\
+        let text = format!(
+            "{anchor}{doc} Needs {needs}. {tolerance}.{counter}\n\
              \n\
              {keys}```toml\n\
              {example}```\n"
-        )
+        );
+
+        Chapter {
+            page: SECTION.name.to_owned(),
+            level: 4,
+            heading: format!("`{name}`"),
+            text,
+        }
     }
 }
 
-fn format_protocol_chapter(protocol: &ProtocolSpec) -> String {
+fn format_introduction(index: &str) -> String {
+    let latencies = format_glossary(["value", "distribution"], DISTRIBUTIONS);
+    let targets = Target::DESCRIPTIONS.map(|(target, nodes)| (format!("{target:?}"), nodes));
+    let targets = format_glossary(["target", "selected nodes"], targets);
+
+    INTRODUCTION
+        .replace("{latencies}", &latencies)
+        .replace("{targets}", &targets)
+        .replace("{index}", index)
+}
+
+/// A nested section such as `[[network.link]]` is on the page of its parent.
+fn find_page_name(section: &str) -> &str {
+    match section.split_once('.') {
+        Some((parent, _)) => parent,
+        None if section.is_empty() => "top",
+        None => section,
+    }
+}
+
+fn format_page_path(page: &str) -> String {
+    format!("scenario/{page}.md")
+}
+
+fn format_section_heading(entry: &ScenarioSection) -> String {
+    if entry.section.name.is_empty() {
+        "Top of the file".to_owned()
+    } else {
+        format!("`{}`", entry.header())
+    }
+}
+
+fn create_protocol_chapter(protocol: &ProtocolSpec) -> Chapter {
     let ProtocolSpec {
         name,
         doc,
@@ -234,11 +386,8 @@ fn format_protocol_chapter(protocol: &ProtocolSpec) -> String {
     let section = protocol.section.name;
     let checks = list(&checks);
     let names = list(&names);
-    format!(
-        "\n\
-         ## Protocol `{name}`\n\
-         \n\
-         {doc} Its settings are in `[{section}]`.\n\
+    let text = format!(
+        "{doc} Its settings are in `[{section}]`.\n\
          \n\
          {bugs}\n\
          | names in scenarios | |\n\
@@ -248,7 +397,14 @@ fn format_protocol_chapter(protocol: &ProtocolSpec) -> String {
          | kinds of message | {messages} |\n\
          | admin commands | {names} |\n\
          {commands}"
-    )
+    );
+
+    Chapter {
+        page: find_page_name(section).to_owned(),
+        level: 2,
+        heading: format!("Protocol `{name}`"),
+        text,
+    }
 }
 
 fn format_counter_table(is_fault: bool) -> String {

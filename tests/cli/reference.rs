@@ -398,7 +398,7 @@ fn library_of_new_protocol_is_a_folder_or_git_address() {
 }
 
 /// `docs/results.md` and `docs/sweeps.md` document every file name, JSON field, CSV column and exit
-/// code, except for the counters in `docs/scenario.md`.
+/// code, except for the counters in `docs/scenario/counters.md`.
 #[test]
 fn results_page_documents_every_field() {
     let folder = Folder::new("results");
@@ -434,7 +434,7 @@ fn results_page_documents_every_field() {
         assert!(page.contains(&format!("\n| {code} | ")), "{code}");
     }
 
-    // `docs/scenario.md` says that these files contain both names of a counter.
+    // `docs/scenario/counters.md` says that these files contain both names of a counter.
     for (file, counters) in [
         ("run/0x7/results.json", "faults"),
         ("run/sweep.json", "coverage"),

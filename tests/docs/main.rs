@@ -4,6 +4,7 @@
 mod support;
 
 mod faults;
+mod links;
 mod reference;
 mod schema;
 mod schema_exceptions;

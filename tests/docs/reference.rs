@@ -1,4 +1,4 @@
-//! The generated reference is complete and correct: `docs/scenario.md` and `atropos explain` cover
+//! The generated reference is complete and correct: `docs/scenario/` and `atropos explain` cover
 //! every name, every example is valid, and the committed files are up to date. `ATROPOS_BLESS=1`
 //! regenerates these files.
 
@@ -15,6 +15,7 @@ use atropos::scenario::{
 };
 
 use crate::golden;
+use crate::support::root;
 
 fn reference() -> Reference {
     Reference::new(registry::specs())
@@ -104,7 +105,42 @@ fn committed_schema_and_guide_are_up_to_date() {
     let schema = serde_json::to_string_pretty(&reference.create_json_schema()).unwrap() + "\n";
 
     golden::check_file("docs/scenario.schema.json", &schema);
-    golden::check_file("docs/scenario.md", &reference.format_scenario_guide());
+
+    let pages = reference.format_scenario_pages();
+    for (path, text) in &pages {
+        golden::check_file(&format!("docs/{path}"), text);
+    }
+
+    for entry in std::fs::read_dir(root().join("docs/scenario")).unwrap() {
+        let name = entry.unwrap().file_name().into_string().unwrap();
+        assert!(
+            name.starts_with('.') || pages.contains_key(&format!("scenario/{name}")),
+            "docs/scenario/{name} is not generated: remove it"
+        );
+    }
+}
+
+#[test]
+fn pages_describe_every_name_and_are_in_the_index() {
+    let pages = reference().format_scenario_pages();
+    for (name, doc) in names() {
+        assert!(pages.values().any(|page| page.contains(doc)), "{name}");
+    }
+
+    for spec in registry::specs() {
+        let page = &pages[&format!("scenario/{}.md", spec.name)];
+        for key in spec.section.keys {
+            assert!(page.contains(key.doc), "{}.{}", spec.name, key.name);
+        }
+        for bug in spec.bugs {
+            assert!(page.contains(bug.doc), "{}", bug.name);
+        }
+    }
+
+    let index = &pages["scenario.md"];
+    for path in pages.keys().filter(|path| *path != "scenario.md") {
+        assert!(index.contains(&format!("]({path})")), "{path}");
+    }
 }
 
 /// Every name with its description, collected without the code of the reference.

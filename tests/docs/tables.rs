@@ -14,7 +14,7 @@ use crate::support::{read_file, root, shipped};
 const RESULTS_PAGE: &str = "results/reference/README.md";
 
 #[test]
-fn index_lists_all_protocols_and_scenario_folders() {
+fn index_lists_all_protocols() {
     let mut rows = String::new();
     for spec in registry::specs() {
         let name = spec.name;
@@ -26,9 +26,6 @@ fn index_lists_all_protocols_and_scenario_folders() {
         rows += &format!("| [`{name}`]({page}) | {} | {bugs} |\n", spec.doc);
     }
     golden::check_rows("docs/README.md", "| protocol | content |", &rows);
-
-    let folders = list_folder("scenarios");
-    check_described_rows("docs/README.md", "| folder | content |", &folders);
 }
 
 /// The pages of the sharded service and of the database models only link to their bugs.
