@@ -42,7 +42,7 @@ mod warnings;
 pub use exit_code::ExitCode;
 pub use scenario_test::ScenarioTest;
 
-use std::io::{self, BufWriter, Write};
+use std::io::{self, BufWriter, IsTerminal, Write};
 
 use clap::{Parser, Subcommand};
 use serde::Serialize;
@@ -147,6 +147,7 @@ pub fn run(registry: &Registry) -> ExitCode {
         err: &mut err,
         exit_code: ExitCode::Unknown,
         is_for_program,
+        is_terminal: io::stdout().is_terminal(),
         quiet: args.appearance.quiet,
         verbose: args.appearance.verbose && !args.appearance.quiet,
         interrupt: Interrupt::create_interrupt_for_signals(),
@@ -175,6 +176,8 @@ struct CommandContext<'a> {
     out: &'a mut dyn Write,
     err: &'a mut dyn Write,
     is_for_program: bool,
+    /// Whether `out` is a terminal.
+    is_terminal: bool,
     quiet: bool,
     verbose: bool,
     exit_code: ExitCode,

@@ -16,6 +16,7 @@ mod history_forms;
 mod history_limits;
 mod levels;
 mod limits;
+mod list;
 mod measures;
 mod programs;
 mod reference;
