@@ -1,7 +1,7 @@
 //! A protocol is a state machine that uses the interface in [`process`](crate::process).
 //! In each protocol, only the file `protocol.rs` uses scenarios and the simulator. The other files
-//! import only from the layers 0 to 3 of `ARCHITECTURE.md`, and from the shared files in this
-//! folder.
+//! import only from the layers 0 to 3 of `ARCHITECTURE.md`, from the shared files in this folder,
+//! and from the protocols that their Cargo feature depends on.
 //!
 //! The compiler warns if the constant `PROTOCOL` of a protocol is missing from [`PROTOCOLS`].
 
@@ -11,12 +11,11 @@ pub mod abd;
 pub mod aerospike;
 #[cfg(feature = "arangodb")]
 pub mod arangodb;
-#[cfg(feature = "two-phase-commit")]
-mod commit_groups;
 mod extremes;
 pub mod kv_log;
 pub mod kv_service;
 mod member_commands;
+mod message_kinds;
 mod moments;
 #[cfg(feature = "multi-paxos")]
 pub mod multi_paxos;
@@ -29,13 +28,7 @@ pub mod primary_secondary;
 mod program;
 #[cfg(feature = "raft")]
 pub mod raft;
-#[cfg(feature = "arangodb")]
-mod raft_agency;
-#[cfg(feature = "primary-secondary")]
-mod raft_supervisors;
 mod setting_problems;
-#[cfg(feature = "sharded")]
-mod shard_groups;
 #[cfg(feature = "sharded")]
 pub mod sharded;
 mod surviving_state;
@@ -50,8 +43,6 @@ use crate::base::keys::VariedValue;
 use crate::concat_slices;
 use crate::monitor::CONVERGENCE;
 use crate::run::{self, Protocol};
-#[cfg(feature = "sharded")]
-use {shard_groups::ShippedGroups, sharded::GroupProtocols};
 
 /// The built-in protocols that the Cargo features of this build enable. The docs and the command
 /// line list the protocols in this order.
@@ -63,20 +54,15 @@ pub const PROTOCOLS: &[Protocol] = &[
     #[cfg(feature = "multi-paxos")]
     multi_paxos::PROTOCOL,
     #[cfg(feature = "primary-secondary")]
-    primary_secondary::define_protocol::<raft::Raft>(),
+    primary_secondary::PROTOCOL,
     #[cfg(feature = "abd")]
     abd::PROTOCOL,
     #[cfg(feature = "sharded")]
-    sharded::define_protocol::<ShippedGroups>(concat_slices![
-        sharded::CHECKS,
-        ShippedGroups::CHECKS,
-        &[CONVERGENCE],
-        run::CHECKS
-    ]),
+    sharded::PROTOCOL,
     #[cfg(feature = "two-phase-commit")]
-    two_phase_commit::define_protocol::<commit_groups::ShippedLogs>(),
+    two_phase_commit::PROTOCOL,
     #[cfg(feature = "arangodb")]
-    arangodb::define_protocol::<raft::Raft<arangodb::AgencyStore>>(),
+    arangodb::PROTOCOL,
     #[cfg(feature = "aerospike")]
     aerospike::PROTOCOL,
     #[cfg(feature = "zookeeper")]

@@ -1,5 +1,6 @@
 //! Code that several replication protocols share.
 
+mod group;
 mod machine;
 mod members;
 mod node_set;
@@ -12,6 +13,7 @@ mod snapshot;
 mod state_machine;
 mod timeouts;
 
+pub(crate) use group::{GroupMember, GroupReads, GroupSettings};
 pub use machine::{
     ClientSessions, KvAnswer, KvCommand, KvMachine, KvOp, KvRequest, KvResponse, SessionId,
 };

@@ -227,30 +227,58 @@ fn files_import_only_from_lower_layers() {
     );
 }
 
-#[test]
-fn protocols_do_not_import_one_another() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/protocols");
-    let entries = fs::read_dir(folder)
-        .unwrap()
-        .map(Result::unwrap)
-        .filter(|entry| entry.path().is_dir());
-    let protocols: Vec<String> = entries
-        .map(|entry| entry.file_name().into_string().unwrap())
-        .collect();
+/// Returns `feature`, and all features that it enables.
+fn list_enabled_features(feature: &str) -> BTreeSet<String> {
+    let manifest = include_str!("../../Cargo.toml");
+    let (_, rest) = manifest.split_once(&format!("\n{feature} = [")).unwrap();
+    let (list, _) = rest.split_once(']').unwrap();
 
-    for protocol in &protocols {
-        for (path, text) in sources(&format!("src/protocols/{protocol}")) {
-            for (line, code) in code(&text) {
-                let names = |other: &str| {
-                    ["protocols", "super::super"]
-                        .iter()
-                        .any(|from| code.contains(&format!("{from}::{other}")))
-                };
-                let other = protocols
-                    .iter()
-                    .find(|other| *other != protocol && names(other));
-                assert!(other.is_none(), "{}:{line}: {code}", path.display());
+    let direct = list.split('"').skip(1).step_by(2);
+    direct
+        .flat_map(list_enabled_features)
+        .chain([feature.to_owned()])
+        .collect()
+}
+
+/// The first segment of each path that starts in `protocols/`.
+fn list_imports_from_protocols(text: &str) -> Vec<String> {
+    let code: Vec<&str> = code(text).map(|(_, line)| line).collect();
+    let code = code.join(" ");
+
+    ["protocols::", "super::super::"]
+        .into_iter()
+        .flat_map(|prefix| code.split(prefix).skip(1))
+        .flat_map(|path| first_segments(&mut path.chars()))
+        .collect()
+}
+
+#[test]
+fn imports_of_protocols_are_found_in_groups() {
+    let text = "use crate::protocols::{ms,\nraft::Raft};\nuse super::super::abd;";
+    assert_eq!(list_imports_from_protocols(text), ["ms", "raft", "abd"]);
+}
+
+#[test]
+fn protocols_import_only_what_their_features_enable() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/protocols");
+
+    for (path, text) in sources("src/protocols") {
+        let folder = path.parent().unwrap().strip_prefix(&root).unwrap();
+        let enabled = match folder.iter().next() {
+            _ if folder.starts_with("primary_secondary/coordinated") => {
+                list_enabled_features("zookeeper-failover")
             }
+            Some(name) => list_enabled_features(&name.to_str().unwrap().replace('_', "-")),
+            None => BTreeSet::new(),
+        };
+
+        for name in list_imports_from_protocols(&text) {
+            let is_protocol = root.join(&name).is_dir();
+            assert!(
+                !is_protocol || enabled.contains(&name.replace('_', "-")),
+                "{} imports {name}",
+                path.display()
+            );
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::replication::payload_sizes;
 
 /// The Agency leader chooses missing arguments at random.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub(crate) enum Admin {
+pub(super) enum Admin {
     MoveShard {
         shard: Option<ShardId>,
         from: Option<ServerId>,

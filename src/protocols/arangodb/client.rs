@@ -3,7 +3,7 @@
 
 use super::config::Config;
 use super::message::{Request, Response};
-use super::node::{Consensus, Node};
+use super::node::Node;
 use crate::base::{NodeId, SimDuration, SimTime};
 use crate::process::{Client, ClientContext, ClientTimer, RequestId};
 use crate::workload::{Operation, Reply, Service, ServiceClient};
@@ -54,7 +54,7 @@ impl DocumentClient {
         (0..).zip(workloads).map(create).collect()
     }
 
-    fn probe<G: Consensus>(&mut self, ctx: &mut ClientContext<Node<G>>) {
+    fn probe(&mut self, ctx: &mut ClientContext<Node>) {
         let probing = self
             .probing
             .as_mut()
@@ -70,7 +70,7 @@ impl DocumentClient {
     }
 
     /// Does nothing if the workload has started.
-    fn start_workload<G: Consensus>(&mut self, ctx: &mut ClientContext<Node<G>>) {
+    fn start_workload(&mut self, ctx: &mut ClientContext<Node>) {
         if self.probing.take().is_some() {
             ctx.cancel_timer(PROBE_TIMER);
             self.workload.start_late(ctx);
@@ -78,8 +78,8 @@ impl DocumentClient {
     }
 }
 
-impl<G: Consensus> Client<Node<G>> for DocumentClient {
-    fn start(&mut self, ctx: &mut ClientContext<Node<G>>) {
+impl Client<Node> for DocumentClient {
+    fn start(&mut self, ctx: &mut ClientContext<Node>) {
         self.probe(ctx);
     }
 
@@ -88,7 +88,7 @@ impl<G: Consensus> Client<Node<G>> for DocumentClient {
         from: NodeId,
         id: RequestId,
         response: Response,
-        ctx: &mut ClientContext<Node<G>>,
+        ctx: &mut ClientContext<Node>,
     ) {
         if matches!(response, Response::Ready) {
             self.start_workload(ctx);
@@ -97,7 +97,7 @@ impl<G: Consensus> Client<Node<G>> for DocumentClient {
         }
     }
 
-    fn on_timer(&mut self, timer: ClientTimer, ctx: &mut ClientContext<Node<G>>) {
+    fn on_timer(&mut self, timer: ClientTimer, ctx: &mut ClientContext<Node>) {
         if self.probing.is_some() {
             self.probe(ctx);
         } else {
@@ -106,10 +106,10 @@ impl<G: Consensus> Client<Node<G>> for DocumentClient {
     }
 
     fn longest_detour(&self) -> SimDuration {
-        Client::<Node<G>>::longest_detour(&self.workload)
+        Client::<Node>::longest_detour(&self.workload)
     }
 
-    fn on_extra_time(&mut self, ctx: &mut ClientContext<Node<G>>) {
+    fn on_extra_time(&mut self, ctx: &mut ClientContext<Node>) {
         self.start_workload(ctx);
         self.workload.on_extra_time(ctx);
     }
@@ -119,7 +119,7 @@ impl<G: Consensus> Client<Node<G>> for DocumentClient {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct DocumentService;
 
-impl<G: Consensus> Service<Node<G>> for DocumentService {
+impl Service<Node> for DocumentService {
     fn request(&self, _: u32, _: u32, operation: Operation) -> Request {
         Request::Document(operation)
     }

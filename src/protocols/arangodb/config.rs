@@ -37,12 +37,12 @@ const TIME_OR_ZERO: KeyKind = KeyKind::Duration {
 settings! {
     /// The settings of a cluster.
     #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-    pub(crate) struct Config {
+    pub(super) struct Config {
         /// Number of coordinators, which receive the requests of clients.
         pub(super) coordinators: u32 = 2, KeyKind::NodesOfRole;
         /// Number of agents, which must be odd. The agents store the configuration and supervise
         /// the DB servers.
-        pub(crate) agents: u32 = 3, KeyKind::NodesOfRole;
+        pub(super) agents: u32 = 3, KeyKind::NodesOfRole;
         /// Number of DB servers, which store the shards.
         pub(super) dbservers: u32 = 3, KeyKind::NodesOfRole;
         /// Number of asynchronous secondaries: 0, or at least one for each DB server. Secondaries
@@ -89,10 +89,10 @@ settings! {
         /// setting: a moving shard waits for the next round of the supervision.
         pub(super) prompt_handover: bool = false;
         /// Number of log entries between two snapshots of an agent.
-        pub(crate) compaction_step: u64 = 1000, KeyKind::count(1..=1_000_000_000, "entries");
+        pub(super) compaction_step: u64 = 1000, KeyKind::count(1..=1_000_000_000, "entries");
         /// Number of old log entries that an agent keeps after a snapshot. An agent that lags
         /// further receives the snapshot.
-        pub(crate) compaction_keep: u64 = 50000, KeyKind::count(0..=1_000_000_000, "entries");
+        pub(super) compaction_keep: u64 = 50000, KeyKind::count(0..=1_000_000_000, "entries");
         /// If true, the command `restore` overwrites the collection with the last dump. The
         /// consistency checks then report the discarded writes. Random faults can also send the
         /// command.
@@ -122,10 +122,10 @@ settings! {
         /// (`fast`).
         pub(super) follower_timeout: SimDuration = timers.select_ms([900_000, 3_000, 500]), TIMER;
         /// Minimum election timeout of the agents. The default is 1 s or 200 ms (`fast`).
-        pub(crate) election_timeout_min: SimDuration = timers.select_ms([1_000, 1_000, 200]), TIMER;
+        pub(super) election_timeout_min: SimDuration = timers.select_ms([1_000, 1_000, 200]), TIMER;
         /// Maximum election timeout of the agents. The default is five times
         /// `election_timeout_min`, or twice with `fast`.
-        pub(crate) election_timeout_max: SimDuration =
+        pub(super) election_timeout_max: SimDuration =
             election_timeout_min * if timers == Timers::Fast { 2 } else { 5 }, TIMER;
         /// Time without a response from the Agency after which a coordinator shuts down, or 0 for
         /// never. A scheduler launches the coordinator again. The default is 30 min, as for
@@ -151,7 +151,7 @@ settings! {
 
 choices! {
     /// A set of defaults for the timers.
-    pub(crate) enum Timers {
+    pub(super) enum Timers {
         /// The defaults of ArangoDB 3.12.4.
         Version312 = "3.12",
         /// The 3 s and 15 s that ArangoDB's manual gives in its chapter on failover.
@@ -237,7 +237,7 @@ impl Config {
         (key % self.shards) as ShardId
     }
 
-    pub(crate) fn has_bug(&self, bug: Bug) -> bool {
+    pub(super) fn has_bug(&self, bug: Bug) -> bool {
         self.bugs.has_bug(bug)
     }
 

@@ -10,7 +10,7 @@ use crate::replication::NodeSet;
 /// Messages contain no `NodeId`, because traces count each `NodeId` from the first node of the
 /// sender's role.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-pub(crate) struct ServerId(pub(super) u32);
+pub(super) struct ServerId(pub(super) u32);
 
 impl ServerId {
     pub(super) fn node(self) -> NodeId {
@@ -33,7 +33,7 @@ pub(super) type ShardId = usize;
 
 /// A set of servers that iterates in the order of their ids.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default)]
-pub(crate) struct ServerSet(NodeSet);
+pub(super) struct ServerSet(NodeSet);
 
 impl ServerSet {
     pub(super) fn only(server: ServerId) -> Self {

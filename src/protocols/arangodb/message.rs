@@ -11,7 +11,7 @@ use crate::process::{Payload, RequestId};
 use crate::replication::payload_sizes;
 use crate::workload::{Answer, Operation};
 
-pub(crate) const MESSAGE_KINDS: &[&str] = &[
+pub(super) const MESSAGE_KINDS: &[&str] = &[
     // Requests and their responses.
     "Probe",
     "Ready",
@@ -50,7 +50,7 @@ pub(crate) const MESSAGE_KINDS: &[&str] = &[
 /// A `following_term` identifies one synchronisation of a follower, and the replication that
 /// follows it.
 #[derive(Clone, Hash, Debug)]
-pub(crate) enum Message {
+pub(super) enum Message {
     /// A coordinator passes a request on to a shard leader. The dump and restore tool sends its
     /// requests to a coordinator in the same way.
     Forward {
@@ -180,7 +180,7 @@ fn sum_sizes<T>(items: &[Option<Arc<T>>], size: impl Fn(&T) -> u32) -> u32 {
 
 /// An origin has at most one open request, and its request ids increase.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub(crate) enum Origin {
+pub(super) enum Origin {
     Client {
         client: u32,
         lane: u32,
@@ -202,7 +202,7 @@ impl Origin {
 
 /// A request for the leader of one shard. All its retries are equal.
 #[derive(Clone, Hash, Debug)]
-pub(crate) struct ShardRequest {
+pub(super) struct ShardRequest {
     /// The client or tool that waits for the result.
     pub(super) origin: Origin,
     /// Higher than the id of each earlier request of `origin`.
@@ -212,7 +212,7 @@ pub(crate) struct ShardRequest {
 }
 
 #[derive(Clone, Hash, Debug)]
-pub(crate) enum Action {
+pub(super) enum Action {
     Document(Operation),
     Dump,
     Restore(Arc<Documents>),
@@ -235,7 +235,7 @@ impl Action {
 }
 
 #[derive(Clone, Hash, Debug)]
-pub(crate) enum ShardResult {
+pub(super) enum ShardResult {
     Done(Answer),
     Dumped(Arc<Documents>),
     /// HTTP status 421.
@@ -255,7 +255,7 @@ impl ShardResult {
 }
 
 #[derive(Clone, Copy, Hash, Debug)]
-pub(crate) enum Request {
+pub(super) enum Request {
     /// Asks whether the cluster has started. Until then, there is no response.
     Probe,
     Document(Operation),
@@ -272,7 +272,7 @@ impl Payload for Request {
 }
 
 #[derive(Clone, Copy, Hash, Debug)]
-pub(crate) enum Response {
+pub(super) enum Response {
     /// The response to a probe.
     Ready,
     Done(Answer),

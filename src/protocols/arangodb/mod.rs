@@ -43,9 +43,5 @@ mod supervision;
 mod survivors;
 mod task;
 
-pub(super) use config::Config;
 pub use config::{ArangoDbBugs, BUGS, Bug};
-pub(super) use message::MESSAGE_KINDS;
-pub(super) use node::Consensus;
-pub(super) use protocol::define_protocol;
-pub(super) use store::AgencyStore;
+pub(super) use protocol::PROTOCOL;

@@ -23,7 +23,7 @@ use crate::monitor::{
 /// `clock` is the time on the clock of the reporting node.
 #[derive(Clone, Debug)]
 #[expect(dead_code, reason = "some fields appear only in traces")]
-pub(crate) enum Event {
+pub(super) enum Event {
     // Agents.
     Transacted {
         state: Arc<AgencyState>,

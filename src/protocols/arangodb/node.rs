@@ -1,56 +1,40 @@
-//! Each node runs one [`Task`]. An agent also runs one node of the protocol [`Consensus`], which
-//! numbers the agents from 0.
+//! Each node runs one [`Task`]. An agent also runs one member of a Raft group, which numbers the
+//! agents from 0.
 
 use std::sync::Arc;
 
 use super::admin::Admin;
-use super::config::{Config, Role};
+use super::config::{Bug, Config, Role};
 use super::ids::{ServerId, ServerSet, ShardId};
 use super::message::{Message, Request, Response};
 use super::monitor::Event;
 use super::storage::{Record, ShardData};
-use super::store::{AgencyState, AgencyStore, Mode, Transaction};
+use super::store::{AgencyState, AgencyStore, Mode};
 use super::task::{ClusterConfig, Ctx, Task, TaskState, Timer};
-use crate::base::{ClientId, DiskError, NodeId, Ticket};
+use crate::base::{ClientId, DiskError, NodeId, SimDuration, Ticket};
 use crate::history::Value;
+use crate::monitor::LogEvent;
 use crate::process::{
     Boot, Context, Either, OutputWrapper, Process, Quorum, RequestId, ResponseDestination,
     describe_in_cluster,
 };
-use crate::replication::LogRequest;
+use crate::protocols::raft::{self, Raft, RaftBugs, RaftConfig};
+use crate::replication::{GroupMember, GroupReads, GroupSettings, LogRequest};
 
-/// The protocol that replicates the Agency.
-pub(crate) trait Consensus: Process<Request = LogRequest<Transaction>> + 'static {
-    /// The size of a vote, from which the validation estimates the time of an election.
-    const VOTE_BYTES: u64;
+/// One agent's member of the group that replicates the Agency.
+pub(super) type Consensus = Raft<AgencyStore>;
 
-    /// The kinds of message of the whole cluster.
-    const MESSAGE_KINDS: &'static [&'static str];
-
-    /// Recovers one agent from `boot`. `store` is the state before the first transaction.
-    fn start_agent(
-        config: &Config,
-        store: AgencyStore,
-        boot: Boot<Self::Record>,
-        ctx: &mut Context<Self>,
-    ) -> Self;
-
-    /// Makes this agent a follower whose election timeout begins now.
-    fn reset_role(&mut self, ctx: &mut Context<Self>);
-
-    /// Returns the state machine with all transactions that this agent has applied.
-    fn store(&self) -> &AgencyStore;
-    /// Returns the state machine, so that the node can take its unreported transactions.
-    fn store_mut(&mut self) -> &mut AgencyStore;
-}
+type ConsensusMessage = raft::MessageOf<AgencyStore>;
+type ConsensusRecord = raft::RecordOf<AgencyStore>;
+type ConsensusResponse = <Consensus as Process>::Response;
 
 /// One node of the cluster, in any role.
-pub(super) struct Node<G: Consensus> {
+pub(super) struct Node {
     /// The server process and the operator's tools.
     task: Task,
     /// `Some` exactly on agents. It keeps its log while the scheduler stops the task, but not its
     /// leadership.
-    consensus: Option<G>,
+    consensus: Option<Consensus>,
     /// True if the task of this agent was stopped after the previous event. A stopped agent loses
     /// the messages and timers of `consensus`.
     was_stopped: bool,
@@ -62,16 +46,16 @@ pub(super) struct Node<G: Consensus> {
 /// Passes the outputs of the task on to the node.
 struct TaskScope;
 
-impl<G: Consensus> OutputWrapper<Node<G>, Task> for TaskScope {
-    fn wrap_message(&self, inner: Message) -> Either<Message, G::Message> {
+impl OutputWrapper<Node, Task> for TaskScope {
+    fn wrap_message(&self, inner: Message) -> Either<Message, ConsensusMessage> {
         Either::First(inner)
     }
 
-    fn wrap_record(&self, inner: Record) -> Either<Record, G::Record> {
+    fn wrap_record(&self, inner: Record) -> Either<Record, ConsensusRecord> {
         Either::First(inner)
     }
 
-    fn wrap_timer(&self, inner: Timer) -> Either<Timer, G::Timer> {
+    fn wrap_timer(&self, inner: Timer) -> Either<Timer, raft::Timer> {
         Either::First(inner)
     }
 
@@ -98,24 +82,24 @@ impl ConsensusScope {
     }
 }
 
-impl<G: Consensus> OutputWrapper<Node<G>, G> for ConsensusScope {
-    fn wrap_message(&self, inner: G::Message) -> Either<Message, G::Message> {
+impl OutputWrapper<Node, Consensus> for ConsensusScope {
+    fn wrap_message(&self, inner: ConsensusMessage) -> Either<Message, ConsensusMessage> {
         Either::Second(inner)
     }
 
-    fn wrap_record(&self, inner: G::Record) -> Either<Record, G::Record> {
+    fn wrap_record(&self, inner: ConsensusRecord) -> Either<Record, ConsensusRecord> {
         Either::Second(inner)
     }
 
-    fn wrap_timer(&self, inner: G::Timer) -> Either<Timer, G::Timer> {
+    fn wrap_timer(&self, inner: raft::Timer) -> Either<Timer, raft::Timer> {
         Either::Second(inner)
     }
 
-    fn wrap_response(&self, _: G::Response) -> Response {
+    fn wrap_response(&self, _: ConsensusResponse) -> Response {
         unreachable!("`route_response` sends no response of an agent to a client")
     }
 
-    fn wrap_observation(&self, _: G::Observation) -> Option<Event> {
+    fn wrap_observation(&self, _: LogEvent) -> Option<Event> {
         None
     }
 
@@ -135,21 +119,21 @@ impl<G: Consensus> OutputWrapper<Node<G>, G> for ConsensusScope {
         &self,
         _: ClientId,
         _: RequestId,
-        _: G::Response,
-    ) -> ResponseDestination<Node<G>> {
+        _: ConsensusResponse,
+    ) -> ResponseDestination<Node> {
         ResponseDestination::Discarded
     }
 }
 
-impl<G: Consensus> Process for Node<G> {
+impl Process for Node {
     type Config = ClusterConfig;
-    type Message = Either<Message, G::Message>;
-    type Record = Either<Record, G::Record>;
+    type Message = Either<Message, ConsensusMessage>;
+    type Record = Either<Record, ConsensusRecord>;
     type Request = Request;
     type Response = Response;
     type Admin = Admin;
     type Observation = Event;
-    type Timer = Either<Timer, G::Timer>;
+    type Timer = Either<Timer, raft::Timer>;
 
     const RECOVERS: bool = true;
 
@@ -247,7 +231,7 @@ impl<G: Consensus> Process for Node<G> {
 
     fn takes_part(&self) -> bool {
         !matches!(self.task.state, TaskState::Broken)
-            && self.consensus.as_ref().is_none_or(G::takes_part)
+            && self.consensus.as_ref().is_none_or(Consensus::takes_part)
     }
 
     /// If only some nodes recover from random faults, they include a majority of each of these
@@ -273,7 +257,7 @@ impl<G: Consensus> Process for Node<G> {
 
         let states = available
             .iter()
-            .filter_map(|(_, node)| Some(&node.consensus.as_ref()?.store().state));
+            .filter_map(|(_, node)| Some(&node.consensus.as_ref()?.machine().state));
         let Some(state) = states.max_by_key(|state| state.revision) else {
             return Some(quorums);
         };
@@ -345,12 +329,12 @@ impl<G: Consensus> Process for Node<G> {
     }
 }
 
-impl<G: Consensus> Node<G> {
+impl Node {
     fn start_consensus(
         config: &Config,
-        boot: &Boot<Either<Record, G::Record>>,
+        boot: &Boot<Either<Record, ConsensusRecord>>,
         ctx: &mut Context<Self>,
-    ) -> G {
+    ) -> Consensus {
         let boot = boot.select_nested_process_records(Some, |record| match record {
             Either::First(_) => None,
             Either::Second(record) => Some(record.clone()),
@@ -361,7 +345,10 @@ impl<G: Consensus> Node<G> {
         };
 
         let scope = ConsensusScope::new(config);
-        ctx.run_process(&scope, |ctx| G::start_agent(config, store, boot, ctx))
+        let config = configure_agency(config);
+        ctx.run_process(&scope, |ctx| {
+            Consensus::start_member(&config, store, boot, ctx)
+        })
     }
 
     /// Returns true if `server` is available, and its storage has no copy of `shard`.
@@ -378,7 +365,7 @@ impl<G: Consensus> Node<G> {
     pub(super) fn find_known_agency_state(&self) -> Option<&Arc<AgencyState>> {
         match &self.task.state {
             TaskState::DbServer(server) => server.cache.state(),
-            _ => Some(&self.consensus.as_ref()?.store().state),
+            _ => Some(&self.consensus.as_ref()?.machine().state),
         }
     }
 
@@ -401,7 +388,7 @@ impl<G: Consensus> Node<G> {
     fn run_consensus(
         &mut self,
         ctx: &mut Context<Self>,
-        handler: impl FnOnce(&mut G, &mut Context<G>),
+        handler: impl FnOnce(&mut Consensus, &mut Context<Consensus>),
     ) {
         let consensus = self
             .consensus
@@ -426,19 +413,19 @@ impl<G: Consensus> Node<G> {
         // The stop of the process ends its leadership, and its launch starts an election timeout.
         if self.consensus.is_some() && self.was_stopped != self.is_stopped() {
             self.was_stopped = self.is_stopped();
-            self.run_consensus(ctx, G::reset_role);
+            self.run_consensus(ctx, Consensus::restart_as_follower);
         }
 
         let Some(consensus) = &mut self.consensus else {
             return;
         };
 
-        for (transaction, state) in consensus.store_mut().unreported.drain(..) {
+        for (transaction, state) in consensus.machine_mut().unreported.drain(..) {
             self.reported_revision = state.revision;
             ctx.observe(Event::Transacted { state, transaction });
         }
 
-        let state = &consensus.store().state;
+        let state = &consensus.machine().state;
         if state.revision > self.reported_revision {
             self.reported_revision = state.revision;
             ctx.observe(Event::RestoredSnapshot {
@@ -448,9 +435,32 @@ impl<G: Consensus> Node<G> {
 
         if let TaskState::Agent(agent) = &mut self.task.state {
             let term = consensus.leads();
-            let state = &consensus.store().state;
+            let state = &consensus.machine().state;
             ctx.run_process(&TaskScope, |ctx| agent.on_consensus_step(term, state, ctx));
         }
+    }
+}
+
+fn configure_agency(config: &Config) -> RaftConfig {
+    let group = GroupSettings {
+        replicas: config.agents,
+        election_timeout_min: config.election_timeout_min,
+        election_timeout_max: config.election_timeout_max,
+        heartbeat_interval: SimDuration::from_ns(config.election_timeout_min.as_ns() / 4),
+        snapshot_after: config.compaction_step,
+        reads: GroupReads::Leader,
+    };
+    let bugs = if config.has_bug(Bug::SnapshotInTwoSteps) {
+        RaftBugs::from_bug(raft::Bug::SnapshotInTwoSteps)
+    } else {
+        RaftBugs::default()
+    };
+
+    RaftConfig {
+        max_entries: 250,
+        snapshot_keep: config.compaction_keep,
+        bugs,
+        ..Consensus::configure(&group)
     }
 }
 

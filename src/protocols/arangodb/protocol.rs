@@ -4,6 +4,7 @@ use super::admin::Admin;
 use super::client::{DocumentClient, DocumentService};
 use super::config::{self, Bug, Config};
 use super::hosts::Hosts;
+use super::message;
 use super::monitor::ClusterMonitor;
 use super::node::{Consensus, Node};
 use super::survivors::list_surviving_writes;
@@ -12,8 +13,10 @@ use crate::base::keys::{CheckSpec, KeyProblem, Settings};
 use crate::base::{Seed, SimDuration};
 use crate::check::ConsistencyPromise;
 use crate::concat_slices;
+use crate::protocols::message_kinds::merge_kinds;
+use crate::protocols::raft;
 use crate::protocols::setting_problems::check_election_timeout;
-use crate::replication::estimate_election_time;
+use crate::replication::{GroupMember, estimate_election_time};
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
 use crate::scenario::{Effects, LINEARIZABLE, LINEARIZABLE_WRITES, Scenario, ValidationContext};
 
@@ -21,6 +24,8 @@ const DOC: &str = "An ArangoDB cluster: coordinators, agents, and DB servers wit
                    replicated shards or asynchronous secondaries.";
 
 const CHECKS: &[CheckSpec] = concat_slices![ClusterMonitor::CHECKS, run::CHECKS];
+
+const MESSAGE_KINDS: &[&str] = merge_kinds![message::MESSAGE_KINDS, Consensus::GROUP_MESSAGE_KINDS];
 
 /// The kinds of message that swarm testing often delays.
 const DELAYED_KINDS: &[&str] = &[
@@ -37,19 +42,17 @@ const DELAYED_KINDS: &[&str] = &[
 /// The admin commands that move shards.
 const MOVES: &[&str] = &["move-shard", "clean-out", "scale-dbservers"];
 
-pub(in crate::protocols) const fn define_protocol<G: Consensus>() -> Protocol {
-    Protocol::new("arangodb", DOC, run_cluster::<G>)
-        .with_section(config::SECTION)
-        .with_variations(config::VARIATIONS)
-        .with_bugs(config::BUGS)
-        .with_tolerated_faults(config::TOLERATED_FAULTS)
-        .with_validation(validate::<G>)
-        .with_admin_commands(Admin::COMMANDS)
-        .with_admin_validation(Admin::find_command_problem)
-        .with_consistency(list_promises)
-        .with_checks(CHECKS)
-        .with_message_kinds(G::MESSAGE_KINDS, DELAYED_KINDS)
-}
+pub(in crate::protocols) const PROTOCOL: Protocol = Protocol::new("arangodb", DOC, run_cluster)
+    .with_section(config::SECTION)
+    .with_variations(config::VARIATIONS)
+    .with_bugs(config::BUGS)
+    .with_tolerated_faults(config::TOLERATED_FAULTS)
+    .with_validation(validate)
+    .with_admin_commands(Admin::COMMANDS)
+    .with_admin_validation(Admin::find_command_problem)
+    .with_consistency(list_promises)
+    .with_checks(CHECKS)
+    .with_message_kinds(MESSAGE_KINDS, DELAYED_KINDS);
 
 /// A failover to a secondary discards acknowledged writes, which clients may have read. So does a
 /// crash without `wait_for_sync`. No level survives that.
@@ -64,7 +67,7 @@ fn list_promises(settings: &Settings) -> &'static [ConsistencyPromise] {
     }
 }
 
-fn validate<G: Consensus>(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
+fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
     let config = Config::from_settings(settings, &[]);
     let mut problems = config.problems();
 
@@ -81,7 +84,7 @@ fn validate<G: Consensus>(settings: &Settings, around: &ValidationContext<'_>) -
         problems.push(KeyProblem::new("loss", message));
     } else if problems.is_empty()
         && config.agents > 1
-        && let Some(trip) = around.min_round_trip(G::VOTE_BYTES)
+        && let Some(trip) = around.min_round_trip(raft::VOTE_BYTES)
     {
         let vote = (trip.total(), trip.find_key_with_longest_delay());
         let timeout = ("election_timeout_max", config.election_timeout_max);
@@ -239,11 +242,7 @@ fn declare_scopes_of_keys(config: &Config, effects: &mut Effects<'_>) {
     }
 }
 
-fn run_cluster<G: Consensus>(
-    scenario: &Scenario,
-    seed: Seed,
-    watcher: &mut dyn Watcher,
-) -> Outcome {
+fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
     let config = Config::from_settings(&scenario.protocol_settings, &scenario.bugs);
     let hosts = Hosts::new(scenario.nodes, scenario.network.topology.as_deref());
     let read_config = |settings: &Settings| ClusterConfig {
@@ -257,7 +256,7 @@ fn run_cluster<G: Consensus>(
     });
     let clients = create_clients(&config, scenario);
 
-    let mut outcome = Simulation::<Node<G>, _, _>::new(read_config(&scenario.protocol_settings))
+    let mut outcome = Simulation::<Node, _, _>::new(read_config(&scenario.protocol_settings))
         .with_node_settings(scenario, read_config)
         .with_clients(clients)
         .with_monitor(ClusterMonitor::new(&config, hosts.clone()))

@@ -28,7 +28,7 @@ const MAX_LOG_LENGTH: usize = 10_000;
 pub(super) type Documents = BTreeMap<u32, Document>;
 
 #[derive(Clone, PartialEq, Eq, Hash, Default)]
-pub(crate) struct Document {
+pub(super) struct Document {
     /// `None` if a restore has removed the document.
     pub(super) value: Option<i64>,
     /// Identifies the write that produced the document. A synchronisation compares only revisions.
@@ -51,7 +51,7 @@ pub(super) type Revision = (u64, u64);
 
 /// One server's copy of a shard.
 #[derive(Clone, Hash, Default, Debug)]
-pub(crate) struct ShardData {
+pub(super) struct ShardData {
     /// The documents by key. No write removes a key. Only a synchronisation does.
     pub(super) documents: Documents,
     /// The latest write of each origin, so that a retry has no second effect. It is replicated with
@@ -64,7 +64,7 @@ pub(crate) struct ShardData {
 
 /// The effect of one write, which the leader computes once for all replicas.
 #[derive(Clone, Hash, Debug)]
-pub(crate) struct Change {
+pub(super) struct Change {
     /// The new documents with their keys, all with the same revision. Empty if a compare-and-set
     /// failed.
     pub(super) documents: Vec<(u32, Document)>,
@@ -78,7 +78,7 @@ pub(crate) struct Change {
 
 /// A failed sync can leave a gap in the journal, which the `number` of the next record reveals.
 #[derive(Clone, Hash, Debug)]
-pub(crate) enum Record {
+pub(super) enum Record {
     Change {
         number: u64,
         shard: ShardId,
@@ -97,7 +97,7 @@ payload_sizes! { Record:
 
 /// A point in the log of a primary. Two positions are comparable only if they have the same `log`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub(crate) struct LogPosition {
+pub(super) struct LogPosition {
     /// The reboot id of the node's incarnation, and the number of the checkpoint with which the log
     /// began, or 0. The log begins again after each restart, and after each change that is no
     /// write.

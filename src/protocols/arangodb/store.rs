@@ -18,7 +18,7 @@ use crate::replication::{LogResponse, StateMachine};
 /// The lists of shards are indexed by shard id, and the lists of servers by server id, whatever the
 /// role. No list changes its length.
 #[derive(Clone, Default)]
-pub(crate) struct AgencyState {
+pub(super) struct AgencyState {
     /// Number of successful transactions. A failed transaction changes nothing.
     pub(super) revision: u64,
     /// The goal towards which the supervision and the scheduler change the cluster.
@@ -47,7 +47,7 @@ pub(crate) struct AgencyState {
 
 /// The configuration that operators have requested.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
-pub(crate) struct Target {
+pub(super) struct Target {
     /// The progress of the creation of the collection. It never moves back.
     pub(super) bootstrap: Bootstrap,
     /// Number of DB servers that should be active.
@@ -61,7 +61,7 @@ pub(crate) struct Target {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
-pub(crate) enum Bootstrap {
+pub(super) enum Bootstrap {
     #[default]
     /// No shard has a Plan.
     Waiting,
@@ -73,7 +73,7 @@ pub(crate) enum Bootstrap {
 
 /// The servers that should store one shard.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
-pub(crate) struct Plan {
+pub(super) struct Plan {
     /// Increases by one with each change. Version 0 has no servers.
     pub(super) version: u64,
     /// Increases with each appointment of a leader, even of the same server.
@@ -96,7 +96,7 @@ pub(crate) struct Plan {
 
 /// A job that moves one replica of a shard. The Plan lists both servers until the job ends.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub(crate) struct MoveShard {
+pub(super) struct MoveShard {
     /// The server that gives up its replica or its leadership.
     pub(super) from: ServerId,
     /// The server that must be in sync before the move continues. It differs from `from`.
@@ -108,7 +108,7 @@ pub(crate) struct MoveShard {
 /// The servers that store one shard. The leader writes it, except in a failover to a secondary, and
 /// when the supervision creates a shard again.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
-pub(crate) struct Current {
+pub(super) struct Current {
     /// Increases by one with each change. In version 0, no leader has taken over.
     pub(super) version: u64,
     /// The term of the Plan in which the leader took over. It lags behind the Plan from the
@@ -135,7 +135,7 @@ pub(crate) struct Current {
 
 /// The orders of the supervision and the scheduler for one server.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
-pub(crate) struct ServerRecord {
+pub(super) struct ServerRecord {
     /// The work of the server. Agents and the scheduler are always `Active`.
     pub(super) mode: Mode,
     /// The software version that the server should run. The scheduler restarts a task with an
@@ -148,7 +148,7 @@ pub(crate) struct ServerRecord {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
-pub(crate) enum Mode {
+pub(super) enum Mode {
     #[default]
     /// The server does the work of its role. An active secondary has become a primary.
     Active,
@@ -162,7 +162,7 @@ pub(crate) enum Mode {
 
 /// Ordered from the best to the worst.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub(crate) enum Health {
+pub(super) enum Health {
     /// The Agency leader has received a heartbeat within `ok_threshold`.
     Good,
     /// The server keeps its shards, but cannot become a leader or the target of a move.
@@ -173,7 +173,7 @@ pub(crate) enum Health {
 
 /// A key of the Agency with a value.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub(crate) enum Entry {
+pub(super) enum Entry {
     Target(Target),
     Plan(ShardId, Plan),
     Current(ShardId, Current),
@@ -185,7 +185,7 @@ pub(crate) enum Entry {
 
 /// Writes all `updates` if the Agency contains all `preconditions`.
 #[derive(Clone, PartialEq, Eq, Hash, Default, Debug)]
-pub(crate) struct Transaction {
+pub(super) struct Transaction {
     /// The values on which the sender based its decision.
     pub(super) preconditions: Vec<Entry>,
     /// Written in this order, as one revision.
@@ -454,7 +454,7 @@ impl Hash for AgencyState {
 
 /// The state machine that the agents replicate.
 #[derive(Clone, Default, Debug)]
-pub(crate) struct AgencyStore {
+pub(super) struct AgencyStore {
     /// The result of all applied transactions. Messages and snapshots share it, so a transaction
     /// copies it before a change.
     pub(super) state: Arc<AgencyState>,

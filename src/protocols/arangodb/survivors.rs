@@ -1,12 +1,12 @@
 //! Finds the copy of each shard that survives a run.
 
 use super::ids::{ServerId, ServerSet, ShardId};
-use super::node::{Consensus, Node};
+use super::node::Node;
 use super::storage::ShardData;
 use super::store::{AgencyState, Current};
 use crate::process::{FinalState, Lineage};
 
-pub(super) fn list_surviving_writes<G: Consensus>(state: &FinalState<Node<G>>) -> Vec<Lineage> {
+pub(super) fn list_surviving_writes(state: &FinalState<Node>) -> Vec<Lineage> {
     let agency = state
         .nodes()
         .filter_map(Node::find_known_agency_state)

@@ -26,7 +26,7 @@ pub(super) type Ctx<'a> = Context<'a, Task>;
 
 /// All that a node knows at its start, besides its disk.
 #[derive(Clone, Debug)]
-pub(crate) struct ClusterConfig {
+pub(super) struct ClusterConfig {
     /// The sizes are the same on all nodes. The timers can differ.
     pub(super) config: Config,
     /// The locations of all servers, which never change.
@@ -37,7 +37,7 @@ pub(crate) struct ClusterConfig {
 
 /// One incarnation of a node, in which the server process can stop and start several times.
 #[derive(Clone, Debug)]
-pub(crate) struct Task {
+pub(super) struct Task {
     /// The settings at the start of this incarnation.
     pub(super) cluster: ClusterConfig,
     /// The node's id, which determines its role.
@@ -76,7 +76,7 @@ pub(super) enum TaskState {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub(crate) enum Timer {
+pub(super) enum Timer {
     /// Report to the agents and to the scheduler.
     Heartbeat,
     /// Run a round of the Agency leader or of the scheduler.

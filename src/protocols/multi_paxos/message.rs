@@ -107,13 +107,14 @@ pub enum DiskRecord<C = KvCommand, S = Snapshot> {
 pub type MessageOf<M> = Message<<M as StateMachine>::Command, Snapshot<M>>;
 pub type RecordOf<M> = DiskRecord<<M as StateMachine>::Command, Snapshot<M>>;
 
+/// The kinds of message that elect a leader and replicate its log.
+pub(super) const REPLICATION_KINDS: &[&str] = &[
+    "Prepare", "Promise", "Accept", "Accepted", "Nack", "Fetch", "Chosen", "Piece",
+];
+
 impl Message {
-    pub const KINDS: &'static [&'static str] = concat_slices![
-        &[
-            "Prepare", "Promise", "Accept", "Accepted", "Nack", "Fetch", "Chosen", "Piece"
-        ],
-        KvService::MESSAGE_KINDS,
-    ];
+    pub const KINDS: &'static [&'static str] =
+        concat_slices![REPLICATION_KINDS, KvService::MESSAGE_KINDS,];
 }
 
 /// A command consists of a kind, a session, a sequence number, a key and two values.

@@ -16,6 +16,7 @@
 #[doc(hidden)]
 pub mod acceptor;
 pub mod config;
+mod group;
 mod leader;
 pub mod membership;
 #[doc(hidden)]

@@ -17,6 +17,7 @@ pub mod admin;
 pub mod config;
 #[cfg(feature = "zookeeper-failover")]
 pub mod coordinated;
+mod group;
 #[doc(hidden)]
 pub mod log;
 #[doc(hidden)]
@@ -24,6 +25,7 @@ pub mod message;
 pub mod node;
 mod primary;
 mod protocol;
+mod raft_supervisors;
 mod reads;
 mod replica;
 mod secondary;
@@ -46,5 +48,5 @@ pub use config::{BUGS, Bug, Config, ReadMode, SECTION, TOLERATED_FAULTS, VARIATI
 #[doc(hidden)]
 pub use message::Message;
 pub use node::{ClusterConfig, PrimarySecondary, SupervisorProtocol};
-pub(super) use protocol::define_protocol;
+pub(super) use protocol::PROTOCOL;
 pub use replica::Replica;

@@ -8,18 +8,19 @@ use crate::check::ConsistencyPromise;
 use crate::concat_slices;
 use crate::monitor::{AcknowledgementMode, CONVERGENCE, PrimarySecondaryMonitors};
 use crate::protocols::kv_service::KvService;
+use crate::protocols::raft::Raft;
 use crate::protocols::setting_problems::check_election_timeout;
 use crate::protocols::surviving_state::list_surviving_writes;
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
 use crate::scenario::{Effects, LINEARIZABLE, LINEARIZABLE_WRITES, Scenario, ValidationContext};
 
-pub(in crate::protocols) const fn define_protocol<G: SupervisorProtocol + 'static>() -> Protocol {
-    Protocol::new("primary-secondary", DESCRIPTION, run_cluster::<G>)
+pub(in crate::protocols) const PROTOCOL: Protocol =
+    Protocol::new("primary-secondary", DESCRIPTION, run_cluster)
         .with_section(config::SECTION)
         .with_variations(config::VARIATIONS)
         .with_bugs(config::BUGS)
         .with_tolerated_faults(config::TOLERATED_FAULTS)
-        .with_validation(validate::<G>)
+        .with_validation(validate)
         .with_admin_commands(Admin::COMMANDS)
         .with_admin_validation(Admin::find_command_problem)
         .with_consistency(list_consistency_levels)
@@ -28,8 +29,7 @@ pub(in crate::protocols) const fn define_protocol<G: SupervisorProtocol + 'stati
             &[CONVERGENCE],
             run::CHECKS
         ])
-        .with_message_kinds(G::MESSAGE_KINDS, DELAYED_MESSAGE_KINDS)
-}
+        .with_message_kinds(Raft::MESSAGE_KINDS, DELAYED_MESSAGE_KINDS);
 
 const DESCRIPTION: &str = "Primary/secondary replication: asynchronous, semi-synchronous or with \
     an in-sync set. Supervisors replace a failed primary.";
@@ -50,10 +50,7 @@ pub(super) fn list_consistency_levels(settings: &Settings) -> &'static [Consiste
     }
 }
 
-fn validate<G: SupervisorProtocol>(
-    settings: &Settings,
-    around: &ValidationContext<'_>,
-) -> Vec<KeyProblem> {
+fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
     // Without a valid number of nodes, the validation assumes three replicas.
     let supervisors = Config::from_settings(settings, 0, &[]).supervisors;
     let config = Config::from_settings(settings, around.nodes.unwrap_or(supervisors + 3), &[]);
@@ -65,7 +62,7 @@ fn validate<G: SupervisorProtocol>(
     let checks_votes = config.supervisors > 1 && problems.is_empty();
     if around.loses_all_messages() {
         problems.extend(config.find_message_loss_problem());
-    } else if checks_votes && let Some(trip) = around.min_round_trip(G::VOTE_BYTES) {
+    } else if checks_votes && let Some(trip) = around.min_round_trip(Raft::VOTE_BYTES) {
         let slowest_key = trip.find_key_with_longest_delay();
         let timeout = ("supervisor_timeout_max", config.election_max);
         let problem = check_election_timeout("supervisor", (trip.total(), slowest_key), timeout, 1);
@@ -214,16 +211,12 @@ const REPLICA_KEYS: [&str; 20] = [
     "reads",
 ];
 
-fn run_cluster<G: SupervisorProtocol + 'static>(
-    scenario: &Scenario,
-    seed: Seed,
-    watcher: &mut dyn Watcher,
-) -> Outcome {
+fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
     let read_config = |settings: &Settings| {
         let replicas = Config::from_settings(settings, scenario.nodes, &scenario.bugs);
         ClusterConfig {
             replicas,
-            group: G::create_supervisor_protocol_config(&replicas),
+            group: Raft::create_supervisor_protocol_config(&replicas),
         }
     };
 
@@ -255,7 +248,7 @@ fn run_cluster<G: SupervisorProtocol + 'static>(
         run::create_clients_of_serving_nodes(scenario, service, config.replicas, scenario.nodes);
     let monitors = PrimarySecondaryMonitors::new(scenario.nodes, config.replicas, acknowledgement);
 
-    Simulation::<PrimarySecondary<Replica, G>, _, _>::new(cluster)
+    Simulation::<PrimarySecondary<Replica, Raft>, _, _>::new(cluster)
         .with_role_name("replica", 0..config.replicas)
         .with_role_name("supervisor", config.replicas..scenario.nodes)
         .with_node_settings(scenario, read_config)

@@ -129,24 +129,22 @@ pub type MessageOf<M> = Message<<M as StateMachine>::Command, Snapshot<M>>;
 #[doc(hidden)]
 pub type RecordOf<M> = DiskRecord<<M as StateMachine>::Command, Snapshot<M>>;
 
+/// The kinds of message that elect a leader and replicate its log.
+pub(super) const REPLICATION_KINDS: &[&str] = &[
+    "RequestVote",
+    "PreVote",
+    "Vote",
+    "AppendEntries",
+    "Appended",
+    "InstallSnapshot",
+    "SnapshotReceived",
+];
+
 impl Message {
     /// The kinds of all messages, requests and responses.
     pub const KINDS: &'static [&'static str] = concat_slices![
-        &[
-            "RequestVote",
-            "PreVote",
-            "Vote",
-            "AppendEntries",
-            "Appended"
-        ],
-        &[
-            "InstallSnapshot",
-            "SnapshotReceived",
-            "TimeoutNow",
-            "ReadIndex",
-            "ReadIndexIs",
-            "Committed"
-        ],
+        REPLICATION_KINDS,
+        &["TimeoutNow", "ReadIndex", "ReadIndexIs", "Committed"],
         KvService::MESSAGE_KINDS,
     ];
 }

@@ -11,6 +11,7 @@
 pub mod admin;
 pub mod config;
 mod election;
+mod group;
 pub mod log;
 mod membership;
 pub mod message;

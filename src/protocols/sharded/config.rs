@@ -14,6 +14,7 @@ use crate::placement::PlacementMethod;
 use crate::protocols::extremes::ONE_TO_THREE;
 use crate::protocols::planted_bugs::planted_bugs;
 use crate::protocols::{moments, ms, setting_problems};
+use crate::replication::{GroupReads, GroupSettings};
 
 const FRONT_ENDS: &str = "front-end";
 
@@ -49,7 +50,7 @@ const DELAY: KeyKind = KeyKind::Duration {
 settings! {
     /// The settings of one node.
     #[derive(Clone, PartialEq, Debug)]
-    pub(in crate::protocols) struct Config {
+    pub(super) struct Config {
         /// Number of front ends.
         pub(super) front_ends: u32 => settings.count(FRONT_ENDS).unwrap_or(0) as u32;
         /// Number of servers.
@@ -74,7 +75,7 @@ settings! {
         pub(super) shards: u32 = groups.saturating_sub(spare_groups).max(1), KeyKind::count(1..=20_000, "shards");
         /// Number of servers that host each group. The default is 3, or the number of servers if
         /// that is lower.
-        pub(in crate::protocols) replicas: u32 = servers.saturating_sub(spare_servers).clamp(1, 3), KeyKind::count(1..=21, "replicas");
+        pub(super) replicas: u32 = servers.saturating_sub(spare_servers).clamp(1, 3), KeyKind::count(1..=21, "replicas");
         /// How shards are assigned to groups, and groups to servers. With `[topology]`, the
         /// replicas of a group are in different regions, zones and racks if possible. The value
         /// must be the same on all nodes.
@@ -89,7 +90,7 @@ settings! {
         /// `follower`, any replica answers after it has asked the leader for the commit index; this
         /// needs Raft groups. With `stale`, any replica answers from its own state, and the default
         /// of `[check] levels` is `linearizable-writes`. The value must be the same on all nodes.
-        pub(in crate::protocols) reads: ReadMode = "leader";
+        pub(super) reads: ReadMode = "leader";
         /// Load-balancing policy with which a front end chooses the replica for a read, if `reads`
         /// is `follower` or `stale`. Without front ends, clients use this policy unless
         /// `clients.balance` is set. `two-choices` compares two different random replicas.
@@ -109,15 +110,15 @@ settings! {
         /// message, and receives all responses in one message.
         pub(super) share_heartbeats: bool = true;
         /// Interval at which the leader of a group sends heartbeats.
-        pub(in crate::protocols) heartbeat_interval: SimDuration = "50ms", KeyKind::TIMEOUT;
+        pub(super) heartbeat_interval: SimDuration = "50ms", KeyKind::TIMEOUT;
         /// Minimum time without a leader before a replica starts an election. The controller also
         /// repeats an unanswered request after this time.
-        pub(in crate::protocols) election_timeout_min: SimDuration = "150ms", KeyKind::TIMEOUT;
+        pub(super) election_timeout_min: SimDuration = "150ms", KeyKind::TIMEOUT;
         /// Maximum time without a leader before a replica starts an election.
-        pub(in crate::protocols) election_timeout_max: SimDuration = "300ms", KeyKind::TIMEOUT;
+        pub(super) election_timeout_max: SimDuration = "300ms", KeyKind::TIMEOUT;
         /// Number of log entries between two snapshots of a replica. The replica keeps a tenth as
         /// many old entries for lagging followers.
-        pub(in crate::protocols) snapshot_after: u64 = 10000, KeyKind::count(1..=1_000_000_000_000, "entries");
+        pub(super) snapshot_after: u64 = 10000, KeyKind::count(1..=1_000_000_000_000, "entries");
         /// Maximum number of keys that a move copies in one step.
         pub(super) copy_batch: u32 = 100, KeyKind::count(1..=1_000_000, "keys");
         /// Maximum number of moves at the same time after `add-group` or `remove-group`. The value
@@ -130,9 +131,9 @@ settings! {
         /// shard cannot move, split or merge. The value must be the same on all nodes.
         pub(super) cleanup_delay: SimDuration = "100ms", DELAY;
         /// The enabled planted bugs.
-        pub(in crate::protocols) bugs: Bugs => Bugs::from_names(bugs);
+        pub(super) bugs: Bugs => Bugs::from_names(bugs);
     }
-    pub(in crate::protocols) fn from_settings(settings: &Settings, nodes: u32, bugs: &[String]) -> Self;
+    pub(super) fn from_settings(settings: &Settings, nodes: u32, bugs: &[String]) -> Self;
 }
 
 choices! {
@@ -147,7 +148,7 @@ choices! {
 }
 
 choices! {
-    pub(in crate::protocols) enum ReadMode {
+    pub(super) enum ReadMode {
         /// The leader answers after it has confirmed its leadership.
         Leader = "leader",
         /// Any replica answers after it has applied all entries up to the leader's commit index.
@@ -183,6 +184,21 @@ impl Config {
         Config {
             replicas: self.count_map_replicas(),
             ..self.clone()
+        }
+    }
+
+    pub(super) fn group_settings(&self) -> GroupSettings {
+        GroupSettings {
+            replicas: self.replicas,
+            election_timeout_min: self.election_timeout_min,
+            election_timeout_max: self.election_timeout_max,
+            heartbeat_interval: self.heartbeat_interval,
+            snapshot_after: self.snapshot_after,
+            reads: match self.reads {
+                ReadMode::Leader => GroupReads::Leader,
+                ReadMode::Follower => GroupReads::Follower,
+                ReadMode::Stale => GroupReads::Stale,
+            },
         }
     }
 

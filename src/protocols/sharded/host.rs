@@ -12,24 +12,19 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::config::GROUP_MOMENTS;
+use super::group::{AnyTimer, Hosted};
 use super::message::{GroupMessage, Message, Observation, Timer};
 use super::node::ShardedNode;
-use super::{GroupProtocol, Layout, ReplicaId, ShardMap, ShardStore};
+use super::{Layout, ReplicaId};
 use crate::base::keys::Moment;
 use crate::base::{
     ClientId, JournalId, LinkLoad, NodeId, PushInPlace, SimDuration, SimTime, Ticket,
 };
-use crate::process::{Context, Either, Process, ProcessHost, RequestId, SendTiming};
+use crate::process::{Context, ProcessHost, RequestId, SendTiming};
+use crate::replication::LogResponse;
 
-pub(super) type AnyMessage<M, G> = Either<<M as Process>::Message, <G as Process>::Message>;
-pub(super) type AnyRecord<M, G> = Either<<M as Process>::Record, <G as Process>::Record>;
-pub(super) type AnyTimer<M, G> = Either<<M as Process>::Timer, <G as Process>::Timer>;
-type AnyObservation<M, G> = Either<<M as Process>::Observation, <G as Process>::Observation>;
-type BatchedMessage<M, G> = GroupMessage<AnyMessage<M, G>>;
-
-/// The state that all members on a server share. `M` is the protocol of the map, and `G` that of
-/// the groups.
-pub(super) struct MemberHost<M: Process, G: Process> {
+/// The state that all members on a server share.
+pub(super) struct MemberHost {
     /// Translates the members of a group to servers.
     pub(super) layout: Arc<Layout>,
     /// If false, each member has its own heartbeat timer, and `MemberSlot::heartbeat_timers` stays
@@ -42,23 +37,24 @@ pub(super) struct MemberHost<M: Process, G: Process> {
     collects_batches: bool,
     /// The collected messages for each other server, sorted by server. Between two handlers, the
     /// lists are empty, but keep their memory.
-    batches: Vec<(NodeId, Vec<BatchedMessage<M, G>>)>,
+    batches: Vec<(NodeId, Vec<GroupMessage>)>,
 }
 
-/// The state that the server keeps for each member, beside the process.
-pub(super) struct MemberSlot<Q: Process> {
+/// The state that the server keeps for each member, beside the process. `A` is the answer of the
+/// member's state machine.
+pub(super) struct MemberSlot<A> {
     /// The protocol of the group sees `id.member` as its node id.
     pub(super) id: ReplicaId,
     /// The journal of the server that stands for the default journal of the member. No other
     /// member writes to it.
     pub(super) journal: JournalId,
     /// The timers that fire with the next heartbeat of the server. No timer is listed twice.
-    pub(super) heartbeat_timers: Vec<Q::Timer>,
+    pub(super) heartbeat_timers: Vec<AnyTimer>,
     /// The responses of the member's latest handler.
-    pub(super) responses: Vec<(ClientId, RequestId, Q::Response)>,
+    pub(super) responses: Vec<(ClientId, RequestId, LogResponse<A>)>,
 }
 
-impl<Q: Process> MemberSlot<Q> {
+impl<A> MemberSlot<A> {
     pub(super) fn new(id: ReplicaId, journal: JournalId) -> Self {
         MemberSlot {
             id,
@@ -69,50 +65,7 @@ impl<Q: Process> MemberSlot<Q> {
     }
 }
 
-/// Converts the outputs of a member with the protocol `Q`, which is either `M` or `G`.
-pub(super) trait MemberKind<M: Process, G: Process, Q: Process> {
-    fn wrap_message(message: Q::Message) -> AnyMessage<M, G>;
-    fn wrap_record(record: Q::Record) -> AnyRecord<M, G>;
-    fn wrap_timer(timer: Q::Timer) -> AnyTimer<M, G>;
-    fn wrap_observation(observation: Q::Observation) -> AnyObservation<M, G>;
-    fn is_heartbeat_timer(timer: Q::Timer) -> bool;
-}
-
-pub(super) struct MapMember;
-pub(super) struct DataMember;
-
-macro_rules! member_kind {
-    ($Kind:ident: $Q:ident as $Side:ident) => {
-        impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> MemberKind<M, G, $Q>
-            for $Kind
-        {
-            fn wrap_message(message: $Q::Message) -> AnyMessage<M, G> {
-                Either::$Side(message)
-            }
-
-            fn wrap_record(record: $Q::Record) -> AnyRecord<M, G> {
-                Either::$Side(record)
-            }
-
-            fn wrap_timer(timer: $Q::Timer) -> AnyTimer<M, G> {
-                Either::$Side(timer)
-            }
-
-            fn wrap_observation(observation: $Q::Observation) -> AnyObservation<M, G> {
-                Either::$Side(observation)
-            }
-
-            fn is_heartbeat_timer(timer: $Q::Timer) -> bool {
-                $Q::is_heartbeat_timer(timer)
-            }
-        }
-    };
-}
-
-member_kind!(MapMember: M as First);
-member_kind!(DataMember: G as Second);
-
-impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> MemberHost<M, G> {
+impl MemberHost {
     pub(super) fn new(layout: Arc<Layout>, shares_heartbeats: bool) -> Self {
         MemberHost {
             layout,
@@ -125,19 +78,17 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> MemberHost<M, G> 
 
     /// Calls `handler` with the context of a member. The caller must send `slot.responses`.
     #[inline(always)]
-    pub(super) fn run_member<Q: Process, K: MemberKind<M, G, Q>, T>(
+    pub(super) fn run_member<A, T>(
         &mut self,
-        slot: &mut MemberSlot<Q>,
-        kind: K,
-        ctx: &mut Context<ShardedNode<M, G>>,
-        handler: impl FnOnce(&mut Context<Q>) -> T,
+        slot: &mut MemberSlot<A>,
+        ctx: &mut Context<ShardedNode>,
+        handler: impl FnOnce(&mut MemberContext<A>) -> T,
     ) -> T {
         slot.responses.clear();
         handler(&mut MemberContext {
             outer: ctx,
             host: self,
             slot,
-            _kind: kind,
         })
     }
 
@@ -162,8 +113,8 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> MemberHost<M, G> 
     /// Sends the collected messages to each server, as the one message that `wrap` creates.
     pub(super) fn send_batches(
         &mut self,
-        wrap: impl Fn(Arc<[BatchedMessage<M, G>]>) -> Message<AnyMessage<M, G>>,
-        ctx: &mut Context<ShardedNode<M, G>>,
+        wrap: impl Fn(Arc<[GroupMessage]>) -> Message,
+        ctx: &mut Context<ShardedNode>,
     ) {
         self.collects_batches = false;
 
@@ -174,7 +125,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> MemberHost<M, G> 
         }
     }
 
-    fn find_batch(&mut self, server: NodeId) -> &mut Vec<BatchedMessage<M, G>> {
+    fn find_batch(&mut self, server: NodeId) -> &mut Vec<GroupMessage> {
         let found = self.batches.binary_search_by_key(&server, |(own, _)| *own);
         let position = found.unwrap_or_else(|position| {
             self.batches.insert(position, (server, Vec::new()));
@@ -186,32 +137,18 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> MemberHost<M, G> 
 }
 
 /// The context of one member during one handler. It translates each output for the server.
-struct MemberContext<
-    'a,
-    'b,
-    M: GroupProtocol<ShardMap>,
-    G: GroupProtocol<ShardStore>,
-    Q: Process,
-    K,
-> {
-    outer: &'a mut Context<'b, ShardedNode<M, G>>,
-    host: &'a mut MemberHost<M, G>,
-    slot: &'a mut MemberSlot<Q>,
-    _kind: K,
+pub(super) struct MemberContext<'a, 'b, A> {
+    outer: &'a mut Context<'b, ShardedNode>,
+    host: &'a mut MemberHost,
+    slot: &'a mut MemberSlot<A>,
 }
 
-impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process, K: MemberKind<M, G, Q>>
-    MemberContext<'_, '_, M, G, Q, K>
-{
+impl<A> MemberContext<'_, '_, A> {
     fn find_server(&self, member: NodeId) -> NodeId {
         self.host.layout.find_server(ReplicaId {
             member: member.0,
             ..self.slot.id
         })
-    }
-
-    fn is_shared(&self, timer: Q::Timer) -> bool {
-        self.host.shares_heartbeats && K::is_heartbeat_timer(timer)
     }
 
     fn remember_write(&mut self, write: Ticket) -> Ticket {
@@ -220,9 +157,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process, K: Me
     }
 }
 
-impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process, K: MemberKind<M, G, Q>>
-    ProcessHost<Q> for MemberContext<'_, '_, M, G, Q, K>
-{
+impl<A, Q: Hosted<Response = LogResponse<A>>> ProcessHost<Q> for MemberContext<'_, '_, A> {
     fn now(&self) -> SimTime {
         self.outer.now()
     }
@@ -241,7 +176,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process, K: Me
         let message = GroupMessage {
             from,
             to,
-            message: K::wrap_message(message),
+            message: Q::wrap_message(message),
         };
 
         if self.host.collects_batches {
@@ -259,7 +194,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process, K: Me
     fn write_record(&mut self, journal: JournalId, record: Q::Record, barrier: bool) -> Ticket {
         assert_eq!(journal, JournalId::default(), "a member has one journal");
 
-        let record = K::wrap_record(record);
+        let record = Q::wrap_record(record);
         let write = self.outer.write_record(self.slot.journal, record, barrier);
         self.remember_write(write)
     }
@@ -267,14 +202,17 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process, K: Me
     fn compact_journal(&mut self, journal: JournalId, records: Vec<Q::Record>) -> Ticket {
         assert_eq!(journal, JournalId::default(), "a member has one journal");
 
-        let records = records.into_iter().map(K::wrap_record).collect();
+        let records = records.into_iter().map(Q::wrap_record).collect();
         let write = self.outer.compact_journal(self.slot.journal, records);
         self.remember_write(write)
     }
 
     fn set_timer(&mut self, timer: Q::Timer, after: SimDuration) {
-        if !self.is_shared(timer) {
-            let timer = Timer::Replica(self.slot.id, K::wrap_timer(timer));
+        let is_shared = self.host.shares_heartbeats && Q::can_share_timer(timer);
+        let timer = Q::wrap_timer(timer);
+
+        if !is_shared {
+            let timer = Timer::Replica(self.slot.id, timer);
             self.outer.set_timer(timer, after);
         } else if !self.slot.heartbeat_timers.contains(&timer) {
             self.slot.heartbeat_timers.push(timer);
@@ -282,9 +220,10 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process, K: Me
     }
 
     fn cancel_timer(&mut self, timer: Q::Timer) {
+        let timer = Q::wrap_timer(timer);
         self.slot.heartbeat_timers.retain(|other| *other != timer);
 
-        let timer = Timer::Replica(self.slot.id, K::wrap_timer(timer));
+        let timer = Timer::Replica(self.slot.id, timer);
         self.outer.cancel_timer(timer);
     }
 
@@ -302,7 +241,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process, K: Me
     }
 
     fn observe(&mut self, observation: Q::Observation) {
-        let observation = K::wrap_observation(observation);
+        let observation = Q::wrap_observation(observation);
         self.outer
             .observe(Observation::Replica(self.slot.id, observation));
     }

@@ -9,7 +9,7 @@ use crate::base::NodeId;
 use crate::placement::{Placement, PlacementSettings, Server, choose_separate_servers};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(in crate::protocols) struct GroupId(pub(super) u32);
+pub(super) struct GroupId(pub(super) u32);
 
 impl GroupId {
     pub(super) const MAP: GroupId = GroupId(u32::MAX);
@@ -41,7 +41,7 @@ impl fmt::Debug for ReplicaId {
 
 /// The keys `start..end`. Invariant: `start < end`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub(in crate::protocols) struct KeyRange {
+pub(super) struct KeyRange {
     pub(super) start: u32,
     pub(super) end: u32,
 }

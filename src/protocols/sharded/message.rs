@@ -4,6 +4,7 @@ use std::fmt::{self, Debug};
 use std::sync::Arc;
 
 use super::admin::Admin;
+use super::group::{AnyMessage, AnyObservation, AnyTimer, ByProtocol};
 use super::shard_map::{MapVersion, MoveId};
 use super::store::{SessionOperation, StoreAnswer, StoreCommand, StoreEvent};
 use super::{GroupId, ReplicaId};
@@ -12,7 +13,7 @@ use crate::process::{Either, Payload, RequestId};
 use crate::workload::Reply;
 
 /// The kinds of message that the protocols of the groups do not have.
-pub(in crate::protocols) const MESSAGE_KINDS: &[&str] = crate::concat_slices![
+pub(super) const MESSAGE_KINDS: &[&str] = crate::concat_slices![
     &[
         "Heartbeats",
         "HeartbeatResponses",
@@ -34,13 +35,12 @@ pub(in crate::protocols) const MESSAGE_KINDS: &[&str] = crate::concat_slices![
     ],
 ];
 
-/// `T` is a message of the map's protocol or of the groups' protocol.
 #[derive(Clone, Hash)]
-pub(super) enum Message<T> {
-    Group(GroupMessage<T>),
+pub(super) enum Message {
+    Group(GroupMessage),
     /// The heartbeats of all groups that the sender leads and the receiver hosts.
-    Heartbeats(Arc<[GroupMessage<T>]>),
-    HeartbeatResponses(Arc<[GroupMessage<T>]>),
+    Heartbeats(Arc<[GroupMessage]>),
+    HeartbeatResponses(Arc<[GroupMessage]>),
     /// A front end or the controller sends a request to a server.
     Request {
         client: ClientId,
@@ -56,11 +56,11 @@ pub(super) enum Message<T> {
 
 /// A message from the member `from` to another member of the same group.
 #[derive(Clone, Hash)]
-pub(super) struct GroupMessage<T> {
+pub(super) struct GroupMessage {
     /// The member of `to.group` that sent the message.
     pub(super) from: u32,
     pub(super) to: ReplicaId,
-    pub(super) message: T,
+    pub(super) message: AnyMessage,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -93,8 +93,8 @@ pub(super) enum Response {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub(super) enum Timer<T> {
-    Replica(ReplicaId, T),
+pub(super) enum Timer {
+    Replica(ReplicaId, AnyTimer),
     /// The server sends the heartbeats of all its groups.
     Heartbeats,
     /// The server has finished its work on the first request in its queue.
@@ -104,9 +104,9 @@ pub(super) enum Timer<T> {
 }
 
 #[derive(Clone)]
-pub(super) enum Observation<M, G> {
+pub(super) enum Observation {
     /// An observation of the map's protocol or of the group's protocol.
-    Replica(ReplicaId, Either<M, G>),
+    Replica(ReplicaId, AnyObservation),
     Store(GroupId, StoreEvent),
     /// A replica of the map has applied a change.
     Map(MapVersion),
@@ -158,9 +158,9 @@ const ADDRESS_BYTES: u32 = 6;
 /// The client and the request id.
 const REQUEST_ID_BYTES: u32 = 12;
 
-impl<T: Payload> Payload for Message<T> {
+impl Payload for Message {
     fn size(&self) -> u32 {
-        let add = |bytes: u32, one: &GroupMessage<T>| {
+        let add = |bytes: u32, one: &GroupMessage| {
             bytes
                 .saturating_add(one.message.size())
                 .saturating_add(ADDRESS_BYTES)
@@ -232,25 +232,20 @@ impl Payload for Response {
 /// Inside a group, node 1 is member 1 of the group. The text calls it `r1`, because `n1` is another
 /// node.
 fn format_for_group(value: &dyn Debug) -> String {
-    let text = name_nodes_of_group(GroupNames::Members, || format!("{value:?}"));
+    name_nodes_of_group(GroupNames::Members, || format!("{value:?}"))
+}
 
-    let mut inner = text.as_str();
-    while let Some(rest) = strip_either(inner) {
-        inner = rest;
+/// Traces leave out the wrappers.
+fn unwrap_message(message: &AnyMessage) -> &dyn Debug {
+    match message {
+        Either::First(of_map) => of_map,
+        Either::Second(ByProtocol::PrimarySecondary(Either::First(of_replica))) => of_replica,
+        Either::Second(ByProtocol::PrimarySecondary(Either::Second(of_raft))) => of_raft,
+        Either::Second(of_group) => of_group,
     }
-
-    inner.to_owned()
 }
 
-/// Removes one [`Either`] from the text of a value.
-fn strip_either(text: &str) -> Option<&str> {
-    let rest = text
-        .strip_prefix("First(")
-        .or_else(|| text.strip_prefix("Second("))?;
-    rest.strip_suffix(')')
-}
-
-impl<T: Debug> Debug for Message<T> {
+impl Debug for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (client, id, payload): (_, _, &dyn Debug) = match self {
             Message::Group(message) => return message.fmt(f),
@@ -275,7 +270,7 @@ impl<T: Debug> Debug for Message<T> {
     }
 }
 
-impl<T: Debug> Debug for GroupMessage<T> {
+impl Debug for GroupMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let GroupMessage {
             from,
@@ -286,18 +281,22 @@ impl<T: Debug> Debug for GroupMessage<T> {
         write!(
             f,
             "{group:?}/r{from} to r{member}: {}",
-            format_for_group(message)
+            format_for_group(unwrap_message(message))
         )
     }
 }
 
 /// The observations of a group begin with the name of the group, as in
 /// `g2: Committed { index: 7, term: 1 }`.
-impl<M: Debug, G: Debug> Debug for Observation<M, G> {
+impl Debug for Observation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Observation::Replica(replica, event) => {
-                write!(f, "{:?}: {}", replica.group, format_for_group(event))
+                let text = match event {
+                    Either::First(of_map) => format_for_group(of_map),
+                    Either::Second(of_group) => format_for_group(of_group),
+                };
+                write!(f, "{:?}: {text}", replica.group)
             }
             Observation::Store(group, event) => write!(f, "{group:?}: {event:?}"),
             Observation::Map(map) => write!(f, "map: Changed {{ {map:?} }}"),

@@ -37,12 +37,9 @@ mod survivors;
 mod tests;
 
 pub use config::{BUGS, Bug, Bugs};
-pub(super) use config::{Config, ReadMode};
-pub(super) use group::{GroupProtocol, GroupProtocols};
-pub(super) use message::MESSAGE_KINDS;
-pub(super) use monitor::CHECKS;
-pub(super) use protocol::define_protocol;
-pub(super) use shard_map::ShardMap;
-pub(super) use store::ShardStore;
+pub(super) use protocol::PROTOCOL;
 
+use config::{Config, ReadMode};
 use layout::{GroupId, KeyRange, Layout, ReplicaId};
+use shard_map::ShardMap;
+use store::ShardStore;

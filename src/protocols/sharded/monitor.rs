@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use super::config::GroupKind;
+use super::group::{ByProtocol, with_any_protocol};
 use super::invariants::{
     COMPLETE_HANDOVER, MAP_CONSISTENCY, Report, SINGLE_OWNER, ShardInvariants,
 };
@@ -12,14 +14,17 @@ use super::message::Observation;
 use super::node::NodeConfig;
 use super::shard_map::MapVersion;
 use super::store::StoreEvent;
-use super::{Config, GroupId, GroupProtocol, Layout, ReplicaId, ShardMap, ShardStore};
+use super::{Config, GroupId, Layout, ReplicaId};
 use crate::base::keys::CheckSpec;
 use crate::base::{GroupNames, NodeId, SimTime, name_nodes_of_group};
+use crate::concat_slices;
 use crate::monitor::{
-    Evidence, Monitor, ObservationId, ObservationSummary, ProtocolEvents, Subject, Violations,
+    AcknowledgementMode, Evidence, LogMonitors, Monitor, ObservationId, ObservationSummary,
+    PrimarySecondaryMonitors, ProtocolEvents, SlotMonitors, Subject, Violations,
 };
 use crate::placement::Server;
 use crate::process::Either;
+use crate::replication::quorum::majority_size;
 
 const ZONE_SPREAD: CheckSpec = CheckSpec {
     name: "zone-spread",
@@ -32,13 +37,22 @@ const QUEUE_LIMIT: CheckSpec = CheckSpec {
 };
 
 /// A run uses `QUEUE_LIMIT` only if the scenario sets `max_queue`.
-pub(in crate::protocols) const CHECKS: &[CheckSpec] = &[
+pub(super) const CHECKS: &[CheckSpec] = &[
     SINGLE_OWNER,
     COMPLETE_HANDOVER,
     MAP_CONSISTENCY,
     ZONE_SPREAD,
     QUEUE_LIMIT,
 ];
+
+/// A run uses the checks of the map's protocol and of the protocol that `group` selects.
+pub(super) const GROUP_CHECKS: &[CheckSpec] = concat_slices![
+    LogMonitors::CHECKS,
+    SlotMonitors::DECISION_CHECKS,
+    PrimarySecondaryMonitors::FAILOVER_CHECKS
+];
+
+type GroupMonitor = ByProtocol<LogMonitors, SlotMonitors, PrimarySecondaryMonitors>;
 
 /// The first key of each shard that has existed in the run. Two keys without such a key between
 /// them have always been in the same shard.
@@ -67,15 +81,15 @@ impl SpreadLevel {
     }
 }
 
-pub(super) struct ShardedMonitor<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> {
+pub(super) struct ShardedMonitor {
     /// The settings of `[sharded]`, without any `[[node_settings]]`.
     config: Arc<Config>,
     /// Translates between members and servers.
     layout: Arc<Layout>,
     /// Checks the log of the map group. It sees members as nodes.
-    map: M::Monitor,
+    map: LogMonitors,
     /// Checks the log of each data group, by its id.
-    groups: Vec<G::Monitor>,
+    groups: Vec<GroupMonitor>,
     /// The violations of a group name its servers instead of its members.
     map_names: GroupNames,
     /// Like `map_names`, for each entry of `groups`.
@@ -97,28 +111,28 @@ pub(super) struct ShardedMonitor<M: GroupProtocol<ShardMap>, G: GroupProtocol<Sh
     violations: Violations,
 }
 
-impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedMonitor<M, G> {
-    /// `all_checks` describes the checks of the groups.
-    pub(super) fn new(node: &NodeConfig, servers: Vec<Server>, all_checks: &[CheckSpec]) -> Self {
+impl ShardedMonitor {
+    pub(super) fn new(node: &NodeConfig, servers: Vec<Server>) -> Self {
         let NodeConfig {
             config,
             layout,
             initial_map,
         } = node.clone();
 
-        let map = M::create_monitor(&config.for_map_group());
+        let map = LogMonitors::new(config.count_map_replicas());
 
-        let groups: Vec<G::Monitor> = layout
+        let groups: Vec<GroupMonitor> = layout
             .list_data_groups()
-            .map(|_| G::create_monitor(&config))
+            .map(|_| create_group_monitor(&config))
             .collect();
 
         let mut checks = CHECKS.to_vec();
         if config.max_queue.is_none() {
             checks.retain(|check| check.name != QUEUE_LIMIT.name);
         }
-        for check in all_checks {
-            if map.names().contains(&check.name) || groups[0].names().contains(&check.name) {
+        let of_groups = with_any_protocol!(&groups[0], |own| own.names());
+        for check in GROUP_CHECKS {
+            if map.names().contains(&check.name) || of_groups.contains(&check.name) {
                 checks.push(*check);
             }
         }
@@ -227,6 +241,20 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedMonitor<M,
     }
 }
 
+fn create_group_monitor(config: &Config) -> GroupMonitor {
+    let replicas = config.replicas;
+    match config.group {
+        GroupKind::Raft => ByProtocol::Raft(LogMonitors::new(replicas)),
+        GroupKind::MultiPaxos => ByProtocol::MultiPaxos(SlotMonitors::new(replicas)),
+        GroupKind::PrimarySecondary => {
+            let min_in_sync = majority_size(replicas as usize) as u32;
+            let mode = AcknowledgementMode::InSync { min_in_sync };
+            let members = replicas * config.group.members_per_server();
+            ByProtocol::PrimarySecondary(PrimarySecondaryMonitors::new(members, replicas, mode))
+        }
+    }
+}
+
 #[inline]
 fn copy_violations<O>(
     monitor: &impl Monitor<O>,
@@ -245,15 +273,8 @@ fn copy_violations<O>(
     }
 }
 
-impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>
-    Monitor<Observation<M::Observation, G::Observation>> for ShardedMonitor<M, G>
-{
-    fn observe(
-        &mut self,
-        at: SimTime,
-        node: NodeId,
-        event: &Observation<M::Observation, G::Observation>,
-    ) {
+impl Monitor<Observation> for ShardedMonitor {
+    fn observe(&mut self, at: SimTime, node: NodeId, event: &Observation) {
         match event {
             Observation::Replica(id, Either::First(event)) => {
                 name_nodes_of_group(self.map_names.clone(), || {
@@ -264,8 +285,10 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>
             Observation::Replica(id, Either::Second(event)) => {
                 let monitor = &mut self.groups[id.group.0 as usize];
                 let names = self.group_names[id.group.0 as usize].clone();
-                name_nodes_of_group(names, || monitor.observe(at, NodeId(id.member), event));
-                copy_violations(monitor, id.group, &self.layout, &mut self.violations);
+                with_any_protocol!(monitor, event, |monitor, event| {
+                    name_nodes_of_group(names, || monitor.observe(at, NodeId(id.member), event));
+                    copy_violations(monitor, id.group, &self.layout, &mut self.violations);
+                });
             }
             Observation::Store(group, event) => {
                 let report = match *event {
@@ -305,8 +328,9 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>
                 continue;
             };
 
-            for nth in 0..G::MEMBERS_PER_SERVER {
-                monitor.on_crash(at, NodeId(first + nth * self.config.replicas));
+            for nth in 0..self.config.group.members_per_server() {
+                let member = NodeId(first + nth * self.config.replicas);
+                with_any_protocol!(monitor, |own| own.on_crash(at, member));
             }
         }
     }
@@ -315,14 +339,16 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>
         &self.violations
     }
 
-    fn summarize(&self, event: &Observation<M::Observation, G::Observation>) -> ObservationSummary {
+    fn summarize(&self, event: &Observation) -> ObservationSummary {
         match event {
             Observation::Replica(id, Either::First(event)) => {
                 self.map.summarize(event).in_group(id.group.0)
             }
-            Observation::Replica(id, Either::Second(event)) => self.groups[id.group.0 as usize]
-                .summarize(event)
-                .in_group(id.group.0),
+            Observation::Replica(id, Either::Second(event)) => {
+                let monitor = &self.groups[id.group.0 as usize];
+                let summary = with_any_protocol!(monitor, event, |own, event| own.summarize(event));
+                summary.in_group(id.group.0)
+            }
             Observation::Store(_, event @ StoreEvent::Wrote { key, .. }) => {
                 ObservationSummary::new(event).with_key(i64::from(*key))
             }
@@ -358,18 +384,20 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>
     }
 
     fn leader_terms(&self) -> u64 {
-        self.map.leader_terms() + self.groups.iter().map(Monitor::leader_terms).sum::<u64>()
+        let count = |group: &GroupMonitor| with_any_protocol!(group, |own| own.leader_terms());
+        self.map.leader_terms() + self.groups.iter().map(count).sum::<u64>()
     }
 
     fn leader_changes(&self) -> u64 {
-        self.map.leader_changes() + self.groups.iter().map(Monitor::leader_changes).sum::<u64>()
+        let count = |group: &GroupMonitor| with_any_protocol!(group, |own| own.leader_changes());
+        self.map.leader_changes() + self.groups.iter().map(count).sum::<u64>()
     }
 
     fn protocol_events(&self) -> ProtocolEvents {
         let mut sum = self.map.protocol_events();
 
         for monitor in &self.groups {
-            let counters = monitor.protocol_events().list_counters();
+            let counters = with_any_protocol!(monitor, |own| own.protocol_events()).list_counters();
             for (total, (_, count)) in sum.values_mut().into_iter().zip(counters) {
                 *total += count;
             }

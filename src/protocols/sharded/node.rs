@@ -5,14 +5,15 @@ use std::sync::Arc;
 
 use super::admin::Admin;
 use super::controller::Controller;
+use super::group::{AnyRecord, ByProtocol, PrimarySecondaryMember};
 use super::message::{Message, Observation, Origin, Request, Response, Timer};
 use super::router::{Router, RouterOutput};
 use super::server::Server;
 use super::shard_map::MapVersion;
-use super::{Config, GroupId, GroupProtocol, Layout, ReadMode, ReplicaId, ShardMap, ShardStore};
+use super::{Config, GroupId, Layout, ReadMode, ReplicaId};
 use crate::balancing::Balancer;
 use crate::base::{ClientId, DiskError, NodeId, SimTime, Ticket, pluralize};
-use crate::process::{AbstractState, Boot, BootKind, Context, Either, Process, Quorum, RequestId};
+use crate::process::{AbstractState, Boot, BootKind, Context, Process, Quorum, RequestId};
 
 #[derive(Clone, Debug)]
 pub(super) struct NodeConfig {
@@ -24,32 +25,31 @@ pub(super) struct NodeConfig {
     pub(super) initial_map: MapVersion,
 }
 
-/// `M` is the protocol of the map, and `G` is the protocol of the groups.
-pub(super) struct ShardedNode<M: Process, G: Process> {
+pub(super) struct ShardedNode {
     /// Every role needs the layout to name the electorates and the quorums.
     layout: Arc<Layout>,
     /// Within an incarnation, the only change is to [`Role::Stopped`].
-    role: Role<M, G>,
+    role: Role,
 }
 
-enum Role<M: Process, G: Process> {
+enum Role {
     FrontEnd(Box<Router>),
-    Server(Box<Server<M, G>>),
+    Server(Box<Server>),
     /// A server stops after a failed write until it restarts. A server with a lost or unreadable
     /// journal stays stopped, because its members could vote twice and the groups cannot replace
     /// them.
     Stopped,
 }
 
-impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Process for ShardedNode<M, G> {
+impl Process for ShardedNode {
     type Config = NodeConfig;
-    type Message = Message<Either<M::Message, G::Message>>;
-    type Record = Either<M::Record, G::Record>;
+    type Message = Message;
+    type Record = AnyRecord;
     type Request = Request;
     type Response = Response;
     type Admin = Admin;
-    type Observation = Observation<M::Observation, G::Observation>;
-    type Timer = Timer<Either<M::Timer, G::Timer>>;
+    type Observation = Observation;
+    type Timer = Timer;
 
     fn start(node: &NodeConfig, boot: Boot<Self::Record>, ctx: &mut Context<Self>) -> Self {
         let NodeConfig {
@@ -188,10 +188,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Process for Shard
             quorums.push(Quorum::majority("servers", servers));
         }
 
-        if G::HAS_OWN_QUORUMS {
-            Self::add_quorums_of_groups(available, layout, &mut quorums);
-        }
-
+        Self::add_quorums_of_groups(available, layout, &mut quorums);
         Some(quorums)
     }
 
@@ -215,8 +212,8 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Process for Shard
     }
 }
 
-impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedNode<M, G> {
-    pub(super) fn as_server(&self) -> Option<&Server<M, G>> {
+impl ShardedNode {
+    pub(super) fn as_server(&self) -> Option<&Server> {
         if let Role::Server(server) = &self.role {
             Some(server)
         } else {
@@ -224,22 +221,28 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedNode<M, G>
         }
     }
 
-    /// Adds the quorums that the protocol of each group declares, with servers in place of members.
+    /// Adds the quorums of primary/secondary groups, with servers in place of members. A majority
+    /// is not always enough for them, because the in-sync set can shrink to one replica.
     fn add_quorums_of_groups(
         available: &[(NodeId, &Self)],
         layout: &Layout,
         quorums: &mut Vec<Quorum>,
     ) {
-        let mut groups: BTreeMap<GroupId, Vec<(NodeId, &G)>> = BTreeMap::new();
+        let mut groups: BTreeMap<GroupId, Vec<(NodeId, &PrimarySecondaryMember)>> = BTreeMap::new();
         for server in available.iter().filter_map(|(_, node)| node.as_server()) {
             for (id, member) in server.list_members() {
+                // All groups have the same protocol.
+                let ByProtocol::PrimarySecondary(member) = member else {
+                    return;
+                };
+
                 let members = groups.entry(id.group).or_default();
                 members.push((NodeId(id.member), member));
             }
         }
 
         for (group, members) in groups {
-            for mut quorum in G::quorums(&members).unwrap_or_default() {
+            for mut quorum in PrimarySecondaryMember::quorums(&members).unwrap_or_default() {
                 for node in &mut quorum.members {
                     let member = node.0;
                     *node = layout.find_server(ReplicaId { group, member });

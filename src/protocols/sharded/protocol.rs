@@ -5,50 +5,66 @@ use std::sync::Arc;
 use super::admin::Admin;
 use super::client::{RoutedService, ShardedClient};
 use super::config::{self, Bug, GroupKind};
-use super::monitor::ShardedMonitor;
+use super::group::{MapMember, PaxosMember, PrimarySecondaryMember};
+use super::message;
+use super::monitor::{self, ShardedMonitor};
 use super::node::{NodeConfig, ShardedNode};
 use super::router::Router;
 use super::shard_map::MapVersion;
 use super::survivors::list_surviving_writes;
-use super::{Config, GroupProtocol, GroupProtocols, Layout, ReadMode, ShardStore};
+use super::{Config, Layout, ReadMode};
 use crate::balancing::Balancer;
 use crate::base::keys::{CheckSpec, KeyProblem, Settings};
 use crate::base::{NodeId, Seed, SimDuration, SimTime};
 use crate::check::ConsistencyPromise;
+use crate::concat_slices;
 use crate::faults::ToleratedFaults;
+use crate::monitor::CONVERGENCE;
 use crate::placement::PlacementMethod;
 use crate::placement::Server;
+use crate::protocols::message_kinds::merge_kinds;
+use crate::protocols::raft;
 use crate::protocols::setting_problems::{check_election_timeout, check_run_duration};
-use crate::run::{Outcome, Protocol, Simulation, Watcher};
+use crate::replication::GroupMember;
+use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
 use crate::scenario::{Effects, LINEARIZABLE, LINEARIZABLE_WRITES, Scenario, ValidationContext};
 use crate::workload::{Ask, ServiceClient};
 
 const TOLERATED_FAULTS: &[&str] = ToleratedFaults::tolerated_by_default().names();
 
-/// `checks` are the checks of the service, of the groups and of every run.
-pub(in crate::protocols) const fn define_protocol<P: GroupProtocols>(
-    checks: &'static [CheckSpec],
-) -> Protocol {
-    const DOC: &str = "A sharded key-value service: shards move, split and merge between \
-                       replicated groups, and a Raft group stores the map.";
+const DOC: &str = "A sharded key-value service: shards move, split and merge between \
+                   replicated groups, and a Raft group stores the map.";
 
-    // A late step can arrive during a later move, and a late write after its shard has moved.
-    const DELAYED_MESSAGES: &[&str] = &[
-        "Unfreeze", "Release", "Freeze", "Import", "Activate", "Write",
-    ];
+const CHECKS: &[CheckSpec] = concat_slices![
+    monitor::CHECKS,
+    monitor::GROUP_CHECKS,
+    &[CONVERGENCE],
+    run::CHECKS
+];
 
-    Protocol::new("sharded", DOC, run_service::<P>)
-        .with_section(config::SECTION)
-        .with_variations(config::VARIATIONS)
-        .with_bugs(config::BUGS)
-        .with_tolerated_faults(TOLERATED_FAULTS)
-        .with_validation(validate::<P>)
-        .with_admin_commands(Admin::COMMANDS)
-        .with_admin_validation(Admin::find_command_problem)
-        .with_consistency(list_consistency_levels)
-        .with_checks(checks)
-        .with_message_kinds(P::MESSAGE_KINDS, DELAYED_MESSAGES)
-}
+/// The kinds of primary/secondary replication include all those of Raft.
+const MESSAGE_KINDS: &[&str] = merge_kinds![
+    message::MESSAGE_KINDS,
+    PrimarySecondaryMember::GROUP_MESSAGE_KINDS,
+    PaxosMember::GROUP_MESSAGE_KINDS
+];
+
+/// A late step can arrive during a later move, and a late write after its shard has moved.
+const DELAYED_MESSAGES: &[&str] = &[
+    "Unfreeze", "Release", "Freeze", "Import", "Activate", "Write",
+];
+
+pub(in crate::protocols) const PROTOCOL: Protocol = Protocol::new("sharded", DOC, run_cluster)
+    .with_section(config::SECTION)
+    .with_variations(config::VARIATIONS)
+    .with_bugs(config::BUGS)
+    .with_tolerated_faults(TOLERATED_FAULTS)
+    .with_validation(validate)
+    .with_admin_commands(Admin::COMMANDS)
+    .with_admin_validation(Admin::find_command_problem)
+    .with_consistency(list_consistency_levels)
+    .with_checks(CHECKS)
+    .with_message_kinds(MESSAGE_KINDS, DELAYED_MESSAGES);
 
 fn list_consistency_levels(settings: &Settings) -> &'static [ConsistencyPromise] {
     match Config::from_settings(settings, 1, &[]).reads {
@@ -57,10 +73,7 @@ fn list_consistency_levels(settings: &Settings) -> &'static [ConsistencyPromise]
     }
 }
 
-fn validate<P: GroupProtocols>(
-    settings: &Settings,
-    around: &ValidationContext<'_>,
-) -> Vec<KeyProblem> {
+fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
     // Without a valid number of nodes, the validation assumes that there are enough servers.
     let known = Config::from_settings(settings, u32::MAX, &[]);
     let enough_nodes = known.front_ends + known.spare_servers + known.replicas;
@@ -76,7 +89,7 @@ fn validate<P: GroupProtocols>(
             let message = "no leader can be elected: every message between nodes is lost";
             problems.push(KeyProblem::new("loss", message));
         } else if problems.is_empty() {
-            problems.extend(check_timeouts(&config, around, P::VOTE_BYTES));
+            problems.extend(check_timeouts(&config, around));
         }
     }
 
@@ -97,12 +110,8 @@ fn validate<P: GroupProtocols>(
 }
 
 /// Checks that the network is fast enough for an election, and for a step of a move.
-fn check_timeouts(
-    config: &Config,
-    around: &ValidationContext<'_>,
-    vote_bytes: u64,
-) -> Option<KeyProblem> {
-    let trip = around.min_round_trip(vote_bytes)?;
+fn check_timeouts(config: &Config, around: &ValidationContext<'_>) -> Option<KeyProblem> {
+    let trip = around.min_round_trip(raft::VOTE_BYTES)?;
     let vote = (trip.total(), trip.find_key_with_longest_delay());
     let timeout = ("election_timeout_max", config.election_timeout_max);
 
@@ -229,29 +238,11 @@ fn declare_roles_of_keys(config: &Config, effects: &mut Effects<'_>) {
     effects.apply_at_start(["weight"]);
 }
 
-fn run_service<P: GroupProtocols>(
-    scenario: &Scenario,
-    seed: Seed,
-    watcher: &mut dyn Watcher,
-) -> Outcome {
-    match read_config(scenario, &scenario.protocol_settings).group {
-        GroupKind::Raft => run_cluster::<P, P::Raft>(scenario, seed, watcher),
-        GroupKind::MultiPaxos => run_cluster::<P, P::MultiPaxos>(scenario, seed, watcher),
-        GroupKind::PrimarySecondary => {
-            run_cluster::<P, P::PrimarySecondary>(scenario, seed, watcher)
-        }
-    }
-}
-
 fn read_config(scenario: &Scenario, settings: &Settings) -> Config {
     Config::from_settings(settings, scenario.nodes, &scenario.bugs)
 }
 
-fn run_cluster<P: GroupProtocols, G: GroupProtocol<ShardStore>>(
-    scenario: &Scenario,
-    seed: Seed,
-    watcher: &mut dyn Watcher,
-) -> Outcome {
+fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
     let config = Arc::new(read_config(scenario, &scenario.protocol_settings));
     assert_eq!(config.problems(), [], "a validated scenario");
 
@@ -264,11 +255,11 @@ fn run_cluster<P: GroupProtocols, G: GroupProtocol<ShardStore>>(
     };
 
     let recovery = scenario.find_longest_time(|settings| {
-        estimate_recovery_time::<P, G>(scenario, &read_config(scenario, settings))
+        estimate_recovery_time(scenario, &read_config(scenario, settings))
     });
     let min_replicas = config.replicas.min(config.count_map_replicas());
 
-    let monitor = ShardedMonitor::<P::Map, G>::new(&node, servers, P::CHECKS);
+    let monitor = ShardedMonitor::new(&node, servers);
     let starts = monitor.shard_starts.clone();
     let find_shard = move |key| {
         starts
@@ -279,7 +270,7 @@ fn run_cluster<P: GroupProtocols, G: GroupProtocol<ShardStore>>(
             .unwrap_or(0)
     };
 
-    Simulation::<ShardedNode<P::Map, G>, _, _>::new(node.clone())
+    Simulation::<ShardedNode, _, _>::new(node.clone())
         .with_node_settings(scenario, |own| NodeConfig {
             config: Arc::new(read_config(scenario, own)),
             ..node.clone()
@@ -294,17 +285,15 @@ fn run_cluster<P: GroupProtocols, G: GroupProtocol<ShardStore>>(
         .run(scenario, seed, watcher)
 }
 
-fn estimate_recovery_time<P: GroupProtocols, G: GroupProtocol<ShardStore>>(
-    scenario: &Scenario,
-    config: &Config,
-) -> SimDuration {
+fn estimate_recovery_time(scenario: &Scenario, config: &Config) -> SimDuration {
     let vote = scenario.estimate_vote_time(config.election_timeout_min - config.heartbeat_interval);
     let hop = scenario.network.tail_latency();
 
     // A frozen shard waits for a new controller, and then for the steps of a move or of its
     // rollback.
-    let elections = P::Map::estimate_recovery_time(config, hop, vote)
-        + G::estimate_recovery_time(config, hop, vote);
+    let group = config.group_settings();
+    let elections = MapMember::estimate_recovery_time(&group, hop, vote)
+        + config.group.estimate_recovery_time(&group, hop, vote);
     let move_steps = config.move_timeout + scenario.estimate_slow_round_trip() * 20;
 
     elections + move_steps

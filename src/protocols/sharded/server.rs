@@ -6,32 +6,36 @@ use std::sync::Arc;
 use super::admin::Admin;
 use super::config::{ACTIVATED, FROZEN};
 use super::controller::{Controller, ControllerOutput};
-use super::host::{AnyMessage, AnyRecord, AnyTimer, DataMember, MapMember, MemberHost, MemberSlot};
+use super::group::{
+    AnyRecord, DataConfig, DataContext, DataMember, DataTimer, MapMember, configure_data_members,
+    configure_raft, take_journal,
+};
+use super::host::{MemberHost, MemberSlot};
 use super::message::{GroupMessage, Message, Observation, Origin, Request, Response, Timer};
 use super::node::{NodeConfig, ShardedNode};
 use super::shard_map::MapCommand;
 use super::store::{SessionOperation, StoreAnswer, StoreCommand, StoreEvent};
-use super::{Bug, Config, GroupId, GroupProtocol, ReplicaId, ShardMap, ShardStore};
+use super::{Bug, Config, GroupId, ReplicaId, ShardMap, ShardStore};
 use crate::base::{JournalId, NodeId, Ticket};
 use crate::process::{Boot, BootKind, Context, Either, Process, RequestId};
-use crate::replication::{LogRequest, LogResponse};
+use crate::protocols::raft;
+use crate::replication::{GroupMember, LogRequest, LogResponse, StateMachine};
 
-type ServerContext<'a, M, G> = Context<'a, ShardedNode<M, G>>;
+type ServerContext<'a> = Context<'a, ShardedNode>;
 
-/// `M` is the protocol of the map, and `G` is the protocol of the data groups.
-pub(super) struct Server<M: Process, G: Process> {
+pub(super) struct Server {
     /// The settings of this node, which can differ from those of other servers.
     config: Arc<Config>,
     /// Connects each member to the network, the disk and the timers of this node.
-    host: MemberHost<M, G>,
+    host: MemberHost,
     /// The member of the map group, if the layout places one here. It uses journal 0.
-    map: Option<Member<M>>,
+    map: Option<Member<MapMember, ShardMap>>,
     /// The latest version of the map that the server has reported and shown to the controller.
     /// Between two handlers, it equals the version that `map` has applied. Without `map`, it is 0.
     map_version: u64,
     /// The members of data groups, sorted by id. The member at position `i` uses journal `i + 1`.
     /// The list depends only on the layout, so each member finds its journal after a restart.
-    members: Vec<Member<G>>,
+    members: Vec<Member<DataMember, ShardStore>>,
     /// Between two handlers, the controller exists exactly if `map` leads. It then has the term of
     /// `map`, and its outbox is empty.
     pub(super) controller: Option<Controller>,
@@ -40,9 +44,9 @@ pub(super) struct Server<M: Process, G: Process> {
     queue: VecDeque<QueuedRequest>,
 }
 
-struct Member<Q: Process> {
+struct Member<Q, S: StateMachine> {
     /// The id, the journal and the shared timers of the member.
-    slot: MemberSlot<Q>,
+    slot: MemberSlot<S::Answer>,
     /// Handlers of the process run only through [`MemberHost::run_member`].
     process: Q,
 }
@@ -58,12 +62,12 @@ struct QueuedRequest {
     operation: SessionOperation,
 }
 
-impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
+impl Server {
     /// Returns `None` if a member cannot recover from its journal.
     pub(super) fn start(
         node: &NodeConfig,
-        mut boot: Boot<AnyRecord<M, G>>,
-        ctx: &mut ServerContext<M, G>,
+        mut boot: Boot<AnyRecord>,
+        ctx: &mut ServerContext,
     ) -> Option<Self> {
         let NodeConfig { config, layout, .. } = node;
 
@@ -99,8 +103,8 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
     fn start_map_member(
         &mut self,
         node: &NodeConfig,
-        boot: &mut Boot<AnyRecord<M, G>>,
-        ctx: &mut ServerContext<M, G>,
+        boot: &mut Boot<AnyRecord>,
+        ctx: &mut ServerContext,
     ) {
         let NodeConfig { config, layout, .. } = node;
         let group = GroupId::MAP;
@@ -109,15 +113,13 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         };
 
         let mut slot = MemberSlot::new(ReplicaId { group, member }, JournalId(0));
-        let boot = take_journal(boot, slot.journal, |record| match record {
-            Either::First(own) => Some(own),
-            Either::Second(_) => None,
-        });
+        let boot = take_journal::<MapMember>(boot, slot.journal);
 
-        let map_config = M::create_config(&config.for_map_group());
+        let map_config = configure_raft(&config.for_map_group());
         let map = ShardMap::new(layout, config);
-        let start = |ctx: &mut Context<M>| M::start_member(&map_config, map, boot, ctx);
-        let process = self.host.run_member(&mut slot, MapMember, ctx, start);
+        let process = self.host.run_member(&mut slot, ctx, |ctx| {
+            MapMember::start_member(&map_config, map, boot, ctx)
+        });
 
         self.map = Some(Member { slot, process });
     }
@@ -125,18 +127,18 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
     fn start_data_members(
         &mut self,
         node: &NodeConfig,
-        boot: &mut Boot<AnyRecord<M, G>>,
-        ctx: &mut ServerContext<M, G>,
+        boot: &mut Boot<AnyRecord>,
+        ctx: &mut ServerContext,
     ) {
         let NodeConfig { config, layout, .. } = node;
-        let group_config = G::create_config(config);
+        let group_config = configure_data_members(config);
 
         for group in layout.list_data_groups() {
             let Some(first) = layout.find_member(group, ctx.id()) else {
                 continue;
             };
 
-            for nth in 0..G::MEMBERS_PER_SERVER {
+            for nth in 0..config.group.members_per_server() {
                 let member = first + nth * config.replicas;
                 self.start_data_member(ReplicaId { group, member }, &group_config, boot, ctx);
             }
@@ -146,16 +148,13 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
     fn start_data_member(
         &mut self,
         id: ReplicaId,
-        group_config: &G::Config,
-        boot: &mut Boot<AnyRecord<M, G>>,
-        ctx: &mut ServerContext<M, G>,
+        group_config: &DataConfig,
+        boot: &mut Boot<AnyRecord>,
+        ctx: &mut ServerContext,
     ) {
         let at = self.members.len();
-        let mut slot = MemberSlot::new(id, JournalId(at as u32 + 1));
-        let boot = take_journal(boot, slot.journal, |record| match record {
-            Either::First(_) => None,
-            Either::Second(own) => Some(own),
-        });
+        let journal = JournalId(at as u32 + 1);
+        let mut slot = MemberSlot::new(id, journal);
 
         let served = self
             .host
@@ -166,8 +165,9 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
             .map(|(range, _)| *range);
         let store = ShardStore::new(served, self.config.bugs, ctx.has_monitors());
 
-        let start = |ctx: &mut Context<G>| G::start_member(group_config, store, boot, ctx);
-        let process = self.host.run_member(&mut slot, DataMember, ctx, start);
+        let process = self.host.run_member(&mut slot, ctx, |ctx| {
+            DataMember::start(group_config, store, boot, journal, ctx)
+        });
         self.members.push(Member { slot, process });
 
         // The member has applied its committed entries again, and reports their events.
@@ -181,12 +181,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
             && self.map.iter().all(|member| member.process.takes_part())
     }
 
-    pub(super) fn on_message(
-        &mut self,
-        from: NodeId,
-        message: Message<AnyMessage<M, G>>,
-        ctx: &mut ServerContext<M, G>,
-    ) {
+    pub(super) fn on_message(&mut self, from: NodeId, message: Message, ctx: &mut ServerContext) {
         match message {
             Message::Group(message) => self.on_group_message(message, ctx),
             Message::Heartbeats(heartbeats) => {
@@ -221,8 +216,8 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
 
     fn on_group_message(
         &mut self,
-        GroupMessage { from, to, message }: GroupMessage<AnyMessage<M, G>>,
-        ctx: &mut ServerContext<M, G>,
+        GroupMessage { from, to, message }: GroupMessage,
+        ctx: &mut ServerContext,
     ) {
         let from = NodeId(from);
         match message {
@@ -237,15 +232,11 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         }
     }
 
-    pub(super) fn on_timer(&mut self, timer: Timer<AnyTimer<M, G>>, ctx: &mut ServerContext<M, G>) {
+    pub(super) fn on_timer(&mut self, timer: Timer, ctx: &mut ServerContext) {
         match timer {
-            Timer::Replica(_, Either::First(timer)) => {
-                self.run_map_member(ctx, |map, ctx| map.on_timer(timer, ctx));
-            }
+            Timer::Replica(_, Either::First(timer)) => self.on_map_timer(timer, ctx),
             Timer::Replica(id, Either::Second(timer)) => {
-                self.run_data_member(self.find_member(id), ctx, |group, ctx| {
-                    group.on_timer(timer, ctx);
-                });
+                self.on_data_timer(self.find_member(id), timer, ctx);
             }
             Timer::Heartbeats => self.send_shared_heartbeats(ctx),
             Timer::RequestDone => {
@@ -260,18 +251,32 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         }
     }
 
-    fn send_shared_heartbeats(&mut self, ctx: &mut ServerContext<M, G>) {
+    fn on_map_timer(&mut self, timer: raft::Timer, ctx: &mut ServerContext) {
+        self.run_map_member(ctx, |map, ctx| map.on_timer(timer, ctx));
+    }
+
+    fn on_data_timer(&mut self, at: usize, timer: DataTimer, ctx: &mut ServerContext) {
+        self.run_data_member(at, ctx, |group, ctx| group.on_timer(timer, ctx));
+    }
+
+    fn send_shared_heartbeats(&mut self, ctx: &mut ServerContext) {
         self.host.start_batches();
 
         if let Some(map) = &mut self.map {
             for timer in std::mem::take(&mut map.slot.heartbeat_timers) {
-                self.run_map_member(ctx, |map, ctx| map.on_timer(timer, ctx));
+                let Either::First(timer) = timer else {
+                    unreachable!("the member has set the timer");
+                };
+                self.on_map_timer(timer, ctx);
             }
         }
 
         for at in 0..self.members.len() {
             for timer in std::mem::take(&mut self.members[at].slot.heartbeat_timers) {
-                self.run_data_member(at, ctx, |group, ctx| group.on_timer(timer, ctx));
+                let Either::Second(timer) = timer else {
+                    unreachable!("the member has set the timer");
+                };
+                self.on_data_timer(at, timer, ctx);
             }
         }
 
@@ -284,7 +289,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         origin: Origin,
         id: RequestId,
         request: Request,
-        ctx: &mut ServerContext<M, G>,
+        ctx: &mut ServerContext,
     ) {
         match request {
             Request::Serve { replica, operation } => {
@@ -314,7 +319,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         }
     }
 
-    fn enqueue_request(&mut self, request: QueuedRequest, ctx: &mut ServerContext<M, G>) {
+    fn enqueue_request(&mut self, request: QueuedRequest, ctx: &mut ServerContext) {
         self.queue.push_back(request);
 
         if self.config.max_queue.is_some() {
@@ -326,14 +331,14 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         }
     }
 
-    fn start_work_on_request(&self, ctx: &mut ServerContext<M, G>) {
+    fn start_work_on_request(&self, ctx: &mut ServerContext) {
         if !self.queue.is_empty() {
             let work = self.config.request_time.sample(&mut ctx.random());
             ctx.set_timer(Timer::RequestDone, work);
         }
     }
 
-    fn serve_operation(&mut self, request: QueuedRequest, ctx: &mut ServerContext<M, G>) {
+    fn serve_operation(&mut self, request: QueuedRequest, ctx: &mut ServerContext) {
         let QueuedRequest {
             origin,
             id,
@@ -366,8 +371,8 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         &mut self,
         replica: ReplicaId,
         (origin, id): (Origin, RequestId),
-        request: G::Request,
-        ctx: &mut ServerContext<M, G>,
+        request: LogRequest<StoreCommand>,
+        ctx: &mut ServerContext,
     ) {
         let at = self.find_member(replica);
         self.run_data_member(at, ctx, |group, ctx| {
@@ -376,7 +381,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
     }
 
     /// Only the leader of the map executes commands.
-    pub(super) fn on_admin(&mut self, command: Admin, ctx: &mut ServerContext<M, G>) {
+    pub(super) fn on_admin(&mut self, command: Admin, ctx: &mut ServerContext) {
         let Some(proposal) = self.choose_map_command(command, ctx) else {
             ctx.observe(Observation::Ignored(command));
             ctx.refuse_command(match self.controller {
@@ -392,24 +397,19 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
     }
 
     /// Returns `None` if this server does not lead the map, or if the command is not possible now.
-    fn choose_map_command(
-        &mut self,
-        command: Admin,
-        ctx: &mut ServerContext<M, G>,
-    ) -> Option<MapCommand> {
+    fn choose_map_command(&self, command: Admin, ctx: &mut ServerContext) -> Option<MapCommand> {
         let is_controller = self.controller.is_some();
         if !is_controller {
             return None;
         }
 
-        let layout = self.host.layout.clone();
         let map = self.find_map()?;
-        let chosen = command.choose_arguments(map, &layout, &mut ctx.random())?;
+        let chosen = command.choose_arguments(map, &self.host.layout, &mut ctx.random())?;
 
         map.can_execute(chosen).then_some(chosen)
     }
 
-    pub(super) fn on_durable(&mut self, write: Ticket, ctx: &mut ServerContext<M, G>) {
+    pub(super) fn on_durable(&mut self, write: Ticket, ctx: &mut ServerContext) {
         let replica = self
             .host
             .finish_write(write)
@@ -419,12 +419,12 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
             self.run_map_member(ctx, |map, ctx| map.on_durable(write, Ok(()), ctx));
         } else {
             self.run_data_member(self.find_member(replica), ctx, |group, ctx| {
-                group.on_durable(write, Ok(()), ctx);
+                group.on_durable(write, ctx);
             });
         }
     }
 
-    pub(super) fn list_members(&self) -> impl Iterator<Item = (ReplicaId, &G)> {
+    pub(super) fn list_members(&self) -> impl Iterator<Item = (ReplicaId, &DataMember)> {
         self.members
             .iter()
             .map(|member| (member.slot.id, &member.process))
@@ -440,7 +440,9 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
 
     /// Returns the number of data groups that have a member on this server.
     pub(super) fn count_hosted_groups(&self) -> usize {
-        self.members.len() / G::MEMBERS_PER_SERVER as usize
+        self.members
+            .chunk_by(|one, next| one.slot.id.group == next.slot.id.group)
+            .count()
     }
 
     fn find_member(&self, id: ReplicaId) -> usize {
@@ -449,16 +451,16 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
             .expect("the layout names this server")
     }
 
-    fn find_map(&mut self) -> Option<&ShardMap> {
-        self.map.as_mut()?.process.state_machine().map(|map| &*map)
+    fn find_map(&self) -> Option<&ShardMap> {
+        Some(self.map.as_ref()?.process.machine())
     }
 
     /// The monitors must see the events of a command before any node sees its response.
     fn run_data_member(
         &mut self,
         at: usize,
-        ctx: &mut ServerContext<M, G>,
-        handler: impl FnOnce(&mut G, &mut Context<G>),
+        ctx: &mut ServerContext,
+        handler: impl FnOnce(&mut DataMember, &mut DataContext),
     ) {
         let Member { slot, process } = &mut self.members[at];
         if self.config.bugs.has_bug(Bug::FreezesOnlyLeader) {
@@ -468,8 +470,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
             }
         }
 
-        self.host
-            .run_member(slot, DataMember, ctx, |ctx| handler(process, ctx));
+        self.host.run_member(slot, ctx, |ctx| handler(process, ctx));
 
         let events = process
             .state_machine()
@@ -484,18 +485,14 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
     }
 
     #[inline(never)]
-    fn report_store_events(
-        group: GroupId,
-        events: &mut Vec<StoreEvent>,
-        ctx: &mut ServerContext<M, G>,
-    ) {
+    fn report_store_events(group: GroupId, events: &mut Vec<StoreEvent>, ctx: &mut ServerContext) {
         for event in events.drain(..) {
             ctx.observe(Observation::Store(group, event));
         }
     }
 
     #[inline(never)]
-    fn send_responses(slot: &mut MemberSlot<G>, ctx: &mut ServerContext<M, G>) {
+    fn send_responses(slot: &mut MemberSlot<StoreAnswer>, ctx: &mut ServerContext) {
         for (client, id, response) in slot.responses.drain(..) {
             let origin = Origin::decode(client);
             let response = match response {
@@ -524,20 +521,15 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
 
     fn run_map_member(
         &mut self,
-        ctx: &mut ServerContext<M, G>,
-        handler: impl FnOnce(&mut M, &mut Context<M>),
+        ctx: &mut ServerContext,
+        handler: impl FnOnce(&mut MapMember, &mut Context<MapMember>),
     ) {
         let Member { slot, process } = self.map.as_mut().expect("the layout names this server");
-        self.host
-            .run_member(slot, MapMember, ctx, |ctx| handler(process, ctx));
+        self.host.run_member(slot, ctx, |ctx| handler(process, ctx));
         self.update_controller(ctx);
     }
 
-    fn run_controller(
-        &mut self,
-        ctx: &mut ServerContext<M, G>,
-        handler: impl FnOnce(&mut Controller),
-    ) {
+    fn run_controller(&mut self, ctx: &mut ServerContext, handler: impl FnOnce(&mut Controller)) {
         if let Some(controller) = &mut self.controller {
             handler(controller);
         }
@@ -546,7 +538,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
     }
 
     /// Starts or stops the controller, shows it changes of the map, and executes its outputs.
-    fn update_controller(&mut self, ctx: &mut ServerContext<M, G>) {
+    fn update_controller(&mut self, ctx: &mut ServerContext) {
         let Some(member) = &mut self.map else {
             return;
         };
@@ -554,10 +546,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         // A proposal runs the member of the map again, so its term and its map may change.
         loop {
             let term = member.process.leads();
-            let map = member
-                .process
-                .state_machine()
-                .expect("each member of the map stores the map");
+            let map = member.process.machine();
 
             if let Some(controller) = &self.controller
                 && Some(controller.term) != term
@@ -591,9 +580,9 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
 
     fn execute_controller_output(
         output: ControllerOutput,
-        host: &mut MemberHost<M, G>,
-        map: &mut Member<M>,
-        ctx: &mut ServerContext<M, G>,
+        host: &mut MemberHost,
+        map: &mut Member<MapMember, ShardMap>,
+        ctx: &mut ServerContext,
     ) {
         let client = Origin::CONTROLLER;
 
@@ -612,7 +601,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
             }
             ControllerOutput::Propose(command) => {
                 let request = LogRequest::Propose(command);
-                host.run_member(&mut map.slot, MapMember, ctx, |ctx| {
+                host.run_member(&mut map.slot, ctx, |ctx| {
                     map.process.on_request(client, RequestId(0), request, ctx);
                 });
             }
@@ -626,11 +615,11 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
     }
 }
 
-fn send_response<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>(
+fn send_response(
     Origin { client, node }: Origin,
     id: RequestId,
     response: Response,
-    ctx: &mut ServerContext<M, G>,
+    ctx: &mut ServerContext,
 ) {
     match node {
         Some(node) => {
@@ -643,19 +632,4 @@ fn send_response<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>(
         }
         None => ctx.reply(client, id, response),
     }
-}
-
-/// Returns the records of `journal` as the default journal of a member.
-fn take_journal<R, Q>(
-    boot: &mut Boot<R>,
-    journal: JournalId,
-    unwrap: fn(R) -> Option<Q>,
-) -> Boot<Q> {
-    let records = boot
-        .take(journal)
-        .into_iter()
-        .filter_map(|record| record.map(unwrap).transpose());
-    let journals = vec![(JournalId::default(), records.collect())];
-
-    Boot::new(boot.kind, boot.incarnation, journals)
 }

@@ -15,7 +15,7 @@ use crate::replication::{LogResponse, StateMachine, payload_sizes};
 
 /// A later move has a higher id. The first id is 1.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-pub(in crate::protocols) struct MoveId(pub(super) u32);
+pub(super) struct MoveId(pub(super) u32);
 
 debug_as_number!(MoveId);
 
@@ -155,7 +155,7 @@ impl fmt::Debug for MapVersion {
 /// `key` selects the shard that contains the key. The map ignores a command that is not possible
 /// now.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub(in crate::protocols) enum MapCommand {
+pub(super) enum MapCommand {
     Move {
         key: u32,
         to: GroupId,
@@ -180,7 +180,7 @@ payload_sizes! { MapCommand: Move | Split | Merge | AddGroup | RemoveGroup | Com
 
 /// The state machine of the map group.
 #[derive(Clone, Default, Debug)]
-pub(in crate::protocols) struct ShardMap {
+pub(super) struct ShardMap {
     /// The result of all applied commands.
     pub(super) current: MapVersion,
     /// The groups that may receive shards, sorted. The last group cannot be removed. A removed

@@ -25,7 +25,7 @@ use crate::workload::{Answer, Operation};
 
 /// The state machine of a data group.
 #[derive(Clone, Default, Debug)]
-pub(in crate::protocols) struct ShardStore {
+pub(super) struct ShardStore {
     /// The latest step and the state of each key. Each entry describes the keys up to the next
     /// entry, which has a higher key. The first entry has the key 0, and the last entry is
     /// `Absent`. Without planted bugs, the stamp of a key never decreases.
@@ -85,7 +85,7 @@ pub(super) enum RangeState {
 
 /// The value and the client sessions of one key.
 #[derive(Clone, PartialEq, Eq, Hash, Default)]
-pub(in crate::protocols) struct Row {
+pub(super) struct Row {
     /// `None` until the first write. A row without a value has seen only failed compare-and-sets.
     value: Option<i64>,
     /// Counts the writes and compare-and-sets of the key, in all groups, including those that
@@ -107,7 +107,7 @@ pub(super) type Rows = Arc<[(u32, Row)]>;
 
 /// An operation of a client. The sequence numbers of a session increase.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub(in crate::protocols) struct SessionOperation {
+pub(super) struct SessionOperation {
     /// A row remembers the latest write of each session.
     pub(super) session: u32,
     /// A retry has the number of the first attempt.
@@ -122,7 +122,7 @@ impl SessionOperation {
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub(in crate::protocols) enum StoreCommand {
+pub(super) enum StoreCommand {
     Write(SessionOperation),
     /// Returns up to `max` rows that changed after the position `since`.
     Export {
@@ -161,7 +161,7 @@ pub(in crate::protocols) enum StoreCommand {
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub(in crate::protocols) enum StoreAnswer {
+pub(super) enum StoreAnswer {
     Done(Answer),
     /// The group does not serve the key.
     WrongGroup,

@@ -2,15 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use super::ShardStore;
+use super::group::DataMember;
 use super::layout::GroupId;
 use super::node::ShardedNode;
-use super::{GroupProtocol, ShardMap, ShardStore};
 use crate::process::{FinalState, Lineage};
 
-pub(super) fn list_surviving_writes<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>(
-    state: &FinalState<ShardedNode<M, G>>,
-) -> Vec<Lineage> {
-    let mut groups: BTreeMap<GroupId, Vec<&G>> = BTreeMap::new();
+pub(super) fn list_surviving_writes(state: &FinalState<ShardedNode>) -> Vec<Lineage> {
+    let mut groups: BTreeMap<GroupId, Vec<&DataMember>> = BTreeMap::new();
     for server in state.nodes().filter_map(ShardedNode::as_server) {
         for (id, member) in server.list_members() {
             groups.entry(id.group).or_default().push(member);
@@ -19,7 +18,7 @@ pub(super) fn list_surviving_writes<M: GroupProtocol<ShardMap>, G: GroupProtocol
 
     let stores: Vec<ShardStore> = groups
         .values()
-        .filter_map(|members| G::find_surviving_machine(members))
+        .filter_map(|members| DataMember::find_surviving_store(members))
         .collect();
 
     let find_survivor = |&key: &u32| {

@@ -10,6 +10,7 @@ use crate::concat_slices;
 use crate::protocols::extremes::ONE_TO_THREE;
 use crate::protocols::planted_bugs::planted_bugs;
 use crate::protocols::{moments, ms, setting_problems};
+use crate::replication::{GroupReads, GroupSettings};
 use crate::workload::TransactionConfig;
 
 const COORDINATOR: &str = "coordinator";
@@ -48,7 +49,7 @@ const MAX_NODES: u32 = 1_000;
 settings! {
     /// The settings of one node.
     #[derive(Clone, Copy, PartialEq, Debug)]
-    pub(in crate::protocols) struct Config {
+    pub(super) struct Config {
         /// Number of nodes in all coordinators.
         pub(super) coordinator_nodes: u32 => settings.count(COORDINATOR).unwrap_or(1) as u32;
         /// Number of nodes in all participants.
@@ -58,7 +59,7 @@ settings! {
         pub(super) group: GroupKind = "none";
         /// Number of nodes in each group. The default is 3, or 1 without groups. The value must be
         /// the same on all nodes.
-        pub(in crate::protocols) replicas: u32 = if group == GroupKind::None { 1 } else { 3 }, KeyKind::count(1..=21, "replicas");
+        pub(super) replicas: u32 = if group == GroupKind::None { 1 } else { 3 }, KeyKind::count(1..=21, "replicas");
         /// Outcome that a coordinator presumes for a transaction without a log record. With
         /// `basic`, both outcomes are forced to all logs and acknowledged. With `presumed-abort`,
         /// aborts are neither forced nor acknowledged. With `presumed-commit`, participants neither
@@ -102,13 +103,13 @@ settings! {
         pub(super) remembered_outcomes: u32 = 100, KeyKind::count(0..=100_000, "transactions");
         /// Number of log entries between two checkpoints of a server, or two snapshots of a member
         /// of a group.
-        pub(in crate::protocols) snapshot_after: u64 = 10000, KeyKind::count(1..=1_000_000_000_000, "entries");
+        pub(super) snapshot_after: u64 = 10000, KeyKind::count(1..=1_000_000_000_000, "entries");
         /// Interval at which the leader of a group sends heartbeats.
-        pub(in crate::protocols) heartbeat_interval: SimDuration = "50ms", KeyKind::TIMEOUT;
+        pub(super) heartbeat_interval: SimDuration = "50ms", KeyKind::TIMEOUT;
         /// Minimum time without a leader before a member of a group starts an election.
-        pub(in crate::protocols) election_timeout_min: SimDuration = "150ms", KeyKind::TIMEOUT;
+        pub(super) election_timeout_min: SimDuration = "150ms", KeyKind::TIMEOUT;
         /// Maximum time without a leader before a member of a group starts an election.
-        pub(in crate::protocols) election_timeout_max: SimDuration = "300ms", KeyKind::TIMEOUT;
+        pub(super) election_timeout_max: SimDuration = "300ms", KeyKind::TIMEOUT;
         /// The enabled planted bugs.
         pub(super) bugs: Bugs => Bugs::from_names(bugs);
     }
@@ -180,6 +181,17 @@ impl Config {
 
     pub(super) fn has_groups(&self) -> bool {
         self.group != GroupKind::None
+    }
+
+    pub(super) fn group_settings(&self) -> GroupSettings {
+        GroupSettings {
+            replicas: self.replicas,
+            election_timeout_min: self.election_timeout_min,
+            election_timeout_max: self.election_timeout_max,
+            heartbeat_interval: self.heartbeat_interval,
+            snapshot_after: self.snapshot_after,
+            reads: GroupReads::Leader,
+        }
     }
 
     pub(super) fn layout(&self) -> Layout {

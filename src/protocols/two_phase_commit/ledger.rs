@@ -95,7 +95,7 @@ payload_sizes! { Record:
 
 /// The records that become durable together.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub(in crate::protocols) struct Entry {
+pub(super) struct Entry {
     /// The term or ballot of the leader that has written the entry, or the incarnation of a single
     /// server.
     pub(super) term: u64,
@@ -121,7 +121,7 @@ pub(super) struct OpenTransaction {
 
 /// The state of a site that survives a restart or a failover.
 #[derive(Clone, Default)]
-pub(in crate::protocols) struct Ledger {
+pub(super) struct Ledger {
     /// The highest term that has written an entry. Entries of lower terms have no effect, so only
     /// the first logged decision counts.
     term: u64,

@@ -11,73 +11,40 @@ use super::message::Response;
 use super::node::{Node, NodeMessage, NodeRecord, NodeTimer, Observation};
 use super::server::MAX_PENDING_ENTRIES;
 use crate::base::keys::Moment;
-use crate::base::{ClientId, JournalId, NodeId, SimDuration, Ticket, name_nodes_of_role};
+use crate::base::{ClientId, JournalId, NodeId, Ticket, name_nodes_of_role};
 use crate::monitor::{LogEvent, SlotEvent};
 use crate::process::{
     Boot, Context, Either, OnCorruption, OutputWrapper, Payload, Process, RequestId,
     ResponseDestination,
 };
 use crate::protocols::moments;
+use crate::protocols::multi_paxos::{self, MultiPaxos};
+use crate::protocols::raft::{self, Raft};
 use crate::protocols::surviving_state::ReplicatedLog;
-use crate::replication::{LogRequest, LogResponse, StateMachine};
+use crate::replication::{GroupMember, LogRequest, LogResponse, StateMachine};
 use crate::workload::{TransactionId, TransactionReply};
 
-/// A protocol that replicates a [`Ledger`].
-pub(in crate::protocols) trait GroupLog:
-    Process<Request = LogRequest<Entry>, Response = LogResponse<()>>
-    + ReplicatedLog<Machine = Ledger>
-    + 'static
-{
-    /// `ledger` is the state before the first log entry.
-    fn start_member(
-        config: &Config,
-        ledger: Ledger,
-        boot: Boot<Self::Record>,
-        ctx: &mut Context<Self>,
-    ) -> Self;
+pub(super) type RaftLog = Raft<Ledger>;
+pub(super) type PaxosLog = MultiPaxos<Ledger>;
 
-    /// Returns the state after all entries that the member has applied.
-    fn ledger(&self) -> &Ledger;
-
-    /// `hop` is the maximum latency of a message, and `vote` is the maximum time for a vote.
-    fn estimate_election_time(config: &Config, hop: SimDuration, vote: SimDuration) -> SimDuration;
-}
-
-/// A protocol for each value of the key `group`.
-pub(in crate::protocols) trait GroupLogs: 'static {
-    type Raft: GroupLog<Observation = LogEvent>;
-    type MultiPaxos: GroupLog<Observation = SlotEvent>;
-
-    /// The kinds of message of two-phase commit and of all groups.
-    const MESSAGE_KINDS: &'static [&'static str];
-
-    /// The size of a vote request and its response.
-    const VOTE_BYTES: u64;
-}
-
-type RaftOf<L> = <L as GroupLogs>::Raft;
-type PaxosOf<L> = <L as GroupLogs>::MultiPaxos;
-pub(super) type GroupMessage<L> =
-    Either<<RaftOf<L> as Process>::Message, <PaxosOf<L> as Process>::Message>;
-pub(super) type GroupRecord<L> =
-    Either<<RaftOf<L> as Process>::Record, <PaxosOf<L> as Process>::Record>;
-pub(super) type GroupTimer<L> =
-    Either<<RaftOf<L> as Process>::Timer, <PaxosOf<L> as Process>::Timer>;
+pub(super) type GroupMessage = Either<raft::MessageOf<Ledger>, multi_paxos::MessageOf<Ledger>>;
+pub(super) type GroupRecord = Either<raft::RecordOf<Ledger>, multi_paxos::RecordOf<Ledger>>;
+pub(super) type GroupTimer = Either<raft::Timer, multi_paxos::Timer>;
 
 /// One enum for all kinds of log, so that the compiler generates the engine only once.
-pub(super) enum Log<L: GroupLogs> {
+pub(super) enum Log {
     Single(Box<Journal>),
-    Raft(Box<Member<L, L::Raft>>),
-    MultiPaxos(Box<Member<L, L::MultiPaxos>>),
+    Raft(Box<Member<RaftLog>>),
+    MultiPaxos(Box<Member<PaxosLog>>),
 }
 
-impl<L: GroupLogs> Log<L> {
+impl Log {
     /// Returns `None` if the journal of a single server has lost a durable record.
     pub(super) fn start(
         config: &Config,
         ledger: Ledger,
-        boot: Boot<NodeRecord<GroupRecord<L>>>,
-        ctx: &mut Context<Node<L>>,
+        boot: Boot<NodeRecord<GroupRecord>>,
+        ctx: &mut Context<Node>,
     ) -> Option<Self> {
         let layout = config.layout();
         let first_node = layout.find_first_node(layout.find_site(ctx.id())).0;
@@ -123,8 +90,8 @@ impl<L: GroupLogs> Log<L> {
     pub(super) fn ledger(&self) -> &Ledger {
         match self {
             Log::Single(journal) => &journal.ledger,
-            Log::Raft(member) => member.process.ledger(),
-            Log::MultiPaxos(member) => member.process.ledger(),
+            Log::Raft(member) => member.process.machine(),
+            Log::MultiPaxos(member) => member.process.machine(),
         }
     }
 
@@ -153,7 +120,7 @@ impl<L: GroupLogs> Log<L> {
         }
     }
 
-    pub(super) fn append(&mut self, entry: Entry, ctx: &mut Context<Node<L>>) {
+    pub(super) fn append(&mut self, entry: Entry, ctx: &mut Context<Node>) {
         assert_eq!(self.leads(), Some(entry.term), "only the leader appends");
 
         // Multi-Paxos keeps one waiting command for each lane.
@@ -171,7 +138,7 @@ impl<L: GroupLogs> Log<L> {
     }
 
     /// Lets a member that does not lead name the leader to a client, as for any other proposal.
-    pub(super) fn redirect(&mut self, id: TransactionId, epoch: Epoch, ctx: &mut Context<Node<L>>) {
+    pub(super) fn redirect(&mut self, id: TransactionId, epoch: Epoch, ctx: &mut Context<Node>) {
         assert_eq!(self.leads(), None, "a leader would append the proposal");
 
         match self {
@@ -184,8 +151,8 @@ impl<L: GroupLogs> Log<L> {
     pub(super) fn on_message(
         &mut self,
         from: NodeId,
-        message: InGroup<GroupMessage<L>>,
-        ctx: &mut Context<Node<L>>,
+        message: InGroup<GroupMessage>,
+        ctx: &mut Context<Node>,
     ) {
         let from = NodeId(from.0 - message.first_node);
         match (self, message.inner) {
@@ -199,7 +166,7 @@ impl<L: GroupLogs> Log<L> {
         }
     }
 
-    pub(super) fn on_timer(&mut self, timer: GroupTimer<L>, ctx: &mut Context<Node<L>>) {
+    pub(super) fn on_timer(&mut self, timer: GroupTimer, ctx: &mut Context<Node>) {
         match (self, timer) {
             (Log::Raft(member), Either::First(timer)) => {
                 member.run(ctx, |process, ctx| process.on_timer(timer, ctx));
@@ -211,7 +178,7 @@ impl<L: GroupLogs> Log<L> {
         }
     }
 
-    pub(super) fn on_durable(&mut self, write: Ticket, ctx: &mut Context<Node<L>>) {
+    pub(super) fn on_durable(&mut self, write: Ticket, ctx: &mut Context<Node>) {
         match self {
             Log::Single(journal) => journal.on_durable(write, ctx),
             Log::Raft(member) => member.on_durable(write, ctx),
@@ -232,8 +199,7 @@ impl<L: GroupLogs> Log<L> {
             }
         }
 
-        L::Raft::find_surviving_machine(&raft)
-            .or_else(|| L::MultiPaxos::find_surviving_machine(&paxos))
+        RaftLog::find_surviving_machine(&raft).or_else(|| PaxosLog::find_surviving_machine(&paxos))
     }
 }
 
@@ -280,13 +246,13 @@ impl Journal {
         })
     }
 
-    fn append<L: GroupLogs>(&mut self, entry: Entry, ctx: &mut Context<Node<L>>) {
+    fn append(&mut self, entry: Entry, ctx: &mut Context<Node>) {
         let write = ctx.write(NodeRecord::Entry(entry.clone()));
         self.pending.push_back((write, entry));
         self.length += 1;
     }
 
-    fn on_durable<L: GroupLogs>(&mut self, write: Ticket, ctx: &mut Context<Node<L>>) {
+    fn on_durable(&mut self, write: Ticket, ctx: &mut Context<Node>) {
         // The write of a checkpoint is not pending.
         let Some((_, entry)) = self.pending.front().filter(|(own, _)| *own == write) else {
             return;
@@ -324,34 +290,35 @@ impl<R: Payload> Payload for NodeRecord<R> {
 const OWN_SERVER: ClientId = ClientId(u32::MAX);
 
 /// A member of a group with the protocol `G`, which sees the members as the nodes `0..replicas`.
-pub(super) struct Member<L: GroupLogs, G: GroupLog> {
+pub(super) struct Member<G: GroupMember<Ledger>> {
     process: G,
-    scope: Scope<L, G>,
+    scope: Scope<G>,
 }
 
-impl<L: GroupLogs, G: GroupLog> Member<L, G> {
+impl<G: GroupMember<Ledger>> Member<G> {
     fn start(
         config: &Config,
         ledger: Ledger,
-        scope: Scope<L, G>,
+        scope: Scope<G>,
         boot: Boot<G::Record>,
-        ctx: &mut Context<Node<L>>,
+        ctx: &mut Context<Node>,
     ) -> Box<Self> {
-        let process = ctx.run_process(&scope, |ctx| G::start_member(config, ledger, boot, ctx));
+        let config = G::configure(&config.group_settings());
+        let process = ctx.run_process(&scope, |ctx| G::start_member(&config, ledger, boot, ctx));
         Box::new(Member { process, scope })
     }
 
-    fn run(&mut self, ctx: &mut Context<Node<L>>, handler: impl FnOnce(&mut G, &mut Context<G>)) {
+    fn run(&mut self, ctx: &mut Context<Node>, handler: impl FnOnce(&mut G, &mut Context<G>)) {
         ctx.run_process(&self.scope, |ctx| handler(&mut self.process, ctx));
     }
 
-    fn propose(&mut self, id: TransactionId, entry: Entry, ctx: &mut Context<Node<L>>) {
+    fn propose(&mut self, id: TransactionId, entry: Entry, ctx: &mut Context<Node>) {
         self.run(ctx, |process, ctx| {
             process.on_request(id.client, id.request, LogRequest::Propose(entry), ctx);
         });
     }
 
-    fn redirect(&mut self, id: TransactionId, epoch: Epoch, ctx: &mut Context<Node<L>>) {
+    fn redirect(&mut self, id: TransactionId, epoch: Epoch, ctx: &mut Context<Node>) {
         let rejected = Entry {
             term: 0,
             sequence: 0,
@@ -362,7 +329,7 @@ impl<L: GroupLogs, G: GroupLog> Member<L, G> {
         self.propose(id, rejected, ctx);
     }
 
-    fn on_durable(&mut self, write: Ticket, ctx: &mut Context<Node<L>>) {
+    fn on_durable(&mut self, write: Ticket, ctx: &mut Context<Node>) {
         self.run(ctx, |process, ctx| process.on_durable(write, Ok(()), ctx));
     }
 
@@ -374,30 +341,30 @@ impl<L: GroupLogs, G: GroupLog> Member<L, G> {
 type GroupObservation = Either<LogEvent, SlotEvent>;
 
 /// Translates the outputs of a member for its node.
-struct Scope<L: GroupLogs, G: GroupLog> {
+struct Scope<G: GroupMember<Ledger>> {
     /// The node of member 0.
     first_node: u32,
     /// The epoch in the latest request that the member has redirected.
     epoch_of_request: Epoch,
-    message: fn(G::Message) -> GroupMessage<L>,
-    record: fn(G::Record) -> GroupRecord<L>,
-    timer: fn(G::Timer) -> GroupTimer<L>,
+    message: fn(G::Message) -> GroupMessage,
+    record: fn(G::Record) -> GroupRecord,
+    timer: fn(G::Timer) -> GroupTimer,
     observation: fn(G::Observation) -> GroupObservation,
 }
 
-impl<L: GroupLogs, G: GroupLog> OutputWrapper<Node<L>, G> for Scope<L, G> {
-    fn wrap_message(&self, inner: G::Message) -> NodeMessage<InGroup<GroupMessage<L>>> {
+impl<G: GroupMember<Ledger>> OutputWrapper<Node, G> for Scope<G> {
+    fn wrap_message(&self, inner: G::Message) -> NodeMessage<InGroup<GroupMessage>> {
         NodeMessage::Group(InGroup {
             first_node: self.first_node,
             inner: (self.message)(inner),
         })
     }
 
-    fn wrap_record(&self, inner: G::Record) -> NodeRecord<GroupRecord<L>> {
+    fn wrap_record(&self, inner: G::Record) -> NodeRecord<GroupRecord> {
         NodeRecord::Group((self.record)(inner))
     }
 
-    fn wrap_timer(&self, inner: G::Timer) -> NodeTimer<GroupTimer<L>> {
+    fn wrap_timer(&self, inner: G::Timer) -> NodeTimer<GroupTimer> {
         Either::Second((self.timer)(inner))
     }
 
@@ -437,7 +404,7 @@ impl<L: GroupLogs, G: GroupLog> OutputWrapper<Node<L>, G> for Scope<L, G> {
         to: ClientId,
         _: RequestId,
         response: LogResponse<()>,
-    ) -> ResponseDestination<Node<L>> {
+    ) -> ResponseDestination<Node> {
         if to == OWN_SERVER {
             ResponseDestination::Discarded
         } else {

@@ -7,7 +7,7 @@ use crate::process::Payload;
 use crate::replication::payload_sizes;
 use crate::workload::{Step, StoredValue, Transaction, TransactionId, TransactionReply};
 
-pub(in crate::protocols) const MESSAGE_KINDS: &[&str] = &[
+pub(super) const MESSAGE_KINDS: &[&str] = &[
     "Execute",
     "Executed",
     "Refused",

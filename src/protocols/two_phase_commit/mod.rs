@@ -41,9 +41,5 @@ mod protocol;
 mod server;
 mod survivors;
 
-pub(super) use config::Config;
 pub use config::{BUGS, Bug, Bugs};
-pub(super) use ledger::Ledger;
-pub(super) use log::{GroupLog, GroupLogs};
-pub(super) use message::MESSAGE_KINDS;
-pub(super) use protocol::define_protocol;
+pub(super) use protocol::PROTOCOL;

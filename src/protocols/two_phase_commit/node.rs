@@ -9,7 +9,7 @@ use super::config::{Bug, Config};
 use super::coordinator::Coordinator;
 use super::ids::Site;
 use super::ledger::{Entry, Ledger};
-use super::log::{GroupLogs, GroupMessage, GroupRecord, GroupTimer, InGroup, Log};
+use super::log::{GroupMessage, GroupRecord, GroupTimer, InGroup, Log};
 use super::message::{Event, Message, Request, Response, Timer};
 use super::participant::Participant;
 use super::server::{Output, Server};
@@ -26,11 +26,11 @@ pub(super) struct NodeConfig {
     pub(super) initial_value: StoredValue,
 }
 
-pub(super) struct Node<L: GroupLogs> {
+pub(super) struct Node {
     config: Config,
     pub(super) site: Site,
     /// `None` after a failed write or a lost record, until the node restarts.
-    pub(super) log: Option<Log<L>>,
+    pub(super) log: Option<Log>,
     /// The latest term in which the node has begun to take over its site, or 0.
     claimed_term: u64,
     /// Exists only while the node leads in `claimed_term`.
@@ -68,15 +68,15 @@ pub(super) enum Observation {
     Group(InGroup<Either<LogEvent, SlotEvent>>),
 }
 
-impl<L: GroupLogs> Process for Node<L> {
+impl Process for Node {
     type Config = NodeConfig;
-    type Message = NodeMessage<InGroup<GroupMessage<L>>>;
-    type Record = NodeRecord<GroupRecord<L>>;
+    type Message = NodeMessage<InGroup<GroupMessage>>;
+    type Record = NodeRecord<GroupRecord>;
     type Request = Request;
     type Response = Response;
     type Admin = Infallible;
     type Observation = Observation;
-    type Timer = NodeTimer<GroupTimer<L>>;
+    type Timer = NodeTimer<GroupTimer>;
 
     fn start(node: &NodeConfig, boot: Boot<Self::Record>, ctx: &mut Context<Self>) -> Self {
         let config = node.config;
@@ -233,7 +233,7 @@ impl<L: GroupLogs> Process for Node<L> {
     }
 }
 
-impl<L: GroupLogs> Node<L> {
+impl Node {
     /// Follows a change of the leadership, appends the server's entries, and sends its outputs.
     fn advance(&mut self, ctx: &mut Context<Self>) {
         self.follow_leadership(ctx);

@@ -3,8 +3,8 @@
 use super::client::{CommitClient, CommitService};
 use super::config::{self, Bug, Config, DeadlockHandling, GroupKind, Isolation, Variant};
 use super::invariants;
-use super::log::{GroupLog, GroupLogs};
-use super::message::HEADER_BYTES;
+use super::log::{PaxosLog, RaftLog};
+use super::message::{self, HEADER_BYTES};
 use super::monitor::CommitMonitor;
 use super::node::{Node, NodeConfig};
 use super::survivors::list_surviving_writes;
@@ -15,7 +15,10 @@ use crate::check::transactions::IsolationLevel;
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
 use crate::monitor::{CONVERGENCE, LogMonitors, SlotMonitors};
+use crate::protocols::message_kinds::merge_kinds;
+use crate::protocols::raft;
 use crate::protocols::setting_problems::{check_election_timeout, check_run_duration};
+use crate::replication::GroupMember;
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
 use crate::scenario::{Effects, Scenario, ValidationContext};
 use crate::workload::{TransactionClient, TransactionConfig};
@@ -30,29 +33,34 @@ const CHECKS: &[CheckSpec] = concat_slices![
     run::CHECKS
 ];
 
-pub(in crate::protocols) const fn define_protocol<L: GroupLogs>() -> Protocol {
-    const DOC: &str = "Transactions across shards with two-phase commit, on single servers or on \
-                       Raft or Multi-Paxos groups.";
+const DOC: &str = "Transactions across shards with two-phase commit, on single servers or on \
+                   Raft or Multi-Paxos groups.";
 
-    // These can arrive after the outcome, or after a restart of the receiver.
-    const DELAYED_MESSAGES: &[&str] = &[
-        "Execute",
-        "VoteRequest",
-        "Inquire",
-        "AskPeer",
-        "Transaction",
-    ];
+const MESSAGE_KINDS: &[&str] = merge_kinds![
+    message::MESSAGE_KINDS,
+    RaftLog::GROUP_MESSAGE_KINDS,
+    PaxosLog::GROUP_MESSAGE_KINDS
+];
 
-    Protocol::new("two-phase-commit", DOC, run_cluster::<L>)
+/// These can arrive after the outcome, or after a restart of the receiver.
+const DELAYED_MESSAGES: &[&str] = &[
+    "Execute",
+    "VoteRequest",
+    "Inquire",
+    "AskPeer",
+    "Transaction",
+];
+
+pub(in crate::protocols) const PROTOCOL: Protocol =
+    Protocol::new("two-phase-commit", DOC, run_cluster)
         .with_section(config::SECTION)
         .with_variations(config::VARIATIONS)
         .with_bugs(config::BUGS)
         .with_tolerated_faults(TOLERATED_FAULTS)
-        .with_validation(validate::<L>)
+        .with_validation(validate)
         .with_consistency(list_isolation_levels)
         .with_checks(CHECKS)
-        .with_message_kinds(L::MESSAGE_KINDS, DELAYED_MESSAGES)
-}
+        .with_message_kinds(MESSAGE_KINDS, DELAYED_MESSAGES);
 
 fn list_isolation_levels(settings: &Settings) -> &'static [ConsistencyPromise] {
     let level = match Config::from_settings(settings, 1, &[]).isolation {
@@ -63,7 +71,7 @@ fn list_isolation_levels(settings: &Settings) -> &'static [ConsistencyPromise] {
     ConsistencyPromise::isolation(level)
 }
 
-fn validate<L: GroupLogs>(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
+fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
     // Without a valid number of nodes, the validation assumes one participant.
     let known = Config::from_settings(settings, 0, &[]);
     let nodes = around
@@ -84,7 +92,7 @@ fn validate<L: GroupLogs>(settings: &Settings, around: &ValidationContext<'_>) -
     let mut recovery_time = estimate_time_to_release_locks(&config);
     if config.has_groups() {
         if problems.is_empty() && config.replicas > 1 {
-            problems.extend(check_elections(&config, around, L::VOTE_BYTES));
+            problems.extend(check_elections(&config, around));
         }
 
         let timeout = ("election_timeout_min", config.election_timeout_min);
@@ -125,12 +133,8 @@ fn check_transaction_timeout(
     Some(problem.conflicting_with(trip.find_key_with_longest_delay()))
 }
 
-fn check_elections(
-    config: &Config,
-    around: &ValidationContext<'_>,
-    vote_bytes: u64,
-) -> Option<KeyProblem> {
-    let trip = around.min_round_trip(vote_bytes)?;
+fn check_elections(config: &Config, around: &ValidationContext<'_>) -> Option<KeyProblem> {
+    let trip = around.min_round_trip(raft::VOTE_BYTES)?;
     let vote = (trip.total(), trip.find_key_with_longest_delay());
     let timeout = ("election_timeout_max", config.election_timeout_max);
 
@@ -238,11 +242,7 @@ fn read_config(scenario: &Scenario, settings: &Settings) -> Config {
     Config::from_settings(settings, scenario.nodes, &scenario.bugs)
 }
 
-fn run_cluster<L: GroupLogs>(
-    scenario: &Scenario,
-    seed: Seed,
-    watcher: &mut dyn Watcher,
-) -> Outcome {
+fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
     let config = read_config(scenario, &scenario.protocol_settings);
     assert_eq!(config.problems(), [], "a validated scenario");
 
@@ -260,10 +260,10 @@ fn run_cluster<L: GroupLogs>(
         .map(|(index, client)| CommitClient::new(index, client, layout));
 
     let recovery = scenario.find_longest_time(|settings| {
-        estimate_recovery_time::<L>(scenario, &read_config(scenario, settings))
+        estimate_recovery_time(scenario, &read_config(scenario, settings))
     });
 
-    Simulation::<Node<L>, _, _>::new(configure_node(&scenario.protocol_settings))
+    Simulation::<Node, _, _>::new(configure_node(&scenario.protocol_settings))
         .with_node_settings(scenario, configure_node)
         .with_clients(clients.collect())
         .with_monitor(CommitMonitor::new(&config))
@@ -279,17 +279,16 @@ fn estimate_time_to_release_locks(config: &Config) -> SimDuration {
     config.transaction_timeout * 2 + config.decision_timeout + config.retry_interval
 }
 
-fn estimate_recovery_time<L: GroupLogs>(scenario: &Scenario, config: &Config) -> SimDuration {
+fn estimate_recovery_time(scenario: &Scenario, config: &Config) -> SimDuration {
     let hop = scenario.network.tail_latency();
     let estimate_vote =
         || scenario.estimate_vote_time(config.election_timeout_min - config.heartbeat_interval);
 
+    let group = config.group_settings();
     let elections = match config.group {
         GroupKind::None => SimDuration::ZERO,
-        GroupKind::Raft => L::Raft::estimate_election_time(config, hop, estimate_vote()),
-        GroupKind::MultiPaxos => {
-            L::MultiPaxos::estimate_election_time(config, hop, estimate_vote())
-        }
+        GroupKind::Raft => RaftLog::estimate_recovery_time(&group, hop, estimate_vote()),
+        GroupKind::MultiPaxos => PaxosLog::estimate_recovery_time(&group, hop, estimate_vote()),
     };
 
     // A transaction may wait for one transaction of each other client, which takes a round trip

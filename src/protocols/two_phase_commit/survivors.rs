@@ -5,18 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::config::Variant;
 use super::ids::{Decision, Site, TxnId};
 use super::ledger::Ledger;
-use super::log::{GroupLogs, Log};
+use super::log::Log;
 use super::node::Node;
 use crate::process::{FinalState, Lineage};
 use crate::workload::StoredValue;
 
 /// The writes of a prepared branch survive if its coordinator would answer an inquiry with a
 /// commit.
-pub(super) fn list_surviving_writes<L: GroupLogs>(
-    state: &FinalState<Node<L>>,
-    variant: Variant,
-) -> Vec<Lineage> {
-    let mut logs: BTreeMap<Site, Vec<&Log<L>>> = BTreeMap::new();
+pub(super) fn list_surviving_writes(state: &FinalState<Node>, variant: Variant) -> Vec<Lineage> {
+    let mut logs: BTreeMap<Site, Vec<&Log>> = BTreeMap::new();
     for node in state.nodes() {
         logs.entry(node.site).or_default().extend(&node.log);
     }
