@@ -36,13 +36,9 @@ mod surviving_state;
 pub mod two_phase_commit;
 #[cfg(feature = "zookeeper")]
 pub mod zookeeper;
-#[cfg(feature = "zookeeper-failover")]
-mod zookeeper_coordinator;
 
 use crate::base::keys::VariedValue;
-use crate::concat_slices;
-use crate::monitor::CONVERGENCE;
-use crate::run::{self, Protocol};
+use crate::run::Protocol;
 
 /// The built-in protocols that the Cargo features of this build enable. The docs and the command
 /// line list the protocols in this order.
@@ -68,12 +64,7 @@ pub const PROTOCOLS: &[Protocol] = &[
     #[cfg(feature = "zookeeper")]
     zookeeper::PROTOCOL,
     #[cfg(feature = "zookeeper-failover")]
-    primary_secondary::coordinated::define_protocol::<zookeeper::ZooKeeper>(concat_slices![
-        crate::monitor::PrimarySecondaryMonitors::CHECKS_WITHOUT_SUPERVISORS,
-        zookeeper::ZooKeeperMonitor::OWN_CHECKS,
-        &[CONVERGENCE],
-        run::CHECKS
-    ]),
+    primary_secondary::coordinated::PROTOCOL,
     #[cfg(feature = "program")]
     program::PROTOCOL,
 ];

@@ -13,23 +13,24 @@
 //! With fencing, none of this depends on clocks, or on the time at which the old primary stops.
 
 use super::config::{Bug, ClusterConfig, DemotionEvent, FailoverConfig};
+use super::lock_client::{Lock, LockChange, LockClient, SessionState, View, Write};
 use super::node::{ClientHost, Ctx, ReplicaScope, Timer};
-use super::{Coordinator, CoordinatorClient, Lock, LockChange, SessionState, View, Write};
 use crate::base::NodeId;
 use crate::monitor;
-use crate::process::{Boot, Context, Process};
+use crate::process::{Boot, Context, Process, Segment};
 use crate::protocols::moments;
 use crate::protocols::primary_secondary::replica::Appointment;
 use crate::protocols::primary_secondary::{
     Assignment, Epoch, Message, RecordOf, Replica, ReplicaStatus, ReplicationMode,
 };
+use crate::protocols::zookeeper::Response;
 use crate::replication::{KvMachine, StateMachine};
 
 #[derive(Clone, Debug)]
-pub(super) struct Agent<C: Coordinator> {
+pub(super) struct Agent {
     config: FailoverConfig,
     pub(super) replica: Replica,
-    client: C::Client,
+    client: LockClient,
     /// The latest epoch that the agent has granted to the replica in this incarnation. It grants an
     /// epoch only once, so late responses never count after a demotion.
     last_granted: Epoch,
@@ -41,11 +42,11 @@ pub(super) struct Agent<C: Coordinator> {
     inquiry: Option<Epoch>,
 }
 
-impl<C: Coordinator> Agent<C> {
+impl Agent {
     pub(super) fn start(
-        config: &ClusterConfig<C>,
+        config: &ClusterConfig,
         boot: Boot<RecordOf<KvMachine>>,
-        ctx: &mut Ctx<C>,
+        ctx: &mut Ctx,
     ) -> Self {
         let replication = &config.replication;
         let incarnation = boot.incarnation;
@@ -65,7 +66,7 @@ impl<C: Coordinator> Agent<C> {
         Agent {
             config: config.failover,
             replica,
-            client: C::Client::start(&config.service, incarnation, &mut host),
+            client: LockClient::start(&config.service, incarnation, &mut host),
             last_granted: Epoch(0),
             is_demoting: false,
             statuses: vec![None; replication.replicas as usize],
@@ -73,7 +74,7 @@ impl<C: Coordinator> Agent<C> {
         }
     }
 
-    pub(super) fn on_message(&mut self, from: NodeId, message: Message, ctx: &mut Ctx<C>) {
+    pub(super) fn on_message(&mut self, from: NodeId, message: Message, ctx: &mut Ctx) {
         match message {
             Message::SoFar { status, .. } => {
                 let known = &mut self.statuses[from.index()];
@@ -89,19 +90,24 @@ impl<C: Coordinator> Agent<C> {
         }
     }
 
-    pub(super) fn on_response(&mut self, server: NodeId, response: C::Response, ctx: &mut Ctx<C>) {
+    pub(super) fn on_response(
+        &mut self,
+        server: NodeId,
+        response: Segment<Response>,
+        ctx: &mut Ctx,
+    ) {
         self.run_client(ctx, |client, host| {
             client.on_response(server, response, host);
         });
         self.act_on_session(ctx);
     }
 
-    pub(super) fn on_timer(&mut self, timer: Timer<C::Timer>, ctx: &mut Ctx<C>) {
+    pub(super) fn on_timer(&mut self, timer: Timer, ctx: &mut Ctx) {
         match timer {
             Timer::Replica(timer) => {
                 return self.run_replica(ctx, |replica, ctx| replica.on_timer(timer, ctx));
             }
-            Timer::Session => self.run_client(ctx, C::Client::on_timer),
+            Timer::Session => self.run_client(ctx, LockClient::on_timer),
             Timer::Demotion => {
                 self.is_demoting = false;
                 ctx.run_process(&ReplicaScope, |ctx| self.replica.demote(ctx));
@@ -115,7 +121,7 @@ impl<C: Coordinator> Agent<C> {
 
     pub(super) fn run_replica(
         &mut self,
-        ctx: &mut Ctx<C>,
+        ctx: &mut Ctx,
         handler: impl FnOnce(&mut Replica, &mut Context<Replica>),
     ) {
         ctx.run_process(&ReplicaScope, |ctx| handler(&mut self.replica, ctx));
@@ -145,8 +151,8 @@ impl<C: Coordinator> Agent<C> {
     /// The agent of a stopped replica exits, so its session expires.
     fn run_client(
         &mut self,
-        ctx: &mut Ctx<C>,
-        handler: impl FnOnce(&mut C::Client, &mut ClientHost<C>),
+        ctx: &mut Ctx,
+        handler: impl FnOnce(&mut LockClient, &mut ClientHost),
     ) {
         if self.replica.takes_part() {
             let mut host = ClientHost::new(self.config.replicas, ctx);
@@ -155,7 +161,7 @@ impl<C: Coordinator> Agent<C> {
     }
 
     /// Runs after each event. It depends only on the current state, so it needs no retries.
-    fn act_on_session(&mut self, ctx: &mut Ctx<C>) {
+    fn act_on_session(&mut self, ctx: &mut Ctx) {
         if !self.replica.takes_part() {
             return;
         }
@@ -197,7 +203,7 @@ impl<C: Coordinator> Agent<C> {
         }
     }
 
-    fn schedule_demotion(&mut self, state: SessionState, ctx: &mut Ctx<C>) {
+    fn schedule_demotion(&mut self, state: SessionState, ctx: &mut Ctx) {
         let must_demote = match state {
             _ if self.replica.leads().is_none() => false,
             SessionState::Closed => true,
@@ -230,7 +236,7 @@ impl<C: Coordinator> Agent<C> {
     fn plan_takeover(
         &mut self,
         current: Assignment,
-        ctx: &mut Ctx<C>,
+        ctx: &mut Ctx,
     ) -> Option<(Assignment, LockChange)> {
         if !self.replica.has_all_data {
             return None;
@@ -276,7 +282,7 @@ impl<C: Coordinator> Agent<C> {
         1 + others >= self.replica.config.min_replicas_for_failover() as usize
     }
 
-    fn ask_for_statuses(&mut self, current: Assignment, ctx: &mut Ctx<C>) {
+    fn ask_for_statuses(&mut self, current: Assignment, ctx: &mut Ctx) {
         if self.inquiry == Some(current.epoch) {
             return;
         }

@@ -1,15 +1,16 @@
 //! The scenario keys of failover by coordination, and its planted bugs.
 
-use super::Coordinator;
 use crate::base::SimDuration;
-use crate::base::keys::VariedValue::{Count, With, Word};
+use crate::base::keys::VariedValue::{self, Count, With, Word};
 use crate::base::keys::{
-    Key, KeyKind, KeyProblem, Settings, Variation, are_equal, choices, settings,
+    Key, KeyKind, KeyProblem, Section, Settings, Variation, are_equal, choices, settings,
 };
 use crate::concat_slices;
-use crate::protocols::ms;
+use crate::faults::ToleratedFaults;
+use crate::protocols::extremes::{NONE_OR_ONE, ONE_TO_THREE};
 use crate::protocols::planted_bugs::planted_bugs;
 use crate::protocols::primary_secondary::{Assignment, Config, ReplicationMode};
+use crate::protocols::{moments, ms, zookeeper};
 
 settings! {
     /// The settings of the agents.
@@ -69,17 +70,47 @@ pub(super) const REPLICATION_KEYS: [&str; 15] = [
     "snapshot_chunk",
 ];
 
-/// The keys of the agents and of the replicas.
-pub(in crate::protocols) const KEYS: &[Key] = concat_slices![
-    FailoverConfig::KEYS,
-    &select_keys(Config::KEYS, REPLICATION_KEYS)
+/// The keys that the cluster takes from ZooKeeper. The key `reads` belongs to the replicas.
+const TIMER_KEYS: [&str; 8] = [
+    "session_timeout",
+    "reconnect_pause",
+    "resend_after",
+    "tick_time",
+    "init_limit",
+    "sync_limit",
+    "finalize_wait",
+    "max_notification_interval",
 ];
 
+/// The keys that only servers read.
+pub(super) const SERVER_KEYS: &[&str] = &[
+    "init_limit",
+    "sync_limit",
+    "finalize_wait",
+    "max_notification_interval",
+];
+
+/// The keys that only the clients of the agents read.
+pub(super) const CLIENT_KEYS: &[&str] = &["session_timeout", "reconnect_pause"];
+
+pub(super) const SECTION: Section = Section {
+    name: "zookeeper-failover",
+    doc: "Settings of primary/secondary replication that fails over with ZooKeeper.",
+    keys: concat_slices![
+        FailoverConfig::KEYS,
+        &select_keys(Config::KEYS, REPLICATION_KEYS),
+        &select_keys(zookeeper::Config::KEYS, TIMER_KEYS),
+        &[Key::moments(moments::ZOOKEEPER_FAILOVER)],
+    ],
+};
+
+/// A server that has lost its disk can make the ensemble forget an epoch.
+pub(super) const TOLERATED_FAULTS: &[&str] = ToleratedFaults::tolerated_by_default()
+    .without_fault("replace")
+    .names();
+
 /// Returns the keys with these names. The compilation fails if a name is unknown.
-pub(in crate::protocols) const fn select_keys<const N: usize>(
-    keys: &[Key],
-    names: [&str; N],
-) -> [Key; N] {
+const fn select_keys<const N: usize>(keys: &[Key], names: [&str; N]) -> [Key; N] {
     let mut selected = [keys[0]; N];
     let mut place = 0;
     while place < N {
@@ -97,14 +128,14 @@ pub(in crate::protocols) const fn select_keys<const N: usize>(
 
 /// The settings of a node of any role.
 #[derive(Clone, Debug)]
-pub(in crate::protocols) struct ClusterConfig<C: Coordinator> {
+pub(super) struct ClusterConfig {
     pub(super) failover: FailoverConfig,
     /// Its supervisors are the servers of the service.
     pub(super) replication: Config,
-    pub(super) service: C::Config,
+    pub(super) service: zookeeper::Config,
 }
 
-impl<C: Coordinator> ClusterConfig<C> {
+impl ClusterConfig {
     pub(super) fn from_settings(settings: &Settings, bugs: &[String]) -> Self {
         let failover = FailoverConfig::from_settings(settings, bugs);
         let defaults = Config::from_settings(&settings.select_values(&REPLICATION_KEYS), 0, &[]);
@@ -116,10 +147,11 @@ impl<C: Coordinator> ClusterConfig<C> {
             ..defaults
         };
 
+        let timers = settings.select_values(&TIMER_KEYS);
         ClusterConfig {
             failover,
             replication,
-            service: C::read_config(settings, failover.servers),
+            service: zookeeper::Config::from_settings(&timers, failover.servers, &[]),
         }
     }
 
@@ -138,12 +170,30 @@ impl<C: Coordinator> ClusterConfig<C> {
             }
         }
 
-        problems.extend(C::list_problems(&self.service));
+        for mut problem in self.service.problems() {
+            if problem.key == "nodes" {
+                problem.key = "servers";
+            }
+            problems.push(problem);
+        }
+
         problems
     }
 
     pub(super) fn can_lose_writes(&self) -> bool {
         !self.failover.fencing || self.replication.can_lose_writes()
+    }
+
+    /// The usual time from the last fault until the lock of a failed primary is free.
+    pub(super) fn usual_release_time(&self) -> SimDuration {
+        self.service.usual_recovery_time() + self.service.tick_time
+    }
+
+    /// The longest such time: a new leader of the ensemble gives the session of a failed primary a
+    /// full timeout. `round_trip` includes the syncs of a disk.
+    pub(super) fn max_release_time(&self, round_trip: SimDuration) -> SimDuration {
+        let service = &self.service;
+        service.max_recovery_time(round_trip) + service.session_timeout + service.tick_time * 2
     }
 
     /// The time from a free lock until the next primary commits, if some replicas have failed.
@@ -162,7 +212,7 @@ impl<C: Coordinator> ClusterConfig<C> {
 }
 
 /// Swarm testing selects only settings that lose no writes.
-pub(in crate::protocols) const REPLICA_VARIATIONS: &[Variation] = &[
+pub(super) const VARIATIONS: &[Variation] = &[
     Variation::new(
         "form",
         &[
@@ -183,6 +233,38 @@ pub(in crate::protocols) const REPLICA_VARIATIONS: &[Variation] = &[
     Variation::new("snapshot_after", &[Count(20), Count(100)]),
     Variation::new("log_keep", &[Count(0), Count(10)]),
     Variation::new("snapshot_chunk", &[Count(100), Count(2_000)]),
+    // With the default timers, a run often ends before a session expires.
+    Variation {
+        requiring_faults: TOLERATED_FAULTS,
+        ..Variation::new("tick_time", SHORT_TIMERS)
+    },
+    Variation::new("snapshot_after", ONE_TO_THREE),
+    Variation::new("log_keep", NONE_OR_ONE),
+];
+
+const SHORT_TIMERS: &[VariedValue] = &[
+    With(
+        &ms(50),
+        &[
+            ("session_timeout", ms(300)),
+            ("finalize_wait", ms(20)),
+            ("max_notification_interval", ms(160)),
+            ("reconnect_pause", ms(30)),
+            ("resend_after", ms(40)),
+        ],
+    ),
+    With(
+        &ms(100),
+        &[
+            ("init_limit", Count(5)),
+            ("sync_limit", Count(2)),
+            ("session_timeout", ms(600)),
+            ("finalize_wait", ms(10)),
+            ("max_notification_interval", ms(80)),
+            ("reconnect_pause", ms(100)),
+            ("resend_after", ms(40)),
+        ],
+    ),
 ];
 
 planted_bugs! {

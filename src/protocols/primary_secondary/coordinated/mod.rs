@@ -1,4 +1,4 @@
-//! Failover by coordination: a service such as ZooKeeper replaces the supervisors.
+//! The protocol `zookeeper-failover`: the coordination service ZooKeeper replaces the supervisors.
 //!
 //! The service stores two things, and knows nothing of their meaning:
 //!
@@ -13,19 +13,14 @@
 //! | file | content |
 //! |---|---|
 //! | `agent` | when a replica takes over, and when it steps down |
-//! | `service` | what the agent and the cluster need from the coordination service |
+//! | `lock_client` | how an agent reads and writes the lock and the assignment |
 //! | `node` | a node is a replica with its agent, or a server of the service |
 
 mod agent;
 mod config;
+mod lock_client;
 mod node;
 mod protocol;
-mod service;
 
 pub use config::{BUGS, Bug, Bugs};
-pub(in crate::protocols) use config::{KEYS, REPLICA_VARIATIONS, select_keys};
-pub(in crate::protocols) use node::{ClientHost, MESSAGE_KINDS};
-pub(in crate::protocols) use protocol::define_protocol;
-pub(in crate::protocols) use service::{
-    Coordinator, CoordinatorClient, Lock, LockChange, SessionState, View, Write,
-};
+pub(in crate::protocols) use protocol::PROTOCOL;

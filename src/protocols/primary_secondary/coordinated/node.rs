@@ -1,25 +1,26 @@
-//! Each node is a replica with its agent, or a server of the coordination service.
+//! Each node is a replica with its agent, or a ZooKeeper server.
 
 use std::convert::Infallible;
 
-use super::Coordinator;
 use super::agent::Agent;
 use super::config::ClusterConfig;
+use super::lock_client::find_stored_assignment;
 use crate::base::{ClientId, DiskError, NodeId, SimDuration, SimTime, Ticket};
 use crate::history::Value;
 use crate::monitor::PrimarySecondaryEvent;
 use crate::process::{
     AbstractState, Boot, Call, Context, Either, OutputWrapper, Process, Quorum, RequestId,
-    ResponseDestination, describe_in_cluster,
+    ResponseDestination, Segment, describe_in_cluster,
 };
 use crate::protocols::primary_secondary::{
     self, Assignment, Config, Message, RecordOf, Replica, ReplicationMode, WITH_DATA,
 };
 use crate::protocols::surviving_state::ReplicatedLog;
+use crate::protocols::zookeeper::{self, Request, Response, SessionHost, ZooKeeper};
 use crate::replication::{KvMachine, KvRequest, KvResponse};
 
 /// The kinds of the messages between replicas.
-pub(in crate::protocols) const MESSAGE_KINDS: &[&str] = &[
+pub(super) const MESSAGE_KINDS: &[&str] = &[
     "Append",
     "Appended",
     "Deposed",
@@ -31,21 +32,18 @@ pub(in crate::protocols) const MESSAGE_KINDS: &[&str] = &[
 ];
 
 #[derive(Clone, Debug)]
-pub(in crate::protocols) struct Node<C: Coordinator> {
+pub(super) struct Node {
     config: Config,
     /// The first `config.replicas` nodes have agents.
-    role: Either<Box<Agent<C>>, C>,
+    role: Either<Box<Agent>, ZooKeeper>,
 }
 
-pub(super) type Ctx<'a, C> = Context<'a, Node<C>>;
+pub(super) type Ctx<'a> = Context<'a, Node>;
 
-type NodeMessage<C> = Either<
-    Message,
-    Call<<C as Process>::Request, <C as Process>::Response, <C as Process>::Message>,
->;
+type NodeMessage = Either<Message, Call<Segment<Request>, Segment<Response>, zookeeper::Message>>;
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub(in crate::protocols) enum Timer<T> {
+pub(super) enum Timer {
     Replica(primary_secondary::Timer),
     /// The timer of the agent's client.
     Session,
@@ -53,22 +51,22 @@ pub(in crate::protocols) enum Timer<T> {
     Demotion,
     /// The agent asks the other replicas for their statuses again.
     Inquiry,
-    Server(T),
+    Server(zookeeper::Timer),
 }
 
-impl<C: Coordinator> Process for Node<C> {
-    type Config = ClusterConfig<C>;
-    type Message = NodeMessage<C>;
-    type Record = Either<RecordOf<KvMachine>, C::Record>;
+impl Process for Node {
+    type Config = ClusterConfig;
+    type Message = NodeMessage;
+    type Record = Either<RecordOf<KvMachine>, zookeeper::Record>;
     type Request = KvRequest;
     type Response = KvResponse;
     type Admin = Infallible;
-    type Observation = Either<PrimarySecondaryEvent, C::Observation>;
-    type Timer = Timer<C::Timer>;
+    type Observation = Either<PrimarySecondaryEvent, zookeeper::Event>;
+    type Timer = Timer;
 
     const RECOVERS: bool = true;
 
-    fn start(config: &ClusterConfig<C>, boot: Boot<Self::Record>, ctx: &mut Ctx<C>) -> Self {
+    fn start(config: &ClusterConfig, boot: Boot<Self::Record>, ctx: &mut Ctx) -> Self {
         let replicas = config.replication.replicas;
         let role = if ctx.id().0 < replicas {
             let boot = boot.select_nested_process_records(Some, |record| match record {
@@ -82,7 +80,7 @@ impl<C: Coordinator> Process for Node<C> {
                 Either::Second(own) => Some(own.clone()),
             });
             Either::Second(ctx.run_process(&ServerScope { replicas }, |ctx| {
-                C::start(&config.service, boot, ctx)
+                ZooKeeper::start(&config.service, boot, ctx)
             }))
         };
 
@@ -92,7 +90,7 @@ impl<C: Coordinator> Process for Node<C> {
         }
     }
 
-    fn on_message(&mut self, from: NodeId, message: NodeMessage<C>, ctx: &mut Ctx<C>) {
+    fn on_message(&mut self, from: NodeId, message: NodeMessage, ctx: &mut Ctx) {
         let replicas = self.config.replicas;
         let sending_server = || NodeId(from.0 - replicas);
 
@@ -115,7 +113,7 @@ impl<C: Coordinator> Process for Node<C> {
         }
     }
 
-    fn on_timer(&mut self, timer: Self::Timer, ctx: &mut Ctx<C>) {
+    fn on_timer(&mut self, timer: Self::Timer, ctx: &mut Ctx) {
         if let Timer::Server(timer) = timer {
             self.run_server(ctx, |server, ctx| server.on_timer(timer, ctx));
         } else if let Either::First(agent) = &mut self.role {
@@ -123,13 +121,7 @@ impl<C: Coordinator> Process for Node<C> {
         }
     }
 
-    fn on_request(
-        &mut self,
-        client: ClientId,
-        id: RequestId,
-        request: KvRequest,
-        ctx: &mut Ctx<C>,
-    ) {
+    fn on_request(&mut self, client: ClientId, id: RequestId, request: KvRequest, ctx: &mut Ctx) {
         match &mut self.role {
             Either::First(agent) => agent.run_replica(ctx, |replica, ctx| {
                 replica.on_request(client, id, request, ctx);
@@ -138,7 +130,7 @@ impl<C: Coordinator> Process for Node<C> {
         }
     }
 
-    fn on_durable(&mut self, write: Ticket, result: Result<(), DiskError>, ctx: &mut Ctx<C>) {
+    fn on_durable(&mut self, write: Ticket, result: Result<(), DiskError>, ctx: &mut Ctx) {
         if let Either::First(agent) = &mut self.role {
             agent.run_replica(ctx, |replica, ctx| replica.on_durable(write, result, ctx));
         } else {
@@ -168,7 +160,7 @@ impl<C: Coordinator> Process for Node<C> {
     fn electorates(&self) -> Vec<Vec<NodeId>> {
         let mut sets = match &self.role {
             Either::First(agent) => agent.replica.electorates(),
-            Either::Second(server) => match server.find_stored_assignment() {
+            Either::Second(server) => match find_stored_assignment(server) {
                 Some(assignment) if self.config.form == ReplicationMode::InSync => {
                     vec![assignment.in_sync.iter(self.config.replicas).collect()]
                 }
@@ -225,7 +217,7 @@ impl<C: Coordinator> Process for Node<C> {
     }
 }
 
-impl<C: Coordinator> Node<C> {
+impl Node {
     fn as_replica(&self) -> Option<&Replica> {
         match &self.role {
             Either::First(agent) => Some(&agent.replica),
@@ -236,11 +228,15 @@ impl<C: Coordinator> Node<C> {
     fn assignment(&self) -> Option<Assignment> {
         match &self.role {
             Either::First(agent) => Some(agent.replica.assignment),
-            Either::Second(server) => server.find_stored_assignment(),
+            Either::Second(server) => find_stored_assignment(server),
         }
     }
 
-    fn run_server(&mut self, ctx: &mut Ctx<C>, handler: impl FnOnce(&mut C, &mut Context<C>)) {
+    fn run_server(
+        &mut self,
+        ctx: &mut Ctx,
+        handler: impl FnOnce(&mut ZooKeeper, &mut Context<ZooKeeper>),
+    ) {
         let replicas = self.config.replicas;
         if let Either::Second(server) = &mut self.role {
             ctx.run_process(&ServerScope { replicas }, |ctx| handler(server, ctx));
@@ -248,7 +244,7 @@ impl<C: Coordinator> Node<C> {
     }
 }
 
-impl<C: Coordinator> ReplicatedLog for Node<C> {
+impl ReplicatedLog for Node {
     type Machine = KvMachine;
 
     fn find_surviving_machine(nodes: &[&Self]) -> Option<KvMachine> {
@@ -258,47 +254,49 @@ impl<C: Coordinator> ReplicatedLog for Node<C> {
 }
 
 /// Gives the client of an agent access to the simulator. It numbers the servers from 0.
-pub(in crate::protocols) struct ClientHost<'a, C: Coordinator> {
+pub(super) struct ClientHost<'a> {
     replicas: u32,
-    ctx: &'a mut Ctx<'a, C>,
+    ctx: &'a mut Ctx<'a>,
 }
 
-impl<'a, C: Coordinator> ClientHost<'a, C> {
-    pub(super) fn new<'b: 'a>(replicas: u32, ctx: &'a mut Ctx<'b, C>) -> Self {
+impl<'a> ClientHost<'a> {
+    pub(super) fn new<'b: 'a>(replicas: u32, ctx: &'a mut Ctx<'b>) -> Self {
         ClientHost { replicas, ctx }
     }
+}
 
-    pub(in crate::protocols) fn read_clock(&self) -> SimTime {
+impl SessionHost for ClientHost<'_> {
+    fn now(&self) -> SimTime {
         self.ctx.now()
     }
 
     /// The client has its own thread, so its requests do not wait for the replica's disk.
-    pub(in crate::protocols) fn send_request(&mut self, server: NodeId, request: C::Request) {
+    fn send(&mut self, server: NodeId, request: Segment<Request>) {
         let message = Either::Second(Call::Request(RequestId::default(), request));
         self.ctx.send_now(NodeId(self.replicas + server.0), message);
     }
 
-    pub(in crate::protocols) fn set_session_timer(&mut self, after: SimDuration) {
+    fn set_timer(&mut self, after: SimDuration) {
         self.ctx.set_timer(Timer::Session, after);
     }
 
-    pub(in crate::protocols) fn draw(&mut self) -> u64 {
+    fn draw_random_number(&mut self) -> u64 {
         self.ctx.draw_random_number()
     }
 }
 
 pub(super) struct ReplicaScope;
 
-impl<C: Coordinator> OutputWrapper<Node<C>, Replica> for ReplicaScope {
-    fn wrap_message(&self, inner: Message) -> NodeMessage<C> {
+impl OutputWrapper<Node, Replica> for ReplicaScope {
+    fn wrap_message(&self, inner: Message) -> NodeMessage {
         Either::First(inner)
     }
 
-    fn wrap_record(&self, inner: RecordOf<KvMachine>) -> <Node<C> as Process>::Record {
+    fn wrap_record(&self, inner: RecordOf<KvMachine>) -> <Node as Process>::Record {
         Either::First(inner)
     }
 
-    fn wrap_timer(&self, inner: primary_secondary::Timer) -> Timer<C::Timer> {
+    fn wrap_timer(&self, inner: primary_secondary::Timer) -> Timer {
         Timer::Replica(inner)
     }
 
@@ -309,7 +307,7 @@ impl<C: Coordinator> OutputWrapper<Node<C>, Replica> for ReplicaScope {
     fn wrap_observation(
         &self,
         inner: PrimarySecondaryEvent,
-    ) -> Option<<Node<C> as Process>::Observation> {
+    ) -> Option<<Node as Process>::Observation> {
         Some(Either::First(inner))
     }
 }
@@ -319,24 +317,24 @@ struct ServerScope {
     replicas: u32,
 }
 
-impl<C: Coordinator> OutputWrapper<Node<C>, C> for ServerScope {
-    fn wrap_message(&self, inner: C::Message) -> NodeMessage<C> {
+impl OutputWrapper<Node, ZooKeeper> for ServerScope {
+    fn wrap_message(&self, inner: zookeeper::Message) -> NodeMessage {
         Either::Second(Call::Message(inner))
     }
 
-    fn wrap_record(&self, inner: C::Record) -> <Node<C> as Process>::Record {
+    fn wrap_record(&self, inner: zookeeper::Record) -> <Node as Process>::Record {
         Either::Second(inner)
     }
 
-    fn wrap_timer(&self, inner: C::Timer) -> Timer<C::Timer> {
+    fn wrap_timer(&self, inner: zookeeper::Timer) -> Timer {
         Timer::Server(inner)
     }
 
-    fn wrap_response(&self, _: C::Response) -> KvResponse {
+    fn wrap_response(&self, _: Segment<Response>) -> KvResponse {
         unreachable!("`route_response` sends each response to an agent")
     }
 
-    fn wrap_observation(&self, inner: C::Observation) -> Option<<Node<C> as Process>::Observation> {
+    fn wrap_observation(&self, inner: zookeeper::Event) -> Option<<Node as Process>::Observation> {
         Some(Either::Second(inner))
     }
 
@@ -352,8 +350,8 @@ impl<C: Coordinator> OutputWrapper<Node<C>, C> for ServerScope {
         &self,
         agent: ClientId,
         id: RequestId,
-        response: C::Response,
-    ) -> ResponseDestination<Node<C>> {
+        response: Segment<Response>,
+    ) -> ResponseDestination<Node> {
         let message = Either::Second(Call::Response(id, response));
         ResponseDestination::Node(NodeId(agent.0), message)
     }

@@ -1,39 +1,57 @@
 //! Adds failover by coordination to the list of protocols.
 
-use super::config::{ClusterConfig, FailoverConfig, REPLICATION_KEYS};
-use super::node::Node;
-use super::{BUGS, Bug, Coordinator};
+use super::config::{self, ClusterConfig, FailoverConfig, REPLICATION_KEYS};
+use super::node::{self, Node};
+use super::{BUGS, Bug};
 use crate::base::keys::{CheckSpec, KeyProblem, Settings};
 use crate::base::{NodeId, Seed, SimTime};
 use crate::check::ConsistencyPromise;
+use crate::concat_slices;
 use crate::monitor::{
-    AcknowledgementMode, Monitor, ObservationSummary, PrimarySecondaryMonitors, RoleMonitors,
-    Violations,
+    AcknowledgementMode, CONVERGENCE, Monitor, ObservationSummary, PrimarySecondaryMonitors,
+    RoleMonitors, Violations,
 };
+use crate::process::Payload;
 use crate::protocols::kv_service::KvService;
 use crate::protocols::primary_secondary::protocol::{
     self as supervised, find_acknowledgement_mode,
 };
 use crate::protocols::primary_secondary::{ReadMode, ReplicationMode};
 use crate::protocols::surviving_state::list_surviving_writes;
-use crate::run::{Outcome, Protocol, Simulation, Watcher};
+use crate::protocols::zookeeper::{self, ZooKeeperMonitor};
+use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
 use crate::scenario::{Effects, LINEARIZABLE, Scenario, ValidationContext};
 use crate::workload::ServiceClient;
 
-/// `checks` are those of the replicas, of the service and of every run.
-pub(in crate::protocols) const fn define_protocol<C: Coordinator>(
-    checks: &'static [CheckSpec],
-) -> Protocol {
-    Protocol::new(C::SECTION.name, C::DESCRIPTION, run_cluster::<C>)
-        .with_section(C::SECTION)
-        .with_variations(C::VARIATIONS)
+const DESCRIPTION: &str = "Primary/secondary replication whose primary holds a lock in \
+    ZooKeeper, with or without a fencing token.";
+
+const MESSAGE_KINDS: &[&str] = concat_slices![
+    node::MESSAGE_KINDS,
+    KvService::MESSAGE_KINDS,
+    zookeeper::Message::KINDS,
+];
+
+const DELAYED_MESSAGE_KINDS: &[&str] =
+    &["Appended", "Call", "Append", "SoFar", "Reply", "Assigned"];
+
+const CHECKS: &[CheckSpec] = concat_slices![
+    PrimarySecondaryMonitors::CHECKS_WITHOUT_SUPERVISORS,
+    ZooKeeperMonitor::OWN_CHECKS,
+    &[CONVERGENCE],
+    run::CHECKS
+];
+
+pub(in crate::protocols) const PROTOCOL: Protocol =
+    Protocol::new(config::SECTION.name, DESCRIPTION, run_cluster)
+        .with_section(config::SECTION)
+        .with_variations(config::VARIATIONS)
         .with_bugs(BUGS)
-        .with_tolerated_faults(C::TOLERATED_FAULTS)
-        .with_validation(validate::<C>)
+        .with_tolerated_faults(config::TOLERATED_FAULTS)
+        .with_validation(validate)
         .with_consistency(list_consistency_levels)
-        .with_checks(checks)
-        .with_message_kinds(C::MESSAGE_KINDS, C::DELAYED_MESSAGE_KINDS)
-}
+        .with_checks(CHECKS)
+        .with_message_kinds(MESSAGE_KINDS, DELAYED_MESSAGE_KINDS);
 
 /// Without fencing, the checker also checks reads, because only reads reveal lost writes.
 fn list_consistency_levels(settings: &Settings) -> &'static [ConsistencyPromise] {
@@ -44,19 +62,16 @@ fn list_consistency_levels(settings: &Settings) -> &'static [ConsistencyPromise]
     }
 }
 
-fn validate<C: Coordinator>(
-    settings: &Settings,
-    around: &ValidationContext<'_>,
-) -> Vec<KeyProblem> {
-    let config = ClusterConfig::<C>::from_settings(settings, &[]);
+fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
+    let config = ClusterConfig::from_settings(settings, &[]);
     let mut problems = config.problems();
     if problems.is_empty() {
         problems = config.replication.find_keys_without_effect(settings);
-        problems.extend(C::check_latencies(
-            &config.service,
-            around.network,
-            around.disk,
-        ));
+        problems.extend(
+            config
+                .service
+                .check_connect_timeout(around.network, around.disk),
+        );
     }
 
     if around.loses_all_messages() {
@@ -64,12 +79,12 @@ fn validate<C: Coordinator>(
         problems.push(KeyProblem::new("loss", message));
     }
 
-    problems.extend(around.check_recovery_time(C::usual_recovery_time(&config.service)));
+    problems.extend(around.check_recovery_time(config.usual_release_time()));
     problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
     problems
 }
 
-fn declare_effects<C: Coordinator>(config: &ClusterConfig<C>, effects: &mut Effects<'_>) {
+fn declare_effects(config: &ClusterConfig, effects: &mut Effects<'_>) {
     let replication = &config.replication;
     let form = replication.form;
 
@@ -112,9 +127,13 @@ fn declare_effects<C: Coordinator>(config: &ClusterConfig<C>, effects: &mut Effe
         effects.assume_value_of_cluster(key);
     }
     effects.apply_to_cluster(["fencing"]);
-    effects.apply_to_role("servers", servers, C::SERVER_KEYS.iter().copied());
+    effects.apply_to_role("servers", servers, config::SERVER_KEYS.iter().copied());
     effects.apply_to_role("replicas", replicas.clone(), REPLICATION_KEYS);
-    effects.apply_to_role("replicas", replicas.clone(), C::CLIENT_KEYS.iter().copied());
+    effects.apply_to_role(
+        "replicas",
+        replicas.clone(),
+        config::CLIENT_KEYS.iter().copied(),
+    );
     effects.apply_to_role("replicas", replicas, ["demote_at", "demotion_delay"]);
 }
 
@@ -124,22 +143,18 @@ fn create_service(reads: ReadMode) -> KvService {
     }
 }
 
-fn count_spare_disks<C: Coordinator>(config: &ClusterConfig<C>) -> u32 {
+fn count_spare_disks(config: &ClusterConfig) -> u32 {
     let of_servers = (config.failover.servers - 1) / 2;
     config.replication.max_damaged_disks().min(of_servers)
 }
 
-fn run_cluster<C: Coordinator>(
-    scenario: &Scenario,
-    seed: Seed,
-    watcher: &mut dyn Watcher,
-) -> Outcome {
-    let config = ClusterConfig::<C>::from_settings(&scenario.protocol_settings, &scenario.bugs);
+fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
+    let config = ClusterConfig::from_settings(&scenario.protocol_settings, &scenario.bugs);
     assert_eq!(config.problems(), [], "a validated scenario");
 
     let fencing = config.failover.fencing;
     let read_config = |settings: &Settings| {
-        let mut own = ClusterConfig::<C>::from_settings(settings, &scenario.bugs);
+        let mut own = ClusterConfig::from_settings(settings, &scenario.bugs);
         own.failover.fencing = fencing;
         own
     };
@@ -147,7 +162,7 @@ fn run_cluster<C: Coordinator>(
     let round_trip = scenario.estimate_slow_round_trip();
     let recovery = scenario.find_longest_time(|settings| {
         let own = read_config(settings);
-        C::max_recovery_time(&own.service, round_trip) + own.max_takeover_time()
+        own.max_release_time(round_trip) + own.max_takeover_time()
     });
 
     let replication = config.replication;
@@ -161,14 +176,14 @@ fn run_cluster<C: Coordinator>(
     let monitors = RoleMonitors::new(
         PrimarySecondaryMonitors::new(scenario.nodes, replicas, acknowledgement)
             .without_supervisors(),
-        ServiceMonitor(C::create_monitor(&config.service)),
+        ServiceMonitor(ZooKeeperMonitor::new(&config.service)),
         replicas,
     );
 
     let service = create_service(replication.reads);
     let spare_disks = count_spare_disks(&config);
 
-    Simulation::<Node<C>, _, _>::new(config)
+    Simulation::<Node, _, _>::new(config)
         .with_node_settings(scenario, read_config)
         .with_clients(ServiceClient::all(service, &scenario.clients, replicas))
         .with_monitor(monitors)
@@ -182,10 +197,10 @@ fn run_cluster<C: Coordinator>(
 /// Checks the invariants of the service. Its elections and terms are not reported, so these figures
 /// of a run are those of the primaries.
 #[derive(Clone, Debug)]
-struct ServiceMonitor<M>(M);
+struct ServiceMonitor(ZooKeeperMonitor);
 
-impl<O, M: Monitor<O>> Monitor<O> for ServiceMonitor<M> {
-    fn observe(&mut self, at: SimTime, node: NodeId, event: &O) {
+impl Monitor<zookeeper::Event> for ServiceMonitor {
+    fn observe(&mut self, at: SimTime, node: NodeId, event: &zookeeper::Event) {
         self.0.observe(at, node, event);
     }
 
@@ -197,7 +212,7 @@ impl<O, M: Monitor<O>> Monitor<O> for ServiceMonitor<M> {
         self.0.violations()
     }
 
-    fn summarize(&self, event: &O) -> ObservationSummary {
+    fn summarize(&self, event: &zookeeper::Event) -> ObservationSummary {
         self.0.summarize(event)
     }
 
