@@ -11,6 +11,7 @@ pub mod abd;
 pub mod aerospike;
 #[cfg(feature = "arangodb")]
 pub mod arangodb;
+mod client_routing;
 mod extremes;
 pub mod kv_log;
 pub mod kv_service;

@@ -4,11 +4,9 @@
 use super::message::{Request, Response};
 use super::router::{Router, RouterOutput};
 use super::store::SessionOperation;
-use crate::base::{ClientId, NodeId, SimDuration, SimTime};
-use crate::history::Event;
-use crate::process::{
-    Client, ClientContext, ClientHost, ClientTimer, Process, RequestId, SharedAnswers,
-};
+use crate::base::NodeId;
+use crate::process::{Client, ClientContext, ClientTimer, Process, RequestId};
+use crate::protocols::client_routing::{RequestRouter, RoutingContext};
 use crate::workload::{Operation, Reply, Service, ServiceClient};
 
 #[derive(Clone, Copy, Debug)]
@@ -116,64 +114,23 @@ fn send_requests<P: Process<Request = Request>>(
     found
 }
 
-/// Passes the requests of a client to its router.
-struct RoutingContext<'a, 'b, P: Process> {
-    outer: &'a mut ClientContext<'b, P>,
-    router: &'a mut Router,
-}
+impl<P: Process<Request = Request>> RequestRouter<P> for Router {
+    type Request = Request;
 
-impl<P: Process<Request = Request>> ClientHost<P> for RoutingContext<'_, '_, P> {
-    fn send(&mut self, _: NodeId, id: RequestId, request: Request) {
+    fn send_request(
+        &mut self,
+        _: NodeId,
+        id: RequestId,
+        request: Request,
+        ctx: &mut ClientContext<P>,
+    ) {
         let Request::Route(operation) = request else {
             unreachable!("clients send only operations")
         };
 
-        let client = self.outer.id();
-        let now = self.outer.now();
-        self.router
-            .on_operation((client, id), operation, now, &mut self.outer.random());
+        self.on_operation((ctx.id(), id), operation, ctx.now(), &mut ctx.random());
 
-        let reply = send_requests(self.router, id, self.outer);
+        let reply = send_requests(self, id, ctx);
         assert!(reply.is_none(), "a router replies only after a response");
-    }
-
-    fn now(&self) -> SimTime {
-        self.outer.now()
-    }
-
-    fn id(&self) -> ClientId {
-        self.outer.id()
-    }
-
-    fn set_timer(&mut self, timer: ClientTimer, after: SimDuration) {
-        self.outer.set_timer(timer, after);
-    }
-
-    fn cancel_timer(&mut self, timer: ClientTimer) {
-        self.outer.cancel_timer(timer);
-    }
-
-    fn draw_random_number(&mut self) -> u64 {
-        self.outer.draw_random_number()
-    }
-
-    fn draw_random_workload_number(&mut self) -> u64 {
-        self.outer.draw_random_workload_number()
-    }
-
-    fn skips_operation(&mut self) -> bool {
-        self.outer.skips_operation()
-    }
-
-    fn find_pinned_start(&self) -> Option<SimTime> {
-        self.outer.find_pinned_start()
-    }
-
-    fn shared_answers(&mut self) -> Option<&mut SharedAnswers> {
-        self.outer.shared_answers()
-    }
-
-    fn record(&mut self, event: Event) {
-        self.outer.record(event);
     }
 }

@@ -9,11 +9,9 @@ use std::collections::BTreeMap;
 use super::ids::{Epoch, Site};
 use super::layout::Layout;
 use super::message::{Request, Response};
-use crate::base::{ClientId, NodeId, SimDuration, SimTime};
-use crate::history::Event;
-use crate::process::{
-    Client, ClientContext, ClientHost, ClientTimer, Process, RequestId, SharedAnswers,
-};
+use crate::base::NodeId;
+use crate::process::{Client, ClientContext, ClientTimer, Process, RequestId};
+use crate::protocols::client_routing::{RequestRouter, RoutingContext};
 use crate::workload::{Transaction, TransactionClient, TransactionReply, TransactionService};
 
 #[derive(Clone, Copy, Debug)]
@@ -186,54 +184,17 @@ impl Router {
     }
 }
 
-struct RoutingContext<'a, 'b, P: Process> {
-    outer: &'a mut ClientContext<'b, P>,
-    router: &'a mut Router,
-}
+impl<P: Process<Request = Request>> RequestRouter<P> for Router {
+    type Request = Request;
 
-impl<P: Process<Request = Request>> ClientHost<P> for RoutingContext<'_, '_, P> {
-    fn send(&mut self, member: NodeId, id: RequestId, request: Request) {
-        let (to, request) = self.router.route(member, request.transaction);
-        self.outer.send(to, id, request);
-    }
-
-    fn now(&self) -> SimTime {
-        self.outer.now()
-    }
-
-    fn id(&self) -> ClientId {
-        self.outer.id()
-    }
-
-    fn set_timer(&mut self, timer: ClientTimer, after: SimDuration) {
-        self.outer.set_timer(timer, after);
-    }
-
-    fn cancel_timer(&mut self, timer: ClientTimer) {
-        self.outer.cancel_timer(timer);
-    }
-
-    fn draw_random_number(&mut self) -> u64 {
-        self.outer.draw_random_number()
-    }
-
-    fn draw_random_workload_number(&mut self) -> u64 {
-        self.outer.draw_random_workload_number()
-    }
-
-    fn skips_operation(&mut self) -> bool {
-        self.outer.skips_operation()
-    }
-
-    fn find_pinned_start(&self) -> Option<SimTime> {
-        self.outer.find_pinned_start()
-    }
-
-    fn shared_answers(&mut self) -> Option<&mut SharedAnswers> {
-        self.outer.shared_answers()
-    }
-
-    fn record(&mut self, event: Event) {
-        self.outer.record(event);
+    fn send_request(
+        &mut self,
+        member: NodeId,
+        id: RequestId,
+        request: Request,
+        ctx: &mut ClientContext<P>,
+    ) {
+        let (to, request) = self.route(member, request.transaction);
+        ctx.send(to, id, request);
     }
 }

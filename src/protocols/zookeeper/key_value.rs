@@ -14,11 +14,10 @@ use super::{
     SessionEvent, SessionHost, Update, ZooKeeper,
 };
 use crate::base::{ClientId, HashTable, NodeId, SimDuration, SimTime};
-use crate::history;
 use crate::process::{
-    Boot, Client, ClientContext, ClientHost, ClientTimer, Context, Process, RequestId, Segment,
-    SharedAnswers,
+    Boot, Client, ClientContext, ClientTimer, Context, Process, RequestId, Segment,
 };
+use crate::protocols::client_routing::{RequestRouter, RoutingContext};
 use crate::workload::{Answer, DirectService, Operation, Reply, ServiceClient, WorkloadConfig};
 
 /// A standard client with a session. Its concurrent operations share the session.
@@ -90,8 +89,11 @@ impl KeyValueClient {
         ctx: &mut ClientContext<ZooKeeper>,
         handler: impl FnOnce(&mut ServiceClient<DirectService>, &mut ClientContext<Registers>),
     ) {
-        let driver = &mut self.driver;
-        handler(&mut self.workload, &mut WorkloadHost { driver, ctx });
+        let router = &mut self.driver;
+        handler(
+            &mut self.workload,
+            &mut RoutingContext { outer: ctx, router },
+        );
     }
 
     fn take_events(&mut self, server: NodeId, ctx: &mut ClientContext<ZooKeeper>) {
@@ -346,54 +348,17 @@ impl Process for Registers {
     fn on_request(&mut self, _: ClientId, _: RequestId, _: Operation, _: &mut Context<Self>) {}
 }
 
-/// Passes the requests of the workload to the driver, and all else to the simulator.
-struct WorkloadHost<'a, 'b> {
-    driver: &'a mut Driver,
-    ctx: &'a mut ClientContext<'b, ZooKeeper>,
-}
+impl RequestRouter<ZooKeeper> for Driver {
+    type Request = Operation;
 
-impl ClientHost<Registers> for WorkloadHost<'_, '_> {
-    fn send(&mut self, to: NodeId, id: RequestId, operation: Operation) {
-        self.driver.on_request(to, id, operation, self.ctx);
-    }
-
-    fn now(&self) -> SimTime {
-        self.ctx.now()
-    }
-
-    fn id(&self) -> ClientId {
-        self.ctx.id()
-    }
-
-    fn set_timer(&mut self, timer: ClientTimer, after: SimDuration) {
-        self.ctx.set_timer(timer, after);
-    }
-
-    fn cancel_timer(&mut self, timer: ClientTimer) {
-        self.ctx.cancel_timer(timer);
-    }
-
-    fn draw_random_number(&mut self) -> u64 {
-        self.ctx.draw_random_number()
-    }
-
-    fn draw_random_workload_number(&mut self) -> u64 {
-        self.ctx.draw_random_workload_number()
-    }
-
-    fn skips_operation(&mut self) -> bool {
-        self.ctx.skips_operation()
-    }
-
-    fn find_pinned_start(&self) -> Option<SimTime> {
-        self.ctx.find_pinned_start()
-    }
-
-    fn shared_answers(&mut self) -> Option<&mut SharedAnswers> {
-        self.ctx.shared_answers()
-    }
-
-    fn record(&mut self, event: history::Event) {
-        self.ctx.record(event);
+    #[inline]
+    fn send_request(
+        &mut self,
+        to: NodeId,
+        id: RequestId,
+        operation: Operation,
+        ctx: &mut ClientContext<ZooKeeper>,
+    ) {
+        self.on_request(to, id, operation, ctx);
     }
 }
