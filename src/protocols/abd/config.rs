@@ -1,6 +1,6 @@
 //! The scenario keys of ABD, their validation, and the planted bugs.
 
-use crate::base::keys::{Key, KeyKind, KeyProblem, Section, Settings, Variation, settings};
+use crate::base::keys::{Key, KeyKind, KeyProblem, Moment, Section, Settings, Variation, settings};
 use crate::base::{SimDuration, pluralize};
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
@@ -15,8 +15,10 @@ pub const SECTION: Section = Section {
     name: "abd",
     doc: "Settings of ABD, which has one register per key and no leader. ABD does not support \
           compare-and-set, so clients send writes instead.",
-    keys: concat_slices![AbdConfig::KEYS, &[Key::moments(moments::ABD)]],
+    keys: concat_slices![AbdConfig::KEYS, &[Key::moments(MOMENTS)]],
 };
+
+const MOMENTS: &[Moment] = &[moments::STORED, moments::COMMITTED];
 
 const NODES: KeyKind = KeyKind::count(1..=64, "nodes");
 

@@ -3,7 +3,7 @@
 use crate::base::SimDuration;
 use crate::base::keys::VariedValue::{self, Count, With, WithFaults, Word};
 use crate::base::keys::{
-    Key, KeyKind, KeyProblem, Section, Settings, Variation, choices, keys, settings,
+    Key, KeyKind, KeyProblem, Moment, Section, Settings, Variation, choices, keys, settings,
 };
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
@@ -16,11 +16,23 @@ use crate::replication::{NodeSet, PaxosPhase, QuorumSystem};
 pub const SECTION: Section = Section {
     name: "multi-paxos",
     doc: "Settings of Multi-Paxos.",
-    keys: concat_slices![
-        MultiPaxosConfig::KEYS,
-        &[Key::moments(moments::MULTI_PAXOS)]
-    ],
+    keys: concat_slices![MultiPaxosConfig::KEYS, &[Key::moments(MOMENTS)]],
 };
+
+const MOMENTS: &[Moment] = &[
+    moments::ELECTED,
+    moments::FIRST_COMMIT,
+    moments::VOTED,
+    moments::RECONFIGURED,
+    moments::CAMPAIGNING,
+    moments::DEPOSED,
+    moments::SNAPSHOT_PART,
+    moments::SNAPSHOT_INSTALLED,
+    moments::COMPACTED,
+    moments::STORED,
+    moments::LEASE_READ,
+    moments::COMMITTED,
+];
 
 const MEMBERS: KeyKind = KeyKind::count(1..=63, "nodes");
 

@@ -3,7 +3,8 @@
 use crate::base::SimDuration;
 use crate::base::keys::VariedValue::{Count, Word};
 use crate::base::keys::{
-    Key, KeyKind, KeyProblem, Section, Variation, choices, format_exact_duration, keys, settings,
+    Key, KeyKind, KeyProblem, Moment, Section, Variation, choices, format_exact_duration, keys,
+    settings,
 };
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
@@ -16,8 +17,16 @@ use crate::replication::{NodeSet, PaxosPhase, QuorumSystem};
 pub const SECTION: Section = Section {
     name: "paxos",
     doc: "Settings of single-decree Paxos.",
-    keys: concat_slices![PaxosConfig::KEYS, &[Key::moments(moments::PAXOS)]],
+    keys: concat_slices![PaxosConfig::KEYS, &[Key::moments(MOMENTS)]],
 };
+
+const MOMENTS: &[Moment] = &[
+    moments::VOTED,
+    moments::ELECTED,
+    moments::STORED,
+    moments::CAMPAIGNING,
+    moments::COMMITTED,
+];
 
 const NODES: KeyKind = KeyKind::count(1..=64, "nodes");
 

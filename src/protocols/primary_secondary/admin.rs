@@ -5,12 +5,12 @@
 
 use super::{
     Assignment, Bug, Config, Epoch, Message, Replica, ReplicaStatus, ReplicationMode, Role, Timer,
+    moments,
 };
 use crate::base::keys::{AdminArguments, AdminCommand, AdminRequest, KeyProblem};
 use crate::base::{NodeId, SimTime, pluralize};
 use crate::process::{CommandId, Context};
 use crate::protocols::member_commands::{COMMAND, admin_commands, parse_admin_command};
-use crate::protocols::moments;
 use crate::replication::{StateMachine, payload_sizes};
 
 /// An admin command that appoints another primary.

@@ -1,6 +1,7 @@
 //! The scenario keys of primary/secondary replication, their validation, and the planted bugs.
 
 use super::Assignment;
+use super::moments;
 use crate::base::keys::VariedValue::{Count, With, Word};
 use crate::base::keys::{
     Key, KeyKind, KeyProblem, REORDERED_MESSAGES, Section, Settings, Variation, VariedValue,
@@ -10,9 +11,9 @@ use crate::base::{NodeId, SimDuration, pluralize};
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
 use crate::protocols::extremes::{NONE_OR_ONE, ONE_TO_THREE, vary_window};
+use crate::protocols::ms;
 use crate::protocols::planted_bugs::planted_bugs;
 use crate::protocols::setting_problems::{check_heartbeat_interval, check_run_duration};
-use crate::protocols::{moments, ms};
 use crate::replication::estimate_election_time;
 use crate::replication::quorum::majority_size;
 
@@ -21,7 +22,7 @@ pub const SECTION: Section = Section {
     name: "primary-secondary",
     doc: "Settings of primary/secondary replication: when a write is acknowledged, and how a failed primary \
           is replaced.",
-    keys: concat_slices![Config::KEYS, &[Key::moments(moments::PRIMARY_SECONDARY)]],
+    keys: concat_slices![Config::KEYS, &[Key::moments(moments::ALL)]],
 };
 
 const ENTRIES: KeyKind = KeyKind::count(1..=1_000_000, "entries");

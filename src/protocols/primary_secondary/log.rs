@@ -2,12 +2,11 @@
 
 use std::sync::Arc;
 
-use super::{Bug, DiskRecord, Epoch, RecordOf, Replica, Role};
+use super::{Bug, DiskRecord, Epoch, RecordOf, Replica, Role, moments};
 use crate::base::{Digest, JournalId};
 use crate::monitor::{LogEvent, PrimarySecondaryEvent, name_hash};
 use crate::process::{Boot, Context, OnCorruption, Payload};
 use crate::protocols::kv_log::count_extra_bytes;
-use crate::protocols::moments;
 use crate::protocols::surviving_state::ReplicatedLog;
 use crate::replication::{self, CommandBatch, KvCommand, KvMachine, LogResponse, StateMachine};
 

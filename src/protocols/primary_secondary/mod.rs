@@ -22,6 +22,7 @@ mod group;
 pub mod log;
 #[doc(hidden)]
 pub mod message;
+mod moments;
 pub mod node;
 mod primary;
 mod protocol;

@@ -15,12 +15,12 @@ use super::message::count_entry_bytes;
 use super::{
     AckTimeoutFallback, AppendResult, Bug, Command, Config, Entries, Entry, Handover, Log, Message,
     MessageOf, PendingReads, Position, Replica, ReplicationMode, Role, SnapshotMetadata, Timer,
+    moments,
 };
 use crate::base::{NodeId, SimTime};
 use crate::monitor::{self, LogEvent, PrimarySecondaryEvent};
 use crate::process::Context;
 use crate::protocols::kv_log::RequestOrigin;
-use crate::protocols::moments;
 use crate::replication::{
     LogRequest, LogResponse, LogTransferMode, NodeSet, Pacer, PieceReceiver, StateMachine,
 };

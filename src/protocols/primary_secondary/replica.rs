@@ -7,14 +7,13 @@ use super::message::count_entry_bytes;
 use super::{
     AckTimeoutFallback, Admin, AppendResult, Assignment, Bug, Config, Epoch, ForcedFailover, Log,
     Message, MessageOf, PrimaryState, ReadMode, RecordOf, ReplicaStatus, ReplicationMode, Snapshot,
-    SupervisorClient, Timer,
+    SupervisorClient, Timer, moments,
 };
 use crate::base::{ClientId, DiskError, NodeId, SimDuration, SimTime, Ticket, pluralize};
 use crate::history::Value;
 use crate::monitor::{self, LogEvent, PrimarySecondaryEvent};
 use crate::process::{AbstractState, Boot, BootKind, Context, Process, Quorum, RequestId};
 use crate::protocols::kv_log::Read;
-use crate::protocols::moments;
 use crate::replication::{
     KvMachine, LogRequest, LogResponse, NodeSet, ReorderBuffer, SnapshotTransfer, StateMachine,
 };

@@ -5,12 +5,11 @@ use std::sync::Arc;
 use super::log::COVERED_RANGE_BYTES;
 use super::{
     AppendResult, Bug, Entries, Entry, Epoch, Message, MessageOf, Position, Replica, Role,
-    Snapshot, Timer,
+    Snapshot, Timer, moments,
 };
 use crate::base::NodeId;
 use crate::monitor::{LogEvent, PrimarySecondaryEvent};
 use crate::process::Context;
-use crate::protocols::moments;
 use crate::replication::{SnapshotTransfer, StateMachine};
 
 impl<M: StateMachine> Replica<M> {

@@ -7,11 +7,10 @@
 //! heartbeat from every replica, but no longer than `first_grace`.
 
 use super::node::DataNode;
-use super::{Bug, Config, Message, Position, ReplicaStatus, ReplicationMode, Timer};
+use super::{Bug, Config, Message, Position, ReplicaStatus, ReplicationMode, Timer, moments};
 use crate::base::{ClientId, NodeId, SimDuration, SimTime, cold_path, debug_as_number};
 use crate::monitor::PrimarySecondaryEvent;
 use crate::process::{AbstractState, Context, Quorum, RequestId};
-use crate::protocols::moments;
 use crate::replication::{
     KvAnswer, KvCommand, KvOp, KvRequest, KvResponse, LogResponse, NodeSet, SessionId,
 };

@@ -2,6 +2,7 @@
 
 use std::sync::LazyLock;
 
+use super::moments;
 use crate::base::SimDuration;
 use crate::base::keys::VariedValue::{self, Count, Flag, With, WithFaults, Word};
 use crate::base::keys::{
@@ -11,14 +12,14 @@ use crate::concat_slices;
 use crate::faults::ToleratedFaults;
 use crate::protocols::extremes::{NONE_OR_ONE, ONE_TO_THREE, vary_window};
 use crate::protocols::planted_bugs::planted_bugs;
-use crate::protocols::{moments, ms, setting_problems};
+use crate::protocols::{ms, setting_problems};
 use crate::replication::NodeSet;
 
 #[doc(hidden)]
 pub const SECTION: Section = Section {
     name: "raft",
     doc: "Settings of Raft.",
-    keys: concat_slices![RaftConfig::KEYS, &[Key::moments(moments::RAFT)]],
+    keys: concat_slices![RaftConfig::KEYS, &[Key::moments(moments::ALL)]],
 };
 
 settings! {

@@ -4,13 +4,12 @@ use std::cmp::Reverse;
 
 use super::{
     Bug, Candidate, Command, DiskRecord, LeaderState, Message, MessageOf, Raft, Role, Term, Timer,
-    VoteKind,
+    VoteKind, moments,
 };
 use crate::base::{Draw, NodeId, SimDuration, Ticket};
 use crate::monitor::{self, LogEvent};
 use crate::process::Context;
 use crate::protocols::member_commands::refusals;
-use crate::protocols::moments;
 use crate::replication::StateMachine;
 
 impl<M: StateMachine> Raft<M> {

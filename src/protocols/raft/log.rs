@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use super::config::PrivateBug;
-use super::{AppendResult, Bug, DiskRecord, LogIndex, Membership, Message, MessageOf, Raft, Role};
+use super::{
+    AppendResult, Bug, DiskRecord, LogIndex, Membership, Message, MessageOf, Raft, Role, moments,
+};
 use crate::base::{NodeId, PushInPlace, debug_as_number};
 use crate::monitor::LogEvent;
 use crate::process::Context;
 use crate::protocols::kv_log::{self, state_digest};
-use crate::protocols::moments;
 use crate::protocols::surviving_state::ReplicatedLog;
 use crate::replication::{
     ClientSessions, CommandBatch, Configuration, KvCommand, KvMachine, LogTransferMode,

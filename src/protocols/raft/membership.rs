@@ -17,12 +17,11 @@ use std::mem;
 
 use super::{
     AppendResult, Bug, Candidate, Command, Entry, FollowerProgress, LogIndex, MembershipActivation,
-    MembershipChangeMethod, Message, MessageOf, Raft, RaftAdmin, Role, Term,
+    MembershipChangeMethod, Message, MessageOf, Raft, RaftAdmin, Role, Term, moments,
 };
 use crate::base::{Digest, NodeId, SimTime, mix_bits};
 use crate::process::{CommandId, Context, Payload, Quorum};
 use crate::protocols::member_commands::{MIN_MEMBERS, pick_node_by_hash, refusals};
-use crate::protocols::moments;
 use crate::replication::{Configuration, NodeSet, StateMachine};
 
 /// The configurations in a node's log, and the members that follow from them.

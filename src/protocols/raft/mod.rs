@@ -15,6 +15,7 @@ mod group;
 pub mod log;
 mod membership;
 pub mod message;
+mod moments;
 mod node;
 mod protocol;
 mod reads;
@@ -38,7 +39,7 @@ use message::Candidate;
 
 /// The critical moments that [`Raft`] reports. A protocol that contains Raft declares them with
 /// [`Key::moments`](crate::base::keys::Key::moments).
-pub const MOMENTS: &[crate::base::keys::Moment] = super::moments::RAFT;
+pub const MOMENTS: &[crate::base::keys::Moment] = moments::ALL;
 use node::Role;
 use reads::{ForwardedReads, PendingReads, ReadRequester};
 use replication::{FollowerProgress, LeaderState};

@@ -24,11 +24,10 @@
 
 use std::collections::VecDeque;
 
-use super::{Bug, LeaderState, LogIndex, Message, Raft, ReadMode, Role};
+use super::{Bug, LeaderState, LogIndex, Message, Raft, ReadMode, Role, moments};
 use crate::base::{NodeId, SimTime, cold_path};
 use crate::process::Context;
 use crate::protocols::kv_log::Read;
-use crate::protocols::moments;
 use crate::replication::{LogResponse, ReadQueue, StateMachine, calculate_lease_duration};
 
 /// A follower requests the leader's commit index. `question` identifies the request.

@@ -19,13 +19,12 @@ use super::message::count_entry_bytes;
 use super::{
     AppendResult, Bug, Command, DiskRecord, Entries, Entry, LogIndex, MembershipChange, Message,
     MessageOf, PendingReads, Raft, RaftConfig, ReadMode, ReadRequester, Role, SnapshotMetadata,
-    Term, Timer,
+    Term, Timer, moments,
 };
 use crate::base::{Digest, NodeId, PushInPlace, SimDuration, Ticket};
 use crate::monitor::LogEvent;
 use crate::process::{CommandId, Context};
 use crate::protocols::kv_log::{RequestOrigin, state_digest};
-use crate::protocols::moments;
 use crate::replication::{
     Configuration, LogResponse, LogTransferMode, NodeSet, Pacer, StateMachine,
 };

@@ -1,6 +1,6 @@
 //! The scenario keys of ZooKeeper, and their validation.
 
-use super::{Bug, Bugs, SessionConfig};
+use super::{Bug, Bugs, SessionConfig, moments};
 use crate::base::keys::VariedValue::{self, Count, Extreme, With, WithFaults, Word};
 use crate::base::keys::{
     Key, KeyKind, KeyProblem, Section, Settings, Variation, choices, format_exact_duration,
@@ -10,14 +10,14 @@ use crate::base::{NodeId, SimDuration};
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
 use crate::network::NetworkConfig;
-use crate::protocols::{moments, ms};
+use crate::protocols::ms;
 use crate::replication::NodeSet;
 use crate::storage::DiskConfig;
 
 pub(super) const SECTION: Section = Section {
     name: "zookeeper",
     doc: "Settings of ZooKeeper. The timers have the defaults of its sample configuration.",
-    keys: concat_slices![&[VOTERS], Config::KEYS, &[Key::moments(moments::ZOOKEEPER)]],
+    keys: concat_slices![&[VOTERS], Config::KEYS, &[Key::moments(moments::ALL)]],
 };
 
 const VOTERS: Key = Key::new(

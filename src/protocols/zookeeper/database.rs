@@ -4,11 +4,12 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::snapshot::FuzzySnapshot;
-use super::{Body, Bug, Config, Ctx, Event, Position, Record, Timer, Transaction, Tree, Zxid};
+use super::{
+    Body, Bug, Config, Ctx, Event, Position, Record, Timer, Transaction, Tree, Zxid, moments,
+};
 use crate::base::{Draw, JournalId, Ticket};
 use crate::monitor::LogEvent;
 use crate::process::{Boot, Damaged};
-use crate::protocols::moments;
 
 /// The history of a server is its snapshot and then its log.
 ///

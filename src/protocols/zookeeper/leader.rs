@@ -7,10 +7,11 @@ use std::sync::Arc;
 use super::database::SyncPlan;
 use super::preparation::Preparation;
 use super::replica::{Replica, RoleEnd};
-use super::{Bug, Config, Ctx, EpochAck, Event, Origin, Packet, SessionId, Timer, Write, Zxid};
+use super::{
+    Bug, Config, Ctx, EpochAck, Event, Origin, Packet, SessionId, Timer, Write, Zxid, moments,
+};
 use crate::base::NodeId;
 use crate::monitor::{LogEvent, Role};
-use crate::protocols::moments;
 
 #[derive(Clone, Debug)]
 pub(super) struct Leader {

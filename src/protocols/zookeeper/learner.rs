@@ -4,10 +4,9 @@
 use std::sync::Arc;
 
 use super::replica::{Replica, RoleEnd};
-use super::{Bug, Ctx, EpochAck, Event, Packet, SyncMode, Timer, Transaction, Tree, Zxid};
+use super::{Bug, Ctx, EpochAck, Event, Packet, SyncMode, Timer, Transaction, Tree, Zxid, moments};
 use crate::base::{NodeId, SimDuration, SimTime};
 use crate::monitor::{LogEvent, Role};
-use crate::protocols::moments;
 
 #[derive(Clone, Debug)]
 pub(super) struct Learner {

@@ -28,6 +28,7 @@ mod leader;
 mod learner;
 #[doc(hidden)]
 mod message;
+pub(super) mod moments;
 mod monitor;
 mod node;
 mod path;

@@ -11,11 +11,11 @@ use super::learner::Learner;
 use super::replica::{Replica, RoleEnd, emit_to};
 use super::{
     Bug, Caller, Config, Ctx, Event, Notification, Packet, Record, Request, Timer, Tree, Vote,
+    moments,
 };
 use crate::base::{NodeId, Ticket};
 use crate::monitor::{LogEvent, Role as ReportedRole};
 use crate::process::{AbstractState, Boot, Broken, Connection, Segment};
-use crate::protocols::moments;
 
 #[derive(Clone, Debug)]
 pub(super) struct Server {

@@ -18,10 +18,9 @@ use super::node::{ClientHost, Ctx, ReplicaScope, Timer};
 use crate::base::NodeId;
 use crate::monitor;
 use crate::process::{Boot, Context, Process, Segment};
-use crate::protocols::moments;
 use crate::protocols::primary_secondary::replica::Appointment;
 use crate::protocols::primary_secondary::{
-    Assignment, Epoch, Message, RecordOf, Replica, ReplicaStatus, ReplicationMode,
+    Assignment, Epoch, Message, RecordOf, Replica, ReplicaStatus, ReplicationMode, moments,
 };
 use crate::protocols::zookeeper::Response;
 use crate::replication::{KvMachine, StateMachine};

@@ -3,14 +3,14 @@
 use crate::base::SimDuration;
 use crate::base::keys::VariedValue::{self, Count, With, Word};
 use crate::base::keys::{
-    Key, KeyKind, KeyProblem, Section, Settings, Variation, are_equal, choices, settings,
+    Key, KeyKind, KeyProblem, Moment, Section, Settings, Variation, are_equal, choices, settings,
 };
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
 use crate::protocols::extremes::{NONE_OR_ONE, ONE_TO_THREE};
 use crate::protocols::planted_bugs::planted_bugs;
-use crate::protocols::primary_secondary::{Assignment, Config, ReplicationMode};
-use crate::protocols::{moments, ms, zookeeper};
+use crate::protocols::primary_secondary::{Assignment, Config, ReplicationMode, moments};
+use crate::protocols::{ms, zookeeper};
 
 settings! {
     /// The settings of the agents.
@@ -100,9 +100,31 @@ pub(super) const SECTION: Section = Section {
         FailoverConfig::KEYS,
         &select_keys(Config::KEYS, REPLICATION_KEYS),
         &select_keys(zookeeper::Config::KEYS, TIMER_KEYS),
-        &[Key::moments(moments::ZOOKEEPER_FAILOVER)],
+        &[Key::moments(MOMENTS)],
     ],
 };
+
+/// Both replicas and ZooKeeper servers report moments such as [`ELECTED`].
+const MOMENTS: &[Moment] = &[
+    moments::FAILING_OVER,
+    moments::EPOCH_ENTERED,
+    moments::ELECTED,
+    moments::FIRST_COMMIT,
+    moments::RESYNCING,
+    zookeeper::moments::SESSION_EXPIRING,
+    moments::DEPOSED,
+    moments::HARD_STOP,
+    moments::TRUNCATED,
+    zookeeper::moments::SYNCHRONISING,
+    zookeeper::moments::EPOCH_PROPOSED,
+    zookeeper::moments::EPOCH_ACCEPTED,
+    moments::SNAPSHOT_PART,
+    moments::SNAPSHOT_INSTALLED,
+    moments::COMPACTED,
+    moments::CAMPAIGNING,
+    moments::STORED,
+    moments::COMMITTED,
+];
 
 /// A server that has lost its disk can make the ensemble forget an epoch.
 pub(super) const TOLERATED_FAULTS: &[&str] = ToleratedFaults::tolerated_by_default()
