@@ -2,6 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use petgraph::algo::dijkstra;
+use petgraph::graph::{DiGraph, NodeIndex};
+
 use super::{Jitter, Place, PlaceLevel, Topology};
 use crate::base::SimDuration;
 
@@ -55,7 +58,7 @@ impl TopologyConfig {
     /// Default one-way latency between zones of a region.
     pub const DEFAULT_REGION_LATENCY: SimDuration = SimDuration::from_us(500);
 
-    /// Computes the topology. For n places, the computation takes O(n³) time.
+    /// Computes the topology. For n places, the computation takes about O(n³) time.
     pub fn build_topology(&self) -> Result<Topology, TopologyError> {
         let mut places: Vec<Place> = Vec::new();
         for place in self.nodes.iter().chain(&self.clients) {
@@ -154,20 +157,28 @@ impl TopologyConfig {
             }
         }
 
-        // Floyd-Warshall algorithm: each step adds paths through the place `via`.
-        for via in 0..all.len() {
-            for from in 0..all.len() {
-                for to in 0..all.len() {
-                    if let (Some(first), Some(second)) = (latencies[from][via], latencies[via][to])
-                    {
-                        keep_lower_latency(&mut latencies[from][to], first + second);
-                    }
-                }
+        Ok(find_lowest_latencies(&latencies))
+    }
+}
+
+/// Returns the latency of the fastest path between each two places, given the direct latencies.
+fn find_lowest_latencies(direct: &[Vec<Option<SimDuration>>]) -> Vec<Vec<Option<SimDuration>>> {
+    let mut graph = DiGraph::new();
+    let places: Vec<NodeIndex> = direct.iter().map(|_| graph.add_node(())).collect();
+
+    for (from, row) in places.iter().zip(direct) {
+        for (to, latency) in places.iter().zip(row) {
+            if let Some(latency) = latency {
+                graph.add_edge(*from, *to, *latency);
             }
         }
-
-        Ok(latencies)
     }
+
+    let find_row = |from: &NodeIndex| {
+        let reached = dijkstra(&graph, *from, None, |edge| *edge.weight());
+        places.iter().map(|to| reached.get(to).copied()).collect()
+    };
+    places.iter().map(find_row).collect()
 }
 
 fn keep_lower_latency(known: &mut Option<SimDuration>, latency: SimDuration) {

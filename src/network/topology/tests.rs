@@ -2,9 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use petgraph::algo::dijkstra;
-use petgraph::graph::{DiGraph, NodeIndex};
-
 use super::*;
 use crate::base::check_property;
 use crate::base::{Draw, Latency, LinkId, Probability, RandomStream, RandomStreamId, Seed};
@@ -39,22 +36,24 @@ fn create_route(one: &str, other: &str, there: u64, back: u64) -> Route {
     }
 }
 
+/// The oracle is the Floyd-Warshall algorithm: each step adds the paths through the place `via`.
 fn find_shortest_paths(direct: &[Vec<Option<u64>>]) -> Vec<Vec<Option<u64>>> {
-    let mut graph = DiGraph::new();
-    let nodes: Vec<NodeIndex> = direct.iter().map(|_| graph.add_node(())).collect();
-    for (from, row) in nodes.iter().zip(direct) {
-        for (to, latency) in nodes.iter().zip(row) {
-            if let Some(latency) = latency {
-                graph.add_edge(*from, *to, *latency);
+    let mut shortest = direct.to_vec();
+
+    for via in 0..direct.len() {
+        shortest[via][via] = Some(0);
+        let onward = shortest[via].clone();
+
+        for row in &mut shortest {
+            let Some(first) = row[via] else { continue };
+            for (known, second) in row.iter_mut().zip(&onward) {
+                let through = second.map(|second| first + second);
+                *known = [*known, through].into_iter().flatten().min();
             }
         }
     }
 
-    let find_paths = |from: &NodeIndex| {
-        let reached = dijkstra(&graph, *from, None, |edge| *edge.weight());
-        nodes.iter().map(|to| reached.get(to).copied()).collect()
-    };
-    nodes.iter().map(find_paths).collect()
+    shortest
 }
 
 const FEW: usize = 9;
