@@ -114,6 +114,11 @@ impl ClientPort {
         tree: &Tree,
         ctx: &mut Ctx,
     ) {
+        debug_assert_eq!(
+            tree.last.zxid, transaction.zxid,
+            "clients see a transaction before the next one is applied"
+        );
+
         let mut events = self.watches.trigger(transaction);
         if !events.is_empty() && !self.config.has_bug(Bug::NotifiesAfterReply) {
             self.notify(std::mem::take(&mut events), ctx);
@@ -193,6 +198,8 @@ impl ClientPort {
 
     /// Does nothing if the connection of the request has ended.
     fn respond(&mut self, origin: Origin, response: Response, tree: &Tree, ctx: &mut Ctx) {
+        debug_assert_eq!(origin.server, self.id, "the client has asked here");
+
         let Origin { caller, number, .. } = origin;
         let Some(link) = self.links.get_mut(&caller) else {
             return;
@@ -265,6 +272,11 @@ impl Link {
     }
 
     fn forget_session(&mut self, caller: Caller, watches: &mut Watches) {
+        assert!(
+            self.session.is_some() || self.queue.is_empty(),
+            "each request belongs to a session"
+        );
+
         if self.session.take().is_some() {
             self.queue.clear();
             watches.remove_caller(caller);

@@ -109,6 +109,12 @@ impl Database {
         &self.log[self.applied..]
     }
 
+    /// True if no transaction waits for its commit or its acknowledgement, and no snapshot is in
+    /// progress. Only the broadcast ends this state.
+    pub(super) fn is_at_rest(&self) -> bool {
+        self.unapplied().is_empty() && self.unsynced.is_empty() && self.fuzzy_snapshot.is_none()
+    }
+
     /// The server cannot remove the transactions up to this zxid.
     pub(super) fn snapshot_zxid(&self) -> Zxid {
         self.snapshot.last.zxid
@@ -120,6 +126,11 @@ impl Database {
     }
 
     pub(super) fn create_epoch_record(&self) -> Record {
+        assert!(
+            self.current_epoch <= self.accepted_epoch,
+            "a server accepts an epoch before it enters it"
+        );
+
         Record::Epochs {
             accepted: self.accepted_epoch,
             current: self.current_epoch,
@@ -162,6 +173,8 @@ impl Database {
 
     /// Logs and applies the committed transactions of a synchronisation.
     pub(super) fn adopt_history(&mut self, history: &[Arc<Transaction>], ctx: &mut Ctx) {
+        assert!(self.is_at_rest(), "the history precedes the broadcast");
+
         for transaction in history {
             self.append(transaction.clone(), ctx);
             self.apply_next(!self.config.has_bug(Bug::PropagatesGap));
@@ -193,6 +206,8 @@ impl Database {
 
     /// Removes the transactions after `last`, and builds the tree again without them.
     pub(super) fn truncate(&mut self, last: Zxid, ctx: &mut Ctx) {
+        assert!(self.is_at_rest(), "TRUNC precedes the broadcast");
+
         self.log.retain(|transaction| transaction.zxid <= last);
         self.load_tree();
         self.tree.last.zxid = last;
@@ -204,6 +219,8 @@ impl Database {
 
     /// Replaces the history in memory. [`Self::store_snapshot`] makes the change durable.
     pub(super) fn install(&mut self, snapshot: Arc<Tree>, ctx: &mut Ctx) {
+        assert!(self.is_at_rest(), "SNAP precedes the broadcast");
+
         self.snapshot = snapshot;
         self.log.clear();
         self.load_tree();
@@ -212,6 +229,8 @@ impl Database {
 
     /// Replaces the log by an exact snapshot. The server must have applied its whole log.
     pub(super) fn store_snapshot(&mut self, ctx: &mut Ctx) {
+        assert!(self.is_at_rest(), "the tree contains the whole log");
+
         self.replace_snapshot(self.tree.clone(), ctx);
     }
 
@@ -311,6 +330,8 @@ impl Database {
     }
 
     fn begin_snapshot(&mut self, premature: Option<FuzzySnapshot>, ctx: &mut Ctx) {
+        assert!(self.fuzzy_snapshot.is_none(), "one snapshot at a time");
+
         let time_per_znode = self.config.snapshot_time_per_znode;
         let snapshot =
             premature.unwrap_or_else(|| FuzzySnapshot::begin(&self.tree, time_per_znode));

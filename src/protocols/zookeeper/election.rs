@@ -57,6 +57,8 @@ impl Election {
     }
 
     pub(super) fn begin(&mut self, candidacy: Vote, ctx: &mut Ctx) {
+        assert_eq!(candidacy.leader, self.id, "a server first votes for itself");
+
         self.own.round += 1;
         self.own.state = PeerState::Looking;
         self.candidacy = candidacy;
@@ -71,6 +73,8 @@ impl Election {
     /// After a synchronisation, the votes of all members of an epoch are equal, although they may
     /// have joined at different times (`updateElectionVote`).
     pub(super) fn enter_epoch(&mut self, epoch: u32) {
+        assert!(!self.is_looking(), "the election precedes the epoch");
+
         self.own.vote.epoch = epoch;
     }
 
@@ -95,6 +99,11 @@ impl Election {
 
     /// Returns the leader if the election ends.
     pub(super) fn on_timer(&mut self, ctx: &mut Ctx) -> Option<NodeId> {
+        assert!(
+            self.is_looking(),
+            "the end of an election cancels its timer"
+        );
+
         if self.is_finalizing {
             return Some(self.end(self.own, ctx));
         }
@@ -204,6 +213,11 @@ impl Election {
     }
 
     fn vote_for(&mut self, vote: Vote, ctx: &mut Ctx) {
+        assert!(
+            vote >= self.candidacy,
+            "no vote goes to a history behind the server's own"
+        );
+
         self.own.vote = vote;
         for voter in self.config.voter_ids() {
             if voter == self.id {
@@ -227,6 +241,9 @@ impl Election {
     }
 
     fn end(&mut self, result: Notification, ctx: &mut Ctx) -> NodeId {
+        assert!(self.is_looking(), "an election ends once");
+        assert!(self.config.is_voter(result.vote.leader), "only voters win");
+
         let leader = result.vote.leader;
         let state = if leader == self.id {
             PeerState::Leading

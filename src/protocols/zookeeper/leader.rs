@@ -71,6 +71,8 @@ enum Stage {
 
 impl Leader {
     pub(super) fn begin(replica: &mut Replica, ctx: &mut Ctx) -> Self {
+        assert!(replica.config.is_voter(replica.id), "only voters lead");
+
         // `ZooKeeperServer.loadData` takes this snapshot before any quorum has the history.
         if replica.config.has_bug(Bug::TruncatesSnapshot) {
             replica.database.store_snapshot(ctx);
@@ -171,6 +173,8 @@ impl Leader {
         replica: &mut Replica,
         ctx: &mut Ctx,
     ) {
+        debug_assert!(replica.config.is_voter(voter), "only voters acknowledge");
+
         self.acknowledged[voter.index()] = zxid;
 
         while let Some(oldest) = replica.database.unapplied().first() {
@@ -200,6 +204,11 @@ impl Leader {
         replica: &mut Replica,
         ctx: &mut Ctx,
     ) -> Result<(), RoleEnd> {
+        assert!(
+            self.established_epoch().is_some(),
+            "ticks begin with the broadcast"
+        );
+
         ctx.set_timer(Timer::HalfTick, replica.config.half_tick());
         self.wakes += 1;
 
@@ -252,6 +261,11 @@ impl Leader {
     }
 
     fn enter_phase(&mut self, phase: Phase, config: &Config, ctx: &mut Ctx) {
+        assert!(
+            config.is_quorum(self.quorum.len()),
+            "a quorum ends each phase"
+        );
+
         self.phase = phase;
         self.quorum.clear();
         ctx.set_timer(Timer::GiveUp, config.init_timeout());
@@ -290,6 +304,11 @@ impl Leader {
         replica: &mut Replica,
         ctx: &mut Ctx,
     ) {
+        assert!(
+            matches!(self.phase, Phase::Discovery),
+            "the epoch is final after the discovery"
+        );
+
         let config = replica.config;
         let is_overlooked = config.has_bug(Bug::RepeatsEpoch)
             && server != replica.id
@@ -303,6 +322,10 @@ impl Leader {
             return;
         }
 
+        assert!(
+            self.epoch > replica.database.accepted_epoch,
+            "a leader proposes a new epoch"
+        );
         replica.database.accepted_epoch = self.epoch;
         replica.database.store_epochs(ctx);
         ctx.observe(Event::ProposedEpoch {
@@ -319,6 +342,11 @@ impl Leader {
     }
 
     fn send_epoch(&mut self, learner: NodeId, replica: &mut Replica, ctx: &mut Ctx) {
+        assert_eq!(
+            replica.database.accepted_epoch, self.epoch,
+            "the leader accepts its epoch before any learner"
+        );
+
         self.set_stage(learner, Stage::EpochSent);
         replica.send(learner, Packet::LeaderInfo { epoch: self.epoch }, ctx);
     }
@@ -339,6 +367,11 @@ impl Leader {
     }
 
     fn count_epoch_ack(&mut self, server: NodeId, replica: &mut Replica, ctx: &mut Ctx) {
+        assert!(
+            matches!(self.phase, Phase::EpochProposed),
+            "ACKEPOCH counts only for its own quorum"
+        );
+
         if !self.add_to_quorum(server, &replica.config) {
             return;
         }
@@ -416,6 +449,20 @@ impl Leader {
 
     /// A quorum has the history of the leader with the new epoch, so all of it is committed.
     fn begin_broadcast(&mut self, replica: &mut Replica, ctx: &mut Ctx) {
+        assert!(
+            replica.config.is_quorum(self.quorum.len()),
+            "a quorum has acknowledged NEWLEADER"
+        );
+        assert_eq!(
+            replica.database.current_epoch, self.epoch,
+            "the leader has entered its epoch"
+        );
+        assert_eq!(
+            replica.database.last_logged().zxid,
+            self.own_history.1,
+            "the history has not changed since the election"
+        );
+
         let tree = &replica.database.tree;
         self.phase = Phase::Broadcast(Box::new(Preparation::new(tree, ctx.now())));
         ctx.cancel_timer(Timer::GiveUp);
@@ -456,6 +503,7 @@ impl Leader {
             _ if config.has_bug(Bug::OverflowsZxid) => Zxid::new(last.epoch() + 1, 0),
             _ => return Err(RoleEnd::Election),
         };
+        debug_assert!(zxid > database.last_logged().zxid, "zxids increase");
 
         let ignores_end =
             config.has_bug(Bug::CreatesAfterClose) && database.tree.has_session(request.0);
@@ -482,6 +530,11 @@ impl Leader {
     }
 
     fn commit_next(&mut self, replica: &mut Replica, ctx: &mut Ctx) {
+        debug_assert!(
+            self.established_epoch().is_some(),
+            "only an established leader commits"
+        );
+
         let transaction = replica.database.unapplied()[0].clone();
         let zxid = transaction.zxid;
 

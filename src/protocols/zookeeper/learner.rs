@@ -42,6 +42,8 @@ const RECONNECT_DELAY: SimDuration = SimDuration::from_ms(100);
 
 impl Learner {
     pub(super) fn connect(leader: NodeId, replica: &mut Replica, ctx: &mut Ctx) -> Self {
+        assert_ne!(leader, replica.id, "a server does not follow itself");
+
         let learner = Learner {
             leader,
             phase: Phase::Connecting { refusals: 0 },
@@ -168,6 +170,11 @@ impl Learner {
         replica: &mut Replica,
         ctx: &mut Ctx,
     ) -> Result<(), RoleEnd> {
+        assert!(
+            self.history.is_empty() && self.deferred.is_empty(),
+            "DIFF, TRUNC or SNAP precedes all transactions"
+        );
+
         let Replica {
             config, database, ..
         } = replica;
@@ -205,6 +212,11 @@ impl Learner {
         replica: &mut Replica,
         ctx: &mut Ctx,
     ) {
+        assert!(
+            snapshot.is_none() || mode == SyncMode::Snap,
+            "only SNAP brings a snapshot"
+        );
+
         let Replica {
             config, database, ..
         } = replica;
@@ -250,7 +262,11 @@ impl Learner {
     }
 
     fn on_up_to_date(&mut self, replica: &mut Replica, ctx: &mut Ctx) -> Result<(), RoleEnd> {
-        // Only a planted bug leaves a part of the history until now.
+        assert!(
+            self.history.is_empty() || replica.config.has_bug(Bug::LogsDiffLate),
+            "the learner has logged the history at NEWLEADER"
+        );
+
         let late = std::mem::take(&mut self.history);
         replica.database.adopt_history(&late, ctx);
 
@@ -269,6 +285,8 @@ impl Learner {
         replica: &mut Replica,
         ctx: &mut Ctx,
     ) -> Result<(), RoleEnd> {
+        debug_assert!(self.is_serving(), "the broadcast waits for UPTODATE");
+
         let Replica {
             database, clients, ..
         } = replica;

@@ -39,6 +39,12 @@ impl Replica {
 
     /// The leader has confirmed that the tree contains only committed transactions.
     pub(super) fn begin_to_serve(&mut self, ctx: &mut Ctx) {
+        assert_eq!(
+            self.database.current_epoch, self.database.accepted_epoch,
+            "a server serves only in the latest epoch that it has accepted"
+        );
+        assert!(self.database.is_at_rest(), "the broadcast has not begun");
+
         self.election.enter_epoch(self.database.current_epoch);
 
         if ctx.has_monitors() {

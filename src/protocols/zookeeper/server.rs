@@ -156,6 +156,8 @@ impl Server {
         segment: Segment<Request>,
         ctx: &mut Ctx,
     ) {
+        debug_assert!(self.forwarded.is_empty(), "earlier requests have left");
+
         let Replica {
             database, clients, ..
         } = &mut self.replica;
@@ -250,6 +252,11 @@ impl Server {
     }
 
     fn take_role(&mut self, elected: Option<NodeId>, ctx: &mut Ctx) {
+        assert!(
+            elected.is_none() || matches!(self.role, Role::Looking),
+            "a server has one role at a time"
+        );
+
         let replica = &mut self.replica;
         self.role = match elected {
             Some(leader) if leader == replica.id => Role::Leader(Leader::begin(replica, ctx)),
@@ -306,6 +313,11 @@ impl Server {
     }
 
     fn begin_election(&mut self, previous_leader: Option<NodeId>, ctx: &mut Ctx) {
+        assert!(
+            self.replica.database.is_at_rest(),
+            "a candidate has applied its whole log"
+        );
+
         self.role = Role::Looking;
 
         if self.replica.config.is_voter(self.replica.id) {
