@@ -157,7 +157,13 @@ impl Coordinator {
                 branch,
                 results,
                 min_commit,
-            } => self.on_executed(txn, branch, &results, min_commit, server),
+            } => {
+                assert_eq!(
+                    branch.participant, participant,
+                    "a participant executes only its own branch"
+                );
+                self.on_executed(txn, branch, &results, min_commit, server);
+            }
             Message::Refused { txn, reason, clock } => {
                 self.clock = self.clock.max(clock);
                 self.on_refused(txn, participant, reason, server);
@@ -250,7 +256,9 @@ impl Coordinator {
             is_voting: false,
         };
         undecided.start_branches(txn, server);
-        self.undecided.insert(txn, undecided);
+
+        let earlier = self.undecided.insert(txn, undecided);
+        assert!(earlier.is_none(), "no id repeats within an epoch");
 
         server.set_timer(Timer::Retry(txn), server.config.retry_interval);
         server.set_timer(Timer::Expire(txn), server.config.transaction_timeout);
@@ -310,8 +318,7 @@ impl Coordinator {
         };
         branch.state = BranchState::Voted(id);
 
-        let has_voted = |branch: &Branch| matches!(branch.state, BranchState::Voted(_));
-        if self.undecided[&txn].branches.iter().all(has_voted) {
+        if self.undecided[&txn].has_all_votes() {
             self.commit(txn, server);
         }
     }
@@ -333,6 +340,12 @@ impl Coordinator {
 
     fn commit(&mut self, txn: TxnId, server: &mut Server) {
         let undecided = self.take_undecided(txn, server);
+        assert!(undecided.is_voting, "the voting precedes a commit");
+        assert!(
+            undecided.has_all_votes() || server.config.has_bug(Bug::CommitsWithoutAllVotes),
+            "a commit needs all votes"
+        );
+
         let request = undecided.request;
         let last_site = undecided.find_last_site();
         let prepared = undecided.list_possibly_prepared();
@@ -428,6 +441,7 @@ impl Coordinator {
         if let Some((latest, stored)) = self.requests.get_mut(&(id.client, id.request.lane()))
             && *latest == id.request
         {
+            assert!(stored.is_none(), "a request has one outcome");
             *stored = Some(reply.clone());
         }
 
@@ -442,6 +456,11 @@ impl Coordinator {
         participants: Vec<u32>,
         server: &mut Server,
     ) {
+        debug_assert!(
+            !self.undecided.contains_key(&txn),
+            "the decision precedes its acknowledgements"
+        );
+
         if participants.is_empty() {
             return forget(txn, server);
         }
@@ -459,6 +478,10 @@ impl Coordinator {
             return;
         };
 
+        assert!(
+            !finishing.participants.is_empty(),
+            "the last acknowledgement ends the transaction"
+        );
         finishing.participants.retain(|other| *other != from);
         if finishing.participants.is_empty() || server.config.has_bug(Bug::ForgetsEarly) {
             self.finishing.remove(&txn);
@@ -468,6 +491,11 @@ impl Coordinator {
     }
 
     fn on_inquiry(&self, txn: TxnId, from: NodeId, server: &mut Server) {
+        assert_eq!(
+            txn.coordinator, self.last_id.coordinator,
+            "a coordinator presumes only the outcomes of its own transactions"
+        );
+
         if let Some(finishing) = self.finishing.get(&txn) {
             let message = Message::from_decision(txn, finishing.decision, true);
             return server.send_to_node(from, message);
@@ -487,6 +515,8 @@ impl Coordinator {
 
 /// The log has every commit of earlier epochs, and these epochs cannot commit anything else.
 fn answer_request_of_other_epoch(id: TransactionId, epoch: Epoch, server: &mut Server) {
+    assert_ne!(epoch, server.epoch(), "the current epoch may still commit");
+
     let latest = server
         .ledger
         .latest_commits
@@ -542,6 +572,11 @@ fn forget(txn: TxnId, server: &mut Server) {
 impl Undecided {
     /// Starts the next branch, or all branches if timeouts resolve deadlocks.
     fn start_branches(&mut self, txn: TxnId, server: &mut Server) {
+        assert!(
+            !self.is_voting,
+            "no branch starts after the requests for votes"
+        );
+
         for index in 0..self.branches.len() {
             let branch = &self.branches[index];
             if branch.state != BranchState::Unsent {
@@ -559,6 +594,13 @@ impl Undecided {
 
     /// All branches hold their locks, so a read-only participant may release its locks at the vote.
     fn request_votes(&mut self, txn: TxnId, server: &mut Server) {
+        assert!(!self.is_voting, "the voting begins once");
+        debug_assert_eq!(
+            self.list_branch_ids().len(),
+            self.branches.len(),
+            "all branches have been executed"
+        );
+
         self.is_voting = true;
 
         let participants = self.list_possibly_prepared();
@@ -600,6 +642,11 @@ impl Undecided {
             branches: self.list_branch_ids(),
             commit_at: self.commit_at,
         }
+    }
+
+    fn has_all_votes(&self) -> bool {
+        let has_voted = |branch: &Branch| matches!(branch.state, BranchState::Voted(_));
+        self.branches.iter().all(has_voted)
     }
 
     /// Lists the branches that have been executed.

@@ -179,6 +179,10 @@ impl Participant {
         snapshot: Timestamp,
         server: &mut Server,
     ) {
+        let is_own =
+            |step: &Step| server.layout.find_participant(step.key()) == self.last_id.participant;
+        debug_assert!(steps.iter().all(is_own), "this site stores the keys");
+
         if let Some(branch) = self.unvoted.get(&txn) {
             return branch.send_results(txn, server);
         }
@@ -250,6 +254,12 @@ impl Participant {
 
     fn execute(&mut self, txn: TxnId, server: &mut Server) {
         let branch = self.unvoted.get_mut(&txn).expect("the branch waits");
+        assert!(branch.min_commit.is_none(), "a branch executes once");
+        debug_assert!(
+            !self.locks.conflicts_with(&branch.locks),
+            "the locks are free"
+        );
+
         if let Err(reason) = branch.run_steps(server) {
             return self.refuse(txn, reason, server);
         }
@@ -286,6 +296,11 @@ impl Participant {
 
     /// The record need not be forced: the branch exists only in memory, so it can never vote yes.
     fn abort_unvoted(&mut self, txn: TxnId, server: &mut Server) {
+        assert!(
+            !server.ledger.prepared.contains_key(&txn),
+            "a prepared branch never aborts alone"
+        );
+
         let branch = self.take_unvoted(txn, server);
         self.locks.release(txn, &branch.locks);
 
@@ -332,6 +347,11 @@ impl Participant {
 
         let branch = self.take_unvoted(txn, server);
         assert!(branch.min_commit.is_some(), "the branch has its locks");
+        assert_eq!(
+            branch.results.len(),
+            branch.steps.len(),
+            "all steps have run"
+        );
 
         let steps = branch.steps.iter().copied().zip(branch.results);
         let writes: Vec<_> = steps.filter(|(step, _)| !step.is_read()).collect();
@@ -366,6 +386,16 @@ impl Participant {
     }
 
     fn vote_yes(&mut self, prepared: PreparedBranch, server: &mut Server) {
+        assert_eq!(
+            prepared.id.epoch,
+            server.epoch(),
+            "the locks of earlier epochs are lost"
+        );
+        debug_assert!(
+            !server.ledger.prepared.contains_key(&prepared.txn),
+            "a transaction has one prepared branch at a site"
+        );
+
         let txn = prepared.txn;
         let vote = Event::VotedYes {
             txn,
@@ -416,6 +446,11 @@ impl Participant {
         decision: Decision,
         server: &mut Server,
     ) {
+        debug_assert!(
+            !self.unvoted.contains_key(&prepared.txn),
+            "no second branch starts beside a prepared one"
+        );
+
         let txn = prepared.txn;
         let branch = prepared.id;
         let record = Record::Outcome {
@@ -445,6 +480,11 @@ impl Participant {
 
     /// A participant that is prepared, has voted read-only or has forgotten does not answer.
     fn on_peer_inquiry(&mut self, txn: TxnId, id: BranchId, from: NodeId, server: &mut Server) {
+        assert_eq!(
+            id.participant, self.last_id.participant,
+            "a peer asks about the branch of its receiver"
+        );
+
         let decision = if self.has_unvoted(txn, id) {
             if !server.config.has_bug(Bug::VotesAfterAnsweringAbort) {
                 self.abort_unvoted(txn, server);

@@ -134,6 +134,10 @@ impl Server {
         };
         self.needs_entry = false;
         self.written += 1;
+        assert!(
+            self.barrier <= self.written,
+            "each waiting output has its entry"
+        );
 
         Some(entry)
     }
