@@ -558,12 +558,10 @@ fn recovered_partitions_have_no_outage_to_the_end() {
         faults = [{ kind = 'crash', target = 1, at = '4s', for = '20s' }]")
     .outages
     .unwrap();
-    assert!(
-        [account.reads, account.writes]
-            .iter()
-            .flatten()
-            .all(|one| one.count > 0 && !one.is_ongoing)
-    );
+
+    for summary in [account.reads.unwrap(), account.writes.unwrap()] {
+        assert!(summary.count > 0 && !summary.is_ongoing, "{summary:?}");
+    }
 }
 
 #[test]

@@ -354,6 +354,7 @@ fn restore_fills_an_empty_cluster() {
             .iter()
             .filter(|event| event.kind == Kind::Ok && event.f == Function::Read);
         let after: Vec<&Value> = reads.rev().take(50).map(|event| &event.value).collect();
+        assert_eq!(after.len(), 50, "{name}");
 
         // The restore adds 10^12 to each value.
         assert!(

@@ -2,28 +2,18 @@
 
 use atropos::base::{Seed, SimDuration, SimTime};
 use atropos::check::Verdict;
+use atropos::history::{Event, Function, Kind};
 use atropos::registry;
 use atropos::report::Latencies;
 use atropos::run::{Outcome, TraceLine, Watcher};
 use atropos::scenario::{Scenario, Source, read};
 
+use crate::loss_oracle::bound_losses_by_final_reads;
 use crate::shipped;
 use crate::tables::arangodb::{
     check_faults, check_figures, count_timeouts, find_last_success_ms, measure_write_outage,
     read_counter, run_seeds, summarise_counter,
 };
-
-/// Counts the lost writes that the final reads reveal.
-fn count_visible_losses(outcome: &Outcome) -> u64 {
-    outcome
-        .measures
-        .durability
-        .as_ref()
-        .unwrap()
-        .found
-        .unwrap()
-        .lost
-}
 
 #[test]
 fn each_fault_has_its_expected_effect() {
@@ -123,23 +113,26 @@ fn run_contestants(name: &str) -> Vec<Outcome> {
     runs
 }
 
-/// The monitor and the final reads count the lost writes independently.
+/// The counter comes from the final state of the servers, and its oracle from the history.
 #[test]
 fn only_synchronous_replication_loses_no_write() {
     let runs = run_contestants("compare/arangodb-replication");
-    let lost: Vec<u64> = runs.iter().map(count_visible_losses).collect();
+    let lost: Vec<u64> = runs
+        .iter()
+        .map(|run| read_counter(run, "acknowledged_writes_lost"))
+        .collect();
     assert!(
         lost[0] == 0 && (1..200).contains(&lost[1]) && lost[2] > 2_000,
         "{lost:?}"
     );
 
-    for (run, visible) in runs.iter().zip(lost) {
-        // The response to the last write of each client may not have arrived.
-        assert!(
-            (visible..=visible + 4).contains(&read_counter(run, "acknowledged_writes_lost")),
-            "{:?}",
-            run.protocol_counters
-        );
+    let fault = SimTime::ZERO + SimDuration::from_secs(20);
+    for (run, lost) in runs.iter().zip(lost) {
+        let bounds = bound_losses_by_final_reads(&run.history, fault);
+        assert!(bounds.contains(&lost), "{lost} is not in {bounds:?}");
+
+        // Wide bounds would accept any count.
+        assert!(bounds.end() - bounds.start() <= 4, "{bounds:?}");
     }
 }
 
@@ -245,12 +238,17 @@ fn scaling_scenario_reveals_lost_writes() {
         Seed(0),
         &mut (),
     );
-    let visible = count_visible_losses(&run);
-    let lost = read_counter(&run, "acknowledged_writes_lost");
-    assert!(
-        run.verdict == Verdict::Invalid && lost > 100 && visible > lost * 2 / 3,
-        "{visible} of {lost}"
-    );
+    assert_eq!(run.verdict, Verdict::Invalid);
+
+    // No disk survives, so each write is lost that was acknowledged before the servers returned.
+    let restart = SimTime::ZERO + SimDuration::from_ms(10_100);
+    let is_lost = |event: &&Event| {
+        event.kind == Kind::Ok && event.f == Function::Write && event.time < Some(restart)
+    };
+    let expected = run.history.events.iter().filter(is_lost).count() as u64;
+
+    assert!(expected > 100, "{expected}");
+    assert_eq!(read_counter(&run, "acknowledged_writes_lost"), expected);
 }
 
 #[test]

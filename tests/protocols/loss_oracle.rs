@@ -1,12 +1,14 @@
-//! Slow, obvious counts of lost writes. They read the trace, and know nothing of lineages or final
-//! states.
+//! Slow, obvious counts of lost writes. They read the trace or the history, and know nothing of
+//! lineages or final states.
 //!
-//! The scenarios have disks without a sync time, so each observation appears in the event that
-//! causes it.
+//! The traced scenarios have disks without a sync time, so each observation appears in the event
+//! that causes it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
-use atropos::history::{Completion, Function, History, Value};
+use atropos::base::SimTime;
+use atropos::history::{Completion, Function, History, HistoryOperation, Value};
 use atropos::run::{TraceLine, Watcher};
 
 /// The key and the value of a write.
@@ -138,6 +140,57 @@ fn list_final_values(history: &History) -> BTreeMap<i64, Value> {
         }
     }
     values
+}
+
+/// Bounds the number of lost writes with the history alone. No client may write after the loss, and
+/// a key that no read has returned after `since` counts as lost.
+///
+/// A write is lost if it began after the write of the final value had ended. It may be lost if the
+/// two overlap.
+pub(crate) fn bound_losses_by_final_reads(
+    history: &History,
+    since: SimTime,
+) -> RangeInclusive<u64> {
+    let operations = history.operations().unwrap();
+    let mut certain = 0;
+    let mut possible = 0;
+
+    let mut by_key: BTreeMap<_, Vec<&HistoryOperation>> = BTreeMap::new();
+    for operation in &operations {
+        by_key.entry(&operation.key).or_default().push(operation);
+    }
+
+    for of_key in by_key.values() {
+        let (reads, writes): (Vec<&HistoryOperation>, Vec<&HistoryOperation>) =
+            of_key.iter().partition(|one| one.f == Function::Read);
+
+        let final_read = reads.iter().rfind(|read| {
+            read.outcome == Completion::Ok && history.events[read.invoked].time > Some(since)
+        });
+        let survivor = final_read.and_then(|read| {
+            writes
+                .iter()
+                .find(|write| *find_written_value(write) == read.output)
+        });
+
+        for write in writes.iter().filter(|one| one.outcome == Completion::Ok) {
+            match survivor {
+                Some(kept) if kept.invoked == write.invoked || precedes(write, kept) => {}
+                Some(kept) if !precedes(kept, write) => possible += 1,
+                _ => certain += 1,
+            }
+        }
+    }
+
+    certain..=certain + possible
+}
+
+fn find_written_value(write: &HistoryOperation) -> &Value {
+    write.input.as_pair().map_or(&write.input, |(_, new)| new)
+}
+
+fn precedes(first: &HistoryOperation, second: &HistoryOperation) -> bool {
+    first.outcome == Completion::Ok && first.returned < Some(second.invoked)
 }
 
 /// Follows the records that masters have replaced, from the final reads backwards.

@@ -416,7 +416,11 @@ fn list_anomalies(isolation: &str, workload: &str) -> BTreeSet<&'static str> {
     for seed in 0..3 {
         let outcome = run_valid(&scenario, seed, &mut ());
         assert_eq!(outcome.verdict, Verdict::Valid);
-        assert_eq!(outcome.losses.map_or(0, |losses| losses.lost), 0);
+
+        // Transfers have no unique values, so a bank has no account of lost writes.
+        if workload != "bank" {
+            assert_eq!(outcome.losses.unwrap().lost, 0);
+        }
 
         let report = check_transactions(&outcome.history, &check).unwrap();
         anomalies.extend(report.counts.iter().map(|(kind, _)| kind.name()));
