@@ -298,21 +298,17 @@ impl ContestantResults {
             kinds,
             regions,
             timings,
+            private,
             ..
         } = observation;
         self.values.push(observation.values);
-        self.figures
-            .add(&observation.seed.into(), &observation.figures);
-        if observation
-            .figures
-            .get(FigureGroup::Losses, FigureField::Lost)
-            > Some(0)
-        {
-            self.levels_of_losses.add_run(observation.levels.clone());
+        self.figures.add(&observation.seed.into(), &private.figures);
+        if private.figures.get(FigureGroup::Losses, FigureField::Lost) > Some(0) {
+            self.levels_of_losses.add_run(private.levels.clone());
         }
-        self.figures_by_seed.push(observation.figures.clone());
-        self.events_by_seed.push(observation.protocol_events);
-        self.stalled.add_run(&observation.stalled);
+        self.figures_by_seed.push(private.figures.clone());
+        self.events_by_seed.push(private.protocol_events);
+        self.stalled.add_run(&private.stalled);
         self.runs_with_skipped_faults += u64::from(observation.skipped_faults > 0);
 
         for timing in timings {

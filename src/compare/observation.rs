@@ -142,6 +142,15 @@ pub struct Observation {
     pub skipped_faults: u64,
     #[doc(hidden)]
     pub violation_time: Option<SimTime>,
+    /// Other crates can write `..Default::default()` only if all fields are public.
+    #[doc(hidden)]
+    pub private: PrivateObservation,
+}
+
+/// The part of an [`Observation`] that can grow without a break.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct PrivateObservation {
     pub(super) figures: RunFigures,
     /// The consistency checks that have a verdict.
     pub(super) levels: Vec<&'static str>,
@@ -179,9 +188,12 @@ impl Observation {
             cut: (!is_complete).then_some(run.ended),
             skipped_faults: run.counters.misses,
             violation_time: run.violation().and_then(|check| check.at),
-            figures: RunFigures::new(&run),
-            levels: list_checked_levels(&run),
-            protocol_events: run.protocol_events,
+            private: PrivateObservation {
+                figures: RunFigures::new(&run),
+                levels: list_checked_levels(&run),
+                protocol_events: run.protocol_events,
+                stalled: StalledLatency::default(),
+            },
             ..Observation::default()
         };
 
@@ -277,7 +289,7 @@ impl Observation {
             self.store_value(MeasureId::Aborted, calculate_percentage(aborted, all));
         }
 
-        self.stalled = StalledLatency::new(&self.timings, &has_timed_out);
+        self.private.stalled = StalledLatency::new(&self.timings, &has_timed_out);
     }
 
     fn measure_latency(&mut self) {
@@ -351,7 +363,7 @@ impl Observation {
         let mean = (!recoveries.is_empty()).then(|| total / recoveries.len() as f64);
         self.store_value(MeasureId::Recovery, mean);
 
-        let two_writers = self.figures.find_protocol_counter(TWO_WRITERS);
+        let two_writers = self.private.figures.find_protocol_counter(TWO_WRITERS);
         let share = two_writers.and_then(|runs| calculate_percentage(runs, 1));
         self.store_value(MeasureId::TwoWriters, share);
 
@@ -360,11 +372,11 @@ impl Observation {
             |count: u64| (!ends.is_empty()).then(|| count as f64 / ends.len() as f64);
         self.store_value(MeasureId::Messages, per_operation(counters.messages_sent));
 
-        if self.figures.reports(OptionalFigure::BytesSent) {
+        if self.private.figures.reports(OptionalFigure::BytesSent) {
             self.store_value(MeasureId::Bytes, per_operation(counters.bytes_sent));
         }
 
-        if self.figures.reports(OptionalFigure::LeaderTerms) {
+        if self.private.figures.reports(OptionalFigure::LeaderTerms) {
             self.store_value(MeasureId::LeaderTerms, outcome.leader_terms as f64);
         }
 
@@ -384,7 +396,7 @@ impl Observation {
         }
 
         for (measure, Figure { group, field }) in SHARED_MEASURES {
-            let value = self.figures.get(group, field);
+            let value = self.private.figures.get(group, field);
             self.store_value(
                 measure,
                 value.map(|value| field.unit().convert_to_number(value)),

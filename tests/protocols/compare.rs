@@ -293,3 +293,23 @@ fn leader_load_limits_the_throughput() {
         );
     }
 }
+
+/// This test is in another crate, so a private field of `Observation` would not compile.
+#[test]
+fn observation_can_be_completed_with_defaults() {
+    let contestants = shipped_contestants("lan", &[]);
+    let mut comparison = Comparison::new("test", &[("own".to_owned(), &contestants[0].scenario)]);
+    let throughput = MeasureId::Throughput as usize;
+
+    for (seed, value) in [(3, 10.0), (4, 30.0)] {
+        let mut observation = Observation {
+            seed: Seed(seed),
+            ..Default::default()
+        };
+        observation.values[throughput] = Some(value);
+        comparison.take(&[observation]);
+    }
+
+    assert_eq!(comparison.seeds, [Seed(3), Seed(4)]);
+    assert_eq!(comparison.contestants[0].mean(throughput).unwrap().0, 20.0);
+}
