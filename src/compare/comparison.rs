@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use hdrhistogram::Histogram;
 
+use super::measures::{ALL_MEASURES, list_measures};
 use super::observation::find_end_of_measurement;
 use super::stalls::StalledLatency;
 use super::statistics::{Interval, MeanDifference, Pairing, estimate_mean};
@@ -223,17 +224,27 @@ impl Comparison {
         names
     }
 
+    pub(super) fn list_measures_with_values(
+        &self,
+    ) -> impl Iterator<Item = (usize, &'static MeasuredQuantity)> {
+        list_measures()
+            .enumerate()
+            .filter(|(index, _)| self.has_values(*index))
+    }
+
+    pub(super) fn has_values(&self, measure: usize) -> bool {
+        let mut contestants = self.contestants.iter();
+        contestants.any(|one| one.list_values(measure).any(|value| value.is_some()))
+    }
+
     /// Compares contestant `b` with contestant `a` in `MEASURES[measure]`, seed by seed. Also
     /// returns the number of seeds in which both have a value.
     ///
     /// Returns `None` if too few seeds have values. Panics if an index is out of range.
     pub fn contrast(&self, a: usize, b: usize, measure: usize) -> Option<(MeanDifference, usize)> {
-        let a = &self.contestants[a].values;
-        let b = &self.contestants[b].values;
-        let both = a
-            .iter()
-            .zip(b)
-            .filter_map(|(a, b)| Some((a[measure]?, b[measure]?)));
+        let a = self.contestants[a].list_values(measure);
+        let b = self.contestants[b].list_values(measure);
+        let both = a.zip(b).filter_map(|(a, b)| a.zip(b));
         let (a, b): (Vec<f64>, Vec<f64>) = both.unzip();
 
         Some((
@@ -247,18 +258,9 @@ impl Comparison {
 pub fn list_available_measures(
     all: &Comparison,
 ) -> impl Iterator<Item = (usize, &'static MeasuredQuantity)> {
-    let has_value = |measure: usize| {
-        let mut values = all
-            .contestants
-            .iter()
-            .flat_map(|contestant| &contestant.values);
-        values.any(|values| values[measure].is_some())
-    };
-
-    MEASURES
-        .iter()
-        .enumerate()
-        .filter(move |(index, _)| has_value(*index))
+    // Callers in other crates use the indices for `MEASURES`.
+    all.list_measures_with_values()
+        .filter(|(index, _)| *index < MEASURES.len())
 }
 
 impl ContestantResults {
@@ -371,14 +373,19 @@ impl ContestantResults {
         (runs > 0).then(|| total as f64 / runs as f64)
     }
 
+    /// Lists the value of `ALL_MEASURES[measure]` for each seed.
+    pub(super) fn list_values(&self, measure: usize) -> impl Iterator<Item = Option<f64>> {
+        let runs = self.values.iter().enumerate();
+        runs.map(move |(run, values)| match values.get(measure) {
+            Some(value) => *value,
+            None => ALL_MEASURES[measure].read_figure(self.figures_by_seed.get(run)?),
+        })
+    }
+
     /// Returns the mean of `MEASURES[measure]` over the seeds and, with enough seeds, its
     /// confidence interval. Returns `None` if no run has a value.
     pub fn mean(&self, measure: usize) -> Option<(f64, Option<Interval>)> {
-        let values: Vec<f64> = self
-            .values
-            .iter()
-            .filter_map(|values| values[measure])
-            .collect();
+        let values: Vec<f64> = self.list_values(measure).flatten().collect();
         let interval = estimate_mean(&values);
         let mean = || values.iter().sum::<f64>() / values.len() as f64;
         let mean = interval.map_or_else(mean, |interval| interval.estimate);

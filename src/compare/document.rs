@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::statistics::{MeanDifference, Pairing};
-use super::{Comparison, ContestantResults, MEASURES, MeasureId, list_available_measures};
+use super::{Comparison, ContestantResults, MEASURES, MeasureId, list_measures};
 use crate::base::SimDuration;
 use crate::monitor::ProtocolEvents;
 use crate::report::convert_warning_to_json;
@@ -108,7 +108,7 @@ impl ComparisonReport {
     pub fn new(comparison: &Comparison, load: Vec<LoadTestResult>) -> Self {
         let count = comparison.contestants.len();
         let mut contrasts = Vec::new();
-        for (index, measure) in list_available_measures(comparison) {
+        for (index, measure) in comparison.list_measures_with_values() {
             for a in 0..count {
                 for b in a + 1..count {
                     let Some((contrast, seeds)) = comparison.contrast(a, b, index) else {
@@ -202,12 +202,12 @@ impl ContestantEntry {
     /// Lists the measures that have a mean, followed by the counts of protocol events.
     fn list_measures(contestant: &ContestantResults) -> Vec<MeasureEntry> {
         let mut entries = Vec::new();
-        for (index, measure) in MEASURES.iter().enumerate() {
+        for (index, measure) in list_measures().enumerate() {
             let Some((mean, interval)) = contestant.mean(index) else {
                 continue;
             };
 
-            let by_seed = contestant.values.iter().map(|values| values[index]);
+            let by_seed = contestant.list_values(index);
             entries.push(MeasureEntry {
                 name: measure.name.to_owned(),
                 mean,
@@ -370,7 +370,7 @@ impl BaselineDiff {
             self.notes.push(note);
         }
 
-        for measure in &MEASURES {
+        for measure in list_measures() {
             let is_same = |entry: &&MeasureEntry| entry.name == measure.name;
             let a = earlier.measures.iter().find(is_same);
             let b = entry.measures.iter().find(is_same);

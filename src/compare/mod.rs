@@ -12,6 +12,7 @@
 
 pub mod comparison;
 pub mod document;
+mod measures;
 mod observation;
 mod output;
 mod stalls;
@@ -22,7 +23,9 @@ pub use comparison::{Comparison, ContestantResults, LATENCY_STATISTICS, list_ava
 pub use document::{
     BaselineDiff, ComparisonReport, LatencyEntry, LoadTestResult, choose_next_request_rate,
 };
-pub use observation::{MEASURES, MeasureId, MeasuredQuantity, Observation, OperationTiming};
+pub(crate) use measures::list_measures;
+pub use measures::{MEASURES, MeasureId, MeasuredQuantity};
+pub use observation::{Observation, OperationTiming};
 pub use output::{
     BY_THROUGHPUT, ComparisonChart, create_html_page, describe_contestant_differences,
     draw_comparison_charts, format_comparison_tables, format_latency_under_load,

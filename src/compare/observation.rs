@@ -7,113 +7,17 @@
 //! If timed-out operations were ignored, a protocol that never responds would look fast. The
 //! latency of a timed-out operation is the client timeout.
 
+use super::measures::{ALL_MEASURES, MEASURES, MeasureId};
 use super::stalls::StalledLatency;
-use super::statistics::BetterDirection::{self, Less, More};
 use crate::base::{ClientId, Seed, SimDuration, SimTime, find_quantile};
-use crate::check::Verdict;
+use crate::check::{Outage, Verdict};
 use crate::history::{Completion, History, HistoryOperation};
 use crate::monitor::{ProtocolEvents, TWO_WRITERS};
-use crate::report::figures::{Figure, FigureField, FigureGroup, OptionalFigure, RunFigures};
+use crate::report::figures::{OptionalFigure, RunFigures};
 use crate::report::summary_line::list_checked_levels;
 use crate::run::{FaultOccurrence, Outcome};
 use crate::scenario::Scenario;
 use crate::workload::{is_abort, is_read_only};
-
-/// Describes a quantity that a comparison measures in each run.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct MeasuredQuantity {
-    /// The name in `compare.json`, such as `throughput_per_s`.
-    pub name: &'static str,
-    /// The heading in tables.
-    pub title: &'static str,
-    /// The unit in tables, such as `ms`. A count has an empty unit.
-    pub unit: &'static str,
-    /// Says whether lower or higher values are better.
-    pub better: BetterDirection,
-}
-
-macro_rules! measures {
-    ($($(#[$doc:meta])* $id:ident = $name:literal, $title:literal, $unit:literal, $better:expr;)+) => {
-        /// Each discriminant is an index into [`MEASURES`].
-        #[doc(hidden)]
-        #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-        pub enum MeasureId { $($(#[$doc])* $id,)+ }
-
-        /// All quantities that a comparison measures. Find the index of a measure by its name.
-        pub const MEASURES: [MeasuredQuantity; [$($name),+].len()] =
-            [$(MeasuredQuantity { name: $name, title: $title, unit: $unit, better: $better }),+];
-    };
-}
-
-// Each measure has a name in JSON, a title, a unit, and `Less` if lower values are better.
-measures! {
-    Mean = "latency_mean_ms", "mean", "ms", Less;
-    P50 = "latency_p50_ms", "p50", "ms", Less;
-    P90 = "latency_p90_ms", "p90", "ms", Less;
-    P99 = "latency_p99_ms", "p99", "ms", Less;
-    P999 = "latency_p999_ms", "p99.9", "ms", Less;
-    Max = "latency_max_ms", "max", "ms", Less;
-    Throughput = "throughput_per_s", "throughput", "/s", More;
-    Unanswered = "unanswered_share", "unanswered", "%", Less;
-    /// The longest time in which no operation of any client succeeded.
-    LongestOutage = "longest_outage_s", "longest time without a success", "s", Less;
-    /// The total outage time contains only outages that are longer than `clients.retry`.
-    TotalOutage = "total_outage_s", "all times without a success", "s", Less;
-    /// The recovery from a fault ends with the first response to an operation that began after the
-    /// fault.
-    Recovery = "recovery_ms", "after a fault", "ms", Less;
-    Messages = "messages_per_operation", "messages", "/op", Less;
-    Bytes = "bytes_per_operation", "bytes", "/op", Less;
-    Syncs = "syncs_per_operation", "syncs", "/op", Less;
-    StaleReads = "stale_reads_share", "stale reads", "%", Less;
-    /// The staleness of a read is the time since the returned value was overwritten.
-    Staleness = "staleness_ms", "staleness", "ms", Less;
-    LostWrites = "lost_writes", "lost writes", "", Less;
-    DirtyReads = "losses_dirty_reads", "dirty reads", "", Less;
-    /// The longest outage of reads or writes.
-    Outage = "outages_longest_ms", "longest outage", "ms", Less;
-    WriteOutage = "outages_writes_longest_ms", "longest of writes", "ms", Less;
-    WriteOutageKeys = "outages_writes_affected_percent", "keys without writes", "%", Less;
-    ReadOutage = "outages_reads_longest_ms", "longest of reads", "ms", Less;
-    ReadOutageKeys = "outages_reads_affected_percent", "keys without reads", "%", Less;
-    LeaderTerms = "leader_terms", "leader terms", "", Less;
-    /// The share of the transactions that the protocol aborted.
-    Aborted = "aborted_share", "aborted", "%", Less;
-    /// 100 in a run with two writers, and else 0. So the mean is the share of such runs.
-    TwoWriters = "two_writers_share", "two writers", "%", Less;
-}
-
-/// These measures are figures that all commands report.
-pub(super) const SHARED_MEASURES: [(MeasureId, Figure); 7] = [
-    (
-        MeasureId::LostWrites,
-        FigureGroup::Losses.figure(FigureField::Lost),
-    ),
-    (
-        MeasureId::DirtyReads,
-        FigureGroup::Losses.figure(FigureField::DirtyReads),
-    ),
-    (
-        MeasureId::Outage,
-        FigureGroup::Outages.figure(FigureField::Longest),
-    ),
-    (
-        MeasureId::WriteOutage,
-        FigureGroup::WriteOutages.figure(FigureField::Longest),
-    ),
-    (
-        MeasureId::WriteOutageKeys,
-        FigureGroup::WriteOutages.figure(FigureField::AffectedPercent),
-    ),
-    (
-        MeasureId::ReadOutage,
-        FigureGroup::ReadOutages.figure(FigureField::Longest),
-    ),
-    (
-        MeasureId::ReadOutageKeys,
-        FigureGroup::ReadOutages.figure(FigureField::AffectedPercent),
-    ),
-];
 
 /// The measures of one run of one contestant.
 ///
@@ -395,12 +299,10 @@ impl Observation {
             );
         }
 
-        for (measure, Figure { group, field }) in SHARED_MEASURES {
-            let value = self.private.figures.get(group, field);
-            self.store_value(
-                measure,
-                value.map(|value| field.unit().convert_to_number(value)),
-            );
+        for (value, measure) in self.values.iter_mut().zip(ALL_MEASURES.iter()) {
+            if measure.figure.is_some() {
+                *value = measure.read_figure(&self.private.figures);
+            }
         }
     }
 }
@@ -434,9 +336,7 @@ fn measure_outages(
     (from, to): (SimTime, SimTime),
     min: SimDuration,
 ) -> [SimDuration; 2] {
-    let ends = ends.iter().copied().filter(|at| (from..=to).contains(at));
-    let times: Vec<SimTime> = [from].into_iter().chain(ends).chain([to]).collect();
-    let gaps = times.windows(2).map(|pair| pair[1].since(pair[0]));
+    let gaps = Outage::list_gaps(ends, from, to).into_iter();
     let total = gaps
         .clone()
         .filter(|gap| *gap > min)
@@ -478,32 +378,6 @@ mod tests {
     }
 
     const SECONDS: fn(u64) -> SimDuration = SimDuration::from_secs;
-
-    #[test]
-    fn every_measure_id_selects_its_own_measure() {
-        for (id, name) in [
-            (MeasureId::Mean, "latency_mean_ms"),
-            (MeasureId::Max, "latency_max_ms"),
-            (MeasureId::Throughput, "throughput_per_s"),
-            (MeasureId::Recovery, "recovery_ms"),
-            (MeasureId::LostWrites, "lost_writes"),
-        ] {
-            assert_eq!(MEASURES[id as usize].name, name);
-        }
-
-        assert_eq!(MEASURES.len(), MeasureId::TwoWriters as usize + 1);
-    }
-
-    /// `lost_writes` keeps the name that it had in earlier releases.
-    #[test]
-    fn shared_measures_have_the_names_of_their_figures() {
-        for (id, figure) in SHARED_MEASURES
-            .into_iter()
-            .filter(|(id, _)| *id != MeasureId::LostWrites)
-        {
-            assert_eq!(MEASURES[id as usize].name, figure.name_column());
-        }
-    }
 
     #[test]
     fn outages_at_the_start_and_end_of_a_run_are_counted() {

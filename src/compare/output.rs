@@ -1,10 +1,9 @@
 //! Formats the results of a comparison as text, SVG charts and an HTML page.
 
-use super::observation::SHARED_MEASURES;
+use super::measures::ALL_MEASURES;
 use super::statistics::describe_speedup;
 use super::{
     Comparison, ContestantResults, LATENCY_STATISTICS, LoadTestResult, MEASURES, MeasureId,
-    list_available_measures,
 };
 use crate::base::pluralize;
 use crate::history::shorten_text;
@@ -44,10 +43,10 @@ pub fn format_comparison_tables(comparison: &Comparison) -> String {
     );
 
     let mut losses = vec![LostWrites, DirtyReads];
-    if list_available_measures(comparison).any(|(index, _)| index == TwoWriters as usize) {
+    if comparison.has_values(TwoWriters as usize) {
         losses.insert(0, TwoWriters);
     }
-    if list_available_measures(comparison).any(|(index, _)| index == StaleReads as usize) {
+    if comparison.has_values(StaleReads as usize) {
         losses.extend([StaleReads, Staleness]);
     }
 
@@ -59,7 +58,7 @@ pub fn format_comparison_tables(comparison: &Comparison) -> String {
     );
 
     let mut service = vec![Unanswered, Throughput, Recovery];
-    if list_available_measures(comparison).any(|(index, _)| index == Aborted as usize) {
+    if comparison.has_values(Aborted as usize) {
         service.insert(1, Aborted);
     }
     text += &format_measures(comparison, "service", &service);
@@ -77,6 +76,7 @@ pub fn format_comparison_tables(comparison: &Comparison) -> String {
     );
     text += &format_latency_group_table(comparison);
     text += &format_measures(comparison, "work", &[Messages, Bytes, Syncs, LeaderTerms]);
+    text += &format_further_measures(comparison);
     text += &format_protocol_counters(comparison);
 
     let skipped = describe_skipped_faults(comparison);
@@ -145,6 +145,27 @@ fn format_measures(comparison: &Comparison, title: &str, ids: &[MeasureId]) -> S
     )
 }
 
+/// Has a column for each compared figure that [`MEASURES`] lacks.
+fn format_further_measures(comparison: &Comparison) -> String {
+    let mut further: Vec<_> = comparison.list_measures_with_values().collect();
+    further.retain(|(index, _)| *index >= MEASURES.len());
+    if further.is_empty() {
+        return String::new();
+    }
+
+    let titles = further.iter().map(|(_, measure)| measure.title);
+    format_contestant_table(comparison, "further figures", titles, |contestant| {
+        let mut cells = Vec::new();
+        for (index, _) in &further {
+            cells.push(match contestant.mean(*index) {
+                Some((mean, _)) => format_value(contestant, *index, mean),
+                None => NOT_REPORTED.to_owned(),
+            });
+        }
+        cells
+    })
+}
+
 fn format_mean(contestant: &ContestantResults, id: MeasureId) -> String {
     let Some((mean, _)) = contestant.mean(id as usize) else {
         let is_optional = matches!(
@@ -156,21 +177,23 @@ fn format_mean(contestant: &ContestantResults, id: MeasureId) -> String {
         return if is_unreported { NOT_REPORTED } else { "-" }.to_owned();
     };
 
+    format_value(contestant, id as usize, mean)
+}
+
+fn format_value(contestant: &ContestantResults, measure: usize, mean: f64) -> String {
     let decimals = if mean.abs() >= 100.0 { 1 } else { 3 };
-    let text = match MEASURES[id as usize].unit {
+    let text = match ALL_MEASURES[measure].quantity.unit {
         "/op" | "" => format!("{mean:.decimals$}"),
         "%" => format!("{mean:.2} %"),
         unit => format!("{mean:.decimals$}{unit}"),
     };
 
-    prefix_lower_bound(is_lower_bound(contestant, id as usize), text)
+    prefix_lower_bound(is_lower_bound(contestant, measure), text)
 }
 
 fn is_lower_bound(contestant: &ContestantResults, measure: usize) -> bool {
-    let shared = SHARED_MEASURES
-        .iter()
-        .find(|(id, _)| *id as usize == measure);
-    shared.is_some_and(|(_, figure)| contestant.figures.is_lower_bound(*figure))
+    let figure = ALL_MEASURES[measure].figure;
+    figure.is_some_and(|figure| contestant.figures.is_lower_bound(figure))
 }
 
 /// The table has a row for each counter, because protocols have more counters than a line has room
@@ -559,7 +582,7 @@ fn create_measure_table_rows(comparison: &Comparison) -> Vec<Vec<String>> {
     }
 
     let mut rows = vec![heading];
-    for (index, measure) in list_available_measures(comparison) {
+    for (index, measure) in comparison.list_measures_with_values() {
         let mut title = measure.title.to_owned();
         if !measure.unit.is_empty() {
             title += &format!(" ({})", measure.unit);

@@ -2,13 +2,14 @@
 
 use std::fmt::Display;
 
+use super::Table;
 use super::figures::FigureField::{
     Acknowledged, Affected, AffectedKeys, AffectedPercent, Count, DirtyReads, Keys, Longest,
     LongestId, LongestOngoing, LongestPart, LongestStart, Lost, LowerBound, MinDuration, Observed,
     OfReads, OfWrites, Ongoing,
 };
 use super::figures::FigureGroup::{self, Losses, Outages};
-use super::figures::{FigureUnit, NOT_REPORTED, RunFigures};
+use super::figures::{ColumnBlock, FigureUnit, NOT_REPORTED, RunFigures};
 use super::palette::{HEADING, style_text};
 use crate::base::{SimDuration, pluralize};
 
@@ -22,10 +23,10 @@ pub(super) fn format_accounts(figures: &RunFigures) -> String {
     let mut text = format!("{}\n", style_text(HEADING, "losses and outages"));
     text += &format!("  {:17}  {losses}\n", "losses");
 
-    for (group, operations) in FigureGroup::OPERATIONS {
+    for (group, _) in FigureGroup::OPERATIONS {
         text += &format!(
             "  {:17}  {}\n",
-            format!("outages of {operations}"),
+            group.title(),
             describe_outages(figures, group)
         );
     }
@@ -37,6 +38,31 @@ pub(super) fn format_accounts(figures: &RunFigures) -> String {
     }
 
     text
+}
+
+/// Returns a line for each figure with a label that no sentence reports.
+pub(super) fn format_further_figures(figures: &RunFigures) -> String {
+    let mut table = Table::default();
+    let mut last_group = None;
+
+    for figure in ColumnBlock::AfterCounters.figures() {
+        let spec = figure.spec;
+        if spec.field.is_none()
+            && let Some(label) = figure.format_label()
+            && let Some(value) = figures.values[figure.index]
+        {
+            if last_group != Some(figure.group) {
+                last_group = Some(figure.group);
+                table.add_heading(figure.group.title(), []);
+            }
+
+            let is_bound = spec.can_be_lower_bound && figures.is_set(figure.group, LowerBound);
+            let value = prefix_lower_bound(is_bound, spec.unit.format_for_table(value.into()));
+            table.add_row(&format!("  {label}"), [value]);
+        }
+    }
+
+    table.to_string()
 }
 
 /// Returns a text such as "50s for writes of key 10, from 9.6s; 2 of 20 keys affected", or `None`
@@ -187,7 +213,7 @@ fn describe_outages(figures: &RunFigures, group: FigureGroup) -> String {
         && let Some(affected) = figures.get(group, AffectedKeys)
         && let Some(keys) = figures.get(group, Keys)
     {
-        let percent = FigureUnit::Percent.format_for_table(percent);
+        let percent = FigureUnit::Percent.format_for_table(percent.into());
         text += &format!(
             "; {affected} of {} affected ({percent} %)",
             pluralize(keys, "key", "keys")

@@ -6,22 +6,21 @@ use super::accounts::{
     NONE_REQUESTED, describe_longest_outage, describe_partial_outage, prefix_lower_bound,
     summarize_partial_outages,
 };
-use super::figures::FigureField::{
-    self, Acknowledged, Affected, AffectedPercent, Count, DirtyReads, Longest, Lost,
-};
+use super::figures::FigureField::{self, Acknowledged, Longest, Lost};
 use super::figures::FigureGroup::{self, Losses, Outages};
 use super::figures::{
-    CounterCombination, FIGURES, Figure, FigureUnit, NOT_REPORTED, OptionalFigure, RunFigures,
-    nest_figures, repeats_account,
+    Aggregation, CounterCombination, FIGURES, Figure, FigureUnit, JsonFields, NOT_REPORTED,
+    OptionalFigure, RunFigures, nest_figures, repeats_account,
 };
 use super::{Json, Table, ValueHistogram, format_counter_name};
 use crate::base::{ForkedSeed, pluralize};
+use crate::check::Measure;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct FigureStatistics {
     runs: u64,
     /// The histograms have the order of [`FIGURES`].
-    histograms: [ValueHistogram; FIGURES.len()],
+    histograms: Vec<ValueHistogram>,
     /// For each of [`FigureGroup::WITHIN_OUTAGES`], the first run with the longest outage.
     worst_runs: [Option<(ForkedSeed, RunFigures)>; FigureGroup::WITHIN_OUTAGES.len()],
     part_name: Option<String>,
@@ -32,12 +31,13 @@ pub(crate) struct FigureStatistics {
 }
 
 const COLUMNS: [&str; 6] = ["in runs", "min", "p50", "p99", "max", "total"];
+const COLUMNS_OF_MEASURES: [&str; 5] = ["in runs", "p50", "p99", "max", "total"];
 
 impl Default for FigureStatistics {
     fn default() -> Self {
         FigureStatistics {
             runs: 0,
-            histograms: FIGURES.map(|_| ValueHistogram::default()),
+            histograms: vec![ValueHistogram::default(); FIGURES.len()],
             worst_runs: Default::default(),
             part_name: None,
             unreported: Default::default(),
@@ -49,15 +49,11 @@ impl Default for FigureStatistics {
 impl FigureStatistics {
     pub(crate) fn add(&mut self, seed: &ForkedSeed, figures: &RunFigures) {
         self.runs += 1;
-        let values = FIGURES.iter().zip(figures.values);
-        for ((figure, value), histogram) in values.zip(&mut self.histograms) {
-            let unit = figure.field.unit();
-            // The start of an outage has no statistics, and would fill the histogram with different
-            // values.
-            if unit != FigureUnit::Time
-                && let Some(value) = value
+        for Figure { index, spec, .. } in FIGURES.iter() {
+            if spec.aggregation != Aggregation::OfLongest
+                && let Some(value) = figures.values[*index]
             {
-                histogram.add(value, unit == FigureUnit::Duration);
+                self.histograms[*index].add(value, spec.unit == FigureUnit::Duration);
             }
         }
 
@@ -100,19 +96,25 @@ impl FigureStatistics {
     }
 
     pub(crate) fn histogram(&self, group: FigureGroup, field: FigureField) -> &ValueHistogram {
-        &self.histograms[group
-            .figure(field)
-            .find_index()
-            .expect("the group has this field")]
+        &self.histograms[group.find(field).expect("the group has this field").index]
+    }
+
+    pub(crate) fn calculate_mean(&self, figure: &Figure) -> Option<f64> {
+        self.histograms[figure.index].calculate_mean()
     }
 
     /// Returns true if the figure is a lower bound in any run.
-    pub(crate) fn is_lower_bound(&self, Figure { group, field }: Figure) -> bool {
-        field.can_be_lower_bound()
-            && self
-                .histogram(group, FigureField::LowerBound)
-                .count_nonzero()
-                > 0
+    pub(crate) fn is_lower_bound(&self, figure: &Figure) -> bool {
+        figure.spec.can_be_lower_bound && self.has_lower_bound(figure.group)
+    }
+
+    fn has_lower_bound(&self, group: FigureGroup) -> bool {
+        self.histogram(group, FigureField::LowerBound).max > 0
+    }
+
+    fn count_known_runs(&self, group: FigureGroup) -> u64 {
+        let counts = group.figures().map(|one| self.histograms[one.index].total);
+        counts.max().unwrap_or(0)
     }
 
     /// If one run reports the figure, the value 0 of the other runs is a count, too.
@@ -146,10 +148,10 @@ impl FigureStatistics {
     /// Returns the objects `losses` and `outages`, which have the fields of those in
     /// `results.json`.
     pub(crate) fn convert_accounts_to_json(&self) -> [Value; 2] {
-        let is_known = |group| self.histogram(group, FigureField::LowerBound).total > 0;
-        let convert = |figure| Json::Value(self.convert_figure_to_json(figure));
+        let is_known = |group| self.count_known_runs(group) > 0;
+        let list_fields = |group| is_known(group).then(|| self.list_json_fields(group));
         let [losses, mut outages] =
-            nest_figures(self.part_name.as_deref(), is_known, convert).map(|one| json!(one));
+            nest_figures(self.part_name.as_deref(), &list_fields).map(|one| json!(one));
 
         let groups = FigureGroup::WITHIN_OUTAGES.into_iter();
         for ((group, operations), worst) in groups.zip(&self.worst_runs) {
@@ -162,19 +164,53 @@ impl FigureStatistics {
         [losses, outages]
     }
 
-    fn convert_figure_to_json(&self, Figure { group, field }: Figure) -> Value {
-        let histogram = self.histogram(group, field);
-        match field.unit() {
-            FigureUnit::Flag => {
+    /// Returns the fields of the object `measures`.
+    pub(crate) fn convert_measures_to_json(&self, requested: &[Measure]) -> Map<String, Value> {
+        let mut objects = Map::new();
+        for (group, name) in FigureGroup::list_measures() {
+            let is_listed = match group.measure() {
+                Some(measure) => requested.contains(&measure),
+                None => self.count_known_runs(group) > 0,
+            };
+            if is_listed {
+                let object = Json::Object(self.list_json_fields(group));
+                objects.insert(name.to_owned(), json!(object));
+            }
+        }
+
+        objects
+    }
+
+    fn list_json_fields(&self, group: FigureGroup) -> JsonFields {
+        let convert = |one: &Figure| (one.spec.name, self.convert_figure_to_json(one).into());
+        group.figures().map(convert).collect()
+    }
+
+    fn convert_figure_to_json(&self, figure: &Figure) -> Value {
+        match figure.spec.aggregation {
+            Aggregation::Runs => {
+                let histogram = &self.histograms[figure.index];
                 json!({ "known": histogram.total, "runs": histogram.count_nonzero() })
             }
-            unit @ (FigureUnit::Identifier | FigureUnit::Time) => {
-                let value = self
-                    .find_worst_run(group)
-                    .and_then(|(_, worst)| worst.get(group, field));
-                value.map(|value| unit.convert_to_json(value)).into()
+            Aggregation::OfLongest => {
+                let worst = self.find_worst_run(figure.group);
+                let value = worst.and_then(|(_, worst)| worst.values[figure.index]);
+                value.map_or(Value::Null, |value| {
+                    figure.spec.unit.convert_to_json(value.into())
+                })
             }
-            unit => convert_histogram_to_json(histogram, unit, unit == FigureUnit::Count),
+            Aggregation::Quantiles | Aggregation::QuantilesAndTotal => {
+                self.summarize(figure).to_json()
+            }
+        }
+    }
+
+    fn summarize(&self, figure: &Figure) -> Distribution<'_> {
+        Distribution {
+            histogram: &self.histograms[figure.index],
+            unit: figure.spec.unit,
+            has_min: figure.group.measure().is_none(),
+            has_total: figure.spec.aggregation == Aggregation::QuantilesAndTotal,
         }
     }
 
@@ -182,8 +218,7 @@ impl FigureStatistics {
     pub(crate) fn convert_counters_to_json(&self) -> Option<Value> {
         let mut counters = Map::new();
         for (name, histogram) in self.list_counters() {
-            let entry =
-                convert_histogram_to_json(histogram, FigureUnit::Count, can_sum_counter(name));
+            let entry = Distribution::of_counter(name, histogram).to_json();
             counters.insert(name.to_owned(), entry);
         }
         (!counters.is_empty()).then(|| counters.into())
@@ -198,27 +233,9 @@ impl FigureStatistics {
 
     pub(crate) fn format_tables(&self) -> String {
         let mut table = Table::default();
-        self.add_group_rows(
-            &mut table,
-            "losses",
-            Losses,
-            &[Acknowledged, Lost, DirtyReads],
-        );
-
-        for (group, operations) in FigureGroup::OPERATIONS {
-            let title = format!("outages of {operations}");
-            self.add_group_rows(
-                &mut table,
-                &title,
-                group,
-                &[Count, Longest, AffectedPercent],
-            );
-        }
-
-        for (group, subject) in FigureGroup::SUBJECTS {
-            if self.histogram(group, Longest).max > 0 {
-                let title = format!("outage of a {subject}");
-                self.add_group_rows(&mut table, &title, group, &[Longest, Affected]);
+        for &group in FigureGroup::ALL {
+            if self.is_in_table(group) {
+                self.add_group_rows(&mut table, group);
             }
         }
 
@@ -251,14 +268,22 @@ impl FigureStatistics {
         text
     }
 
-    fn add_group_rows(
-        &self,
-        table: &mut Table,
-        title: &str,
-        group: FigureGroup,
-        fields: &[FigureField],
-    ) {
-        let known = self.histogram(group, FigureField::LowerBound).total;
+    fn is_in_table(&self, group: FigureGroup) -> bool {
+        match group {
+            Losses | FigureGroup::WriteOutages | FigureGroup::ReadOutages => true,
+            FigureGroup::KeyOutage | FigureGroup::ClientOutage => {
+                self.histogram(group, Longest).max > 0
+            }
+            _ => {
+                let has_labels = group.figures().any(|one| one.spec.label.is_some());
+                has_labels && group.measure().is_none() && self.count_known_runs(group) > 0
+            }
+        }
+    }
+
+    fn add_group_rows(&self, table: &mut Table, group: FigureGroup) {
+        let title = group.title();
+        let known = self.count_known_runs(group);
         if known == 0 {
             let has_account = group != Losses && self.histogram(Outages, Longest).total > 0;
             table.add_heading(
@@ -273,27 +298,53 @@ impl FigureStatistics {
         }
 
         let title = self.add_number_of_known_runs(title, known);
-        if group != Losses && self.histogram(group, Longest).max == 0 {
+        if group.find(Longest).is_some() && self.histogram(group, Longest).max == 0 {
             table.add_heading(&title, ["none"]);
             return;
         }
 
         table.add_heading(&title, COLUMNS);
-        for &field in fields {
-            let bound = if self.is_lower_bound(group.figure(field)) {
-                ", at least"
-            } else {
-                ""
-            };
-            let unit = field.unit();
-            let cells = format_histogram_cells(
-                self.histogram(group, field),
-                unit,
-                unit == FigureUnit::Count,
-            );
-
-            table.add_row(&format!("  {}{bound}", field.label()), cells);
+        for figure in group.figures() {
+            self.add_figure_row(table, figure, NOT_REPORTED);
         }
+    }
+
+    fn add_figure_row(&self, table: &mut Table, figure: &Figure, if_unknown: &str) {
+        let Some(mut label) = figure.format_label() else {
+            return;
+        };
+        if self.is_lower_bound(figure) {
+            label += ", at least";
+        }
+
+        let cells = self.summarize(figure).format_cells(if_unknown);
+        table.add_row(&format!("  {label}"), cells);
+    }
+
+    /// Returns true if the account of losses covers the runs, so that no measure needs to repeat it.
+    pub(crate) fn has_account_of_losses(&self) -> bool {
+        self.count_known_runs(Losses) > 0 && !self.has_runs_of_earlier_release()
+    }
+
+    pub(crate) fn create_table_of_measures(&self, requested: &[Measure]) -> Table {
+        let runs = pluralize(self.runs, "run", "runs");
+        let mut table = Table::default();
+
+        for &measure in requested {
+            let group = FigureGroup::of_measure(measure);
+            let known = self.count_known_runs(group);
+            let heading = format!("{} (data from {known} of {runs})", group.title());
+            table.add_heading(&heading, COLUMNS_OF_MEASURES);
+
+            for figure in group.figures() {
+                let in_account = figure.spec.field.and_then(|field| Losses.find(field));
+                if in_account.is_none() || !self.has_account_of_losses() {
+                    self.add_figure_row(&mut table, figure, "-");
+                }
+            }
+        }
+
+        table
     }
 
     fn add_counter_rows(&self, table: &mut Table) {
@@ -311,7 +362,7 @@ impl FigureStatistics {
         );
 
         for (name, histogram) in self.list_counters_for_text() {
-            let cells = format_histogram_cells(histogram, FigureUnit::Count, can_sum_counter(name));
+            let cells = Distribution::of_counter(name, histogram).format_cells(NOT_REPORTED);
             table.add_row(&format!("  {}", format_counter_name(name)), cells);
         }
     }
@@ -365,7 +416,7 @@ impl FigureStatistics {
             return None;
         }
 
-        let total = prefix_lower_bound(self.is_lower_bound(Losses.figure(Lost)), lost.sum);
+        let total = prefix_lower_bound(self.has_lower_bound(Losses), lost.sum);
         let acknowledged = self.histogram(Losses, Acknowledged).sum;
         let runs = format!(
             "{} of {}",
@@ -403,61 +454,76 @@ fn can_sum_counter(name: &str) -> bool {
     !is_average && CounterCombination::of_counter(name) == CounterCombination::Sum
 }
 
-/// Returns the minimum, the median, the 99th percentile and the maximum.
-fn find_quantiles(histogram: &ValueHistogram) -> Option<[u64; 4]> {
-    let min = histogram.min?;
-    // Only the minimum and the maximum are not rounded down. Among less than 100 values, p99 is the
-    // maximum.
-    let p50 = histogram.median()?.max(min);
-    let p99 = if histogram.total < 100 {
-        histogram.max
-    } else {
-        histogram.calculate_quantile(990)?.max(min)
-    };
-
-    Some([min, p50, p99, histogram.max])
+/// The values of a figure or a counter in many runs.
+struct Distribution<'a> {
+    histogram: &'a ValueHistogram,
+    unit: FigureUnit,
+    /// The figures that `check.measure` requests have no minimum.
+    has_min: bool,
+    has_total: bool,
 }
 
-fn convert_histogram_to_json(
-    histogram: &ValueHistogram,
-    unit: FigureUnit,
-    has_total: bool,
-) -> Value {
-    let quantiles =
-        find_quantiles(histogram).map(|all| all.map(|value| unit.convert_to_json(value)));
-    let [min, p50, p99, max] = quantiles.unwrap_or_default();
-    let runs = histogram.count_nonzero();
-
-    let mut entry = json!({
-        "known": histogram.total,
-        "runs": runs,
-        "min": min,
-        "p50": p50,
-        "p99": p99,
-        "max": max,
-    });
-    if has_total {
-        entry["total"] =
-            u64::try_from(histogram.sum).map_or((histogram.sum as f64).into(), Value::from);
+impl<'a> Distribution<'a> {
+    fn of_counter(name: &str, histogram: &'a ValueHistogram) -> Self {
+        Distribution {
+            histogram,
+            unit: FigureUnit::Number,
+            has_min: true,
+            has_total: can_sum_counter(name),
+        }
     }
 
-    entry
-}
+    /// The values have no meaning if the histogram is empty.
+    fn list_statistics(&self) -> Vec<(&'static str, u128)> {
+        let histogram = self.histogram;
+        let mut p50 = histogram.median().unwrap_or(0);
+        let mut p99 = histogram.calculate_quantile(990).unwrap_or(0);
+        let mut statistics = Vec::new();
 
-fn format_histogram_cells(
-    histogram: &ValueHistogram,
-    unit: FigureUnit,
-    has_total: bool,
-) -> Vec<String> {
-    let Some(quantiles) = find_quantiles(histogram) else {
-        return vec![NOT_REPORTED.to_owned()];
-    };
+        if self.has_min {
+            let min = histogram.min.unwrap_or(0);
+            statistics.push(("min", min.into()));
 
-    let mut cells = vec![histogram.count_nonzero().to_string()];
-    cells.extend(quantiles.map(|value| unit.format_for_table(value)));
+            // Only the minimum and the maximum are not rounded down. Among less than 100 values,
+            // p99 is the maximum.
+            p50 = p50.max(min);
+            p99 = if histogram.total < 100 {
+                histogram.max
+            } else {
+                p99.max(min)
+            };
+        }
 
-    if has_total {
-        cells.push(histogram.sum.to_string());
+        statistics.push(("p50", p50.into()));
+        statistics.push(("p99", p99.into()));
+        statistics.push(("max", histogram.max.into()));
+
+        if self.has_total {
+            statistics.push(("total", histogram.sum));
+        }
+        statistics
     }
-    cells
+
+    fn to_json(&self) -> Value {
+        let known = self.histogram.total;
+        let mut entry = json!({ "known": known, "runs": self.histogram.count_nonzero() });
+        for (name, value) in self.list_statistics() {
+            entry[name] = (known > 0).then(|| self.unit.convert_to_json(value)).into();
+        }
+
+        entry
+    }
+
+    fn format_cells(&self, if_unknown: &str) -> Vec<String> {
+        if self.histogram.total == 0 {
+            return vec![if_unknown.to_owned()];
+        }
+
+        let mut cells = vec![self.histogram.count_nonzero().to_string()];
+        for (_, value) in self.list_statistics() {
+            cells.push(self.unit.format_for_table(value));
+        }
+
+        cells
+    }
 }

@@ -1,125 +1,26 @@
-//! Declares the figures that `run`, `sweep`, `merge` and `compare` report in the same way: lost
-//! writes, outages and the counters of the protocol.
-//!
-//! A figure has the same name and unit in all commands. Its CSV column is its JSON path joined by
-//! `_`: `outages.writes.longest_ms` is the column `outages_writes_longest_ms`.
-
-use std::ops::Range;
+//! The figures of one run: those of the [table](super::figure_table), and the counters of the
+//! protocol. `run`, `sweep`, `merge` and `compare` report them in the same way.
 
 use serde_json::Value;
 
 use super::Json;
+pub(crate) use super::figure_spec::{Aggregation, ColumnBlock, FIGURES, Figure, FigureUnit};
+pub(crate) use super::figure_table::{FigureField, FigureGroup};
 use crate::base::keys::choices;
+use crate::check::Measure;
 use crate::process::DEFAULT_PAYLOAD_SIZE;
-use crate::run::{LossAccount, OutageAccount, OutageSummary, Outcome, PartialOutage};
+use crate::run::{Measures, Outcome};
 
 /// The figures of one run.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct RunFigures {
     /// The values have the order of [`FIGURES`]. `None` means that the figure is not reported.
-    pub(crate) values: [Option<u64>; FIGURES.len()],
+    pub(crate) values: Vec<Option<u64>>,
     /// What the protocol calls a part of its data, such as `shard`.
     pub(crate) part_name: Option<String>,
     pub(crate) not_reported: Vec<OptionalFigure>,
     /// Each name occurs once.
     pub(crate) protocol_counters: Vec<(String, u64)>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Figure {
-    pub(crate) group: FigureGroup,
-    pub(crate) field: FigureField,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum FigureGroup {
-    Losses,
-    /// Reads and writes together.
-    Outages,
-    WriteOutages,
-    ReadOutages,
-    /// The longest outage of any single key.
-    KeyOutage,
-    /// The longest outage of any single client.
-    ClientOutage,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum FigureUnit {
-    Count,
-    Flag,
-    /// The value identifies something, so it has no median or sum.
-    Identifier,
-    /// The value is in nanoseconds, and is reported in milliseconds.
-    Duration,
-    /// The value is in nanoseconds since the start of the run, and is reported in milliseconds.
-    Time,
-    /// The value is in millionths of a percent.
-    Percent,
-}
-
-macro_rules! fields {
-    ($($(#[$doc:meta])* $field:ident = $name:literal, $label:literal, $unit:ident;)+) => {
-        #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-        pub(crate) enum FigureField { $($(#[$doc])* $field,)+ }
-
-        impl FigureField {
-            pub(crate) fn name(self) -> &'static str {
-                match self { $(Self::$field => $name,)+ }
-            }
-
-            pub(crate) fn label(self) -> &'static str {
-                match self { $(Self::$field => $label,)+ }
-            }
-
-            pub(crate) fn unit(self) -> FigureUnit {
-                match self { $(Self::$field => FigureUnit::$unit,)+ }
-            }
-        }
-    };
-}
-
-// Each field has a name in JSON, a label in tables, and a unit.
-fields! {
-    Acknowledged = "acknowledged", "acknowledged writes", Count;
-    Lost = "lost", "lost writes", Count;
-    DirtyReads = "dirty_reads", "dirty reads", Count;
-    /// Applies to the fields of its group for which [`FigureField::can_be_lower_bound`] is true.
-    LowerBound = "lower_bound", "lower bound", Flag;
-    Count = "count", "outages", Count;
-    Longest = "longest_ms", "longest, ms", Duration;
-    LongestPart = "longest_part", "part of the longest", Identifier;
-    LongestStart = "longest_start_ms", "start of the longest, ms", Time;
-    LongestOngoing = "longest_ongoing", "the longest lasted to the end", Flag;
-    Ongoing = "ongoing", "lasted to the end", Flag;
-    MinDuration = "min_ms", "shortest outage that counts, ms", Duration;
-    Since = "since_ms", "start of the cluster, ms", Duration;
-    Keys = "keys", "keys", Count;
-    AffectedKeys = "affected_keys", "affected keys", Count;
-    AffectedPercent = "affected_percent", "keys affected, %", Percent;
-    LongestId = "longest_id", "key or client of the longest", Identifier;
-    OfReads = "of_reads", "of reads", Flag;
-    OfWrites = "of_writes", "of writes", Flag;
-    Affected = "affected", "affected", Count;
-    Observed = "observed", "observed", Count;
-}
-
-macro_rules! figures {
-    ($($group:ident: $($field:ident),+;)+) => {
-        /// Scripts and stored shards rely on the order of the CSV columns, which is the order of
-        /// this list.
-        pub(crate) const FIGURES: [Figure; [$($(FigureField::$field),+),+].len()] =
-            [$($(FigureGroup::$group.figure(FigureField::$field)),+),+];
-    };
-}
-
-figures! {
-    Losses: Acknowledged, Lost, DirtyReads, LowerBound;
-    Outages: Longest, LowerBound, Ongoing, MinDuration, Since;
-    WriteOutages: Count, Longest, LowerBound, LongestPart, LongestStart, LongestOngoing, Ongoing, Keys, AffectedKeys, AffectedPercent;
-    ReadOutages: Count, Longest, LowerBound, LongestPart, LongestStart, LongestOngoing, Ongoing, Keys, AffectedKeys, AffectedPercent;
-    KeyOutage: Longest, LowerBound, LongestId, LongestStart, LongestOngoing, OfReads, OfWrites, Affected, Observed;
-    ClientOutage: Longest, LowerBound, LongestId, LongestStart, LongestOngoing, OfReads, OfWrites, Affected, Observed;
 }
 
 choices! {
@@ -139,41 +40,10 @@ choices! {
 
 pub(crate) const NOT_REPORTED: &str = "not reported";
 
-/// Durations and percentages have six decimals.
-const MILLION: u64 = 1_000_000;
-
-/// These counters of protocols repeat a figure of an account for old scripts, so the text omits
-/// them.
-const REPEATED_COUNTERS: [&str; 4] = [
-    "acknowledged_writes_lost",
-    "writes_discarded",
-    "shard_outages",
-    "longest_shard_outage_ms",
-];
-
-/// Scripts rely on the positions of CSV columns, so further figures follow those of the counters.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum ColumnBlock {
-    BeforeCounters,
-    AfterCounters,
-}
-
-impl ColumnBlock {
-    /// The places in [`FIGURES`].
-    pub(crate) fn range(self) -> Range<usize> {
-        const FIRST_AFTER_COUNTERS: usize = 29;
-
-        match self {
-            ColumnBlock::BeforeCounters => 0..FIRST_AFTER_COUNTERS,
-            ColumnBlock::AfterCounters => FIRST_AFTER_COUNTERS..FIGURES.len(),
-        }
-    }
-}
-
 impl Default for RunFigures {
     fn default() -> Self {
         RunFigures {
-            values: [None; FIGURES.len()],
+            values: vec![None; FIGURES.len()],
             part_name: None,
             not_reported: Vec::new(),
             protocol_counters: Vec::new(),
@@ -185,7 +55,7 @@ impl RunFigures {
     pub(crate) fn new(outcome: &Outcome) -> Self {
         let counters = combine_protocol_counters(outcome).into_iter();
         RunFigures {
-            values: FIGURES.map(|figure| figure.read_value(outcome)),
+            values: FIGURES.iter().map(|figure| figure.read(outcome)).collect(),
             part_name: outcome
                 .outages
                 .and_then(|outages| outages.part_name)
@@ -198,7 +68,7 @@ impl RunFigures {
     }
 
     pub(crate) fn get(&self, group: FigureGroup, field: FigureField) -> Option<u64> {
-        self.values[group.figure(field).find_index()?]
+        self.values[group.find(field)?.index]
     }
 
     pub(crate) fn is_set(&self, group: FigureGroup, flag: FigureField) -> bool {
@@ -218,23 +88,47 @@ impl RunFigures {
 
     /// Returns the objects `losses` and `outages` of `results.json`.
     pub(crate) fn convert_accounts_to_json(&self) -> [Json; 2] {
-        let is_known = |group| {
-            FIGURES
-                .iter()
-                .zip(self.values)
-                .any(|(figure, value)| figure.group == group && value.is_some())
-        };
+        nest_figures(self.part_name.as_deref(), &|group| {
+            self.has_group(group).then(|| self.list_json_fields(group))
+        })
+    }
 
-        let convert = |figure: Figure| {
-            let value = self.get(figure.group, figure.field);
-            Json::from(value.map(|value| figure.field.unit().convert_to_json(value)))
-        };
-        nest_figures(self.part_name.as_deref(), is_known, convert)
+    /// Returns the object `measures` of `results.json`. If a requested measure has no result, its
+    /// numbers are null, and the field `note` has the reason.
+    pub(super) fn convert_measures_to_json(&self, measures: &Measures) -> Option<Json> {
+        let mut objects = Vec::new();
+        for (group, name) in FigureGroup::list_measures() {
+            let note = group.measure().and_then(|own| find_note(measures, own));
+            if note.is_none() && !self.has_group(group) {
+                continue;
+            }
+
+            let mut fields = self.list_json_fields(group);
+            fields.extend(note.map(|note| ("note", Json::from(note))));
+            objects.push((name, Json::Object(fields)));
+        }
+
+        (!objects.is_empty()).then_some(Json::Object(objects))
+    }
+
+    fn has_group(&self, group: FigureGroup) -> bool {
+        group
+            .figures()
+            .any(|figure| self.values[figure.index].is_some())
+    }
+
+    fn list_json_fields(&self, group: FigureGroup) -> JsonFields {
+        let mut fields = Vec::new();
+        for Figure { index, spec, .. } in group.figures() {
+            let value = self.values[*index].map(|value| spec.unit.convert_to_json(value.into()));
+            fields.push((spec.name, Json::from(value)));
+        }
+
+        fields
     }
 
     pub(crate) fn list_column_names(block: ColumnBlock) -> Vec<String> {
-        let figures = FIGURES[block.range()].iter();
-        let mut names: Vec<String> = figures.map(|figure| figure.name_column()).collect();
+        let mut names: Vec<String> = block.figures().map(|one| one.column.clone()).collect();
 
         if block == ColumnBlock::BeforeCounters {
             names.extend(["outages_part_name", "not_reported"].map(str::to_owned));
@@ -245,9 +139,9 @@ impl RunFigures {
     /// Returns the cells of the columns [`Self::list_column_names`], without CSV quotes.
     pub(crate) fn format_cells(&self, block: ColumnBlock) -> Vec<String> {
         let mut cells = Vec::new();
-        for place in block.range() {
-            let unit = FIGURES[place].field.unit();
-            cells.push(self.values[place].map_or(String::new(), |value| unit.format_cell(value)));
+        for figure in block.figures() {
+            let value = self.values[figure.index];
+            cells.push(value.map_or(String::new(), |value| figure.format_cell(value)));
         }
 
         if block == ColumnBlock::BeforeCounters {
@@ -264,16 +158,16 @@ impl RunFigures {
     }
 
     /// Returns these figures together with those in the cells of [`Self::format_cells`].
-    pub(crate) fn with_cells<'a>(
+    pub(crate) fn with_cells(
         &self,
         block: ColumnBlock,
-        cells: &mut impl Iterator<Item = &'a str>,
+        cells: &mut dyn Iterator<Item = &str>,
     ) -> Option<Self> {
         let mut figures = self.clone();
-        for place in block.range() {
+        for figure in block.figures() {
             let cell = cells.next()?;
             if !cell.is_empty() {
-                figures.values[place] = Some(FIGURES[place].field.unit().parse_cell(cell)?);
+                figures.values[figure.index] = Some(figure.parse_cell(cell)?);
             }
         }
 
@@ -287,22 +181,29 @@ impl RunFigures {
     }
 }
 
-/// Builds the JSON objects `losses` and `outages`. A group that is not known is null.
+/// Returns `None` if the scenario does not request `measure`.
+fn find_note(measures: &Measures, measure: Measure) -> Option<Option<&str>> {
+    let note = match measure {
+        Measure::Durability => &measures.durability.as_ref()?.note,
+        Measure::Staleness => &measures.staleness.as_ref()?.note,
+        Measure::Outage => &measures.outage.as_ref()?.note,
+    };
+    Some(note.as_deref())
+}
+
+pub(super) type JsonFields = Vec<(&'static str, Json)>;
+
+/// Builds the JSON objects `losses` and `outages`. A group without fields is null.
 pub(super) fn nest_figures(
     part_name: Option<&str>,
-    is_known: impl Fn(FigureGroup) -> bool,
-    convert: impl Fn(Figure) -> Json,
+    list_fields: &dyn Fn(FigureGroup) -> Option<JsonFields>,
 ) -> [Json; 2] {
-    let create_object = |group: FigureGroup, more: Vec<(&'static str, Json)>| {
-        if !is_known(group) {
+    let create_object = |group: FigureGroup, more: JsonFields| {
+        let Some(mut fields) = list_fields(group) else {
             return Json::Value(Value::Null);
-        }
-        let own = FIGURES.iter().filter(|figure| figure.group == group);
-        Json::Object(
-            own.map(|figure| (figure.field.name(), convert(*figure)))
-                .chain(more)
-                .collect(),
-        )
+        };
+        fields.extend(more);
+        Json::Object(fields)
     };
 
     let mut details = vec![("part_name", Json::from(part_name))];
@@ -314,196 +215,6 @@ pub(super) fn nest_figures(
         create_object(FigureGroup::Losses, Vec::new()),
         create_object(FigureGroup::Outages, details),
     ]
-}
-
-impl FigureGroup {
-    /// Each group of outages has the name of its operations.
-    pub(crate) const OPERATIONS: [(FigureGroup, &str); 2] = [
-        (FigureGroup::WriteOutages, "writes"),
-        (FigureGroup::ReadOutages, "reads"),
-    ];
-
-    /// Each group of partial outages has the name of its subject.
-    pub(crate) const SUBJECTS: [(FigureGroup, &str); 2] = [
-        (FigureGroup::KeyOutage, "key"),
-        (FigureGroup::ClientOutage, "client"),
-    ];
-
-    /// The objects in the JSON object `outages`.
-    pub(crate) const WITHIN_OUTAGES: [(FigureGroup, &str); 4] = [
-        Self::OPERATIONS[0],
-        Self::OPERATIONS[1],
-        Self::SUBJECTS[0],
-        Self::SUBJECTS[1],
-    ];
-
-    pub(crate) const fn figure(self, field: FigureField) -> Figure {
-        Figure { group: self, field }
-    }
-}
-
-impl FigureField {
-    pub(crate) fn can_be_lower_bound(self) -> bool {
-        matches!(
-            self,
-            FigureField::Lost | FigureField::DirtyReads | FigureField::Longest
-        )
-    }
-}
-
-impl Figure {
-    pub(crate) fn find_index(self) -> Option<usize> {
-        FIGURES.iter().position(|figure| *figure == self)
-    }
-
-    pub(crate) fn name_column(self) -> String {
-        let path = match self.group {
-            FigureGroup::Losses => "losses",
-            FigureGroup::Outages => "outages",
-            FigureGroup::WriteOutages => "outages_writes",
-            FigureGroup::ReadOutages => "outages_reads",
-            FigureGroup::KeyOutage => "outages_key",
-            FigureGroup::ClientOutage => "outages_client",
-        };
-        format!("{path}_{}", self.field.name())
-    }
-
-    fn read_value(self, outcome: &Outcome) -> Option<u64> {
-        let partial = &outcome.private().partial_outages;
-        match self.group {
-            FigureGroup::Losses => read_loss_field(&outcome.losses?, self.field),
-            FigureGroup::Outages => read_combined_outage_field(&outcome.outages?, self.field),
-            FigureGroup::WriteOutages => read_outage_field(&outcome.outages?.writes?, self.field),
-            FigureGroup::ReadOutages => read_outage_field(&outcome.outages?.reads?, self.field),
-            FigureGroup::KeyOutage => read_partial_outage_field(&partial.of_keys?, self.field),
-            FigureGroup::ClientOutage => {
-                read_partial_outage_field(&partial.of_clients?, self.field)
-            }
-        }
-    }
-}
-
-fn read_loss_field(losses: &LossAccount, field: FigureField) -> Option<u64> {
-    match field {
-        FigureField::Acknowledged => Some(losses.acknowledged),
-        FigureField::Lost => Some(losses.lost),
-        FigureField::DirtyReads => Some(losses.dirty_reads),
-        FigureField::LowerBound => Some(u64::from(!losses.is_exact)),
-        _ => None,
-    }
-}
-
-fn read_outage_field(outages: &OutageSummary, field: FigureField) -> Option<u64> {
-    let longest = outages.longest;
-    match field {
-        FigureField::Count => Some(outages.count),
-        FigureField::Longest => Some(longest.map_or(0, |longest| longest.duration.as_ns())),
-        FigureField::LowerBound => Some(u64::from(
-            longest.is_some_and(|longest| longest.is_lower_bound),
-        )),
-        FigureField::LongestOngoing => {
-            Some(u64::from(longest.is_some_and(|longest| longest.is_ongoing)))
-        }
-        FigureField::LongestPart => longest?.part.map(u64::from),
-        FigureField::LongestStart => Some(longest?.start.as_ns()),
-        FigureField::Ongoing => Some(u64::from(outages.is_ongoing)),
-        FigureField::Keys => Some(outages.keys),
-        FigureField::AffectedKeys => Some(outages.affected_keys),
-        FigureField::AffectedPercent => {
-            (100 * MILLION * outages.affected_keys).checked_div(outages.keys)
-        }
-        _ => None,
-    }
-}
-
-fn read_partial_outage_field(outage: &PartialOutage, field: FigureField) -> Option<u64> {
-    match field {
-        FigureField::LongestId => outage.id,
-        FigureField::OfReads => Some(outage.of_reads.into()),
-        FigureField::OfWrites => Some(outage.of_writes.into()),
-        FigureField::Affected => Some(outage.affected),
-        FigureField::Observed => Some(outage.observed),
-        _ => {
-            let summary = OutageSummary {
-                longest: outage.longest,
-                ..OutageSummary::default()
-            };
-            read_outage_field(&summary, field)
-        }
-    }
-}
-
-fn read_combined_outage_field(outages: &OutageAccount, field: FigureField) -> Option<u64> {
-    let mut both = [outages.writes, outages.reads].into_iter().flatten();
-    match field {
-        FigureField::MinDuration => Some(outages.min_duration.as_ns()),
-        FigureField::Since => Some(outages.since.as_ns()),
-        FigureField::Ongoing => Some(u64::from(both.any(|summary| summary.is_ongoing))),
-        _ => {
-            let worse = both.max_by_key(|summary| {
-                summary
-                    .longest
-                    .map(|one| (one.duration, one.is_lower_bound))
-            })?;
-            read_outage_field(&worse, field)
-        }
-    }
-}
-
-impl FigureUnit {
-    fn has_decimals(self) -> bool {
-        matches!(
-            self,
-            FigureUnit::Duration | FigureUnit::Time | FigureUnit::Percent
-        )
-    }
-
-    pub(crate) fn convert_to_number(self, value: u64) -> f64 {
-        if self.has_decimals() {
-            value as f64 / MILLION as f64
-        } else {
-            value as f64
-        }
-    }
-
-    pub(crate) fn convert_to_json(self, value: u64) -> Value {
-        match self {
-            FigureUnit::Flag => (value != 0).into(),
-            _ if self.has_decimals() => self.convert_to_number(value).into(),
-            _ => value.into(),
-        }
-    }
-
-    pub(crate) fn format_for_table(self, value: u64) -> String {
-        match self {
-            FigureUnit::Percent => format!("{:.1}", self.convert_to_number(value)),
-            _ if self.has_decimals() => format!("{:.3}", self.convert_to_number(value)),
-            _ => value.to_string(),
-        }
-    }
-
-    /// A cell keeps all decimals, so that merged shards have the values of a single sweep.
-    fn format_cell(self, value: u64) -> String {
-        if !self.has_decimals() {
-            return value.to_string();
-        }
-        format!("{}.{:06}", value / MILLION, value % MILLION)
-    }
-
-    fn parse_cell(self, cell: &str) -> Option<u64> {
-        if !self.has_decimals() {
-            return cell.parse().ok();
-        }
-
-        let (whole, decimals) = cell
-            .split_once('.')
-            .filter(|(_, decimals)| decimals.len() == 6)?;
-        whole
-            .parse::<u64>()
-            .ok()?
-            .checked_mul(MILLION)?
-            .checked_add(decimals.parse().ok()?)
-    }
 }
 
 /// Returns the figures for which `outcome` has only the defaults of `Monitor` and `Payload`.
@@ -590,5 +301,7 @@ pub(crate) fn name_counter_column(counter: &str) -> String {
 }
 
 pub(crate) fn repeats_account(counter: &str) -> bool {
-    REPEATED_COUNTERS.contains(&counter)
+    FIGURES
+        .iter()
+        .any(|figure| figure.spec.old_counters.contains(&counter))
 }

@@ -10,13 +10,14 @@
 
 pub(crate) mod accounts;
 pub mod charts;
+mod figure_spec;
 mod figure_statistics;
+mod figure_table;
 pub(crate) mod figures;
 mod files;
 mod histogram;
 pub mod history_check;
 pub(crate) mod isolation;
-pub(crate) mod measures;
 mod operations;
 pub mod palette;
 mod program;

@@ -4,7 +4,6 @@ use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 
 use super::figures::{RunFigures, combine_protocol_counters};
-use super::measures::convert_measures_to_json;
 use super::program::convert_program_figures_to_json;
 use super::{Latencies, LatencySummary};
 use crate::base::Digest;
@@ -245,7 +244,7 @@ impl RunResults {
             program: convert_program_figures_to_json(outcome),
             election: outcome.election.map(convert_election_to_json),
             faults: outcome.counters,
-            measures: convert_measures_to_json(&outcome.measures),
+            measures: figures.convert_measures_to_json(&outcome.measures),
             losses,
             outages,
             not_reported: figures

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::accounts::format_accounts;
+use super::accounts::{format_accounts, format_further_figures};
 use super::figures::{NOT_REPORTED, OptionalFigure, RunFigures, repeats_account};
 use super::palette::{BAD, FAINT, HEADING, choose_verdict_style, escape_for_terminal, style_text};
 use super::program::format_program_figures;
@@ -46,6 +46,7 @@ pub fn summary(
         format_accounts(&figures)
     );
     text += &format_measures(&outcome.measures, outcome.losses.is_some());
+    text += &format_further_figures(&figures);
     text += &format!("\n{}", format_operation_counts(results));
 
     // The counters of a program repeat its figures.
@@ -572,8 +573,15 @@ mod tests {
     use super::*;
     use crate::base::keys::Section;
     use crate::registry;
-    use crate::report::measures::convert_measures_to_json;
     use crate::scenario::{Source, read};
+
+    fn convert_measures_to_json(measures: &Measures) -> Option<crate::report::Json> {
+        let outcome = Outcome {
+            measures: measures.clone(),
+            ..Outcome::default()
+        };
+        RunFigures::new(&outcome).convert_measures_to_json(measures)
+    }
 
     fn parse_scenario(text: &str) -> Scenario {
         let source = Source {

@@ -14,7 +14,6 @@ use crate::report::RunResults;
 use crate::report::figures::{
     ColumnBlock, OptionalFigure, RunFigures, list_unreported_figures, name_counter_column,
 };
-use crate::report::measures::{COLUMNS, RunMeasurements, collect_measured_values};
 use crate::run::{Cause, Outcome, PANIC};
 
 const FIRST_COLUMNS: &str =
@@ -67,7 +66,6 @@ pub struct Record {
     pub ending: Ending,
     /// The reason for a failure, in one line.
     pub reason: String,
-    pub(crate) measures: RunMeasurements,
     /// Failures of the same kind form a group. The kind is empty if the run passed without a
     /// violation.
     pub failure_kind: String,
@@ -122,7 +120,6 @@ impl Record {
             seen: results.sometimes.iter().map(|seen| seen.seen).collect(),
             ending,
             reason: reason.replace(['\n', '\r'], " "),
-            measures: collect_measured_values(&outcome.measures),
             failure_kind,
             violation_time: outcome.violation().and_then(|check| check.at),
             figures: RunFigures::new(outcome),
@@ -149,16 +146,23 @@ impl Record {
         Self::format_heading(vec![COUNTERS_COLUMN.to_owned()])
     }
 
-    /// Lists the headings of shards, of this and of all earlier releases.
-    pub(crate) fn list_known_headings() -> [String; 3] {
-        [
-            Self::format_table_heading(),
-            format!(
-                "{},{COUNTERS_COLUMN}",
-                Self::format_heading_before_counters()
-            ),
-            Self::format_earlier_heading(),
-        ]
+    /// A shard of an earlier release lacks the figures that were added since. Returns the empty
+    /// cells that complete its rows for [`Self::parse`], or `None` if no release has `heading`.
+    pub(crate) fn find_missing_cells(heading: &str) -> Option<String> {
+        if heading == Self::format_earlier_heading() {
+            return Some(String::new());
+        }
+
+        let current = Self::format_table_heading();
+        let mut known = current.as_str();
+        for missing in 0..=ColumnBlock::AfterCounters.figures().count() {
+            if known == heading {
+                return Some(",".repeat(missing));
+            }
+            (known, _) = known.rsplit_once(',')?;
+        }
+
+        None
     }
 
     /// Returns the heading of `sweep.csv`, which has a column for each of the protocol's
@@ -169,27 +173,22 @@ impl Record {
     }
 
     fn format_heading(counter_columns: Vec<String>) -> String {
-        let mut names = vec![Self::format_heading_before_counters()];
+        let mut names = vec![Self::format_earlier_heading()];
+        names.extend(FAILURE_COLUMNS.map(str::to_owned));
+        names.extend(RunFigures::list_column_names(ColumnBlock::BeforeCounters));
         names.extend(counter_columns);
         names.extend(RunFigures::list_column_names(ColumnBlock::AfterCounters));
         names.join(",")
     }
 
-    fn format_heading_before_counters() -> String {
-        let mut names = vec![Self::format_earlier_heading()];
-        names.extend(FAILURE_COLUMNS.map(str::to_owned));
-        names.extend(RunFigures::list_column_names(ColumnBlock::BeforeCounters));
-        names.join(",")
-    }
-
     /// The tables of earlier releases end with the columns of the measures.
-    pub(crate) fn format_earlier_heading() -> String {
+    fn format_earlier_heading() -> String {
         let mut names: Vec<&str> = FIRST_COLUMNS.split(',').collect();
         names.extend(ProtocolEvents::NAMES.map(|names| names[0]));
         names.extend(Counters::default().iter().map(|(name, _)| name));
         names.extend(ELECTION_COLUMNS);
         names.extend(ENDING_COLUMNS);
-        names.extend(COLUMNS.map(|column| column.1));
+        names.extend(ColumnBlock::Measures.figures().map(|one| &*one.column));
         names.join(",")
     }
 
@@ -248,22 +247,22 @@ impl Record {
             self.ending,
             quote_cell(&self.reason)
         );
-        row += &format_numbers(self.measures);
+        self.append_figures(&mut row, ColumnBlock::Measures);
 
         row += &format!(",{}", quote_cell(&self.failure_kind));
         row += &format_numbers([self.violation_time.map(SimTime::as_ns)]);
 
-        for cell in self.figures.format_cells(ColumnBlock::BeforeCounters) {
-            row.push(',');
-            row += &quote_cell(&cell);
-        }
-
+        self.append_figures(&mut row, ColumnBlock::BeforeCounters);
         row += counters;
-        row.push(',');
-        row + &self
-            .figures
-            .format_cells(ColumnBlock::AfterCounters)
-            .join(",")
+        self.append_figures(&mut row, ColumnBlock::AfterCounters);
+        row
+    }
+
+    fn append_figures(&self, row: &mut String, block: ColumnBlock) {
+        for cell in self.figures.format_cells(block) {
+            row.push(',');
+            row.push_str(&quote_cell(&cell));
+        }
     }
 
     /// Reads a row of this or an earlier release. A row of `sweep.csv` does not name the counters
@@ -286,7 +285,7 @@ impl Record {
         // A row of an earlier release ends with counters, which lack the decimals of a duration.
         let mut rest: Vec<&str> = cells.collect();
         let block = ColumnBlock::AfterCounters;
-        if let Some(first) = rest.len().checked_sub(block.range().len())
+        if let Some(first) = rest.len().checked_sub(block.figures().count())
             && let Some(figures) = record
                 .figures
                 .with_cells(block, &mut rest[first..].iter().copied())
@@ -349,10 +348,9 @@ impl Record {
             seen: cells.next()?.bytes().map(|byte| byte == b'1').collect(),
             ending: Ending::from_name(cells.next()?)?,
             reason: cells.next()?.to_owned(),
-            measures: parse_measured_values(cells)?,
             failure_kind: String::new(),
             violation_time: None,
-            figures: RunFigures::default(),
+            figures: RunFigures::default().with_cells(ColumnBlock::Measures, cells)?,
         })
     }
 
@@ -408,14 +406,6 @@ fn parse_number(field: &str) -> Option<Option<u64>> {
     } else {
         field.parse().ok().map(Some)
     }
-}
-
-fn parse_measured_values<'a>(cells: &mut impl Iterator<Item = &'a str>) -> Option<RunMeasurements> {
-    let mut values = [None; COLUMNS.len()];
-    for value in &mut values {
-        *value = parse_number(cells.next()?)?;
-    }
-    Some(values)
 }
 
 fn quote_cell(text: &str) -> Cow<'_, str> {
@@ -497,6 +487,7 @@ mod tests {
 
     use super::*;
     use crate::base::check_property;
+    use crate::report::figures::FIGURES;
 
     fn create_test_election(mut next: impl FnMut() -> u64) -> Election {
         let mut maybe = || Some(next()).filter(|number| number % 3 > 0);
@@ -547,11 +538,13 @@ mod tests {
             seen,
             ending: Ending::ALL[ending % 4],
             reason: reason.replace(['\n', '\r'], " "),
-            measures: std::array::from_fn(|_| Some(next()).filter(|number| number % 4 > 0)),
             failure_kind: "election-safety/two-leaders".to_owned(),
             violation_time: numbers.get(2).copied().map(SimTime::from_ns),
             figures: RunFigures {
-                values: std::array::from_fn(|_| Some(next()).filter(|number| number % 4 > 0)),
+                values: FIGURES
+                    .iter()
+                    .map(|_| Some(next()).filter(|number| number % 4 > 0))
+                    .collect(),
                 part_name: Some("shard, \"or\" part".to_owned()),
                 not_reported: OptionalFigure::ALL[..ending % 4].to_vec(),
                 protocol_counters: vec![

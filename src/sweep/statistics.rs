@@ -1,14 +1,13 @@
 //! Statistics of many runs: verdicts, medians, fault coverage, elections and measures.
 
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::FaultCoverage;
 use crate::base::{ForkedSeed, SimDuration, pluralize};
 use crate::check::{Measure, Verdict};
 use crate::engine::COUNTERS;
 use crate::monitor::{Election, ProtocolEvents};
-use crate::report::figures::{NOT_REPORTED, OptionalFigure};
-use crate::report::measures::{COLUMNS, MeasureColumn, RunMeasurements};
+use crate::report::figures::{NOT_REPORTED, OptionalFigure, RunFigures};
 use crate::report::palette::{self, style_text};
 use crate::report::{FigureStatistics, Table, ValueHistogram, format_counter_name};
 
@@ -35,7 +34,6 @@ pub struct Statistics {
     pub elections: ElectionStatistics,
     #[doc(hidden)]
     pub measures: MeasurementStatistics,
-    pub(crate) figures: FigureStatistics,
 }
 
 type CounterList<'a> = &'a [(&'static str, u64)];
@@ -68,6 +66,14 @@ impl Statistics {
                 tallies[i].1.add(value, false);
             }
         }
+    }
+
+    pub(crate) fn add_figures(&mut self, seed: &ForkedSeed, figures: &RunFigures) {
+        self.measures.0.add(seed, figures);
+    }
+
+    pub(crate) fn figures(&self) -> &FigureStatistics {
+        &self.measures.0
     }
 
     /// Returns the number of runs, whatever their verdicts.
@@ -172,7 +178,7 @@ impl Statistics {
         let counts = counts.map(part).join(", ");
         let elections = self.elections.create_election_table();
         let seeds = pluralize(runs, "seed", "seeds");
-        let figures = self.figures.format_tables();
+        let figures = self.figures().format_tables();
 
         format!(
             "{seeds}: {counts}\n\n{figures}\n{}{elections}",
@@ -192,7 +198,7 @@ impl Statistics {
 
         for (name, tally) in work {
             let figure = OptionalFigure::from_name(&name.replace(' ', "_"));
-            let is_reported = figure.is_none_or(|figure| self.figures.reports(figure));
+            let is_reported = figure.is_none_or(|figure| self.figures().reports(figure));
             let cell = if is_reported {
                 median(tally)
             } else {
@@ -204,7 +210,7 @@ impl Statistics {
         // The share of runs that checked liveness matters most if it is 0.
         let is_protocol_event =
             |name: &str| ProtocolEvents::NAMES.iter().any(|names| names[0] == name);
-        let has_events = self.figures.reports(OptionalFigure::ProtocolEvents);
+        let has_events = self.figures().reports(OptionalFigure::ProtocolEvents);
         table.add_heading("protocol events", ["median", "in runs"]);
 
         for (name, tally) in events {
@@ -417,108 +423,25 @@ fn calculate_confidence_interval(hits: u64, all: u64) -> [f64; 2] {
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[doc(hidden)]
-pub struct MeasurementStatistics {
-    runs: u64,
-    columns: [ValueHistogram; COLUMNS.len()],
-}
+pub struct MeasurementStatistics(FigureStatistics);
 
 impl MeasurementStatistics {
-    pub(crate) fn add(&mut self, cells: &RunMeasurements) {
-        self.runs += 1;
-        for ((tally, cell), (.., unit)) in self.columns.iter_mut().zip(cells).zip(COLUMNS) {
-            if let Some(value) = cell {
-                tally.add(*value, unit.is_duration());
-            }
-        }
-    }
-
-    fn list_columns(&self, of: Measure) -> impl Iterator<Item = (&MeasureColumn, &ValueHistogram)> {
-        COLUMNS
-            .iter()
-            .zip(&self.columns)
-            .filter(move |(column, _)| column.0 == of)
-    }
-
     /// In JSON, `known` is the number of measured runs. `runs` is the number of runs with a value
     /// above 0.
     pub fn to_json(&self, requested: &[Measure]) -> Value {
-        let mut all = Map::new();
-        for &measure in requested {
-            let mut columns = Map::new();
-            for ((_, _, json, _, unit), tally) in self.list_columns(measure) {
-                let convert = |value: u64| unit.convert_measure_to_json(value.into());
-                let quantiles = find_p50_p99_and_max(tally).map(|quantiles| quantiles.map(convert));
-                let [p50, p99, max] = quantiles.unwrap_or_default();
-                let known = tally.total;
-                let runs = tally.count_nonzero();
-                let mut entry =
-                    json!({ "known": known, "runs": runs, "p50": p50, "p99": p99, "max": max });
-
-                if unit.can_be_summed() {
-                    entry["total"] = (known > 0)
-                        .then(|| unit.convert_measure_to_json(tally.sum))
-                        .into();
-                }
-
-                columns.insert((*json).to_owned(), entry);
-            }
-
-            all.insert(measure.name().to_owned(), columns.into());
-        }
-
-        all.into()
+        self.0.convert_measures_to_json(requested).into()
     }
 
     pub fn create_measurement_table(&self, requested: &[Measure]) -> Table {
-        self.create_table_without(requested, &[])
+        self.0.create_table_of_measures(requested)
     }
-
-    /// `omitted` has the names of columns in `sweep.csv`.
-    pub(crate) fn create_table_without(&self, requested: &[Measure], omitted: &[&str]) -> Table {
-        let mut table = Table::default();
-        for &measure in requested {
-            let known = self
-                .list_columns(measure)
-                .map(|(_, tally)| tally.total)
-                .max()
-                .unwrap_or(0);
-            let heading = format!(
-                "{} (data from {known} of {})",
-                measure.name(),
-                pluralize(self.runs, "run", "runs")
-            );
-
-            table.add_heading(&heading, ["in runs", "p50", "p99", "max", "total"]);
-            for ((_, name, _, label, unit), tally) in self.list_columns(measure) {
-                if omitted.contains(name) {
-                    continue;
-                }
-
-                let mut cells = vec!["-".to_owned()];
-                if let Some(quantiles) = find_p50_p99_and_max(tally) {
-                    cells = vec![tally.count_nonzero().to_string()];
-                    cells.extend(quantiles.map(|value| unit.format_value(value.into())));
-                    if unit.can_be_summed() {
-                        cells.push(unit.format_value(tally.sum));
-                    }
-                }
-
-                table.add_row(&format!("  {label}"), cells);
-            }
-        }
-
-        table
-    }
-}
-
-fn find_p50_p99_and_max(tally: &ValueHistogram) -> Option<[u64; 3]> {
-    Some([tally.median()?, tally.calculate_quantile(990)?, tally.max])
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::{NodeId, SimTime};
+    use crate::base::{NodeId, Seed, SimTime};
+    use crate::report::figures::FIGURES;
 
     #[test]
     fn fault_without_effect_in_most_runs_has_low_coverage() {
@@ -675,19 +598,18 @@ mod tests {
         assert_eq!(calculate_confidence_interval(0, 10)[0], 0.0);
     }
 
-    fn create_test_measurements(lost: Option<u64>, time_behind_ns: Option<u64>) -> RunMeasurements {
-        let mut cells = [None; COLUMNS.len()];
-        let place = |name: &str| COLUMNS.iter().position(|column| column.1 == name).unwrap();
-        cells[place("lost")] = lost;
-        cells[place("time_behind_ns")] = time_behind_ns;
-        cells
+    fn add_run(statistics: &mut MeasurementStatistics, column: &str, value: Option<u64>) {
+        let figure = FIGURES.iter().find(|one| one.column == column).unwrap();
+        let mut figures = RunFigures::default();
+        figures.values[figure.index] = value;
+        statistics.0.add(&Seed(0).into(), &figures);
     }
 
     #[test]
     fn measures_without_a_value_are_not_counted() {
         let mut statistics = MeasurementStatistics::default();
         for lost in [Some(0), Some(5), None, Some(7), Some(0), Some(0)] {
-            statistics.add(&create_test_measurements(lost, None));
+            add_run(&mut statistics, "lost", lost);
         }
 
         let json = statistics.to_json(&Measure::ALL);
@@ -731,7 +653,7 @@ mod tests {
     fn durations_are_rounded_except_for_the_maximum() {
         let mut statistics = MeasurementStatistics::default();
         for time_behind_ns in [1_000_000_007, 1_234_567_891] {
-            statistics.add(&create_test_measurements(None, Some(time_behind_ns)));
+            add_run(&mut statistics, "time_behind_ns", Some(time_behind_ns));
         }
         let json = statistics.to_json(&[Measure::Staleness]);
         let found = &json["staleness"]["time_behind_ms"];

@@ -399,20 +399,28 @@ fn comparison_has_the_events_of_protocols_that_report_them() {
 }
 
 /// Removes the columns that the shards of earlier releases lack.
-fn convert_to_earlier_release(shard: &str) -> String {
+fn convert_to_earlier_release(shard: &str, first_missing: &str) -> String {
     let mut lines: Vec<String> = shard.lines().map(str::to_owned).collect();
     lines.pop();
     let heading = lines
         .iter()
         .position(|line| line.starts_with("seed,"))
         .unwrap();
-    let columns = lines[heading]
-        .split(',')
-        .position(|name| name == "failure_kind")
-        .unwrap();
+    let mut names = lines[heading].rsplit(',');
+    let missing = 1 + names.position(|name| name == first_missing).unwrap();
 
     for line in &mut lines[heading..] {
-        *line = line.split(',').take(columns).collect::<Vec<_>>().join(",");
+        // The cell of the counters contains commas.
+        let mut separators = Vec::new();
+        let mut is_quoted = false;
+        for (place, character) in line.char_indices() {
+            is_quoted ^= character == '"';
+            if character == ',' && !is_quoted {
+                separators.push(place);
+            }
+        }
+
+        line.truncate(separators[separators.len() - missing]);
     }
 
     let mut digest = Digest::new();
@@ -443,7 +451,10 @@ fn figures_that_old_shards_lack_are_not_reported() {
 
     let merge_with_old_shard = |shard: u32| {
         let path = format!("results/calm/shards/{shard}-of-2.shard");
-        folder.write(&path, convert_to_earlier_release(&folder.read(&path)));
+        folder.write(
+            &path,
+            convert_to_earlier_release(&folder.read(&path), "failure_kind"),
+        );
         folder.atropos("merge results").with(0).out
     };
 
@@ -481,6 +492,43 @@ fn figures_that_old_shards_lack_are_not_reported() {
         summary["not_reported"],
         json!(["protocol_events", "protocol_counters"])
     );
+}
+
+/// When a figure is added, the shards of this release become such shards.
+#[test]
+fn shards_without_the_latest_figures_keep_all_others() {
+    let folder = Folder::new("shorter-shards");
+    folder.write(
+        "calm.toml",
+        "protocol = \"arangodb\"\nduration = \"2s\"\narangodb.timers = \"fast\"\n",
+    );
+    folder
+        .atropos("sweep calm.toml --seeds 0..1 --shard 0/1")
+        .with(0);
+    folder.atropos("merge results").with(0);
+
+    let path = "results/calm/shards/0-of-1.shard";
+    let shard = folder.read(path);
+    let table = folder.read("results/calm/sweep.csv");
+    let complete = read_rows(&folder, "results/calm/sweep.csv").remove(0);
+
+    for first_missing in ["outages_client_observed", "outages_key_longest_ms"] {
+        folder.write(path, convert_to_earlier_release(&shard, first_missing));
+        folder.atropos("merge results").with(0);
+
+        let mut expected = complete.clone();
+        let columns = table.lines().next().unwrap().split(',');
+        for column in columns.skip_while(|column| *column != first_missing) {
+            expected.insert(column.to_owned(), String::new());
+        }
+
+        assert_ne!(expected, complete);
+        assert_eq!(read_rows(&folder, "results/calm/sweep.csv"), [expected]);
+    }
+
+    // No release has ended its rows within the accounts.
+    folder.write(path, convert_to_earlier_release(&shard, "losses_lost"));
+    folder.atropos("merge results").with(2);
 }
 
 fn simulate(text: &str) -> (Scenario, Outcome) {

@@ -28,7 +28,8 @@ impl Outage {
         require_ascending_event_times(history, "")?;
         let is_success = |event: &&Event| event.kind == Kind::Ok && event.time <= Some(end);
         let successes = || history.events.iter().filter(is_success);
-        let first = successes().next().ok_or("no operation completed")?.time;
+        let first = successes().next().ok_or("no operation completed")?;
+        let first = first.time.unwrap_or_default();
 
         let longest_span = |is_selected: fn(&Event) -> bool| {
             let is_requested = |event: &Event| event.kind == Kind::Invoke && is_selected(event);
@@ -36,17 +37,9 @@ impl Outage {
                 return None;
             }
 
-            let selected = successes()
-                .filter(|event| is_selected(event))
-                .map(|event| event.time);
-            let times: Vec<SimTime> = [first]
-                .into_iter()
-                .chain(selected)
-                .flatten()
-                .chain([end])
-                .collect();
-
-            times.windows(2).map(|span| span[1].since(span[0])).max()
+            let selected = successes().filter(|event| is_selected(event));
+            let times: Vec<SimTime> = selected.filter_map(|event| event.time).collect();
+            Self::list_gaps(&times, first, end).into_iter().max()
         };
 
         Ok(Outage {
@@ -54,6 +47,25 @@ impl Outage {
             writes: longest_span(|event| !event.f.is_read()),
             reads: longest_span(|event| event.f.is_read()),
         })
+    }
+
+    /// Cuts the time from `start` to `end` at each of the ascending `successes`.
+    pub(crate) fn list_gaps(
+        successes: &[SimTime],
+        start: SimTime,
+        end: SimTime,
+    ) -> Vec<SimDuration> {
+        let mut gaps = Vec::new();
+        let mut previous = start;
+        for &success in successes {
+            if (start..=end).contains(&success) {
+                gaps.push(success.since(previous));
+                previous = success;
+            }
+        }
+
+        gaps.push(end.since(previous));
+        gaps
     }
 }
 

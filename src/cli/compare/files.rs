@@ -10,10 +10,10 @@ use crate::base::decode_text;
 use crate::cli::{Result, results_folder};
 use crate::compare::{
     BY_THROUGHPUT, Comparison, ComparisonReport, ContestantResults, LatencyEntry, MEASURES,
-    MeasureId, create_html_page, draw_comparison_charts,
+    MeasureId, create_html_page, draw_comparison_charts, list_measures,
 };
 use crate::monitor::ProtocolEvents;
-use crate::report::figures::{ColumnBlock, FIGURES, FigureUnit, RunFigures, name_counter_column};
+use crate::report::figures::{ColumnBlock, FIGURES, RunFigures, name_counter_column};
 use crate::report::{FileBatch, FileError};
 
 const JSON_FILE: &str = "compare.json";
@@ -143,7 +143,7 @@ fn write_measure_table(
 }
 
 fn is_measure(column: &str) -> bool {
-    MEASURES.iter().any(|measure| measure.name == column)
+    list_measures().any(|measure| measure.name == column)
 }
 
 /// Returns the counters of the protocol, and the figures that are not measures. The mean of a flag
@@ -151,16 +151,13 @@ fn is_measure(column: &str) -> bool {
 fn list_means_of_other_figures(contestant: &ContestantResults) -> Vec<(String, f64)> {
     let mut means = Vec::new();
 
-    for figure in &FIGURES {
-        let name = figure.name_column();
-        let is_counted = matches!(figure.field.unit(), FigureUnit::Count | FigureUnit::Flag);
-        if !is_counted || is_measure(&name) {
-            continue;
-        }
-
-        let histogram = contestant.figures.histogram(figure.group, figure.field);
-        if let Some(mean) = histogram.calculate_mean() {
-            means.push((name, mean));
+    for figure in FIGURES.iter() {
+        let is_counted = figure.block != ColumnBlock::Measures && !figure.spec.unit.has_decimals();
+        if is_counted
+            && !is_measure(&figure.column)
+            && let Some(mean) = contestant.figures.calculate_mean(figure)
+        {
+            means.push((figure.column.clone(), mean));
         }
     }
 

@@ -259,10 +259,8 @@ impl<'a> ScenarioSweep<'a> {
             self.statistics.elections.add(election);
         }
 
-        self.statistics.measures.add(&record.measures);
         self.statistics
-            .figures
-            .add(&record.forked_seed(), &record.figures);
+            .add_figures(&record.forked_seed(), &record.figures);
 
         let lost = record.figures.get(FigureGroup::Losses, FigureField::Lost);
         self.has_loss_without_violation |= lost > Some(0) && record.verdict != Verdict::Invalid;
@@ -587,17 +585,19 @@ impl<'a> ScenarioSweep<'a> {
             summary["guided"] = true.into();
         }
 
-        if !scenario.measures.is_empty() {
-            summary["measures"] = self.statistics.measures.to_json(&scenario.measures);
-        }
         summary
     }
 
     fn add_figures_to_summary(&self, summary: &mut Value) {
-        let figures = &self.statistics.figures;
+        let figures = self.statistics.figures();
         let [losses, outages] = figures.convert_accounts_to_json();
         summary["losses"] = losses;
         summary["outages"] = outages;
+
+        let measures = figures.convert_measures_to_json(&self.subject.scenario.measures);
+        if !measures.is_empty() {
+            summary["measures"] = measures.into();
+        }
 
         if let Some(counters) = figures.convert_counters_to_json() {
             summary["protocol_counters"] = counters;
@@ -841,7 +841,7 @@ impl<'a> ScenarioSweep<'a> {
     /// The line omits what only accompanies violations, because the tables above it have all
     /// figures.
     fn add_losses_and_outages(&self, verdict: &str) -> String {
-        let figures = &self.statistics.figures;
+        let figures = self.statistics.figures();
         let losses = if self.has_loss_without_violation {
             figures.describe_losses()
         } else {
@@ -861,23 +861,11 @@ impl<'a> ScenarioSweep<'a> {
 
     /// The table does not repeat the figures of the table of losses.
     fn format_measurement_table(&self) -> String {
-        let Statistics {
-            measures, figures, ..
-        } = &self.statistics;
+        let figures = self.statistics.figures();
         let requested = &self.subject.scenario.measures;
-        let has_account = figures
-            .histogram(FigureGroup::Losses, FigureField::Lost)
-            .total
-            > 0;
 
-        if has_account && !figures.has_runs_of_earlier_release() {
-            return measures
-                .create_table_without(requested, &["acknowledged", "lost", "dirty_reads"])
-                .to_string();
-        }
-
-        let mut text = measures.create_measurement_table(requested).to_string();
-        if requested.contains(&Measure::Durability) {
+        let mut text = figures.create_table_of_measures(requested).to_string();
+        if requested.contains(&Measure::Durability) && !figures.has_account_of_losses() {
             text += "the lost writes and dirty reads of `durability` are lower bounds\n";
         }
         text

@@ -393,8 +393,8 @@ impl ShardFile {
 
         check_version(&lines.header, &shown)?;
 
-        let records = parse_rows(&lines.rows).map_err(damaged)?;
-        let regressions = parse_rows(&lines.regressions).map_err(damaged)?;
+        let records = lines.parse_rows(&lines.rows).map_err(damaged)?;
+        let regressions = lines.parse_rows(&lines.regressions).map_err(damaged)?;
 
         // An incomplete shard has the first of its seeds.
         let own = seeds.select_seeds_of_shard(shard, header.is_guided);
@@ -428,6 +428,8 @@ struct ShardLines<'a> {
     /// The rows of regression seeds, without their mark.
     regressions: Vec<&'a str>,
     rows: Vec<&'a str>,
+    /// Completes each row of an earlier release.
+    missing_cells: String,
 }
 
 impl<'a> ShardLines<'a> {
@@ -438,10 +440,10 @@ impl<'a> ShardLines<'a> {
             _ => return Err("it is truncated"),
         };
 
-        let headings = Record::list_known_headings();
-        let heading = lines
+        let (heading, missing_cells) = lines
             .iter()
-            .position(|line| headings.iter().any(|heading| heading == line))
+            .enumerate()
+            .find_map(|(place, line)| Some((place, Record::find_missing_cells(line)?)))
             .ok_or("it was written by another version")?;
 
         let table = &lines[heading + 1..];
@@ -463,7 +465,15 @@ impl<'a> ShardLines<'a> {
             header: lines[..heading].to_vec(),
             regressions,
             rows,
+            missing_cells,
         })
+    }
+
+    fn parse_rows(&self, rows: &[&str]) -> Result<Vec<Record>, &'static str> {
+        let parse = |row| Record::parse(&format!("{row}{}", self.missing_cells));
+        rows.iter()
+            .map(|row| parse(row).ok_or("it has an invalid row"))
+            .collect()
     }
 }
 
@@ -482,12 +492,6 @@ fn check_version(header: &[&str], shown: &str) -> Result<(), String> {
     Err(format!(
         "{origin}, but this version is {version}: run the shards again"
     ))
-}
-
-fn parse_rows(rows: &[&str]) -> Result<Vec<Record>, &'static str> {
-    rows.iter()
-        .map(|row| Record::parse(row).ok_or("it has an invalid row"))
-        .collect()
 }
 
 #[cfg(test)]
