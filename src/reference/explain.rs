@@ -1,8 +1,7 @@
 //! Describes keys, faults, checks and other names for `atropos explain`.
 
 use super::columns::{MAX_WIDTH, align_columns, shorten_text_to_line, wrap_and_indent_paragraph};
-use super::guide::CHAPTERS;
-use super::output_names::{parse_documentation_table_row, remove_link_addresses};
+use super::output_names::{OutputRow, find_meaning_of_message};
 use super::{Reference, Topic};
 use crate::base::keys::{CheckSpec, Key, KeyKind, Moment, ScenarioItem};
 use crate::check::transactions::{AnomalyType, IsolationLevel};
@@ -187,7 +186,7 @@ impl Reference {
             Topic::Counter(counter) => plain("a counter of each run", counter.doc),
             Topic::OutputNames(row) => plain(
                 "part of the output",
-                &remove_link_addresses(parse_documentation_table_row(row).1),
+                &OutputRow::of_topic(row).describe_for_terminal(),
             ),
         };
 
@@ -314,12 +313,8 @@ fn describe_message(protocol: &str, kind: &str) -> String {
     let is_shipped = PROTOCOLS
         .iter()
         .any(|shipped| shipped.spec.name == protocol);
-    let mut rows = CHAPTERS
-        .lines()
-        .map(parse_documentation_table_row)
-        .filter(|(names, _)| names.contains(&kind));
-    let meaning = match rows.next() {
-        Some((_, meaning)) if is_shipped => meaning,
+    let meaning = match find_meaning_of_message(kind) {
+        Some(meaning) if is_shipped => meaning,
         _ => "",
     };
 

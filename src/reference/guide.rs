@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use super::explain::{DISTRIBUTIONS, describe_required_keys, find_fault_counter_name};
+use super::output_names::format_table_of_messages;
 use super::{NameCategory, Reference, join_key_path};
 use crate::base::keys::{Key, KeyKind, Target};
 use crate::engine::{COUNTERS, CounterSpec};
@@ -11,7 +12,7 @@ use crate::faults::{FaultKind, SECTION, list_schedulable_fault_kinds};
 use crate::scenario::{OBSERVATIONS, ProtocolSpec, ScenarioSection};
 
 const INTRODUCTION: &str = include_str!("introduction.md");
-pub(super) const CHAPTERS: &str = include_str!("chapters.txt");
+const CHAPTERS: &str = include_str!("chapters.txt");
 
 #[derive(Clone, Copy)]
 enum Layout {
@@ -154,6 +155,7 @@ impl Reference {
             ),
             ("{effects}", format_counter_table(true)),
             ("{events}", format_counter_table(false)),
+            ("{messages}", format_table_of_messages()),
             ("{moments}", format_glossary(["moment", "meaning"], moments)),
             ("{checks}", format_glossary(["check", "meaning"], checks)),
             ("{levels}", format_glossary(["level", "meaning"], levels)),

@@ -15,7 +15,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 pub use columns::align_columns;
-use output_names::parse_documentation_table_row;
+use output_names::{OUTPUT_ROWS, OutputRow};
 
 use crate::base::keys::{
     AdminCommand, BugSwitch, CheckSpec, Key, KeyKind, Moment, ScenarioItem, Target,
@@ -220,8 +220,8 @@ impl Reference {
             }
         }
 
-        for row in output_names::list_output_name_rows() {
-            topics.push(Topic::OutputNames(row));
+        for row in OUTPUT_ROWS.iter() {
+            topics.push(Topic::OutputNames(&row.markdown));
         }
 
         topics
@@ -337,7 +337,7 @@ impl Topic<'_> {
         let name = match self {
             Topic::Key(entry, key) => return join_key_path(entry.section.name, key.name),
             Topic::FaultKey(kind, key) => return format!("faults.{}.{}", kind.name, key.name),
-            Topic::OutputNames(row) => return parse_documentation_table_row(row).0.join(", "),
+            Topic::OutputNames(row) => return OutputRow::of_topic(row).names.join(", "),
             Topic::Counter(counter) => return counter.names.join(", "),
             Topic::Section(entry) if entry.section.name.is_empty() => "top",
             Topic::Section(entry) => entry.section.name,
@@ -385,7 +385,7 @@ impl Topic<'_> {
             }
             Topic::TransactionModel(model) => names.extend(find_workload_alias(model.name())),
             Topic::OutputNames(row) => {
-                let (in_row, _) = parse_documentation_table_row(row);
+                let in_row = OutputRow::of_topic(row).names.clone();
                 names = in_row.into_iter().map(str::to_owned).collect();
             }
             Topic::Counter(counter) => {

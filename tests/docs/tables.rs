@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 
+use atropos::reference::Reference;
 use atropos::registry;
 
 use crate::golden;
@@ -62,6 +63,18 @@ fn results_page_describes_each_protocol() {
         "| protocol | shards |",
     ] {
         check_described_rows("docs/results.md", header, &list_protocols());
+    }
+}
+
+#[test]
+fn tables_of_figures_and_output_names_are_current() {
+    for (page, comment, table) in Reference::format_output_tables() {
+        golden::check_block(
+            page,
+            &comment,
+            "<!-- up to here -->",
+            &format!("\n{table}\n"),
+        );
     }
 }
 

@@ -43,6 +43,7 @@ const LAYERS: &[(&str, u32)] = &[
 const ALLOWED_IN_LAYER: &[(&str, &str)] = &[
     ("sweep", "report"),
     ("compare", "report"),
+    ("reference", "report"),
     ("shrink", "report"),
     ("shrink", "sweep"),
     ("timeline", "sweep"),

@@ -1,0 +1,115 @@
+//! The names in the output of `atropos compare`.
+
+use super::{FigureRows, OutputTable, rows};
+
+pub(super) const TABLES: &[OutputTable] = &[
+    OutputTable {
+        page: "docs/compare.md",
+        name: "measures",
+        heading: &["measure", "meaning"],
+        figures: FigureRows::None,
+        rows: rows! {
+            /// latency of the operations of one run
+            ["latency_mean_ms", "latency_p50_ms", "latency_p90_ms", "latency_p99_ms",
+                "latency_p999_ms", "latency_max_ms"];
+            /// successful operations per simulated second
+            ["throughput_per_s", "throughput"] as "{}, in text {}";
+            /// percentage of operations that timed out
+            ["unanswered_share", "unanswered"] as "{}, in text {}";
+            /// percentage of the [transactions](isolation.md#transactions-in-simulated-runs) that
+            /// the protocol aborted. Only comparisons with transactions have it
+            ["aborted_share", "aborted"] as "{}, in text {}";
+            /// [lost writes and dirty reads](results.md#losses-and-outages)
+            ["lost_writes", "losses_dirty_reads"];
+            /// percentage of the runs with [two
+            /// writers](systems/zookeeper-failover.md#demotion-and-fencing). Only comparisons with
+            /// `zookeeper-failover` have it
+            ["two_writers_share", "two writers"] as "{}, in text {}";
+            /// longest [outage](results.md#losses-and-outages) of a shard, or of the whole cluster
+            ["outages_writes_longest_ms", "outages_reads_longest_ms", "longest of writes",
+                "longest of reads"] as "{}, {}, in text {}, {}";
+            /// the longer of these two, which `outages.svg` shows
+            ["outages_longest_ms"];
+            /// percentage of the keys that an outage affected
+            ["outages_writes_affected_percent", "outages_reads_affected_percent",
+                "keys without writes", "keys without reads"] as "{}, {}, in text {}, {}";
+            /// longest time without a successful operation on any key, after the warm-up. It misses
+            /// the outage of one shard, and the text omits it
+            ["longest_outage_s"];
+            /// sum of all such times that are longer than `clients.retry`, the time after which a
+            /// client tries another node
+            ["total_outage_s"];
+            /// time from a fault to the first success of an operation that began after it; mean
+            /// over the faults of a run
+            ["recovery_ms", "after a fault"] as "{}, in text {}";
+            /// messages, bytes and syncs of the whole run, divided by the successful operations.
+            /// Bytes can be [not reported](results.md#figures-that-are-not-reported)
+            ["messages_per_operation", "bytes_per_operation", "syncs_per_operation", "messages",
+                "bytes", "syncs"] as "{}, {}, {}, in text {}, {}, {}";
+            /// [terms with a leader](results.md#terms-with-a-leader), if the protocol reports them
+            ["leader_terms"];
+            /// their counts, if the protocol reports them; they have no confidence interval, and
+            /// `--baseline` ignores them
+            ["elections"] as "{} and the other [protocol events](results.md#protocol-events)";
+            /// stale reads; only with [`[check] measure`](results.md#measures)
+            ["stale_reads_share", "staleness_ms"];
+        },
+    },
+    OutputTable {
+        page: "docs/compare.md",
+        name: "files of a comparison",
+        heading: &["file", "content"],
+        figures: FigureRows::None,
+        rows: rows! {
+            /// all tables and charts
+            ["compare.html"];
+            /// latencies and measures of each contestant, with the value of each seed, and all
+            /// pairwise differences
+            ["compare.json"];
+            /// one row for each contestant and measure, and for the mean of each count, flag and
+            /// protocol counter
+            ["compare.csv"];
+            /// one row for each seed and contestant: the measures, then the losses, outages and
+            /// protocol counters as in [`sweep.csv`](sweeps.md#sweepcsv)
+            ["runs.csv"];
+            /// charts
+            ["latency.svg", "latency-over-time.svg", "outages.svg"];
+            /// results of `--sweep-load`
+            ["load.csv", "latency-by-throughput.svg"];
+        },
+    },
+    OutputTable {
+        page: "docs/compare.md",
+        name: "compare.json",
+        heading: &["field or column", "content"],
+        figures: FigureRows::None,
+        rows: rows! {
+            /// the scenario, false after an interrupt, the seeds that all contestants finished, and
+            /// the number of seeds that ran
+            ["scenario", "complete", "seeds", "seeds_run"];
+            /// length of a run (for programs, until `clients.until`), and of the start of each run
+            /// that the measures exclude
+            ["duration_s", "warmup_s"];
+            /// the contestants, and a hash of the settings of each
+            ["contestants", "contestant": "name", "protocol", "settings"];
+            /// number of runs with each verdict, of runs that failed, and of runs that stopped
+            /// early
+            ["runs": "valid", "invalid", "unknown", "failed", "cut"];
+            /// latencies of `all` operations, of one type of operation such as `read`, or of
+            /// clients in one region (`region:` and its name)
+            ["latency_ms": "of", "operations", "mean", "p50", "p90", "p99", "p999", "max"];
+            /// each measure with its mean, the 95 % confidence interval, and the value of each seed
+            ["measures", "measure": "mean", "value", "low", "high", "by_seed"];
+            /// for each contestant, the fields of [`sweep.json`](sweeps.md#sweepjson)
+            ["losses", "outages", "protocol_counters", "not_reported"];
+            /// the [warnings](results.md#resultsjson) of all contestants
+            ["warnings"];
+            /// for each pair of contestants and measure: whether a difference was detected, the
+            /// difference and the ratio of the means with their confidence intervals, and the
+            /// effect size (Hedges' g)
+            ["contrasts": "a", "b", "detected", "difference", "estimate", "ratio", "effect"];
+            /// results of `--sweep-load` at each request rate
+            ["load": "offered_per_s", "served_per_s", "mean_ms", "p50_ms", "p99_ms"];
+        },
+    },
+];
