@@ -6,7 +6,7 @@
 use std::cell::Cell;
 use std::fmt;
 
-use super::{LogEvent, RegisterEvent, Role, SlotEvent, Subject};
+use super::{LogEvent, Role, StateEvent, Subject};
 use crate::base::{Digest, NodeId};
 use crate::history::Value;
 
@@ -132,17 +132,6 @@ pub struct ObservationSummary {
     pub(crate) event: Option<StateEvent>,
     /// The group that `event` belongs to, in a cluster with several logs.
     pub(crate) group: Option<u32>,
-}
-
-/// An event of a shipped monitor, from which a timeline reconstructs the state of the node.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum StateEvent {
-    Log(LogEvent),
-    Slot {
-        event: SlotEvent,
-        promises_by_slot: bool,
-    },
-    Register(RegisterEvent),
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]

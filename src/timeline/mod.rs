@@ -45,6 +45,7 @@ mod subjects;
 mod topic;
 mod unnamed_hashes;
 mod workloads;
+mod writes;
 
 use std::io::{self, Write};
 use std::ops::Range;

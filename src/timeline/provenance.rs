@@ -11,7 +11,7 @@ use super::operations::Operations;
 use super::recording::{Recording, Step};
 use super::states::{Change, EntryHolders, Group, Part};
 use super::topic::{FollowedKey, Topic};
-use crate::monitor::{LogEvent, ObservationMeaning, Role, SlotEvent, StateEvent};
+use crate::monitor::{ObservationMeaning, Role};
 
 const MAX_STEPS: usize = 10;
 /// Further damage is usually the same loss on other nodes.
@@ -331,8 +331,7 @@ impl<'a> Provenance<'a> {
     /// A crash can discard the report of a write that then survives on the disk. Only its record shows
     /// where the value came from.
     fn follow_recovered_value(&mut self, recovered: &Change) {
-        let text = recovered.value.as_deref().unwrap_or_default();
-        let value = text.rsplit_once(" (").map_or(text, |(value, _term)| value);
+        let value = recovered.content().unwrap_or_default();
 
         let is_source = |change: &&Change| {
             change.lane == recovered.lane
@@ -360,10 +359,9 @@ impl<'a> Provenance<'a> {
             let Step {
                 lane, is_restart, ..
             } = recording.steps[step];
-            let is_append = matches!(
-                observation.event,
-                Some(StateEvent::Log(LogEvent::Appended { index: own, .. })) if own == index
-            );
+            let is_append = observation
+                .event
+                .is_some_and(|event| event.ends_log_with(index));
             if !is_append || observation.group != group || is_restart || step > self.last_step {
                 continue;
             }
@@ -480,16 +478,16 @@ impl<'a> Provenance<'a> {
         for observation in &recording.observations {
             let step = observation.origin.created_in;
             let lane = recording.steps[step].lane;
-            let is_first_of_leader = match observation.event {
-                _ if step > self.last_step || observation.group != group => false,
-                Some(StateEvent::Log(LogEvent::Committed { index: last, term })) => {
-                    last >= index && leaderships.insert((lane, term))
-                }
-                Some(StateEvent::Slot {
-                    event: SlotEvent::Chosen { slot, .. },
-                    ..
-                }) => slot == index,
-                _ => false,
+            let Some(event) = observation.event else {
+                continue;
+            };
+            if step > self.last_step || observation.group != group || !event.commits_entry(index) {
+                continue;
+            }
+
+            let is_first_of_leader = match event.find_term_of_commit() {
+                Some(term) => leaderships.insert((lane, term)),
+                None => true,
             };
 
             if is_first_of_leader
@@ -654,8 +652,8 @@ impl<'a> Provenance<'a> {
             let is_repeated = value.is_some_and(|value| !held.insert(value));
             latest.insert(change.lane, change);
 
-            let old = recording.states.find_old_value(change);
-            let is_followed = value.is_some_and(|value| key.follows_value(value));
+            let old = recording.states.find_previous(change);
+            let is_followed = key.follows_value(change);
             let replaces_followed = old.is_some_and(|old| key.follows_value(old));
             if !(is_followed || replaces_followed) || change.step < key.first_step {
                 continue;
@@ -705,9 +703,9 @@ impl<'a> Provenance<'a> {
                 continue;
             }
 
-            let old = states.find_old_value(change);
-            let dropped = old.and_then(|old| key.find_write_in(old));
-            let stored = change.value.as_ref().and_then(|new| key.find_write_in(new));
+            let old = states.find_previous(change);
+            let dropped = old.and_then(|old| key.find_stored_write(old));
+            let stored = key.find_stored_write(change);
 
             let rank = match stored {
                 _ if dropped.is_some() && dropped != stored => self.rank_damage(change.step),

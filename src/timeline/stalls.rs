@@ -11,7 +11,7 @@ use super::recording::RolePeriod;
 use super::topic::Topic;
 use crate::base::SimTime;
 use crate::history::{History, Kind};
-use crate::monitor::{LogEvent, Role, SlotEvent, StateEvent};
+use crate::monitor::{Role, StateEvent};
 use crate::workload::is_read_only;
 
 /// The check demands responses for each of these.
@@ -173,13 +173,11 @@ impl Provenance<'_> {
         let mut latest = None;
 
         for observation in &self.recording.observations {
-            let index = match observation.event {
-                Some(StateEvent::Log(LogEvent::Configured { index, .. })) => index,
-                Some(StateEvent::Slot {
-                    event: SlotEvent::Configured { slot },
-                    ..
-                }) => slot,
-                _ => continue,
+            let Some(index) = observation
+                .event
+                .and_then(StateEvent::find_configured_index)
+            else {
+                continue;
             };
 
             if index > latest.map_or(0, |(index, _)| index) {

@@ -13,7 +13,7 @@ use std::ops::RangeInclusive;
 use super::debug_text::shorten_debug_text;
 use super::recording::Recording;
 use crate::base::JournalId;
-use crate::monitor::{HashNames, LogEvent, RegisterEvent, SlotEvent, StateEvent};
+use crate::monitor::{HashNames, StateEffect, ValueVersion};
 
 const LAST_APPLIED: &str = "last applied";
 const LAST_COMMITTED: &str = "last committed as leader";
@@ -69,14 +69,25 @@ pub(super) struct Change {
     pub(super) step: usize,
     pub(super) lane: usize,
     pub(super) part: Part,
-    /// `None` if the step has removed the part.
+    /// The text for people, which can end with the version. `None` if the step has removed the part.
     pub(super) value: Option<String>,
+    /// The length of `value` without the version. A second string would double the memory.
+    content_length: usize,
+    /// The reported hash of the command of an entry, or of the value of a register.
+    pub(super) hash: Option<u64>,
     /// The term, ballot or tag of the value, the last index of a snapshot, or 0.
     pub(super) version: u64,
     /// The change that had set the earlier value.
     pub(super) previous: Option<usize>,
     /// True if a snapshot has replaced the removed entry, so that nothing is lost.
     pub(super) is_compacted: bool,
+}
+
+impl Change {
+    /// Returns the value without its term, ballot or tag.
+    pub(super) fn content(&self) -> Option<&str> {
+        Some(&self.value.as_ref()?[..self.content_length])
+    }
 }
 
 /// A value that the recorder has read from the process or the disk after a step.
@@ -123,13 +134,8 @@ impl States {
             };
 
             while let Some((_, group, event)) = events.next_if(|(step, ..)| *step <= index) {
-                match event {
-                    StateEvent::Log(event) => node.on_log_event(group, event, names),
-                    StateEvent::Slot {
-                        event,
-                        promises_by_slot,
-                    } => node.on_slot_event(group, event, promises_by_slot, names),
-                    StateEvent::Register(event) => node.on_register_event(event, names),
+                for effect in event.list_effects() {
+                    node.apply(group, effect, names);
                 }
             }
 
@@ -139,7 +145,7 @@ impl States {
                     *covered = entry.max(*covered);
                 }
                 node.updates
-                    .insert(sample.part, sample.value.map(|value| (value, 0)));
+                    .insert(sample.part, Update::new(sample.value, 0));
             }
 
             node.finish_step(index, step.lane, &mut changes);
@@ -153,8 +159,12 @@ impl States {
         &self.changes[count_before(step)..count_before(step + 1)]
     }
 
+    pub(super) fn find_previous(&self, change: &Change) -> Option<&Change> {
+        Some(&self.changes[change.previous?])
+    }
+
     pub(super) fn find_old_value(&self, change: &Change) -> Option<&str> {
-        self.changes[change.previous?].value.as_deref()
+        self.find_previous(change)?.value.as_deref()
     }
 
     /// Returns false if a restart or the rewrite of a journal has changed the record.
@@ -246,120 +256,93 @@ fn find_latest<'a>(changes: &[&'a Change], lane: usize, step: usize) -> Option<&
 struct NodeState {
     /// Maps each existing part to the change that has set it.
     parts: BTreeMap<Part, usize>,
-    /// The values that the current step has set, with their versions.
-    updates: BTreeMap<Part, Option<(String, u64)>>,
+    /// The values that the current step has set.
+    updates: BTreeMap<Part, Update>,
     /// The parts that the current step has taken from `parts`.
     removed: BTreeMap<Part, usize>,
     /// For each group, the last index that a snapshot covers.
     snapshots: BTreeMap<Group, u64>,
 }
 
-impl NodeState {
-    fn on_log_event(&mut self, group: Group, event: LogEvent, names: &HashNames) {
-        match event {
-            LogEvent::Recovered => self.on_recovery(group),
-            LogEvent::Role { term, .. } => {
-                self.set_with_version(Part::Durable(group, "term"), term, term);
-            }
-            LogEvent::Appended {
-                index,
-                term,
-                digest,
-            } => {
-                let command = describe_hash(digest, names);
-                self.remove_entries(group, index..=u64::MAX);
-                self.set_with_version(
-                    Part::Entry(group, index),
-                    format_args!("{command} (term {term})"),
-                    term,
-                );
-            }
-            LogEvent::Truncated { last_index } => {
-                self.remove_entries(group, last_index.saturating_add(1)..=u64::MAX);
-            }
-            LogEvent::Committed { index, .. } => {
-                self.set(Part::Volatile(group, LAST_COMMITTED), index);
-            }
-            LogEvent::Applied { index, .. } => self.set(Part::Volatile(group, LAST_APPLIED), index),
-            LogEvent::Restored { index, .. } => {
-                self.remove_entries(group, 0..=u64::MAX);
-                self.on_snapshot(group, index);
-            }
-            LogEvent::Follows { .. } | LogEvent::Configured { .. } => {}
+/// The fields are those of a [`Change`]. The default removes the part.
+#[derive(Default)]
+struct Update {
+    value: Option<String>,
+    content_length: usize,
+    hash: Option<u64>,
+    version: u64,
+}
+
+impl Update {
+    fn new(value: Option<String>, version: u64) -> Self {
+        Update {
+            content_length: value.as_ref().map_or(0, String::len),
+            value,
+            hash: None,
+            version,
         }
     }
 
-    fn on_slot_event(
-        &mut self,
-        group: Group,
-        event: SlotEvent,
-        promises_by_slot: bool,
-        names: &HashNames,
-    ) {
-        let select_promise = |slot| {
-            if promises_by_slot {
-                Part::Promise(group, slot)
-            } else {
-                Part::Durable(group, "promise")
-            }
+    fn of_hash(hash: u64, version: &ValueVersion, names: &HashNames) -> Self {
+        let content = describe_hash(hash, names);
+        Update {
+            value: Some(format!("{content} ({} {})", version.kind, version.text)),
+            content_length: content.len(),
+            hash: Some(hash),
+            version: version.number,
+        }
+    }
+}
+
+impl NodeState {
+    fn apply(&mut self, group: Group, effect: StateEffect, names: &HashNames) {
+        let promise = |slot| match slot {
+            Some(slot) => Part::Promise(group, slot),
+            None => Part::Durable(group, "promise"),
         };
 
-        match event {
-            SlotEvent::Recovered => {
-                self.on_recovery(group);
-                self.remove(select_promise(0)..=select_promise(u64::MAX));
+        match effect {
+            StateEffect::ClearLog => self.on_recovery(group),
+            StateEffect::ClearPromises { by_slot } => {
+                self.remove(promise(by_slot.then_some(0))..=promise(by_slot.then_some(u64::MAX)));
             }
-            SlotEvent::Promised { slot, ballot } => {
-                self.set_with_version(select_promise(slot), format_args!("{ballot:?}"), ballot.0);
+            StateEffect::ClearRegisters => {
+                self.remove(Part::Register(0)..=Part::Register(u32::MAX));
             }
-            SlotEvent::Accepted {
-                slot,
-                ballot,
-                value,
+            StateEffect::RemoveEntries(indices) => self.remove_entries(group, indices),
+            StateEffect::SetEntry {
+                index,
+                hash,
+                version,
             } => {
-                let command = describe_hash(value, names);
-                self.set_with_version(select_promise(slot), format_args!("{ballot:?}"), ballot.0);
-                self.set_with_version(
-                    Part::Entry(group, slot),
-                    format_args!("{command} (ballot {ballot:?})"),
-                    ballot.0,
-                );
+                let update = Update::of_hash(hash, &version, names);
+                self.updates.insert(Part::Entry(group, index), update);
             }
-            SlotEvent::Applied { slot, .. } => self.set(Part::Volatile(group, LAST_APPLIED), slot),
-            SlotEvent::Restored { slot, .. } => {
-                self.remove_entries(group, 0..=slot);
-                self.on_snapshot(group, slot);
+            StateEffect::SetRegister { key, hash, version } => {
+                let update = Update::of_hash(hash, &version, names);
+                self.updates.insert(Part::Register(key), update);
             }
-            SlotEvent::Role { .. }
-            | SlotEvent::Chosen { .. }
-            | SlotEvent::Learned { .. }
-            | SlotEvent::Configured { .. } => {}
-        }
-    }
-
-    fn on_register_event(&mut self, event: RegisterEvent, names: &HashNames) {
-        match event {
-            RegisterEvent::Started => self.remove(Part::Register(0)..=Part::Register(u32::MAX)),
-            RegisterEvent::Holds { key, tag, value } => {
-                let value = describe_hash(value, names);
-                self.set_with_version(
-                    Part::Register(key),
-                    format_args!("{value} (tag {tag:?})"),
-                    tag.0,
-                );
+            StateEffect::SetTerm(term) => {
+                self.set_with_version(Part::Durable(group, "term"), term, term);
             }
-            _ => {}
+            StateEffect::SetPromise { slot, ballot } => {
+                self.set_with_version(promise(slot), ballot.text, ballot.number);
+            }
+            StateEffect::Commit(index) => self.set(Part::Volatile(group, LAST_COMMITTED), index),
+            StateEffect::Apply(index) => self.set(Part::Volatile(group, LAST_APPLIED), index),
+            StateEffect::InstallSnapshot(index) => self.on_snapshot(group, index),
         }
     }
 
     fn on_recovery(&mut self, group: Group) {
         self.snapshots.remove(&group);
         self.remove_entries(group, 0..=u64::MAX);
-        self.updates.insert(Part::Snapshot(group), None);
         self.updates
-            .insert(Part::Volatile(group, LAST_APPLIED), None);
+            .insert(Part::Snapshot(group), Update::default());
         self.updates
-            .insert(Part::Volatile(group, LAST_COMMITTED), None);
+            .insert(Part::Volatile(group, LAST_APPLIED), Update::default());
+        self.updates
+            .insert(Part::Volatile(group, LAST_COMMITTED), Update::default());
     }
 
     fn on_snapshot(&mut self, group: Group, index: u64) {
@@ -375,7 +358,7 @@ impl NodeState {
 
     fn set_with_version(&mut self, part: Part, value: impl Display, version: u64) {
         self.updates
-            .insert(part, Some((value.to_string(), version)));
+            .insert(part, Update::new(Some(value.to_string()), version));
     }
 
     fn remove_entries(&mut self, group: Group, indices: RangeInclusive<u64>) {
@@ -402,11 +385,11 @@ impl NodeState {
     fn finish_step(&mut self, step: usize, lane: usize, changes: &mut Vec<Change>) {
         for (part, change) in std::mem::take(&mut self.removed) {
             self.parts.insert(part, change);
-            self.updates.entry(part).or_insert(None);
+            self.updates.entry(part).or_default();
         }
 
         for (part, update) in std::mem::take(&mut self.updates) {
-            let (value, version) = update.unzip();
+            let value = update.value;
             let previous = self.parts.get(&part).copied();
             if previous.and_then(|previous| changes[previous].value.as_ref()) == value.as_ref() {
                 continue;
@@ -426,7 +409,9 @@ impl NodeState {
                 lane,
                 part,
                 value,
-                version: version.unwrap_or(0),
+                content_length: update.content_length,
+                hash: update.hash,
+                version: update.version,
                 previous,
                 is_compacted,
             });

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::operations::{Operations, PlacedOperation};
 use super::recording::{Observation, Recording};
 use super::states::{Change, Group, Part};
+use super::writes::{FollowedWrite, find_text_of_write};
 use crate::base::SimTime;
 use crate::history::Value;
-use crate::monitor::{LogEvent, SlotEvent, StateEvent, Subject};
+use crate::monitor::{StateEvent, Subject};
 
 pub(super) enum Topic {
     /// A position in the log of `lane` and its peers.
@@ -36,9 +37,8 @@ pub(super) struct FollowedKey {
     /// The values that the contradicting operations wrote or read. If there are none, all values
     /// matter.
     values: BTreeSet<String>,
-    /// The texts by which messages, entries and records contain the writes of these values, such as
-    /// `Write { key: 0, value: 7 }`.
-    writes: Vec<String>,
+    /// The writes of these values.
+    writes: Vec<FollowedWrite>,
     /// Earlier steps have nothing to do with the failure.
     pub(super) first_step: usize,
 }
@@ -129,10 +129,10 @@ impl Topic {
             .min()?;
         let writes = writers
             .values()
-            .filter_map(|writer| find_text_of_write(recording, writer));
+            .map(|writer| FollowedWrite::new(recording, writer));
 
         Some(Topic::Key(FollowedKey {
-            writes: writes.map(str::to_owned).collect(),
+            writes: writes.collect(),
             key,
             values: values.iter().map(i64::to_string).collect(),
             first_step,
@@ -171,8 +171,8 @@ impl Topic {
             }),
             (Topic::Key(key), Part::Register(_)) => key.is_stored_in(change.part),
             (Topic::Key(key), Part::Entry(..) | Part::Record(..)) => {
-                let old = recording.states.find_old_value(change);
-                old.is_some_and(|old| key.find_write_in(old).is_some())
+                let old = recording.states.find_previous(change);
+                old.is_some_and(|old| key.find_stored_write(old).is_some())
             }
             _ => false,
         }
@@ -187,15 +187,29 @@ impl FollowedKey {
         }
     }
 
-    /// The text of a register continues with its tag.
-    pub(super) fn follows_value(&self, text: &str) -> bool {
-        let value = text.split(' ').next().unwrap_or(text);
-        self.values.is_empty() || self.values.contains(value)
+    /// Returns true if `change` sets a key or a register to one of the values.
+    pub(super) fn follows_value(&self, change: &Change) -> bool {
+        let value = change.content();
+        value.is_some_and(|value| self.values.is_empty() || self.values.contains(value))
     }
 
-    pub(super) fn find_write_in(&self, text: &str) -> Option<&str> {
-        let mut writes = self.writes.iter().map(String::as_str);
-        writes.find(|write| text.contains(write))
+    /// Returns the number of the write that `change` stores in an entry or a record.
+    pub(super) fn find_stored_write(&self, change: &Change) -> Option<usize> {
+        if let Some(hash) = change.hash
+            && let Some(write) = self.writes.iter().position(|write| write.has_command(hash))
+        {
+            return Some(write);
+        }
+
+        let text = change.content()?;
+        self.writes
+            .iter()
+            .position(|write| write.find_in(text).is_some())
+    }
+
+    /// A message reports no identity of its content.
+    pub(super) fn find_write_in(&self, message: &str) -> Option<&str> {
+        self.writes.iter().find_map(|write| write.find_in(message))
     }
 }
 
@@ -215,8 +229,8 @@ fn find_entry(recording: &Recording, first: &Observation, last: &Observation) ->
         return Some(skipped);
     }
 
-    let named = [last, first].map(|observation| find_index(observation.event?));
-    let is_slot = matches!(last.event, Some(StateEvent::Slot { .. }));
+    let named = [last, first].map(|observation| observation.event?.find_index());
+    let is_slot = last.event.is_some_and(StateEvent::has_independent_entries);
     let has_events = first.event.is_some() || last.event.is_some();
     let max_named = named.into_iter().flatten().max();
 
@@ -251,37 +265,6 @@ fn find_skipped_entry(
     (is_same_node && last.event?.skips_entry(next)).then_some(next)
 }
 
-impl StateEvent {
-    /// Returns the last index in the state machine after the event, if the event changes it.
-    pub(super) fn find_applied_index(self) -> Option<u64> {
-        match self {
-            StateEvent::Log(LogEvent::Recovered)
-            | StateEvent::Slot {
-                event: SlotEvent::Recovered,
-                ..
-            } => Some(0),
-            StateEvent::Log(LogEvent::Applied { .. } | LogEvent::Restored { .. })
-            | StateEvent::Slot {
-                event: SlotEvent::Applied { .. } | SlotEvent::Restored { .. },
-                ..
-            } => find_index(self),
-            _ => None,
-        }
-    }
-
-    /// Returns true if the event applies an entry after `next`, the first one that is not applied.
-    pub(super) fn skips_entry(self, next: u64) -> bool {
-        match self {
-            StateEvent::Log(LogEvent::Applied { index, .. }) => index > next,
-            StateEvent::Slot {
-                event: SlotEvent::Applied { slot, .. },
-                ..
-            } => slot > next,
-            _ => false,
-        }
-    }
-}
-
 struct Log<'a> {
     entries: BTreeMap<u64, &'a str>,
     /// The last index of the entries or the snapshot.
@@ -309,86 +292,4 @@ impl<'a> Log<'a> {
 
         log
     }
-}
-
-fn find_index(event: StateEvent) -> Option<u64> {
-    match event {
-        StateEvent::Log(event) => match event {
-            LogEvent::Appended { index, .. }
-            | LogEvent::Committed { index, .. }
-            | LogEvent::Applied { index, .. }
-            | LogEvent::Configured { index, .. }
-            | LogEvent::Restored { index, .. } => Some(index),
-            LogEvent::Truncated { last_index } => last_index.checked_add(1),
-            LogEvent::Recovered | LogEvent::Role { .. } | LogEvent::Follows { .. } => None,
-        },
-        StateEvent::Slot {
-            event,
-            promises_by_slot,
-        } => match event {
-            SlotEvent::Accepted { slot, .. }
-            | SlotEvent::Chosen { slot, .. }
-            | SlotEvent::Learned { slot, .. }
-            | SlotEvent::Applied { slot, .. }
-            | SlotEvent::Configured { slot }
-            | SlotEvent::Restored { slot, .. } => Some(slot),
-            SlotEvent::Promised { slot, .. } => promises_by_slot.then_some(slot),
-            SlotEvent::Recovered | SlotEvent::Role { .. } => None,
-        },
-        StateEvent::Register(_) => None,
-    }
-}
-
-/// Returns the part of the client's request that contains the written value. Protocols pass this
-/// part on unchanged, so its `Debug` output identifies the write in messages, entries and records.
-fn find_text_of_write<'a>(recording: &'a Recording, write: &PlacedOperation) -> Option<&'a str> {
-    let value = write.written?.to_string();
-    let count_before = |time| {
-        recording
-            .messages
-            .partition_point(|message| message.sent < time)
-    };
-
-    let first = count_before(write.start);
-    let end = write.end.map_or(recording.messages.len(), count_before);
-    let sent = recording.messages[first..end.max(first)].iter();
-    sent.rev()
-        .filter(|message| message.from == write.lane)
-        .find_map(|request| find_group_with_number(&request.text, &value))
-}
-
-/// Returns the innermost struct or tuple, with its name, around the last occurrence of `number`.
-fn find_group_with_number<'a>(text: &'a str, number: &str) -> Option<&'a str> {
-    let is_word = |c: char| c.is_alphanumeric() || c == '_';
-    let is_whole = |(at, _): &(usize, &str)| {
-        !text[..*at].ends_with(is_word) && !text[at + number.len()..].starts_with(is_word)
-    };
-    let (at, _) = text.rmatch_indices(number).find(is_whole)?;
-
-    let open = find_unmatched(text[..at].char_indices().rev(), ['{', '('], ['}', ')'])?;
-    let close = at + find_unmatched(text[at..].char_indices(), ['}', ')'], ['{', '('])?;
-    let name = text[..open].trim_end().trim_end_matches(is_word).len();
-
-    Some(&text[name..=close])
-}
-
-/// Returns the position of the first of `brackets` that no earlier one of `opposites` matches.
-fn find_unmatched(
-    characters: impl Iterator<Item = (usize, char)>,
-    brackets: [char; 2],
-    opposites: [char; 2],
-) -> Option<usize> {
-    let mut depth = 0_usize;
-    for (at, character) in characters {
-        if opposites.contains(&character) {
-            depth += 1;
-        } else if brackets.contains(&character) {
-            match depth.checked_sub(1) {
-                Some(outer) => depth = outer,
-                None => return Some(at),
-            }
-        }
-    }
-
-    None
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use super::debug_text::shorten_debug_text;
 use super::recording::Recording;
-use crate::monitor::{HashNames, LogEvent, SlotEvent, StateEvent};
+use crate::monitor::{HashNames, StateEvent};
 
 /// Adds the names to `names`, and to the texts of the observations.
 pub(super) fn name_hashes_by_requests(recording: &mut Recording, names: &HashNames) {
@@ -32,7 +32,7 @@ pub(super) fn name_hashes_by_requests(recording: &mut Recording, names: &HashNam
     }
 
     for observation in &mut recording.observations {
-        if let Some(hash) = observation.event.and_then(find_hash_of_command)
+        if let Some(hash) = observation.event.and_then(StateEvent::find_hash_of_command)
             && let Some(digits) = renamed.get(&hash)
             && let Some(name) = names.find(hash)
         {
@@ -45,7 +45,7 @@ pub(super) fn name_hashes_by_requests(recording: &mut Recording, names: &HashNam
 fn list_new_hashes(recording: &Recording) -> BTreeMap<usize, Vec<u64>> {
     let mut first_steps: BTreeMap<u64, usize> = BTreeMap::new();
     for observation in &recording.observations {
-        if let Some(hash) = observation.event.and_then(find_hash_of_command) {
+        if let Some(hash) = observation.event.and_then(StateEvent::find_hash_of_command) {
             // The observation of the leader can wait for a sync, so it need not be the first.
             let step = observation.origin.created_in;
             let first = first_steps.entry(hash).or_insert(step);
@@ -59,21 +59,4 @@ fn list_new_hashes(recording: &Recording) -> BTreeMap<usize, Vec<u64>> {
     }
 
     hashes
-}
-
-fn find_hash_of_command(event: StateEvent) -> Option<u64> {
-    match event {
-        StateEvent::Log(LogEvent::Appended { digest, .. } | LogEvent::Applied { digest, .. }) => {
-            Some(digest)
-        }
-        StateEvent::Slot {
-            event:
-                SlotEvent::Accepted { value, .. }
-                | SlotEvent::Chosen { value, .. }
-                | SlotEvent::Learned { value, .. }
-                | SlotEvent::Applied { value, .. },
-            ..
-        } => Some(value),
-        _ => None,
-    }
 }

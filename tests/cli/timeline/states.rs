@@ -1,7 +1,7 @@
 //! The states and histories of a protocol outside the crate.
 
 use atropos::history::Value;
-use atropos::monitor::{LogEvent, LogMonitors, name_hash};
+use atropos::monitor::{LogEvent, LogMonitors, Monitor, ObservationSummary, name_hash};
 use atropos::prelude::*;
 use atropos::timeline::PageNotes;
 use serde_json::json;
@@ -18,15 +18,19 @@ struct Store<const LEVEL: u8> {
 const REVEALS_NOTHING: u8 = 0;
 const DESCRIBES_STATE: u8 = 1;
 const REPORTS_EVENTS: u8 = 2;
+/// The node also reports its values and the commands that it applies, but no text shows a write.
+const HIDES_COMMANDS: u8 = 3;
 
 impl<const LEVEL: u8> Store<LEVEL> {
     fn append(&mut self, request: ClientRequest, ctx: &mut Context<Self>) -> Answer {
         self.log.push(request);
 
-        if LEVEL == REPORTS_EVENTS {
+        if LEVEL >= REPORTS_EVENTS {
             let index = self.log.len() as u64;
             let digest = u64::MAX - index;
-            if self.names_hashes {
+            if LEVEL == HIDES_COMMANDS {
+                name_hash(digest, || format!("opaque {index}"));
+            } else if self.names_hashes {
                 name_hash(digest, || format!("{:?}", request.operation));
             }
 
@@ -35,6 +39,15 @@ impl<const LEVEL: u8> Store<LEVEL> {
                 term: 1,
                 digest,
             });
+
+            if LEVEL == HIDES_COMMANDS {
+                ctx.observe(LogEvent::Applied {
+                    index,
+                    term: 1,
+                    digest,
+                    state: digest,
+                });
+            }
         }
 
         self.registers.execute(request)
@@ -59,7 +72,7 @@ impl<const LEVEL: u8> Process for Store<LEVEL> {
             registers: Registers::default(),
         };
 
-        if LEVEL == REPORTS_EVENTS {
+        if LEVEL >= REPORTS_EVENTS {
             ctx.observe(LogEvent::Recovered);
         }
         for request in boot.take(JournalId::default()).into_iter().flatten() {
@@ -90,7 +103,7 @@ impl<const LEVEL: u8> Process for Store<LEVEL> {
     }
 
     fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
-        (LEVEL == DESCRIBES_STATE).then(|| self.registers.values(keys))
+        matches!(LEVEL, DESCRIBES_STATE | HIDES_COMMANDS).then(|| self.registers.values(keys))
     }
 
     fn describe_state(&self, state: &mut StateDescription) {
@@ -104,10 +117,28 @@ impl<const LEVEL: u8> Process for Store<LEVEL> {
 
 fn run<const LEVEL: u8>(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
     let clients = ServiceClient::all(DirectService, &scenario.clients, scenario.nodes);
-    Simulation::<Store<LEVEL>, _, _>::new(scenario.protocol != "unnamed")
-        .with_clients(clients)
+    let simulation =
+        Simulation::<Store<LEVEL>, _, _>::new(scenario.protocol != "unnamed").with_clients(clients);
+
+    if LEVEL == HIDES_COMMANDS {
+        return simulation
+            .with_monitor(LogWithoutInvariants)
+            .run(scenario, seed, watcher);
+    }
+    simulation
         .with_monitor(LogMonitors::new(scenario.nodes))
         .run(scenario, seed, watcher)
+}
+
+/// Leaves the loss of an applied entry to the check of the history.
+struct LogWithoutInvariants;
+
+impl Monitor<LogEvent> for LogWithoutInvariants {
+    fn observe(&mut self, _: SimTime, _: NodeId, _: &LogEvent) {}
+
+    fn summarize(&self, event: &LogEvent) -> ObservationSummary {
+        ObservationSummary::new(event).with_log_event(*event)
+    }
 }
 
 /// Returns the explanation and the page of a run in which a crash loses all writes.
@@ -149,6 +180,13 @@ fn lost_write_is_followed_through_the_reported_log() {
     assert!(text.contains("n0 restarted, and had lost entry "), "{text}");
     assert!(text.contains("`Write { key: 0, value: "), "{text}");
     assert!(!text.contains("184467"), "{text}");
+}
+
+#[test]
+fn write_is_recognized_by_the_hash_of_its_command() {
+    let (text, _) = explain::<HIDES_COMMANDS>("store");
+    assert!(text.contains("History of key 0"), "{text}");
+    assert!(text.contains("stored `opaque "), "{text}");
 }
 
 #[test]
