@@ -7,13 +7,11 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 
 use super::run_options::RunOptions;
-use super::sweep::{
-    ScenarioSweep, ShardFile, ShardHeader, StopReason, SweepPlan, SweepScenario, SweepTable,
-};
+use super::sweep::{ScenarioSweep, StopReason, SweepPlan, SweepScenario, SweepTable};
 use super::{CommandContext, CommandError, ExitCode, Result, results_folder, scenario_file};
 use crate::base::pluralize;
 use crate::report::palette::{WARNING, style_text};
-use crate::sweep::Record;
+use crate::sweep::{Record, ShardFile, ShardHeader};
 
 /// Combine the shards of a sweep into one result, identical to that of a sweep without shards
 #[derive(Debug, Args)]

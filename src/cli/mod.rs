@@ -47,12 +47,11 @@ use std::io::{self, BufWriter, IsTerminal, Write};
 use clap::{Parser, Subcommand};
 use serde::Serialize;
 
-use crate::base::DIGEST_SCHEME;
 use crate::check::NamedModel;
 use crate::registry::Registry;
 use crate::run::ProtocolMistake;
 use crate::scenario::ProtocolSpec;
-use crate::sweep::{Interrupt, RunFunction};
+use crate::sweep::{Interrupt, RunFunction, format_version};
 use exit_code::{CommandError, Result};
 use output::{EscapingWriter, OutputOptions};
 
@@ -106,14 +105,6 @@ enum Command {
     Schema,
     Completions(generate::CompletionArguments),
     Man(generate::ManualPageArguments),
-}
-
-fn format_version() -> &'static str {
-    format!(
-        "{} (digest scheme {DIGEST_SCHEME})",
-        env!("CARGO_PKG_VERSION")
-    )
-    .leak()
 }
 
 /// Runs the command-line program with the protocols that are part of atropos.

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::CommandContext;
 use super::execution::FinishedRun;
-use super::run_options::{SeedRange, Shard};
+use super::run_options::SeedRange;
 use super::scenario_file::relocate_programs;
 use super::sweep::SweepScenario;
 use crate::base::{ForkedSeed, pluralize};
@@ -31,10 +31,6 @@ const SCENARIO: &str = "scenario.toml";
 pub(super) const TRACE: &str = "trace.jsonl";
 pub(super) const TIMELINE: &str = "timeline.html";
 pub(super) const SHARDS: &str = "shards";
-
-pub(super) fn format_shard_file_name(shard: Shard) -> String {
-    format!("{}-of-{}.shard", shard.index, shard.of)
-}
 
 /// If earlier results are from a protocol that this program lacks, new results get a separate
 /// folder.

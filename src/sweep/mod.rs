@@ -21,6 +21,8 @@ mod interrupt;
 mod memory;
 mod pool;
 mod record;
+mod seeds;
+mod shard;
 mod statistics;
 #[cfg(test)]
 mod tests;
@@ -51,6 +53,8 @@ pub(crate) use memory::{
 pub(crate) use pool::{MAX_UNDELIVERED, in_batches, in_order_with_window};
 pub use pool::{Stopwatch, count_available_threads, in_order};
 pub use record::{Ending, Record};
+pub(crate) use seeds::{MAX_SEEDS, SeedRange, Shard};
+pub(crate) use shard::{ShardFile, ShardHeader, format_version};
 pub use statistics::Statistics;
 #[doc(hidden)]
 pub use statistics::{ElectionStatistics, MeasurementStatistics};

@@ -4,7 +4,7 @@ mod progress;
 mod table;
 
 pub(super) use progress::{MIN_VALID, ScenarioSweep, StopReason, create_run_record};
-pub(super) use table::{ShardFile, ShardHeader, SweepTable};
+pub(super) use table::SweepTable;
 
 use std::io;
 use std::path::{Path, PathBuf};
