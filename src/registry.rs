@@ -4,12 +4,12 @@ pub use crate::protocols::PROTOCOLS;
 pub use crate::run::Protocol;
 
 use crate::base::Seed;
-use crate::base::keys::{BugSwitch, CheckSpec, ScenarioItem};
+use crate::base::keys::{BugSwitch, CheckSpec, RunContext, ScenarioItem};
 use crate::check::{Model, ModelName, NamedModel, SelectedModel};
 use crate::protocols::FEATURES;
 use crate::run::{
-    CHECKS, Outcome, ProtocolMistake, Watcher, find_declared_mistakes, require_checks,
-    run_and_find_mistakes, unfold,
+    CHECKS, Outcome, ProtocolMistake, Watcher, find_declared_mistakes, run_and_find_mistakes,
+    unfold,
 };
 use crate::scenario::{ProtocolSpec, Scenario, list_valid_names, sections};
 
@@ -121,13 +121,13 @@ impl Registry {
         };
 
         let protocol = &self.protocols[index];
-        let mut run = || {
-            require_checks(protocol.spec.checks, || {
-                (protocol.run)(&unfold(scenario, seed), seed, watcher)
-            })
-        };
+        let run = || (protocol.run)(&unfold(scenario, seed), seed, watcher);
         if index < self.builtin_count {
-            return run();
+            let mut context = RunContext {
+                checks: protocol.spec.checks,
+                ..RunContext::default()
+            };
+            return context.enter(run);
         }
 
         let mut declared = self.mistakes.clone();

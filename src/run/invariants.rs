@@ -1,35 +1,12 @@
 //! Gives each invariant of a run its verdict.
 
-use std::cell::Cell;
-
 use super::cause::Cause;
 use super::outcome::{CHECKS, CheckResult, PANIC};
 use super::panics::CaughtPanic;
 use crate::base::SimTime;
-use crate::base::keys::CheckSpec;
+use crate::base::keys::{CheckSpec, RunContext};
 use crate::check::Verdict;
 use crate::monitor::{CONVERGENCE, Monitor, find_cause};
-
-thread_local! {
-    /// The registry knows the checks of a protocol, but the protocol's own function creates the
-    /// simulation.
-    static DECLARED_CHECKS: Cell<&'static [CheckSpec]> = const { Cell::new(&[]) };
-}
-
-/// Within `run`, each of `checks` that the monitor of a simulation does not report is `unknown`.
-pub(crate) fn require_checks<T>(checks: &'static [CheckSpec], run: impl FnOnce() -> T) -> T {
-    /// A sweep continues on the same thread after a panic.
-    struct Outer(&'static [CheckSpec]);
-
-    impl Drop for Outer {
-        fn drop(&mut self) {
-            DECLARED_CHECKS.set(self.0);
-        }
-    }
-
-    let _outer = Outer(DECLARED_CHECKS.replace(checks));
-    run()
-}
 
 /// Adds the cause of each violation to `causes`.
 pub(super) fn check_invariants<O, M: Monitor<O>>(
@@ -84,7 +61,7 @@ fn list_unreported_checks<O>(monitor: &impl Monitor<O>, ended: SimTime) -> Vec<C
     }
 
     let mut unreported = Vec::new();
-    for &CheckSpec { name, .. } in DECLARED_CHECKS.get() {
+    for &CheckSpec { name, .. } in RunContext::with_current(|context| context.checks) {
         let is_check_of_every_run = CHECKS.iter().any(|check| check.name == name);
         if is_check_of_every_run || monitor.names().contains(&name) {
             continue;

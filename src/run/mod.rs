@@ -53,14 +53,11 @@ pub use declare::{adjust_simulation, create_clients};
 #[doc(hidden)]
 pub use details::{MessageDetail, ProcessDetail, RecordDetail, RunDetail};
 pub use fault_occurrences::{FaultOccurrence, NodeFault};
-pub(crate) use invariants::require_checks;
 pub(crate) use isolation::{explain_certainty, find_last_event};
 pub(crate) use limits::estimate_check_bytes;
 pub use losses::LossAccount;
 pub use mistakes::{MistakeKind, ProtocolMistake};
-pub(crate) use mistakes::{
-    find_declared_mistakes, run_and_find_mistakes, take_mistakes_of_panicked_run,
-};
+pub(crate) use mistakes::{find_declared_mistakes, run_and_find_mistakes};
 #[doc(hidden)]
 pub use node_roles::NodeRoles;
 pub use outages::{OutageAccount, OutagePeriod, OutageSummary};
@@ -71,7 +68,7 @@ pub use outcome::{
     CHECKS, CheckResult, CheckStatus, LIMITS, LINEARIZABILITY, LIVENESS, MeasurementResult,
     Measures, NOT_JUDGED, Outcome, PANIC, ReadStaleness, WriteLosses,
 };
-pub(crate) use panics::catch_panic;
+pub(crate) use panics::{catch_panic, catch_panic_with_mistakes};
 #[doc(hidden)]
 pub use program::ProgramReport;
 pub use protocol::{Protocol, ProtocolRunner};

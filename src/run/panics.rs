@@ -1,10 +1,12 @@
 //! Catches panics in the code of protocols, clients and models. A stack overflow still ends the
 //! process.
 
+use std::any::Any;
 use std::cell::{Cell, RefCell};
 use std::panic::{self, AssertUnwindSafe, PanicHookInfo};
 use std::sync::Once;
 
+use super::ProtocolMistake;
 pub(super) use crate::monitor::CaughtPanic;
 
 thread_local! {
@@ -14,11 +16,35 @@ thread_local! {
 
 /// Returns a panic in `run`, which is not printed.
 pub(crate) fn catch_panic<T>(run: impl FnOnce() -> T) -> Result<T, CaughtPanic> {
+    catch_panic_with_mistakes(run).map_err(|(panic, _)| panic)
+}
+
+/// A run that ends in a panic has no outcome, and a mistake can be the cause of the panic.
+pub(crate) fn catch_panic_with_mistakes<T>(
+    run: impl FnOnce() -> T,
+) -> Result<T, (CaughtPanic, Vec<ProtocolMistake>)> {
     install_panic_hook();
     let was_catching = IS_CATCHING.replace(true);
     let result = panic::catch_unwind(AssertUnwindSafe(run));
     IS_CATCHING.set(was_catching);
-    result.map_err(|_| LAST_PANIC.take().unwrap_or_default())
+    result.map_err(unpack_panic)
+}
+
+/// Passes `mistakes` to [`catch_panic_with_mistakes`]. Any other caller gets the original `payload`.
+pub(super) fn resume_panic_with_mistakes(
+    payload: Box<dyn Any + Send>,
+    mistakes: Vec<ProtocolMistake>,
+) -> ! {
+    if IS_CATCHING.get() {
+        // The hook has already stored the message.
+        panic::resume_unwind(Box::new(mistakes));
+    }
+    panic::resume_unwind(payload)
+}
+
+fn unpack_panic(payload: Box<dyn Any + Send>) -> (CaughtPanic, Vec<ProtocolMistake>) {
+    let mistakes = payload.downcast().map_or(Vec::new(), |mistakes| *mistakes);
+    (LAST_PANIC.take().unwrap_or_default(), mistakes)
 }
 
 /// Catches a panic only within [`catch_panic`]. If a program runs a single simulation, a panic ends

@@ -12,7 +12,7 @@ use crate::check::Verdict;
 use crate::engine::Counters;
 use crate::run::{
     Cause, CheckResult, LIMITS, Measures, NodeRoles, Outcome, PANIC, TraceLine, Watcher,
-    catch_panic, take_mistakes_of_panicked_run,
+    catch_panic, catch_panic_with_mistakes,
 };
 use crate::scenario::Scenario;
 
@@ -68,10 +68,7 @@ fn run_with_guard(
         work_left: WORK_OF_SHORT_RUN,
     };
 
-    // An earlier run on this thread can have left its mistakes.
-    take_mistakes_of_panicked_run();
-    let result = catch_panic(|| run(scenario, seed, &mut progress));
-    let mistakes = take_mistakes_of_panicked_run();
+    let result = catch_panic_with_mistakes(|| run(scenario, seed, &mut progress));
 
     let RunInterrupter {
         is_interrupted,
@@ -88,7 +85,7 @@ fn run_with_guard(
 
     let find_event = || find_event_after(events, run, scenario, seed, interrupt);
 
-    let panic = match result {
+    let (panic, mistakes) = match result {
         Ok(mut outcome) => {
             report_memory_limit(&memory, &mut outcome);
 
@@ -108,7 +105,7 @@ fn run_with_guard(
 
             return Ok(outcome);
         }
-        Err(panic) => panic,
+        Err(caught) => caught,
     };
 
     let (at, place) = if is_checking {

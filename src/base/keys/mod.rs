@@ -21,6 +21,7 @@ mod literals;
 mod moment;
 mod names;
 mod program_file;
+mod run_context;
 mod target;
 mod text;
 pub(crate) mod used_names;
@@ -42,6 +43,7 @@ pub use moment::{Moment, MomentCondition};
 pub use names::write_name;
 #[doc(hidden)]
 pub use program_file::ProgramFile;
+pub(crate) use run_context::RunContext;
 pub use target::Target;
 pub use text::{
     DURATION_UNITS, format_duration_limit, format_exact_duration, parse_duration, shorten_text,

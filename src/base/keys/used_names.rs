@@ -1,11 +1,9 @@
 //! Records the names that the code of a protocol uses during a run, such as those of planted bugs.
 //! `run/mistakes/` compares them with the names that the protocol declares.
-//!
-//! The names are in a thread-local variable, because a protocol's own function creates the
-//! simulation, and passes no context to [`Settings`](super::Settings) or to `Scenario::has_bug`.
 
-use std::cell::RefCell;
 use std::panic::Location;
+
+use super::RunContext;
 
 /// The way in which a protocol uses a name.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -30,23 +28,8 @@ pub(crate) struct UsedName {
     pub(crate) place: Option<&'static Location<'static>>,
 }
 
-thread_local! {
-    /// Has each pair of a use and a name once. `None` while no run records names.
-    static USED_NAMES: RefCell<Option<Vec<UsedName>>> = const { RefCell::new(None) };
-}
-
-/// Returns the result of `run`, and the names that it has used. `run` must not panic.
-pub(crate) fn collect_used_names<T>(run: impl FnOnce() -> T) -> (T, Vec<UsedName>) {
-    let outer = USED_NAMES.replace(Some(Vec::new()));
-    let result = run();
-    let names = USED_NAMES.replace(outer);
-
-    (result, names.unwrap_or_default())
-}
-
-/// Returns true within [`collect_used_names`].
 pub(crate) fn collects_used_names() -> bool {
-    USED_NAMES.with_borrow(Option::is_some)
+    RunContext::with_current(|context| context.used_names.is_some())
 }
 
 pub(crate) fn record_used_name(
@@ -54,9 +37,9 @@ pub(crate) fn record_used_name(
     name: &str,
     place: Option<&'static Location<'static>>,
 ) {
-    USED_NAMES.with_borrow_mut(|names| {
+    RunContext::with_current(|context| {
         let is_same = |known: &UsedName| known.usage == usage && known.name == name;
-        if let Some(names) = names
+        if let Some(names) = &mut context.used_names
             && !names.iter().any(is_same)
         {
             let name = name.to_owned();

@@ -15,7 +15,7 @@ use std::panic::Location;
 
 pub(crate) use declared::find_declared_mistakes;
 pub(super) use used::check_admin_parser;
-pub(crate) use used::{run_and_find_mistakes, take_mistakes_of_panicked_run};
+pub(crate) use used::run_and_find_mistakes;
 
 use super::Protocol;
 use crate::scenario::{LocatedError, find_similar_name};

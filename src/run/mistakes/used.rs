@@ -1,25 +1,18 @@
 //! Compares the names that a run has used with the names that its protocol declares.
 
-use std::cell::{Cell, RefCell};
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::{MistakeKind, ProtocolMistake, explain_how_to_declare, suggest_name_or};
-use crate::base::keys::used_names::{NameUse, UsedName, collect_used_names, record_used_name};
-use crate::base::keys::{AdminCommand, ScenarioItem};
+use crate::base::keys::used_names::{NameUse, UsedName, record_used_name};
+use crate::base::keys::{RunContext, ScenarioItem};
 use crate::check::Verdict;
 use crate::process::DEFAULT_MESSAGE_KIND;
+use crate::run::panics::resume_panic_with_mistakes;
 use crate::run::{CheckResult, Outcome, Protocol, catch_panic};
 use crate::scenario::list_valid_names;
 
 /// The name of the check that fails to decide if a protocol with strict declarations has a mistake.
 const DECLARATIONS: &str = "declarations";
-
-thread_local! {
-    /// The registry knows the admin commands, but the protocol's own function sets their parser.
-    static DECLARED_COMMANDS: Cell<&'static [AdminCommand]> = const { Cell::new(&[]) };
-    /// A run that ends in a panic has no outcome, and a mistake can be the cause of the panic.
-    static MISTAKES_BEFORE_PANIC: RefCell<Vec<ProtocolMistake>> = const { RefCell::new(Vec::new()) };
-}
 
 /// Adds `declared`, and the mistakes that `run` shows, to the outcome of `run`.
 pub(crate) fn run_and_find_mistakes(
@@ -27,9 +20,13 @@ pub(crate) fn run_and_find_mistakes(
     declared: Vec<ProtocolMistake>,
     run: impl FnOnce() -> Outcome,
 ) -> Outcome {
-    let outer_commands = DECLARED_COMMANDS.replace(protocol.spec.admin_commands);
-    let (result, used) = collect_used_names(|| catch_unwind(AssertUnwindSafe(run)));
-    DECLARED_COMMANDS.set(outer_commands);
+    let mut context = RunContext {
+        checks: protocol.spec.checks,
+        admin_commands: protocol.spec.admin_commands,
+        used_names: Some(Vec::new()),
+    };
+    let result = context.enter(|| catch_unwind(AssertUnwindSafe(run)));
+    let used = context.used_names.unwrap_or_default();
 
     let mut mistakes = declared;
     for name in &used {
@@ -39,10 +36,7 @@ pub(crate) fn run_and_find_mistakes(
 
     let mut outcome = match result {
         Ok(outcome) => outcome,
-        Err(panic) => {
-            MISTAKES_BEFORE_PANIC.set(mistakes);
-            resume_unwind(panic);
-        }
+        Err(panic) => resume_panic_with_mistakes(panic, mistakes),
     };
 
     mistakes.extend(check_that_messages_have_kinds(protocol, &used, &outcome));
@@ -53,14 +47,9 @@ pub(crate) fn run_and_find_mistakes(
     outcome
 }
 
-/// Returns the mistakes of the last run on this thread that ended in a panic, and forgets them.
-pub(crate) fn take_mistakes_of_panicked_run() -> Vec<ProtocolMistake> {
-    MISTAKES_BEFORE_PANIC.take()
-}
-
 /// All arguments of an admin command are optional, so the parser must accept its name alone.
 pub(in crate::run) fn check_admin_parser(accepts: &dyn Fn(&str) -> bool) {
-    for command in DECLARED_COMMANDS.get() {
+    for command in RunContext::with_current(|context| context.admin_commands) {
         // A parser can panic at a missing argument. That must not end a run without the command.
         if catch_panic(|| accepts(command.name)) != Ok(true) {
             record_used_name(NameUse::RejectedCommand, command.name, None);
