@@ -4,7 +4,7 @@ use std::any::Any;
 use std::fmt;
 
 use super::automaton::{EXPECTED_STATES_MAX, IdAllocator, NONE, StateId};
-use super::models::{DataType, Effect, Model};
+use super::models::{DataType, Effect, Model, MutexState};
 use crate::base::HashTable;
 use crate::history::{HistoryOperation, Value};
 
@@ -17,7 +17,12 @@ pub(super) trait ErasedModel: Any + Send + Sync {
     fn classify_effect(&self, operation: &HistoryOperation) -> Result<Effect<()>, String>;
 
     /// `origin` is an element of [`HistoryPartition::states`](super::HistoryPartition).
-    fn format_state(&self, origin: u32, operations: &[HistoryOperation]) -> String;
+    fn format_state(
+        &self,
+        origin: u32,
+        operations: &[HistoryOperation],
+        name_process: &dyn Fn(u64) -> String,
+    ) -> String;
 
     /// The store supports only the operations in `known`, or every operation if `known` is `None`.
     fn create_state_store(
@@ -79,7 +84,12 @@ impl<M: Model> ErasedModel for M {
         Model::classify_effect(self, operation)
     }
 
-    fn format_state(&self, origin: u32, operations: &[HistoryOperation]) -> String {
+    fn format_state(
+        &self,
+        origin: u32,
+        operations: &[HistoryOperation],
+        name_process: &dyn Fn(u64) -> String,
+    ) -> String {
         if origin == NONE {
             return self.initial().to_string();
         }
@@ -95,7 +105,15 @@ impl<M: Model> ErasedModel for M {
             leaves
         };
 
-        state.map_or(String::new(), |state| state.to_string())
+        let Some(state) = state else {
+            return String::new();
+        };
+
+        // A history file can have names for its processes.
+        match (&state as &dyn Any).downcast_ref() {
+            Some(MutexState::HeldBy(owner)) => format!("held by {}", name_process(*owner)),
+            _ => state.to_string(),
+        }
     }
 
     fn create_state_store(

@@ -158,7 +158,9 @@ impl CheckInput {
         );
 
         let mut report = self.create_empty_report();
+        let mut algorithms = Vec::new();
         if self.partitions.is_empty() && !self.operations.is_empty() {
+            algorithms.push(PerObjectResult::UNDECIDED.algorithm);
             let note =
                 Some("the time limit expired before the operations were sorted by key".to_owned());
             report.add_result_of_key(
@@ -172,7 +174,11 @@ impl CheckInput {
 
         for (partition, result) in self.partitions.iter().zip(&results) {
             report.add_result_of_key(partition.key.as_ref(), result);
+            if !result.algorithm.is_empty() && !algorithms.contains(&result.algorithm) {
+                algorithms.push(result.algorithm);
+            }
         }
+        report.algorithm = algorithms.join(" + ");
 
         let results = self.partitions.iter().zip(results);
         let impossible =
@@ -281,17 +287,10 @@ impl CheckInput {
     }
 
     fn format_state(&self, partition: &HistoryPartition, number: StateId) -> String {
-        let state = self
-            .model
-            .format_state(partition.states[number as usize], &self.operations);
-
-        // If the history file has process names, the report shows the name of the lock owner.
-        let owner = state
-            .strip_prefix("held by process ")
-            .and_then(|owner| owner.parse().ok());
-        owner.map_or(state, |owner| {
-            format!("held by {}", self.origin.describe_process(owner))
-        })
+        let origin = partition.states[number as usize];
+        let name_process = |process| self.origin.describe_process(process);
+        self.model
+            .format_state(origin, &self.operations, &name_process)
     }
 }
 

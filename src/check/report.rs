@@ -109,15 +109,6 @@ impl Report {
             self.verdict = result.verdict;
         }
 
-        let algorithm = result.algorithm;
-        // If `self.algorithm` contains only one name, `==` is sufficient and faster than `split`.
-        let is_known =
-            self.algorithm == algorithm || self.algorithm.split(" + ").any(|one| one == algorithm);
-        if !algorithm.is_empty() && !is_known {
-            let and = if self.algorithm.is_empty() { "" } else { " + " };
-            self.algorithm += &format!("{and}{algorithm}");
-        }
-
         if let Some(note) = &result.note {
             let earlier = self
                 .note

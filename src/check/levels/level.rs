@@ -53,17 +53,24 @@ impl Level {
 
     /// Returns the level with this name. The error suggests valid names.
     pub fn parse(name: &str) -> Result<Level, String> {
+        Level::from_name(name).ok_or_else(|| {
+            Level::explain_other_check(name).unwrap_or_else(|| {
+                let expected = suggest_valid_names(&Self::NAMES, name);
+                format!("unknown level `{name}`: {expected}")
+            })
+        })
+    }
+
+    /// If `name` is a check, but no level of a history file, says how to request it.
+    pub(crate) fn explain_other_check(name: &str) -> Option<String> {
         let key = format!("set `levels = [\"{name}\"]` in the `[check]` section");
-        Level::from_name(name).ok_or_else(|| match name {
+        Some(match name {
             "durability" => "durability is not a level: check it with --durability".to_owned(),
             "convergence" => {
                 format!("a history does not contain the data of the nodes: {key} of a scenario")
             }
             "linearizable-writes" => format!("only scenarios check linearizable-writes: {key}"),
-            _ => format!(
-                "unknown level `{name}`: {}",
-                suggest_valid_names(&Self::NAMES, name)
-            ),
+            _ => return None,
         })
     }
 
