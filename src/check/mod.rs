@@ -17,8 +17,10 @@
 
 mod automaton;
 mod budget;
+mod check_report;
 mod contradiction;
 mod erased;
+mod history_model;
 mod levels;
 mod linearizability;
 mod models;
@@ -39,6 +41,8 @@ pub mod workloads;
 
 pub use budget::Budget;
 pub(crate) use budget::{ReachedLimit, SearchLimits};
+pub(crate) use check_report::{CheckReport, FirstViolation};
+pub(crate) use history_model::HistoryModel;
 pub use levels::{
     ConsistencyPromise, ConsistencyReport, Durability, Level, LevelResult, LevelViolation,
     LinearizableWritesCheck, Measure, Outage, ProvenLosses, Quantiles, SequentialConsistencyCheck,

@@ -17,15 +17,16 @@ use super::check_workloads::check_workload_file;
 use super::history_file::{HistoryFile, suggest_initial_value, suggest_models};
 use super::{CommandContext, CommandError, ExitCode, Result, results_folder};
 use crate::base::pluralize;
-use crate::check::transactions::TransactionModel;
-use crate::check::workloads::{WorkloadAlias, WorkloadModel};
+use crate::check::workloads::WorkloadAlias;
 use crate::check::{
-    CheckInput, ConsistencyReport, Durability, Level, LevelResult, ModelName, NamedModel, NilReads,
-    Report, SelectedModel, Specification, Staleness, Verbosity, Verdict, VersionedKv,
+    CheckInput, ConsistencyReport, Durability, HistoryModel, Level, LevelResult, ModelName,
+    NamedModel, NilReads, Report, SelectedModel, Specification, Staleness, Verbosity, Verdict,
+    VersionedKv,
 };
 use crate::history::{History, HistoryError, HistoryOperation, KeyDetection, ReaderConfig, Value};
 use crate::report::FileBatch;
-use crate::report::history_check::HistoryCheckResults;
+use crate::report::checked_file::{FileResults, format_violation};
+use crate::report::history_check::{HistoryCheckResults, ObjectCheckResults};
 use crate::sweep::{
     self, CheckLimits, Interrupt, RequestedConsistency, Stopwatch, read_peak_memory,
 };
@@ -89,11 +90,6 @@ const DEFAULT_MEMORY_BYTES: u64 = 2 << 30;
 const BYTES_PER_OPERATION: u64 = 400;
 
 impl CheckArguments {
-    /// Returns the name of the built-in model, for which `--model` may give Maelstrom's name.
-    fn resolve_model_name(&self) -> &str {
-        WorkloadAlias::from_name(&self.model).map_or(&self.model, |alias| alias.model_name())
-    }
-
     /// Starts the time limit. The function returns false after it has expired.
     pub(super) fn start_timeout(&self) -> impl Fn() -> bool {
         let watch = Stopwatch::start();
@@ -154,7 +150,7 @@ fn select_model(args: &CheckArguments, own: &[NamedModel]) -> Result<NamedModel>
         return Ok(model.clone());
     }
 
-    let name = ModelName::parse(args.resolve_model_name())
+    let name = ModelName::parse(WorkloadAlias::resolve(&args.model))
         .map_err(|why| format!("--model: {why}{}", describe_custom_models(own)))?;
     let mut specification = Specification::new(name, args.initial.clone());
     specification.nil_reads = args.nil_reads.unwrap_or(specification.nil_reads);
@@ -186,13 +182,15 @@ pub(super) fn check_history_file(
 
 fn check_with_model(args: &CheckArguments, session: &mut CommandContext) -> Result<()> {
     let is_own_model = session.models.iter().any(|model| model.name == args.model);
-    if !is_own_model && let Some(model) = TransactionModel::from_name(args.resolve_model_name()) {
-        return check_transaction_file(args, model, session);
+    match HistoryModel::from_name(&args.model) {
+        _ if is_own_model => check_object_file(args, session),
+        HistoryModel::Objects => check_object_file(args, session),
+        HistoryModel::Transactions(model) => check_transaction_file(args, model, session),
+        HistoryModel::Workload(checker) => check_workload_file(args, checker, session),
     }
-    if !is_own_model && let Some(model) = WorkloadModel::from_name(&args.model) {
-        return check_workload_file(args, model, session);
-    }
+}
 
+fn check_object_file(args: &CheckArguments, session: &mut CommandContext) -> Result<()> {
     let watch = Stopwatch::start();
 
     let NamedModel { name, model, .. } = select_model(args, session.models)?;
@@ -310,7 +308,11 @@ fn check_with_model(args: &CheckArguments, session: &mut CommandContext) -> Resu
         write_page(path, &history, &results, session)?;
     }
 
-    write_results(&results, nil_reads_note, args.json, session)
+    let results = ObjectCheckResults {
+        results,
+        nil_reads_note,
+    };
+    write_results(&results, args, session)
 }
 
 fn read_history(
@@ -571,61 +573,38 @@ pub(super) fn save_page(
     Ok(())
 }
 
-fn write_results(
-    results: &HistoryCheckResults,
-    nil_reads_note: Option<String>,
-    json: bool,
+pub(super) fn write_results(
+    results: &dyn FileResults,
+    args: &CheckArguments,
     session: &mut CommandContext,
 ) -> Result<()> {
-    let (verdict, line) = results.summarize_history_check();
+    let report = results.to_check_report();
+    let verdict = report.verdict;
     session.exit_code = ExitCode::from_verdict(verdict, None);
 
-    if json {
+    if args.json {
         session.write_json(&results.to_json())?;
     }
 
     if !session.quiet {
-        session
-            .choose_output_stream()
-            .write_all(results.explain_check_results().as_bytes())?;
+        write!(session.choose_output_stream(), "{}", results.explain())?;
     } else if verdict == Verdict::Invalid
-        && let Some(violation) = results.describe_violation()
+        && let Some(violation) = &report.violation
     {
-        writeln!(session.choose_output_stream(), "{violation}")?;
+        writeln!(
+            session.choose_output_stream(),
+            "{}",
+            format_violation(violation)
+        )?;
     }
 
-    let mut notes = list_notes_on_verdict(results, verdict);
-    notes.extend(nil_reads_note);
-    let notes = notes.join(", ");
-    let verdict = if notes.is_empty() {
-        verdict.to_string()
-    } else {
-        format!("{verdict} ({notes})")
+    let verdict = match report.note {
+        Some(note) => format!("{verdict} ({note})"),
+        None => verdict.to_string(),
     };
+    let line = results.summarize();
 
     Ok(session.write_verdict_and_paths(&line, (session.exit_code, &verdict), None, None)?)
-}
-
-fn list_notes_on_verdict(results: &HistoryCheckResults, verdict: Verdict) -> Vec<String> {
-    let mut notes = Vec::new();
-
-    notes.extend(results.describe_evidence(verdict).map(str::to_owned));
-    if verdict == Verdict::Unknown && results.has_unfinished_search() {
-        notes.push("a search reached its limit: raise --timeout or --memory".to_owned());
-    }
-
-    if results.level.is_none() && results.report.is_none() {
-        notes.push("linearizability not checked".to_owned());
-    }
-
-    // A valid history can have stale reads, so their number is printed next to the verdict.
-    if let Some(staleness) = &results.staleness
-        && staleness.reads > 0
-    {
-        notes.push(pluralize(staleness.stale, "stale read", "stale reads") + " measured");
-    }
-
-    notes
 }
 
 fn choose_reported_level(

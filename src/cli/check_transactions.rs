@@ -2,16 +2,17 @@
 
 use clap::Args;
 
-use super::check::{CheckArguments, save_page};
+use super::check::{CheckArguments, save_page, write_results};
 use super::check_memory::FreeMemory;
 use super::output::quote_for_shell;
-use super::{CommandContext, CommandError, ExitCode, Result};
+use super::{CommandContext, CommandError, Result};
 use crate::check::transactions::{
     Anomaly, IsolationCheck, IsolationLevel, IsolationReport, TransactionModel,
     check_transactions_within, estimate_check_bytes,
 };
 use crate::check::{Level, SearchLimits, SelectedModel, Verdict};
 use crate::history::{History, HistoryError, Value, find_similar_name, suggest_valid_names};
+use crate::report::checked_file::CheckedFile;
 use crate::report::isolation::IsolationCheckResults;
 use crate::sweep::{Stopwatch, read_peak_memory};
 use crate::timeline::{CheckedHistory, render_history_page};
@@ -103,7 +104,7 @@ impl RequestedLevel {
         match find_similar_name(plain, &names) {
             Some(near) if IsolationLevel::from_name(near).is_some() => Err(unknown_isolation),
             Some(_) => Err(unknown_level),
-            None if unknown_level.starts_with("unknown") => Err(format!(
+            None if Level::explain_other_check(name).is_none() => Err(format!(
                 "{unknown_level}; for transactions, {}",
                 suggest_valid_names(&IsolationLevel::NAMES, plain)
             )),
@@ -226,14 +227,17 @@ pub(super) fn check_transaction_file(
     ));
 
     let results = IsolationCheckResults {
-        file: &args.source.file,
+        file: CheckedFile {
+            name: &args.source.file,
+            model: model.name(),
+            remarks: &remarks,
+            load_seconds,
+            wall_seconds: watch.elapsed_seconds(),
+            peak_memory_bytes: read_peak_memory(),
+        },
         history: &history,
         check: &check,
         report: &report,
-        remarks: &remarks,
-        load_seconds,
-        wall_seconds: watch.elapsed_seconds(),
-        peak_memory_bytes: read_peak_memory(),
     };
 
     if let Some(path) = &args.html
@@ -242,19 +246,19 @@ pub(super) fn check_transaction_file(
         let operations = history.list_transactions().map_err(invalid)?;
         let case = SelectedModel::for_transactions().case(&history, operations);
         let page = render_history_page(&CheckedHistory {
-            file: results.file,
+            file: results.file.name,
             model: model.name(),
             history: &history,
             case: &case.map_err(invalid)?,
-            verdict: results.find_verdict().0,
+            verdict: report.find_deciding_level(&check).verdict,
             report: None,
             violation: None,
             anomalies: Some((check.level.name(), &report.anomalies)),
         });
-        save_page(path, results.file, &page, session)?;
+        save_page(path, results.file.name, &page, session)?;
     }
 
-    write_results(&results, args.json, session)
+    write_results(&results, args, session)
 }
 
 fn describe_altered_completions(history: &History, events: &[usize]) -> Option<String> {
@@ -389,33 +393,4 @@ fn reject_options_of_other_models(args: &CheckArguments, model: TransactionModel
         }
         _ => Ok(()),
     }
-}
-
-fn write_results(
-    results: &IsolationCheckResults,
-    json: bool,
-    session: &mut CommandContext,
-) -> Result<()> {
-    let (verdict, note) = results.find_verdict();
-    session.exit_code = ExitCode::from_verdict(verdict, None);
-
-    if json {
-        session.write_json(&results.to_json())?;
-    }
-
-    if !session.quiet {
-        write!(session.choose_output_stream(), "{}", results.explain())?;
-    } else if verdict == Verdict::Invalid
-        && let Some(violation) = results.describe_violation()
-    {
-        writeln!(session.choose_output_stream(), "{violation}")?;
-    }
-
-    let verdict = match note {
-        Some(note) => format!("{verdict} ({note})"),
-        None => verdict.to_string(),
-    };
-    let line = results.summarize();
-
-    Ok(session.write_verdict_and_paths(&line, (session.exit_code, &verdict), None, None)?)
 }

@@ -1,55 +1,59 @@
 //! `atropos check` for a history of one of Maelstrom's workloads, such as `broadcast`.
 
-use super::check::CheckArguments;
+use super::check::{CheckArguments, write_results};
 use super::check_memory::FreeMemory;
 use super::check_transactions::{find_first_given, reject_transaction_options};
 use super::history_file::suggest_models_of_functions;
-use super::{CommandContext, ExitCode, Result};
+use super::{CommandContext, Result};
 use crate::check::SearchLimits;
-use crate::check::workloads::{WorkloadModel, check_workload_within, estimate_check_bytes};
+use crate::check::workloads::WorkloadChecker;
+use crate::report::checked_file::CheckedFile;
 use crate::report::workload_check::WorkloadCheckResults;
 use crate::sweep::{Stopwatch, read_peak_memory};
 
 pub(super) fn check_workload_file(
     args: &CheckArguments,
-    model: WorkloadModel,
+    checker: &WorkloadChecker,
     session: &mut CommandContext,
 ) -> Result<()> {
-    reject_options_of_other_models(args, model)?;
+    reject_options_of_other_models(args, checker)?;
 
     let watch = Stopwatch::start();
     let memory = FreeMemory::new(args.memory);
-    let history = args.source.read_workload(model, memory)?;
+    let history = args.source.read_workload(checker.name, memory)?;
     let remarks = args.source.list_workload_assumptions(&history);
     let load_seconds = watch.elapsed_seconds();
 
     let watch = Stopwatch::start();
-    let memory =
-        memory.take(|| history.estimate_bytes() + estimate_check_bytes(&history, model))?;
+    let memory = memory.take(|| history.estimate_bytes() + checker.estimate_bytes(&history))?;
     let limits = SearchLimits {
         max_bytes: memory.count_bytes(),
         may_continue: &args.start_timeout(),
     };
-    let checked = check_workload_within(&history, model, args.transactions.search_steps, limits);
+    let checked = checker.check_history(&history, args.transactions.search_steps, limits);
     let report = checked.map_err(|mut error| {
-        error.message += &suggest_models_of_functions(&history, model.list_operation_names());
+        error.message += &suggest_models_of_functions(&history, checker.operations);
         args.source.describe_history_error(&error)
     })?;
 
     let results = WorkloadCheckResults {
-        file: &args.source.file,
-        model,
+        file: CheckedFile {
+            name: &args.source.file,
+            model: checker.name,
+            remarks: &remarks,
+            load_seconds,
+            wall_seconds: watch.elapsed_seconds(),
+            peak_memory_bytes: read_peak_memory(),
+        },
+        checker,
         history: &history,
         report: &report,
-        remarks: &remarks,
-        load_seconds,
-        wall_seconds: watch.elapsed_seconds(),
-        peak_memory_bytes: read_peak_memory(),
     };
-    write_results(&results, args.json, session)
+    write_results(&results, args, session)
 }
 
-fn reject_options_of_other_models(args: &CheckArguments, model: WorkloadModel) -> Result<()> {
+fn reject_options_of_other_models(args: &CheckArguments, checker: &WorkloadChecker) -> Result<()> {
+    let model = checker.name;
     let of_levels = find_first_given([
         ("--level", args.level.is_some()),
         ("--strongest", args.strongest),
@@ -74,33 +78,5 @@ fn reject_options_of_other_models(args: &CheckArguments, model: WorkloadModel) -
         }
     }
 
-    let has_search = matches!(model, WorkloadModel::GCounter | WorkloadModel::PnCounter);
-    reject_transaction_options(args, has_search)
-}
-
-fn write_results(
-    results: &WorkloadCheckResults,
-    json: bool,
-    session: &mut CommandContext,
-) -> Result<()> {
-    let verdict = results.report.verdict;
-    session.exit_code = ExitCode::from_verdict(verdict, None);
-
-    if json {
-        session.write_json(&results.to_json())?;
-    }
-
-    if !session.quiet {
-        write!(session.choose_output_stream(), "{}", results.explain())?;
-    } else if let Some(violation) = results.describe_violation() {
-        writeln!(session.choose_output_stream(), "{violation}")?;
-    }
-
-    let verdict = match results.explain_verdict() {
-        Some(note) => format!("{verdict} ({note})"),
-        None => verdict.to_string(),
-    };
-    let line = results.summarize();
-
-    Ok(session.write_verdict_and_paths(&line, (session.exit_code, &verdict), None, None)?)
+    reject_transaction_options(args, checker.has_search)
 }

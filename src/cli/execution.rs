@@ -48,11 +48,8 @@ pub(super) enum Verification {
 }
 
 impl Verification {
-    /// No compiler keeps a program from the real time, so its first seed and its failures run twice.
     pub(super) fn select(scenario: &Scenario, is_requested: bool, is_first_seed: bool) -> Self {
-        let is_default = scenario
-            .maelstrom()
-            .is_some_and(|config| config.verify_determinism);
+        let is_default = scenario.workload().verifies_determinism;
 
         if is_requested || (is_default && is_first_seed) {
             Verification::Always

@@ -12,7 +12,7 @@ use super::line_blocks::{BLOCK_BYTES, ParallelReader};
 use super::output::quote_for_shell;
 use super::{CommandError, Result};
 use crate::base::{SimDuration, decode_text, pluralize};
-use crate::check::workloads::WorkloadModel;
+use crate::check::workloads::WorkloadChecker;
 use crate::check::{ModelName, ReportedOperation, Specification};
 use crate::history::{
     Completion, Event, Format, FormatAssumptions, History, HistoryError, HistoryOperation,
@@ -97,11 +97,7 @@ impl HistoryFile {
         })
     }
 
-    pub(super) fn read_workload(
-        &self,
-        model: WorkloadModel,
-        memory: FreeMemory,
-    ) -> Result<History> {
+    pub(super) fn read_workload(&self, model: &str, memory: FreeMemory) -> Result<History> {
         if self.independent {
             let problem = format!("--independent does not apply to the model `{model}`");
             return Err(format!("{problem}: it has a single object").into());
@@ -522,7 +518,9 @@ pub(super) fn suggest_models_of_functions(history: &History, supported: &[&str])
     };
 
     let of_objects = ModelName::ALL.map(|model| (model.name(), model.list_operation_names()));
-    let of_workloads = WorkloadModel::ALL.map(|model| (model.name(), model.list_operation_names()));
+    let of_workloads = WorkloadChecker::ALL
+        .iter()
+        .map(|one| (one.name, one.operations));
     let options: Vec<String> = of_objects
         .into_iter()
         .chain(of_workloads)

@@ -134,7 +134,7 @@ impl Observation {
         let end = find_end_of_measurement(scenario);
         let tenth = SimDuration::from_ns(end.since(begin).as_ns() / 10);
         let time = |index: usize| history.events[index].time;
-        let has_transactions = scenario.transactions().is_some();
+        let has_transactions = scenario.workload().has_steps();
         let mut has_timed_out = Vec::new();
         let mut failed = 0;
         let mut aborted = 0;
@@ -320,9 +320,10 @@ fn intern_string(name: &str, names: &mut Vec<String>) -> u16 {
 
 /// The final reads of Maelstrom's workloads follow after a pause and are not part of the load.
 pub(super) fn find_end_of_measurement(scenario: &Scenario) -> SimTime {
-    match scenario.maelstrom() {
-        Some(_) => scenario.end_of_workload(),
-        None => SimTime::ZERO + scenario.duration,
+    if scenario.workload().has_idle_end {
+        scenario.end_of_workload()
+    } else {
+        SimTime::ZERO + scenario.duration
     }
 }
 

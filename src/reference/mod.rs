@@ -22,7 +22,7 @@ use crate::base::keys::{
 };
 use crate::check::ModelName;
 use crate::check::transactions::{AnomalyType, TransactionModel};
-use crate::check::workloads::{WorkloadAlias, WorkloadModel};
+use crate::check::workloads::{WorkloadAlias, WorkloadChecker, WorkloadModel};
 use crate::engine::{COUNTERS, CounterSpec};
 use crate::faults::{FaultKind, list_schedulable_fault_kinds};
 use crate::scenario::sections::{LIVENESS, SWARM};
@@ -264,7 +264,7 @@ impl Reference {
                 let of_objects = ModelName::ALL.map(|model| (model.name(), model.doc()));
                 let of_transactions =
                     TransactionModel::ALL.map(|model| (model.name(), model.doc()));
-                let of_workloads = WorkloadModel::ALL.map(|model| (model.name(), model.doc()));
+                let of_workloads = WorkloadChecker::ALL.iter().map(|one| (one.name, one.doc));
                 let aliases = WorkloadAlias::ALL.map(|alias| (alias.name(), alias.doc()));
                 of_objects
                     .into_iter()

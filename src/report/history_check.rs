@@ -3,17 +3,18 @@
 #![doc(hidden)]
 
 use super::Json;
-use super::palette::{BAD, HEADING, WARNING, style_text};
+use super::checked_file::{CheckedFile, FileResults, format_violation};
+use super::palette::{HEADING, style_text};
 use super::summary_line::{
     summarize_durability, summarize_history, summarize_level_result, summarize_staleness,
     summarize_strongest_levels,
 };
 use crate::base::{SimDuration, pluralize};
 use crate::check::{
-    CheckInput, ConsistencyReport, Durability, Level, LevelResult, Quantiles, ReadEvidence, Report,
-    ReportedOperation, Staleness, Verdict,
+    CheckInput, CheckReport, ConsistencyReport, Durability, FirstViolation, Level, LevelResult,
+    Quantiles, ReadEvidence, Report, ReportedOperation, Staleness, Verdict,
 };
-use crate::history::{OutcomeCounts, Value};
+use crate::history::Value;
 
 pub struct HistoryCheckResults<'a> {
     pub file: &'a str,
@@ -32,6 +33,38 @@ pub struct HistoryCheckResults<'a> {
     pub durability: Option<Durability>,
 }
 
+/// Adds a field to [`HistoryCheckResults`], which is public and exhaustive.
+pub(crate) struct ObjectCheckResults<'a> {
+    pub(crate) results: HistoryCheckResults<'a>,
+    pub(crate) nil_reads_note: Option<String>,
+}
+
+impl FileResults for ObjectCheckResults<'_> {
+    fn to_check_report(&self) -> CheckReport {
+        let (verdict, _) = self.results.summarize_history_check();
+        let mut notes = list_notes_on_verdict(&self.results, verdict);
+        notes.extend(self.nil_reads_note.clone());
+
+        CheckReport {
+            verdict,
+            note: (!notes.is_empty()).then(|| notes.join(", ")),
+            violation: self.results.find_first_violation(),
+        }
+    }
+
+    fn summarize(&self) -> String {
+        self.results.summarize_history_check().1
+    }
+
+    fn explain(&self) -> String {
+        self.results.explain_check_results()
+    }
+
+    fn to_json(&self) -> Json {
+        self.results.to_json()
+    }
+}
+
 type JsonFields = Vec<(&'static str, Json)>;
 
 impl HistoryCheckResults<'_> {
@@ -48,14 +81,14 @@ impl HistoryCheckResults<'_> {
     }
 
     /// Returns the note on missing reads or results, if it explains or qualifies `verdict`.
-    pub(crate) fn describe_evidence(&self, verdict: Verdict) -> Option<&'static str> {
+    fn describe_evidence(&self, verdict: Verdict) -> Option<&'static str> {
         let (allowed, note) = self.case.judge_evidence();
         note.filter(|_| allowed == verdict)
     }
 
     /// Returns true if a limit has left a requested level open. Only the two strongest levels need
     /// a search.
-    pub(crate) fn has_unfinished_search(&self) -> bool {
+    fn has_unfinished_search(&self) -> bool {
         let is_open = |result: &LevelResult| {
             result.level <= Level::Sequential && result.verdict == Verdict::Unknown
         };
@@ -117,19 +150,27 @@ impl HistoryCheckResults<'_> {
     }
 
     pub fn describe_violation(&self) -> Option<String> {
-        let Some((finding, _)) = self.level else {
-            let first = self.report?.first_impossible.as_ref()?;
-            return Some(format!(
-                "{}: {first}",
-                style_text(BAD, "first impossible operation")
-            ));
-        };
+        self.find_first_violation().as_ref().map(format_violation)
+    }
 
-        Some(format!(
-            "{}: {}",
-            style_text(BAD, finding.level),
-            finding.examples.first()?.story
-        ))
+    fn find_first_violation(&self) -> Option<FirstViolation> {
+        if let Some((result, _)) = self.level {
+            return FirstViolation::of_level(result, self.case);
+        }
+
+        let first = self.report?.first_impossible.as_ref()?;
+        Some(FirstViolation::of_impossible_operation(first))
+    }
+
+    fn describe_file(&self) -> CheckedFile<'_> {
+        CheckedFile {
+            name: self.file,
+            model: self.model,
+            remarks: self.remarks,
+            load_seconds: self.load_seconds,
+            wall_seconds: self.wall_seconds,
+            peak_memory_bytes: self.peak_memory_bytes,
+        }
     }
 
     pub fn explain_check_results(&self) -> String {
@@ -142,12 +183,9 @@ impl HistoryCheckResults<'_> {
         };
 
         let algorithm = match (self.level, self.report) {
-            (Some((finding, _)), _) => format!(" ({})", finding.algorithm),
-            (None, Some(report)) if report.algorithm.is_empty() => {
-                " (no algorithm needed)".to_owned()
-            }
-            (None, Some(report)) => format!(" ({})", report.algorithm),
-            (None, None) => String::new(),
+            (Some((finding, _)), _) => Some(finding.algorithm),
+            (None, Some(report)) if report.algorithm.is_empty() => Some("no algorithm needed"),
+            (None, report) => report.map(|report| report.algorithm.as_str()),
         };
 
         let history = self
@@ -161,23 +199,14 @@ impl HistoryCheckResults<'_> {
             .flatten()
             .collect::<Vec<_>>()
             .join("\n");
-        let mut text = format!(
+        let text = format!(
             "{}: {}, {}\n",
             style_text(HEADING, self.file),
             self.model,
             body.trim_end()
         );
 
-        text += if self.remarks.is_empty() { "" } else { "\n" };
-        text.extend(
-            self.remarks
-                .iter()
-                .map(|remark| format!("{} {remark}\n", style_text(WARNING, "note:"))),
-        );
-
-        let load = self.load_seconds;
-        let wall = self.wall_seconds;
-        text + &format!("\nread in {load:.3} s, checked in {wall:.3} s{algorithm}\n")
+        text + &self.describe_file().format_footer(None, algorithm)
     }
 
     pub fn to_json(&self) -> Json {
@@ -216,32 +245,19 @@ impl HistoryCheckResults<'_> {
             report.note = Some(note.to_owned());
         }
 
-        let OutcomeCounts { ok, fail, info } = report.operations;
-        let operations = vec![
-            ("ok", ok.into()),
-            ("fail", fail.into()),
-            ("info", info.into()),
-        ];
         let first_impossible = report
             .first_impossible
             .as_ref()
             .map(convert_operation_to_json);
-        let mut fields = vec![
-            ("file", self.file.into()),
-            ("model", self.model.into()),
-            ("verdict", verdict.to_string().into()),
-            ("algorithm", report.algorithm.into()),
-            ("operations", Json::Object(operations)),
-            ("keys", report.partitions.into()),
-            ("load_seconds", self.load_seconds.into()),
-            ("wall_seconds", self.wall_seconds.into()),
-            ("peak_memory_bytes", self.peak_memory_bytes.into()),
-            ("first_impossible", first_impossible.unwrap_or(().into())),
-            ("note", report.note.into()),
-            ("remarks", self.remarks.into()),
-            ("unchecked_nil_reads", self.unchecked_nil_reads.into()),
-        ];
+        let mut fields = self.describe_file().list_json_fields(
+            CheckReport::new(verdict, report.note),
+            &report.algorithm,
+            report.operations,
+            Some(report.partitions),
+            first_impossible,
+        );
 
+        fields.push(("unchecked_nil_reads", self.unchecked_nil_reads.into()));
         fields.extend(of_level);
         fields.extend(
             self.staleness
@@ -255,6 +271,28 @@ impl HistoryCheckResults<'_> {
         );
         Json::Object(fields)
     }
+}
+
+fn list_notes_on_verdict(results: &HistoryCheckResults, verdict: Verdict) -> Vec<String> {
+    let mut notes = Vec::new();
+
+    notes.extend(results.describe_evidence(verdict).map(str::to_owned));
+    if verdict == Verdict::Unknown && results.has_unfinished_search() {
+        notes.push("a search reached its limit: raise --timeout or --memory".to_owned());
+    }
+
+    if results.level.is_none() && results.report.is_none() {
+        notes.push("linearizability not checked".to_owned());
+    }
+
+    // A valid history can have stale reads, so their number is printed next to the verdict.
+    if let Some(staleness) = &results.staleness
+        && staleness.reads > 0
+    {
+        notes.push(pluralize(staleness.stale, "stale read", "stale reads") + " measured");
+    }
+
+    notes
 }
 
 fn convert_operation_to_json(operation: &ReportedOperation) -> Json {

@@ -1,79 +1,45 @@
 //! Formats the results of `atropos check` for transactions, as JSON and as text.
 
 use super::Json;
+use super::checked_file::{CheckedFile, FileResults};
 use super::history_check::convert_value_to_json;
-use super::palette::{BAD, HEADING, WARNING, style_text};
+use super::palette::{BAD, HEADING, style_text};
 use crate::base::pluralize;
 use crate::check::transactions::{
     Anomaly, AnomalyType, Certainty, Dependency, IsolationCheck, IsolationLevel, IsolationReport,
     IsolationResult, ReportedTransaction, TransactionModel,
 };
-use crate::check::{ReachedLimit, Verdict};
+use crate::check::{CheckReport, ReachedLimit, Verdict};
 use crate::history::{Completion, Focus, Function, History, OutcomeCounts, shorten_text};
-use crate::run;
 use crate::workload::{describe_steps_in_focus, list_recorded_steps};
 
 pub(crate) struct IsolationCheckResults<'a> {
-    pub(crate) file: &'a str,
+    pub(crate) file: CheckedFile<'a>,
     pub(crate) history: &'a History,
     pub(crate) check: &'a IsolationCheck,
     pub(crate) report: &'a IsolationReport,
-    pub(crate) remarks: &'a [String],
-    pub(crate) load_seconds: f64,
-    pub(crate) wall_seconds: f64,
-    pub(crate) peak_memory_bytes: u64,
 }
 
-impl IsolationCheckResults<'_> {
-    /// Returns the verdict, and the reason why it is no proof.
-    pub(crate) fn find_verdict(&self) -> (Verdict, Option<String>) {
-        let (_, verdict, certainty) = self.choose_reported_level();
-        let note = explain_certainty(certainty);
+impl FileResults for IsolationCheckResults<'_> {
+    fn to_check_report(&self) -> CheckReport {
+        let mut report = self.report.to_check_report(self.check, explain_certainty);
 
-        match self.report.guessed_total {
-            Some(total) if verdict == Verdict::Valid => (
-                verdict,
-                note.map(|note| format!("{note}; the total {total} is a guess")),
-            ),
-            _ => (verdict, note),
+        if report.verdict == Verdict::Valid
+            && let Some(total) = self.report.guessed_total
+            && let Some(note) = &mut report.note
+        {
+            *note += &format!("; the total {total} is a guess");
         }
+        report
     }
 
-    /// `--strongest` asks which levels hold, so the history is invalid only if none holds. If a
-    /// search gave up, the strongest level is unknown.
-    fn choose_reported_level(&self) -> (IsolationLevel, Verdict, Certainty) {
+    fn summarize(&self) -> String {
         let report = self.report;
-        let requested = (self.check.level, report.verdict, report.certainty);
-        if !self.check.checks_all_levels {
-            return requested;
-        }
-
-        let is_open = |one: &&IsolationResult| one.certainty.find_limit().is_some();
-        if let Some(open) = report.levels.iter().find(is_open) {
-            return (open.level, open.verdict, open.certainty);
-        }
-
-        let strongest = report.list_strongest_levels().pop();
-        let level = strongest.or(report.list_weakest_violated_levels().first().copied());
-        let result = report.levels.iter().find(|one| Some(one.level) == level);
-        result.map_or(requested, |one| (one.level, one.verdict, one.certainty))
-    }
-
-    fn find_first_violation(&self) -> Option<&Anomaly> {
-        let (level, ..) = self.choose_reported_level();
-        let mut anomalies = self.report.anomalies.iter();
-        anomalies.find(|anomaly| anomaly.kind.violates(level))
-    }
-
-    pub(crate) fn describe_violation(&self) -> Option<String> {
-        let anomaly = self.find_first_violation()?;
-        let kind = style_text(BAD, anomaly.kind);
-        Some(format!("{kind}: {}", anomaly.explain().join(". ")))
-    }
-
-    pub(crate) fn summarize(&self) -> String {
-        let report = self.report;
-        let (level, verdict, certainty) = self.choose_reported_level();
+        let IsolationResult {
+            level,
+            verdict,
+            certainty,
+        } = report.find_deciding_level(self.check);
         let count = pluralize(report.transactions.total(), "transaction", "transactions");
         let claim = match certainty {
             Certainty::Proof => "Satisfied",
@@ -100,6 +66,100 @@ impl IsolationCheckResults<'_> {
         }
     }
 
+    fn explain(&self) -> String {
+        let report = self.report;
+        let counts @ OutcomeCounts { ok, fail, info } = report.transactions;
+        let total = pluralize(counts.total(), "transaction", "transactions");
+        let question = if self.check.checks_all_levels {
+            "all levels".to_owned()
+        } else {
+            format!("{}: {}", self.check.level, report.verdict)
+        };
+
+        let mut text = format!(
+            "{}: {}, {question}: {total} ({ok} ok, {fail} fail, {info} info)\n",
+            style_text(HEADING, self.file.name),
+            self.check.model
+        );
+
+        if self.check.checks_all_levels {
+            text += &self.format_levels();
+        }
+
+        for &(kind, count) in &report.counts {
+            text += &self.explain_type_of_anomaly(kind, count);
+        }
+
+        let violated = name_levels(&report.list_weakest_violated_levels());
+        if !violated.is_empty() && !self.check.checks_all_levels {
+            text += &format!(
+                "\nruled out, with all stronger levels: {}\n",
+                violated.join(", ")
+            );
+        }
+
+        let note = self.describe_exhausted_searches();
+        text + &self
+            .file
+            .format_footer(note.as_ref(), Some(self.describe_algorithm()))
+    }
+
+    fn to_json(&self) -> Json {
+        let report = self.report;
+        let IsolationResult {
+            level,
+            verdict,
+            certainty,
+        } = report.find_deciding_level(self.check);
+
+        let first_impossible = report.find_first_violation(level).and_then(|anomaly| {
+            let last = anomaly.transactions.iter().max_by_key(|one| one.returned)?;
+            Some(self.convert_transaction_to_json(last))
+        });
+
+        let mut anomalies = Vec::new();
+        let mut counts = Vec::new();
+        for &(kind, count) in &report.counts {
+            let examples = self
+                .list_examples(kind)
+                .map(|one| self.convert_anomaly_to_json(one));
+            anomalies.push((kind.name(), Json::List(examples.collect())));
+            counts.push((kind.name(), count.into()));
+        }
+
+        let mut fields = self.file.list_json_fields(
+            CheckReport::new(verdict, explain_certainty(certainty)),
+            self.describe_algorithm(),
+            report.transactions,
+            None,
+            first_impossible,
+        );
+        fields.extend([
+            ("level", level.name().into()),
+            ("certainty", certainty.name().into()),
+            ("search_steps", report.search_steps.into()),
+            (
+                "not",
+                name_levels(&report.list_weakest_violated_levels()).into(),
+            ),
+            ("anomalies_at_least", Json::Object(counts)),
+            ("anomalies", Json::Object(anomalies)),
+        ]);
+
+        if self.check.checks_all_levels {
+            let levels = report.levels.iter().map(convert_level_to_json);
+            fields.push((
+                "strongest",
+                name_levels(&report.list_strongest_levels()).into(),
+            ));
+            fields.push(("levels", Json::List(levels.collect())));
+        }
+
+        Json::Object(fields)
+    }
+}
+
+impl IsolationCheckResults<'_> {
     fn summarize_all_levels(&self, count: &str) -> String {
         let report = self.report;
         let strongest = report.list_strongest_levels();
@@ -125,72 +185,16 @@ impl IsolationCheckResults<'_> {
         line
     }
 
-    pub(crate) fn explain(&self) -> String {
-        let report = self.report;
-        let counts @ OutcomeCounts { ok, fail, info } = report.transactions;
-        let total = pluralize(counts.total(), "transaction", "transactions");
-        let question = if self.check.checks_all_levels {
-            "all levels".to_owned()
-        } else {
-            format!("{}: {}", self.check.level, report.verdict)
-        };
+    fn describe_exhausted_searches(&self) -> Option<String> {
+        let deciding = self.report.find_deciding_level(self.check);
+        let mut all = self.report.levels.iter().chain([&deciding]);
+        all.find(|one| one.certainty == Certainty::BudgetExhausted)?;
 
-        let mut text = format!(
-            "{}: {}, {question}: {total} ({ok} ok, {fail} fail, {info} info)\n",
-            style_text(HEADING, self.file),
-            self.check.model
-        );
-
-        if self.check.checks_all_levels {
-            text += &self.format_levels();
-        }
-
-        for &(kind, count) in &report.counts {
-            text += &self.explain_type_of_anomaly(kind, count);
-        }
-
-        let violated = name_levels(&report.list_weakest_violated_levels());
-        if !violated.is_empty() && !self.check.checks_all_levels {
-            text += &format!(
-                "\nruled out, with all stronger levels: {}\n",
-                violated.join(", ")
-            );
-        }
-
-        let notes = self.list_notes();
-        if !notes.is_empty() {
-            text += "\n";
-        }
-        for note in notes {
-            text += &format!("{} {note}\n", style_text(WARNING, "note:"));
-        }
-
-        let load = self.load_seconds;
-        let wall = self.wall_seconds;
-        let algorithm = self.describe_algorithm();
-        text + &format!("\nread in {load:.3} s, checked in {wall:.3} s ({algorithm})\n")
-    }
-
-    fn list_notes(&self) -> Vec<String> {
-        let mut notes = self.remarks.to_vec();
-        let (.., certainty) = self.choose_reported_level();
-        let mut all = self
-            .report
-            .levels
-            .iter()
-            .map(|one| one.certainty)
-            .chain([certainty]);
-
-        if all.any(|one| one == Certainty::BudgetExhausted) {
-            let steps = self.report.search_steps;
-            notes.push(format!(
-                "the searches for an order of versions stopped after {}; \
-                 --search-steps sets the limit of each",
-                pluralize(steps, "step", "steps")
-            ));
-        }
-
-        notes
+        Some(format!(
+            "the searches for an order of versions stopped after {}; \
+             --search-steps sets the limit of each",
+            pluralize(self.report.search_steps, "step", "steps")
+        ))
     }
 
     fn describe_algorithm(&self) -> &'static str {
@@ -283,66 +287,6 @@ impl IsolationCheckResults<'_> {
         &self.history.events[transaction.invoked].f
     }
 
-    pub(crate) fn to_json(&self) -> Json {
-        let report = self.report;
-        let (level, verdict, certainty) = self.choose_reported_level();
-        let OutcomeCounts { ok, fail, info } = report.transactions;
-        let operations = vec![
-            ("ok", ok.into()),
-            ("fail", fail.into()),
-            ("info", info.into()),
-        ];
-
-        let first_impossible = self.find_first_violation().and_then(|anomaly| {
-            let last = anomaly.transactions.iter().max_by_key(|one| one.returned)?;
-            Some(self.convert_transaction_to_json(last))
-        });
-
-        let mut anomalies = Vec::new();
-        let mut counts = Vec::new();
-        for &(kind, count) in &report.counts {
-            let examples = self
-                .list_examples(kind)
-                .map(|one| self.convert_anomaly_to_json(one));
-            anomalies.push((kind.name(), Json::List(examples.collect())));
-            counts.push((kind.name(), count.into()));
-        }
-
-        let mut fields = vec![
-            ("file", self.file.into()),
-            ("model", self.check.model.name().into()),
-            ("verdict", verdict.name().into()),
-            ("algorithm", self.describe_algorithm().into()),
-            ("operations", Json::Object(operations)),
-            ("load_seconds", self.load_seconds.into()),
-            ("wall_seconds", self.wall_seconds.into()),
-            ("peak_memory_bytes", self.peak_memory_bytes.into()),
-            ("first_impossible", first_impossible.unwrap_or_default()),
-            ("note", explain_certainty(certainty).into()),
-            ("remarks", self.remarks.into()),
-            ("level", level.name().into()),
-            ("certainty", certainty.name().into()),
-            ("search_steps", report.search_steps.into()),
-            (
-                "not",
-                name_levels(&report.list_weakest_violated_levels()).into(),
-            ),
-            ("anomalies_at_least", Json::Object(counts)),
-            ("anomalies", Json::Object(anomalies)),
-        ];
-
-        if self.check.checks_all_levels {
-            let levels = report.levels.iter().map(convert_level_to_json);
-            fields.push((
-                "strongest",
-                name_levels(&report.list_strongest_levels()).into(),
-            ));
-            fields.push(("levels", Json::List(levels.collect())));
-        }
-
-        Json::Object(fields)
-    }
-
     fn convert_anomaly_to_json(&self, anomaly: &Anomaly) -> Json {
         let transactions = anomaly.transactions.iter();
         let transactions = transactions.map(|one| self.convert_transaction_to_json(one));
@@ -410,7 +354,7 @@ fn convert_level_to_json(result: &IsolationResult) -> Json {
 }
 
 fn explain_certainty(certainty: Certainty) -> Option<String> {
-    let why = run::explain_certainty(certainty, ReachedLimit::suggest_flag)?;
+    let why = certainty.explain(ReachedLimit::suggest_flag)?;
     Some(match certainty {
         Certainty::MissingAccount => format!("{why}: add --total"),
         _ => why,

@@ -11,6 +11,7 @@
 pub(crate) mod accounts;
 pub mod charts;
 mod figure_spec;
+pub(crate) mod checked_file;
 mod figure_statistics;
 mod figure_table;
 pub(crate) mod figures;

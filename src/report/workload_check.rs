@@ -1,43 +1,34 @@
 //! Formats the results of `atropos check` for Maelstrom's workloads, as JSON and as text.
 
 use super::Json;
+use super::checked_file::{CheckedFile, FileResults};
 use super::history_check::convert_value_to_json;
-use super::palette::{BAD, HEADING, WARNING, style_text};
+use super::palette::{BAD, HEADING, style_text};
 use crate::base::pluralize;
 use crate::check::workloads::{
-    STABLE_LATENCY_QUANTILES, WorkloadAnomaly, WorkloadModel, WorkloadReport, WorkloadViolation,
+    STABLE_LATENCY_QUANTILES, WorkloadAnomaly, WorkloadChecker, WorkloadReport, WorkloadViolation,
 };
-use crate::check::{ReachedLimit, Verdict};
+use crate::check::{CheckReport, ReachedLimit, Verdict};
 use crate::history::{Focus, History, OutcomeCounts};
 
 /// The name of each quantile in [`STABLE_LATENCY_QUANTILES`].
 const QUANTILE_NAMES: [&str; STABLE_LATENCY_QUANTILES.len()] = ["min", "p50", "p95", "p99", "max"];
 
 pub(crate) struct WorkloadCheckResults<'a> {
-    pub(crate) file: &'a str,
-    pub(crate) model: WorkloadModel,
+    pub(crate) file: CheckedFile<'a>,
+    pub(crate) checker: &'a WorkloadChecker,
     pub(crate) history: &'a History,
     pub(crate) report: &'a WorkloadReport,
-    pub(crate) remarks: &'a [String],
-    pub(crate) load_seconds: f64,
-    pub(crate) wall_seconds: f64,
-    pub(crate) peak_memory_bytes: u64,
 }
 
-impl WorkloadCheckResults<'_> {
-    pub(crate) fn describe_violation(&self) -> Option<String> {
-        let violation = self.report.violations.first()?;
-        let kind = style_text(BAD, violation.kind);
-        Some(format!("{kind}: {}", violation.message))
+impl FileResults for WorkloadCheckResults<'_> {
+    fn to_check_report(&self) -> CheckReport {
+        self.report.to_check_report(ReachedLimit::suggest_flag)
     }
 
-    pub(crate) fn explain_verdict(&self) -> Option<String> {
-        self.report.explain_verdict(ReachedLimit::suggest_flag)
-    }
-
-    pub(crate) fn summarize(&self) -> String {
+    fn summarize(&self) -> String {
         let report = self.report;
-        let model = self.model;
+        let model = self.file.model;
 
         match report.verdict {
             Verdict::Valid => {
@@ -49,21 +40,21 @@ impl WorkloadCheckResults<'_> {
                 format!("Violated: {model}: {}.", kinds.join(", "))
             }
             Verdict::Unknown => {
-                let why = self.explain_verdict().unwrap_or_default();
+                let why = self.to_check_report().note.unwrap_or_default();
                 format!("Inconclusive: {why}.")
             }
         }
     }
 
-    pub(crate) fn explain(&self) -> String {
+    fn explain(&self) -> String {
         let report = self.report;
         let counts @ OutcomeCounts { ok, fail, info } = report.operations;
         let total = pluralize(counts.total(), "operation", "operations");
 
         let mut text = format!(
             "{}: {}: {}: {total} ({ok} ok, {fail} fail, {info} info)\n\n",
-            style_text(HEADING, self.file),
-            self.model,
+            style_text(HEADING, self.file.name),
+            self.file.model,
             report.verdict
         );
         text += &self.format_figures();
@@ -72,19 +63,47 @@ impl WorkloadCheckResults<'_> {
             text += &self.explain_violation(violation);
         }
 
-        if !self.remarks.is_empty() {
-            text += "\n";
-        }
-        for note in self.remarks {
-            text += &format!("{} {note}\n", style_text(WARNING, "note:"));
-        }
-
-        let load = self.load_seconds;
-        let wall = self.wall_seconds;
-        let algorithm = self.describe_algorithm();
-        text + &format!("\nread in {load:.3} s, checked in {wall:.3} s ({algorithm})\n")
+        text + &self.file.format_footer(None, Some(self.checker.algorithm))
     }
 
+    fn to_json(&self) -> Json {
+        let report = self.report;
+
+        let violations = report.violations.iter();
+        let first_impossible = violations
+            .filter_map(|violation| violation.events.last())
+            .min()
+            .map(|&index| self.convert_event_to_json(index));
+        let latencies = self
+            .list_stable_latencies_ms()
+            .map(|latencies| convert_figures_to_json(&latencies));
+
+        let mut anomalies = Vec::new();
+        let mut anomaly_counts = Vec::new();
+        for violation in &report.violations {
+            let example = self.convert_example_to_json(violation);
+            anomalies.push((violation.kind, Json::List(vec![example])));
+            anomaly_counts.push((violation.kind, violation.count));
+        }
+
+        let mut fields = self.file.list_json_fields(
+            self.to_check_report(),
+            self.checker.algorithm,
+            report.operations,
+            None,
+            first_impossible,
+        );
+        fields.extend([
+            ("counts", convert_figures_to_json(&report.counts)),
+            ("stable_latencies_ms", latencies.unwrap_or_default()),
+            ("anomaly_counts", convert_figures_to_json(&anomaly_counts)),
+            ("anomalies", Json::Object(anomalies)),
+        ]);
+        Json::Object(fields)
+    }
+}
+
+impl WorkloadCheckResults<'_> {
     fn format_figures(&self) -> String {
         let mut text = String::new();
         for (name, count) in &self.report.counts {
@@ -139,57 +158,6 @@ impl WorkloadCheckResults<'_> {
             event.f,
             focus.abbreviate(&event.value)
         )
-    }
-
-    fn describe_algorithm(&self) -> &'static str {
-        match self.model {
-            WorkloadModel::Echo => "comparison of payloads",
-            WorkloadModel::UniqueIds => "comparison of ids",
-            WorkloadModel::Broadcast | WorkloadModel::GSet => "visibility of elements",
-            WorkloadModel::GCounter | WorkloadModel::PnCounter => "subset sums",
-            WorkloadModel::Kafka => "order of offsets",
-        }
-    }
-
-    pub(crate) fn to_json(&self) -> Json {
-        let report = self.report;
-        let OutcomeCounts { ok, fail, info } = report.operations;
-        let operations = convert_figures_to_json(&[("ok", ok), ("fail", fail), ("info", info)]);
-
-        let violations = report.violations.iter();
-        let first_impossible = violations
-            .filter_map(|violation| violation.events.last())
-            .min()
-            .map(|&index| self.convert_event_to_json(index));
-        let latencies = self
-            .list_stable_latencies_ms()
-            .map(|latencies| convert_figures_to_json(&latencies));
-
-        let mut anomalies = Vec::new();
-        let mut anomaly_counts = Vec::new();
-        for violation in &report.violations {
-            let example = self.convert_example_to_json(violation);
-            anomalies.push((violation.kind, Json::List(vec![example])));
-            anomaly_counts.push((violation.kind, violation.count));
-        }
-
-        Json::Object(vec![
-            ("file", self.file.into()),
-            ("model", self.model.name().into()),
-            ("verdict", report.verdict.name().into()),
-            ("algorithm", self.describe_algorithm().into()),
-            ("operations", operations),
-            ("load_seconds", self.load_seconds.into()),
-            ("wall_seconds", self.wall_seconds.into()),
-            ("peak_memory_bytes", self.peak_memory_bytes.into()),
-            ("first_impossible", first_impossible.unwrap_or_default()),
-            ("note", self.explain_verdict().into()),
-            ("remarks", self.remarks.into()),
-            ("counts", convert_figures_to_json(&report.counts)),
-            ("stable_latencies_ms", latencies.unwrap_or_default()),
-            ("anomaly_counts", convert_figures_to_json(&anomaly_counts)),
-            ("anomalies", Json::Object(anomalies)),
-        ])
     }
 
     fn convert_example_to_json(&self, violation: &WorkloadViolation) -> Json {

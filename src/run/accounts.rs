@@ -1,22 +1,16 @@
 //! Gathers the accounts of lost writes and of outages at the end of a run.
 
-use super::losses::{LossAccount, SurvivorFinder};
+use std::borrow::Cow;
+
+use super::execution::Execution;
+use super::losses::LossAccount;
 use super::outages::{OutageAccount, OutageMeter, OutagePeriod, PartialOutages};
 use super::program::ProgramReport;
+use super::setup::RunSetup;
 use super::transaction_accounts::{count_lost_steps, remove_lost_conflicts, split_by_key};
 use crate::base::{SimDuration, SimTime};
-use crate::check::SelectedModel;
-use crate::engine::World;
 use crate::history::{Completion, History, HistoryOperation, Value};
-use crate::process::Process;
-use crate::scenario::Scenario;
-
-/// What a protocol tells the accounts about its data.
-pub(super) struct DataDescription<P> {
-    pub(super) find_survivors: Option<Box<SurvivorFinder<P>>>,
-    pub(super) sharding: Option<Sharding>,
-    pub(super) first_tool_process: u64,
-}
+use crate::scenario::{Scenario, Workload};
 
 pub(super) struct Sharding {
     pub(super) part_name: &'static str,
@@ -26,10 +20,11 @@ pub(super) struct Sharding {
 /// The run that the accounts describe.
 pub(super) struct EndedRun<'a> {
     pub(super) scenario: &'a Scenario,
+    pub(super) workload: Workload,
+    pub(super) setup: &'a RunSetup,
     pub(super) program: Option<&'a ProgramReport>,
     pub(super) history: &'a History,
     pub(super) operations: &'a [HistoryOperation],
-    pub(super) model: &'a SelectedModel,
     pub(super) first_fault: Option<SimTime>,
     pub(super) ended: SimTime,
 }
@@ -49,56 +44,49 @@ const MIN_OUTAGE: SimDuration = SimDuration::from_ms(100);
 const ROUND_TRIPS_OF_SLOW_WRITE: u64 = 5;
 const LATENCIES_OF_SLOW_OPERATION: u64 = 3;
 
-impl<P> Default for DataDescription<P> {
-    fn default() -> Self {
-        DataDescription {
-            find_survivors: None,
-            sharding: None,
-            first_tool_process: u64::MAX,
+impl EndedRun<'_> {
+    pub(super) fn take_accounts(&self, execution: &dyn Execution) -> Accounts {
+        let operations = &self.list_accesses();
+        let mut accounts = EndedRun {
+            operations,
+            ..*self
         }
-    }
-}
+        .measure_outages();
 
-impl<P: Process> DataDescription<P> {
-    pub(super) fn take_accounts<C>(&self, world: &World<P, C>, run: &EndedRun<'_>) -> Accounts {
-        if run.scenario.transactions().is_some() {
-            let mut accesses = split_by_key(run.history, run.operations, run.scenario.clients.keys);
-            remove_lost_conflicts(run.history, &mut accesses, run.calculate_min_outage());
-
-            let operations = &accesses;
-            let by_key = EndedRun { operations, ..*run };
-            return Accounts {
-                losses: count_lost_steps(world, self.find_survivors.as_deref(), run.operations),
-                // A transaction has no single shard.
-                shards: Vec::new(),
-                ..by_key.measure_outages(self.sharding.as_ref(), self.first_tool_process)
-            };
+        if self.workload.has_steps() {
+            accounts.losses = count_lost_steps(execution, self.operations);
+            // An operation with several keys has no single shard.
+            accounts.shards = Vec::new();
+        } else {
+            accounts.losses = LossAccount::of_run(execution, self.operations, &self.setup.model);
         }
 
-        let classified = run.program.map(|program| program.classify(run.operations));
-        let operations = classified.as_deref().unwrap_or(run.operations);
-        let as_accesses = EndedRun { operations, ..*run };
-
-        let mut accounts =
-            as_accesses.measure_outages(self.sharding.as_ref(), self.first_tool_process);
-        accounts.losses = LossAccount::of_run(
-            world,
-            self.find_survivors.as_deref(),
-            run.operations,
-            run.model,
-        );
         accounts
     }
-}
 
-impl EndedRun<'_> {
+    /// Returns the operations as reads and writes of single keys. A conflict is no failure.
+    fn list_accesses(&self) -> Cow<'_, [HistoryOperation]> {
+        if self.workload.has_steps() {
+            let mut accesses =
+                split_by_key(self.history, self.operations, self.scenario.clients.keys);
+            remove_lost_conflicts(self.history, &mut accesses, self.calculate_min_outage());
+            return accesses.into();
+        }
+
+        match self.program {
+            Some(program) => program.classify(self.operations).into(),
+            None => self.operations.into(),
+        }
+    }
+
     fn calculate_min_outage(&self) -> SimDuration {
         let slow_write = self.scenario.estimate_slow_round_trip() * ROUND_TRIPS_OF_SLOW_WRITE;
 
-        // Only the history shows how long a healthy program takes.
-        let usual = self
-            .program
-            .map_or(SimDuration::ZERO, |_| self.find_usual_latency());
+        let usual = if self.workload.has_known_timing {
+            SimDuration::ZERO
+        } else {
+            self.find_usual_latency()
+        };
 
         slow_write
             .max(usual * LATENCIES_OF_SLOW_OPERATION)
@@ -133,15 +121,16 @@ impl EndedRun<'_> {
     }
 
     /// Returns the accounts without `losses`, which depend on the protocol's state.
-    fn measure_outages(&self, sharding: Option<&Sharding>, first_tool_process: u64) -> Accounts {
+    fn measure_outages(&self) -> Accounts {
         let scenario = self.scenario;
+        let sharding = self.setup.sharding.as_ref();
         let shards = sharding.map_or(Vec::new(), |own| own.assign_parts(self.operations));
 
         let meter = OutageMeter {
             part_name: sharding.map(|sharding| sharding.part_name),
             parts: &shards,
             clients: scenario.clients.clients,
-            first_tool_process,
+            first_tool_process: self.setup.first_tool_process,
             min_duration: self.calculate_min_outage(),
             first_fault: self.first_fault,
             run_end: self.ended,

@@ -227,7 +227,8 @@ fn explain_missing_target(action: &Action) -> String {
 fn count_unread_keys(scenario: &Scenario, outcome: &Outcome) -> Option<(usize, usize)> {
     let clients = &scenario.clients;
     let start = scenario.end_of_workload();
-    let reads_back = clients.reads_back && clients.clients > 0 && scenario.maelstrom().is_none();
+    let workload = scenario.workload();
+    let reads_back = clients.reads_back && clients.clients > 0 && !workload.has_fixed_clients;
     if !reads_back || start >= outcome.ended {
         return None;
     }
@@ -247,7 +248,7 @@ fn count_unread_keys(scenario: &Scenario, outcome: &Outcome) -> Option<(usize, u
 
     // Transactions retire their keys, so only the history knows how many there are.
     let operations = outcome.paired_operations.as_deref()?;
-    let (read, keys) = if scenario.transactions().is_some() {
+    let (read, keys) = if workload.has_steps() {
         let accesses = split_by_key(&outcome.history, operations, clients.keys);
         (count_keys(&accesses, true), count_keys(&accesses, false))
     } else {

@@ -3,135 +3,156 @@
 use std::cell::{OnceCell, RefCell};
 use std::fmt;
 
-use super::cause::{Cause, classify_durability_violation, classify_level_violation};
+use super::cause::{classify_durability_violation, classify_level_violation};
+use super::convergence::Convergence;
+use super::isolation::check_isolation;
 use super::losses::LossAccount;
-use super::outcome::{CheckResult, LINEARIZABILITY};
+use super::outcome::{CheckResult, LINEARIZABILITY, Outcome};
 use super::trace::Watcher;
-use crate::base::{SimTime, pluralize};
+use crate::base::pluralize;
 use crate::check::{
-    Budget, CheckInput, ConsistencyPromise, Durability, Level, LevelResult, LevelViolation,
-    LinearizableWritesCheck, PerObjectCheck, Progress, ReachedLimit, ReadEvidence, Report,
-    ReportedOperation, SearchLimits, SelectedModel, SequentialConsistencyCheck, Specification,
-    Verdict, WeakLevelChecker,
+    Budget, CheckInput, CheckReport, ConsistencyPromise, Durability, FirstViolation, Level,
+    LevelResult, LinearizableWritesCheck, PerObjectCheck, Progress, ReachedLimit, ReadEvidence,
+    Report, ReportedOperation, SearchLimits, SelectedModel, SequentialConsistencyCheck,
+    Specification, Verdict, WeakLevelChecker,
 };
-use crate::history::{History, OutcomeCounts};
+use crate::history::OutcomeCounts;
 use crate::scenario::{CheckSettings, Scenario, sections};
 
 pub(super) struct HistoryChecker<'a> {
-    pub(super) history: &'a History,
+    pub(super) scenario: &'a Scenario,
     pub(super) case: &'a CheckInput,
     pub(super) model: &'a SelectedModel,
-    pub(super) losses: Option<LossAccount>,
-    /// The value of `check.search_steps`.
-    pub(super) max_steps: Option<u64>,
     pub(super) watcher: &'a mut dyn Watcher,
-    pub(super) causes: &'a mut Vec<Cause>,
+    /// Has the history and the lost writes. Receives the causes and the details of violations.
+    pub(super) outcome: &'a mut Outcome,
 }
 
-/// The verdict, its explanation, and the index of the event that violates the consistency level.
-pub(super) type LevelVerdict = (Verdict, Option<String>, Option<usize>);
-
-/// The text is the kind of the violation, if the verdict is `invalid`.
-type ClassifiedVerdict = (LevelVerdict, Option<&'static str>);
-
-impl HistoryChecker<'_> {
-    /// If a violation of linearizability ended the run, `stopped` contains the operation and its
-    /// time.
+impl<'a> HistoryChecker<'a> {
+    /// Returns the checks that have a verdict, and adds the others to the outcome. If a violation of
+    /// linearizability has ended the run, `impossible` is its operation.
     pub(super) fn check_levels(
         mut self,
-        promises: &[ConsistencyPromise],
-        convergence: &LevelVerdict,
-        stopped: Option<(ReportedOperation, SimTime)>,
-    ) -> (Report, Vec<CheckResult>) {
-        let mut report = self.case.create_empty_report();
-        let mut results = Vec::new();
+        convergence: Convergence,
+        impossible: Option<&ReportedOperation>,
+    ) -> Vec<CheckResult> {
+        let promises = &self.scenario.promises;
         let linearizable = ConsistencyPromise::Level(Level::Linearizable);
+        let mut checks = Vec::new();
+        let mut without_reads = Vec::new();
+        let mut of_objects = Vec::new();
+
+        self.outcome.report = self.case.create_empty_report();
         if promises.contains(&linearizable) {
-            report = search_for_linearization(
-                self.case,
-                LimitedSearch::new(self.max_steps, self.watcher),
-            );
-            results.push((
-                LINEARIZABILITY,
-                summarize_linearizability(&report, stopped, self.case),
-            ));
+            let report = self.check_linearizability(impossible);
+            of_objects.push(self.outcome.record_report(LINEARIZABILITY, report));
         }
 
-        let case = self.case;
-        let specification = self.model.specification.as_ref();
         let weaker = OnceCell::new();
-        let unknown = |why: &str| ((Verdict::Unknown, Some(why.to_owned()), None), None);
-        for promise in promises.iter().filter(|promise| **promise != linearizable) {
-            let found = match (promise, specification) {
-                // The module `isolation` checks transactions.
-                (ConsistencyPromise::Isolation(_), _) => continue,
-                (ConsistencyPromise::Convergence, _) => {
-                    (convergence.clone(), Some("replicas-differ"))
-                }
-                (ConsistencyPromise::Durability, Ok(model)) => {
-                    check_durability(case, model, self.losses)
-                }
-                _ if !case.has_constraints => {
-                    unknown("no completed operation constrains the order")
-                }
-                (ConsistencyPromise::Level(Level::Sequential), _) => {
-                    summarize_consistency_level_check(
-                        search_for_sequential_order(
-                            case,
-                            specification.ok(),
-                            LimitedSearch::new(self.max_steps, self.watcher),
-                        ),
-                        case,
-                    )
-                }
-                (_, Err(why)) => unknown(why),
-                (ConsistencyPromise::Level(level), Ok(model)) => {
-                    let weaker = weaker.get_or_init(|| WeakLevelChecker::new(case, model));
-                    let found = check_weak_level(weaker, *level, self.watcher);
-                    summarize_consistency_level_check(found, case)
-                }
-                (ConsistencyPromise::LinearizableWrites, Ok(model)) => {
-                    self.check_linearizable_writes(model)
-                }
+        for &promise in promises.iter().filter(|one| **one != linearizable) {
+            let name = promise.find_check_name();
+            let Some(report) = self.check_level(promise, &convergence, &weaker) else {
+                without_reads.push(CheckResult::not_judged(name, ONLY_WRITES));
+                continue;
             };
 
-            results.push((promise.find_check_name(), found));
-        }
-
-        let mut checks = Vec::with_capacity(results.len());
-        for (name, ((verdict, detail, event), kind)) in results {
-            if verdict == Verdict::Invalid {
-                self.causes.push(Cause::new(name, kind.unwrap_or(name)));
+            let check = self.outcome.record_report(name, report);
+            if promise.is_isolation() {
+                checks.push(check);
+            } else {
+                of_objects.push(check);
             }
+        }
+        convergence.replace_cause(&mut self.outcome.causes);
 
-            checks.push(CheckResult {
-                name,
-                verdict,
-                detail,
-                at: event.and_then(|event| self.history.events[event].time),
-            });
+        // The checker of transactions has already weighed their reads.
+        let reads = ReadEvidence::of_objects(self.case);
+        without_reads.extend(weigh_reads(reads, self.outcome.operations, &mut of_objects));
+        self.outcome.private_mut().has_only_writes = !without_reads.is_empty();
+        self.outcome.not_judged.extend(without_reads);
+
+        checks.extend(of_objects);
+        checks
+    }
+
+    /// Returns `None` if the checker has nothing to judge, because clients only wrote.
+    fn check_level(
+        &mut self,
+        promise: ConsistencyPromise,
+        convergence: &Convergence,
+        weaker: &OnceCell<WeakLevelChecker<'a>>,
+    ) -> Option<CheckReport> {
+        let case = self.case;
+        let specification = self.model.specification.as_ref();
+
+        Some(match (promise, specification) {
+            (ConsistencyPromise::Isolation(level), _) => {
+                check_isolation(self.scenario, level, self.watcher, self.outcome)?
+            }
+            (ConsistencyPromise::Convergence, _) => convergence.report.clone(),
+            (ConsistencyPromise::Durability, Ok(model)) => {
+                check_durability(case, model, self.outcome.losses)
+            }
+            _ if !case.has_constraints => {
+                CheckReport::unknown("no completed operation constrains the order")
+            }
+            (ConsistencyPromise::Level(Level::Sequential), _) => {
+                let result =
+                    search_for_sequential_order(case, specification.ok(), self.start_search());
+                summarize_level(result, case)
+            }
+            (_, Err(why)) => CheckReport::unknown(why),
+            (ConsistencyPromise::Level(level), Ok(model)) => {
+                let weaker = weaker.get_or_init(|| WeakLevelChecker::new(case, model));
+                summarize_level(check_weak_level(weaker, level, self.watcher), case)
+            }
+            (ConsistencyPromise::LinearizableWrites, Ok(model)) => {
+                self.check_linearizable_writes(model)
+            }
+        })
+    }
+
+    fn check_linearizability(&mut self, impossible: Option<&ReportedOperation>) -> CheckReport {
+        self.outcome.report = search_for_linearization(self.case, self.start_search());
+        let report = &self.outcome.report;
+
+        // An operation with an impossible result is a violation, even if the final search is
+        // inconclusive.
+        if let Some(first) = report.first_impossible.as_ref().or(impossible) {
+            let mut violation = FirstViolation::of_impossible_operation(first);
+            violation.kind = Some(self.case.classify_impossible_result(first.index));
+            if impossible.is_some() {
+                violation.message += &format!("; the run was stopped at {}", self.outcome.ended);
+            }
+            return CheckReport::invalid(violation);
         }
 
-        (report, checks)
+        let verdict = match report.verdict {
+            // A history in which every order is valid proves nothing about the protocol.
+            Verdict::Valid if !report.has_constraints => Verdict::Unknown,
+            verdict => verdict,
+        };
+        CheckReport::new(verdict, report.note.clone())
     }
 
     /// Checks only the writes, because reads may return stale values.
-    fn check_linearizable_writes(&mut self, model: &Specification) -> ClassifiedVerdict {
-        let writes = expect_valid_history(LinearizableWritesCheck::new(self.history, model));
-        let report = search_for_linearization(
-            &writes.case,
-            LimitedSearch::new(self.max_steps, self.watcher),
-        );
+    fn check_linearizable_writes(&mut self, model: &Specification) -> CheckReport {
+        let writes =
+            expect_valid_history(LinearizableWritesCheck::new(&self.outcome.history, model));
+        let report = search_for_linearization(&writes.case, self.start_search());
         let Some(first) = report.first_impossible else {
-            return ((report.verdict, report.note, None), None);
+            return CheckReport::new(report.verdict, report.note);
         };
 
-        let kind = writes.case.classify_impossible_result(first.index);
-        let first = writes.find_original_operation(&first, self.history);
-        let detail = format!("first impossible operation: {first}");
-        let verdict = (report.verdict, Some(detail), Some(first.index));
+        let original = writes.find_original_operation(&first, &self.outcome.history);
+        CheckReport::invalid(FirstViolation {
+            kind: Some(writes.case.classify_impossible_result(first.index)),
+            ..FirstViolation::of_impossible_operation(&original)
+        })
+    }
 
-        (verdict, Some(kind))
+    fn start_search(&mut self) -> LimitedSearch<'_> {
+        LimitedSearch::new(find_search_steps(self.scenario), self.watcher)
     }
 }
 
@@ -146,11 +167,11 @@ impl ConsistencyPromise {
 }
 
 /// Why a check that needs reads is not judged.
-pub(super) const ONLY_WRITES: &str = "clients only wrote";
+const ONLY_WRITES: &str = "clients only wrote";
 
 /// Applies the rule of [`ReadEvidence`] to the `checks` of a history. Removes and returns those
 /// that had nothing to judge, because clients only wrote.
-pub(super) fn weigh_reads(
+fn weigh_reads(
     reads: ReadEvidence,
     operations: OutcomeCounts,
     checks: &mut Vec<CheckResult>,
@@ -184,57 +205,26 @@ pub(super) fn weigh_reads(
     }
 }
 
-fn summarize_linearizability(
-    report: &Report,
-    stopped: Option<(ReportedOperation, SimTime)>,
-    case: &CheckInput,
-) -> ClassifiedVerdict {
-    let (impossible, ended) = stopped.unzip();
-    let verdict = match report.verdict {
-        // An operation with an impossible result is a violation, even if the final search is
-        // inconclusive.
-        _ if impossible.is_some() => Verdict::Invalid,
-        // A history in which every order of operations is valid proves nothing about the protocol.
-        Verdict::Valid if !report.has_constraints => Verdict::Unknown,
-        verdict => verdict,
+fn summarize_level(result: LevelResult, case: &CheckInput) -> CheckReport {
+    if result.verdict != Verdict::Invalid {
+        return CheckReport::new(result.verdict, result.note);
+    }
+
+    let kind = classify_level_violation(result.examples.first(), case);
+    let Some(example) = FirstViolation::of_level(&result, case) else {
+        return CheckReport::invalid(FirstViolation::new(kind, result.note.unwrap_or_default()));
     };
 
-    let first = report.first_impossible.as_ref().or(impossible.as_ref());
-    let Some(first) = first else {
-        return ((verdict, report.note.clone(), None), None);
-    };
-
-    let ended = ended.map_or(String::new(), |ended| {
-        format!("; the run was stopped at {ended}")
-    });
-    let detail = Some(format!("first impossible operation: {first}{ended}"));
-    (
-        (verdict, detail, Some(first.index)),
-        Some(case.classify_impossible_result(first.index)),
-    )
-}
-
-fn summarize_consistency_level_check(finding: LevelResult, case: &CheckInput) -> ClassifiedVerdict {
-    let example = finding.examples.first();
-    let detail = match (finding.verdict, example) {
-        (Verdict::Invalid, Some(example)) => {
-            let violate = if finding.violations == 1 {
-                "operation violates"
-            } else {
-                "operations violate"
-            };
-            Some(format!(
-                "{} {violate} it: {}",
-                finding.violations, example.story
-            ))
-        }
-        _ => finding.note,
-    };
-
-    (
-        (finding.verdict, detail, find_violating_event(example, case)),
-        Some(classify_level_violation(example, case)),
-    )
+    let title = pluralize(
+        result.violations,
+        "operation violates it",
+        "operations violate it",
+    );
+    CheckReport::invalid(FirstViolation {
+        kind: Some(kind),
+        title: Some(title),
+        ..example
+    })
 }
 
 /// The surviving state decides what the history leaves open. It cannot refute a loss that the
@@ -243,13 +233,12 @@ fn check_durability(
     case: &CheckInput,
     model: &Specification,
     losses: Option<LossAccount>,
-) -> ClassifiedVerdict {
+) -> CheckReport {
     let found = match Durability::from_proven_losses(case, model) {
         Ok(found) => found,
-        Err(why) => return ((Verdict::Unknown, Some(why), None), None),
+        Err(why) => return CheckReport::unknown(why),
     };
     let example = found.examples.first();
-    let event = find_violating_event(example, case);
     let exact = losses.filter(|losses| losses.is_exact);
     let has_lost_writes = exact.is_some_and(|losses| losses.lost > 0);
 
@@ -258,9 +247,9 @@ fn check_durability(
         let has_only_writes =
             || found.acknowledged > 0 && ReadEvidence::of_objects(case) == ReadEvidence::NoneTried;
         if exact.is_some() && (found.reads > 0 || has_only_writes()) {
-            return ((Verdict::Valid, None, None), None);
+            return CheckReport::valid();
         }
-        return ((found.verdict, found.note, event), None);
+        return CheckReport::new(found.verdict, found.note);
     }
 
     let proven = [found.lost.len() as u64, found.dirty.len() as u64];
@@ -296,11 +285,10 @@ fn check_durability(
         classify_durability_violation(&found)
     };
 
-    ((Verdict::Invalid, Some(detail), event), Some(kind))
-}
-
-fn find_violating_event(example: Option<&LevelViolation>, case: &CheckInput) -> Option<usize> {
-    case.operations()[*example?.operations.last()?].returned
+    CheckReport::invalid(FirstViolation {
+        event: example.and_then(|example| example.find_last_event(case)),
+        ..FirstViolation::new(kind, detail)
+    })
 }
 
 /// A search of 400 million steps takes a few minutes on one core.

@@ -1,15 +1,14 @@
 //! Compares the data of the replicas at the end of a run.
 
 use super::cause::Cause;
-use super::consistency::LevelVerdict;
 use crate::base::{NodeId, pluralize};
-use crate::check::{ConsistencyPromise, Verdict};
+use crate::check::{CheckReport, ConsistencyPromise, FirstViolation};
 use crate::engine::ClusterView;
 use crate::history::Value;
 
 /// The result of the consistency level `convergence`.
 pub(super) struct Convergence {
-    pub(super) verdict: LevelVerdict,
+    pub(super) report: CheckReport,
     cause: Option<Cause>,
 }
 
@@ -54,7 +53,7 @@ impl Convergence {
         let differing: Vec<usize> = keys.filter(differs).collect();
         let [key, rest @ ..] = &differing[..] else {
             return Convergence {
-                verdict: (Verdict::Valid, None, None),
+                report: CheckReport::valid(),
                 cause: None,
             };
         };
@@ -88,19 +87,19 @@ impl Convergence {
             .with_key(*key as u32);
 
         Convergence {
-            verdict: (Verdict::Invalid, Some(difference), None),
+            report: CheckReport::invalid(FirstViolation::new(kind, difference)),
             cause: Some(cause),
         }
     }
 
     pub(super) fn unknown(why: &str) -> Self {
         Convergence {
-            verdict: (Verdict::Unknown, Some(why.to_owned()), None),
+            report: CheckReport::unknown(why),
             cause: None,
         }
     }
 
-    /// The check of the levels knows only the verdict of `convergence`, not why it failed.
+    /// The cause that follows from `report` lacks the nodes and the key.
     pub(super) fn replace_cause(self, causes: &mut Vec<Cause>) {
         if let Some(cause) = self.cause {
             causes.retain(|other| other.check != cause.check);

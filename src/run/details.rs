@@ -4,14 +4,15 @@
 use std::fmt;
 use std::hash::Hash;
 
+use super::erased::{ErasedHappening, ErasedWorld};
 use super::trace::{TraceLine, format_event};
 use crate::base::{Address, Damaged, Digest, JournalId, LinkId, NodeId, SimDuration, SimTime};
 use crate::check::SelectedModel;
-use crate::engine::{Happening, LossCause, World};
+use crate::engine::LossCause;
 use crate::faults::{Action, MessageEffect};
 use crate::history::Value;
 use crate::monitor::ObservationSummary;
-use crate::process::{Client, Payload, Process, RequestId, StateDescription};
+use crate::process::{Payload, Process, RequestId, StateDescription};
 use crate::scenario::Scenario;
 
 /// Texts are functions, because a watcher may keep only a part of a long run.
@@ -189,13 +190,13 @@ impl DetailReporter {
         }
     }
 
-    pub(super) fn report_happening<P: Process>(
+    pub(super) fn report_happening(
         &mut self,
-        happening: &Happening<P>,
+        happening: &ErasedHappening<'_>,
         roles: &[NodeId],
         report: &mut dyn FnMut(RunDetail<'_>),
     ) {
-        use Happening::*;
+        use ErasedHappening::*;
         let text = &|| TraceLine::new(0, SimTime::ZERO, happening, roles).text;
         let mut handle = |place: Address, kind| {
             if let Some(node) = place.as_node() {
@@ -247,19 +248,19 @@ impl DetailReporter {
                 report(RunDetail::FaultsCleared);
             }
             Connectivity { .. } => self.have_partitions_changed = true,
-            Lost { .. } | Moment { .. } => {}
+            Moment { .. } => {}
         }
     }
 
     /// Call this function after each event.
-    pub(super) fn report_changes<P: Process, C: Client<P>>(
+    pub(super) fn report_changes(
         &mut self,
-        world: &World<P, C>,
+        world: &dyn ErasedWorld,
         report: &mut dyn FnMut(RunDetail<'_>),
     ) {
         for node in self.active_nodes.drain(..) {
             let (writes, held_outputs) = world.count_writes_and_held_outputs(node);
-            let leads = world.process(node).and_then(P::leads);
+            let leads = world.view().leads(node);
             report(RunDetail::NodeState {
                 node,
                 leads,
@@ -267,7 +268,7 @@ impl DetailReporter {
                 held_outputs,
             });
 
-            let process = world.process(node).map(|process| process as _);
+            let process = world.process(node);
             report(RunDetail::Process { node, process });
         }
 
@@ -282,48 +283,37 @@ impl DetailReporter {
 }
 
 /// Calls `report` if `happening` is a message, a request or a response.
-pub(super) fn describe_message<P: Process>(
-    happening: &Happening<P>,
+pub(super) fn describe_message(
+    happening: &ErasedHappening<'_>,
     roles: &[NodeId],
     report: &mut dyn FnMut(MessageDetail<'_>),
 ) {
-    fn inspect(payload: &impl Payload) -> (&'static str, u64, u64, u32, &dyn fmt::Debug) {
-        let variant = Digest::of((payload.kind(), std::mem::discriminant(payload)));
-        (
-            payload.kind(),
-            variant,
-            Digest::of(payload),
-            payload.size(),
-            payload,
-        )
-    }
-
-    let (link, node, request, (kind, variant, payload_hash, bytes, payload)) = match *happening {
-        Happening::Message { from, to, message } => {
-            (LinkId::new(from, to), from, None, inspect(message))
+    let (link, node, request, payload) = match *happening {
+        ErasedHappening::Message { from, to, message } => {
+            (LinkId::new(from, to), from, None, message)
         }
-        Happening::Request {
+        ErasedHappening::Request {
             client,
             to,
             id,
             request,
-        } => (LinkId::new(client, to), to, Some(id), inspect(request)),
-        Happening::Response {
+        } => (LinkId::new(client, to), to, Some(id), request),
+        ErasedHappening::Response {
             from,
             client,
             id,
             response,
-        } => (LinkId::new(from, client), from, Some(id), inspect(response)),
+        } => (LinkId::new(from, client), from, Some(id), response),
         _ => return,
     };
 
     report(MessageDetail {
         link,
-        kind,
-        variant,
+        kind: payload.name_kind(),
+        variant: payload.hash_variant(),
         request,
-        payload_hash,
-        bytes,
+        payload_hash: payload.hash_content(),
+        bytes: payload.count_bytes(),
         text: &|| format_event(node, payload, roles),
     });
 }

@@ -13,21 +13,17 @@
 use std::collections::BTreeSet;
 
 use super::cause::Cause;
-use super::event_loop::check_limits;
+use super::execution::Execution;
 use super::invariants::check_invariants;
 use super::limits::RunLimitChecker;
 use super::liveness::{LivenessChecker, LivenessVerdict};
-use super::observer::RunObserver;
 use super::outcome::{CheckResult, LIVENESS, Outcome};
 use super::panics::{CaughtPanic, catch_panic_in_sweep};
 use super::recovery::{Backlog, Cluster, RecoveryResults};
 use super::trace::Watcher;
 use crate::base::{SimDuration, SimTime};
 use crate::check::Verdict;
-use crate::engine::World;
 use crate::history::{Event, Kind};
-use crate::monitor::Monitor;
-use crate::process::{Client, Process};
 use crate::scenario::Scenario;
 
 /// The extra time inspects the cluster at this interval.
@@ -47,11 +43,11 @@ const MIN_EVENTS: u64 = 5_000_000;
 const EVENTS_PER_EVENT: u64 = 10;
 const EVENTS_PER_WATCHER_CALL: u64 = 1 << 10;
 
-pub(super) struct ExtraTime<'a, P: Process, C, M> {
+pub(super) struct ExtraTime<'a> {
     scenario: &'a Scenario,
-    world: &'a mut World<P, C>,
+    execution: &'a mut dyn Execution,
     quorum: usize,
-    observer: RunObserver<'a, M>,
+    liveness: LivenessChecker,
     service: ServiceProgress,
     limits: RunLimitChecker,
     /// The total number of events at which the extra time ends.
@@ -64,17 +60,16 @@ pub(super) struct ExtraTime<'a, P: Process, C, M> {
     overdue: Option<LivenessVerdict>,
 }
 
-impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, C, M> {
+impl<'a> ExtraTime<'a> {
     /// `outcome` must already have all figures of the run.
     pub(super) fn new(
         scenario: &'a Scenario,
-        world: &'a mut World<P, C>,
+        execution: &'a mut dyn Execution,
         quorum: usize,
-        monitor: M,
         liveness: &LivenessChecker,
-        unwatched: &'a mut (),
         outcome: &Outcome,
     ) -> Self {
+        let world = execution.world();
         let end = outcome.ended.max(world.now());
         // A clock that was set back still delays the timers of its node.
         let from = end.max(world.find_end_of_clock_steps());
@@ -83,9 +78,9 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
 
         ExtraTime {
             scenario,
-            world,
+            execution,
             quorum,
-            observer: RunObserver::for_extra_time(monitor, continued, unwatched),
+            liveness: continued,
             service: ServiceProgress::new(scenario, outcome, liveness, from),
             limits: RunLimitChecker::new(scenario.limits),
             max_events: outcome.counters.events * (1 + EVENTS_PER_EVENT) + MIN_EVENTS,
@@ -108,7 +103,7 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
         let end = outcome.ended;
         let result = catch_panic_in_sweep(|| self.execute(end, has_recovered, watcher));
         outcome.private_mut().log.events_of_extra_time =
-            self.world.counters().events - outcome.counters.events;
+            self.execution.world().count_events() - outcome.counters.events;
 
         let verdict = match result {
             Ok(Some(verdict)) => verdict,
@@ -117,12 +112,8 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
         };
 
         let mut results = RecoveryResults::default();
-        self.cluster().report_liveness(
-            verdict,
-            &self.observer.liveness,
-            &self.last_write,
-            &mut results,
-        );
+        self.cluster()
+            .report_liveness(verdict, &self.liveness, &self.last_write, &mut results);
         outcome.checks.extend(results.judged);
         outcome.causes.extend(results.causes);
         outcome.not_judged.retain(|check| check.name != LIVENESS);
@@ -141,11 +132,10 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
             return Some(LivenessVerdict::Inconclusive(why));
         }
 
-        self.world.end_faults(end, &mut self.observer);
-        self.world.start_extra_time_of_clients(&mut self.observer);
+        self.execution.start_extra_time(end);
         self.count_new_operations();
 
-        let mut now = self.world.now();
+        let mut now = self.execution.world().now();
         loop {
             let inspection = now + INSPECTION_INTERVAL;
             now = match self.execute_events(inspection, watcher) {
@@ -153,7 +143,7 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
                 Err(why) => return Some(LivenessVerdict::Inconclusive(why)),
             };
 
-            if self.observer.monitor.is_violated() {
+            if self.execution.monitor().is_violated() {
                 return None;
             }
             if let Some(verdict) = self.inspect(now, has_recovered) {
@@ -171,15 +161,15 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
     ) -> Result<SimTime, String> {
         let was_served = self.service.has_served_all();
 
-        while let Some(next) = self.world.next_due_time().filter(|next| *next <= until) {
+        while let Some(next) = self.execution.next_due_time().filter(|next| *next <= until) {
             if let Some(why) = self.explain_reached_limit(next, watcher) {
                 return Err(why);
             }
 
-            self.world.step_until(until, &mut self.observer);
+            let invariants_hold = self.execution.step_until(until);
             self.count_new_operations();
-            if self.observer.monitor.is_violated() || self.service.has_served_all() != was_served {
-                return Ok(self.world.now());
+            if !invariants_hold || self.service.has_served_all() != was_served {
+                return Ok(self.execution.world().now());
             }
         }
 
@@ -187,10 +177,8 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
     }
 
     fn count_new_operations(&mut self) {
-        if let Some(operations) = &mut self.observer.extra_operations {
-            for event in operations.drain(..) {
-                self.service.observe(&event, &mut self.observer.liveness);
-            }
+        for event in self.execution.extra_operations().drain(..) {
+            self.service.observe(&event, &mut self.liveness);
         }
     }
 
@@ -199,18 +187,17 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
         next: SimTime,
         watcher: &mut dyn Watcher,
     ) -> Option<String> {
-        let events = self.world.counters().events;
+        let events = self.execution.world().count_events();
         if events >= self.max_events {
             return Some(format!(
                 "the extra time after the run reached its maximum number of events at {next}"
             ));
         }
 
-        if self
-            .limits
-            .is_check_due(events, self.world.pending(), self.world.count_sent_bytes())
-            && let Some(limit) =
-                check_limits(self.world, &mut self.limits, next, self.service.operations)
+        let operations = self.service.operations;
+        if let Some(limit) = self
+            .execution
+            .find_reached_limit(&mut self.limits, next, operations)
         {
             return Some(format!("in the extra time after its end, {limit}"));
         }
@@ -224,7 +211,9 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
 
     /// Returns `None` if the verdict needs more time.
     fn inspect(&mut self, now: SimTime, has_recovered: bool) -> Option<LivenessVerdict> {
-        self.backlog = self.backlog.max(self.world.find_longest_inbox());
+        self.backlog = self
+            .backlog
+            .max(self.execution.world().view().find_longest_inbox());
         if let Err(why) = self.cluster().inspect().can_complete {
             let is_lasting = now.since(self.last_available) >= MAX_UNAVAILABLE;
             return is_lasting.then_some(LivenessVerdict::Inconclusive(why));
@@ -235,7 +224,7 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
         let cluster = self.cluster();
         let state = cluster.inspect();
         let service = &self.service;
-        let liveness = &self.observer.liveness;
+        let liveness = &self.liveness;
         let elapsed = now.since(service.from);
 
         let is_pausing = |client| elapsed >= MAX_CLIENT_PAUSE && !liveness.is_waiting(client);
@@ -320,7 +309,12 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
         outcome: &mut Outcome,
     ) -> LivenessVerdict {
         let mut causes = Vec::new();
-        let checks = check_invariants(&self.observer.monitor, panic, self.world.now(), &mut causes);
+        let checks = check_invariants(
+            &*self.execution.monitor(),
+            panic,
+            self.execution.world().now(),
+            &mut causes,
+        );
 
         add_violations(checks, &causes, self.scenario.duration, outcome);
 
@@ -328,13 +322,7 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
     }
 
     fn cluster(&self) -> Cluster<'_> {
-        Cluster::new(
-            self.scenario,
-            self.world,
-            &self.observer.monitor,
-            self.quorum,
-            self.backlog,
-        )
+        Cluster::new(self.scenario, self.execution, self.quorum, self.backlog)
     }
 }
 

@@ -3,11 +3,10 @@
 //! These faults expire without an event of the engine. Such an event would change the digest.
 
 use super::TraceLine;
+use super::erased::ErasedHappening;
 use crate::base::keys::Target;
 use crate::base::{NodeId, SimTime};
-use crate::engine::Happening;
 use crate::faults::Action;
-use crate::process::Process;
 
 #[derive(Default)]
 pub(super) struct FaultEnds {
@@ -23,12 +22,12 @@ struct FaultEnd {
 }
 
 impl FaultEnds {
-    pub(super) fn observe<P: Process>(&mut self, at: SimTime, happening: &Happening<P>) {
+    pub(super) fn observe(&mut self, at: SimTime, happening: &ErasedHappening<'_>) {
         match *happening {
-            Happening::Paused { node, lasts, .. } => {
+            ErasedHappening::Paused { node, lasts, .. } => {
                 self.add(at + lasts, node, Action::Pause(Target::All));
             }
-            Happening::Fault {
+            ErasedHappening::Fault {
                 action: action @ (Action::Disk { .. } | Action::SlowNode { .. }),
                 targets,
                 lasts: Some(lasts),
@@ -37,10 +36,12 @@ impl FaultEnds {
                     self.add(at + lasts, *node, action.clone());
                 }
             }
-            Happening::Crashed { node, .. } => self
+            ErasedHappening::Crashed { node, .. } => self
                 .pending
                 .retain(|end| end.node != node || !matches!(end.action, Action::Pause(_))),
-            Happening::Settled { core } => self.pending.retain(|end| !core.contains(&end.node)),
+            ErasedHappening::Settled { core } => {
+                self.pending.retain(|end| !core.contains(&end.node));
+            }
             _ => {}
         }
     }

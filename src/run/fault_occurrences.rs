@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use super::erased::ErasedHappening;
 use crate::base::{NodeId, SimTime};
-use crate::engine::Happening;
 use crate::faults::{Action, ClockChange, Healing};
-use crate::process::Process;
 
 /// The period in which one fault of a run was active. Skipped faults have no occurrence.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -66,10 +65,9 @@ pub(super) struct FaultRecorder {
 }
 
 impl FaultRecorder {
-    #[inline]
-    pub(super) fn record_fault<P: Process>(&mut self, at: SimTime, happening: &Happening<P>) {
+    pub(super) fn record_fault(&mut self, at: SimTime, happening: &ErasedHappening<'_>) {
         match happening {
-            Happening::Fault { action, lasts, .. } => {
+            ErasedHappening::Fault { action, lasts, .. } => {
                 use Action::*;
                 let end = lasts.map(|lasts| at + lasts);
                 let until = match action {
@@ -94,7 +92,7 @@ impl FaultRecorder {
 
                 self.push(None, action.kind(), at, until);
             }
-            Happening::Crashed { node, leads, .. } => {
+            ErasedHappening::Crashed { node, leads, .. } => {
                 self.node_faults.insert(NodeFault {
                     counter: "crashes",
                     node: *node,
@@ -103,7 +101,7 @@ impl FaultRecorder {
                 self.end_faults_of_node(*node, at);
                 self.push(Some(*node), "crash", at, SimTime::MAX);
             }
-            Happening::Paused { node, leads, lasts } => {
+            ErasedHappening::Paused { node, leads, lasts } => {
                 self.node_faults.insert(NodeFault {
                     counter: "pauses",
                     node: *node,
@@ -111,7 +109,7 @@ impl FaultRecorder {
                 });
                 self.push(Some(*node), "pause", at, at + *lasts);
             }
-            Happening::Started { node, .. } => {
+            ErasedHappening::Started { node, .. } => {
                 self.end_faults_of_node(*node, at);
                 if self.restarted == Some(at) {
                     self.push(None, "restart", at, at);

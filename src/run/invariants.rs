@@ -1,23 +1,24 @@
 //! Gives each invariant of a run its verdict.
 
 use super::cause::Cause;
+use super::erased::ErasedMonitor;
 use super::outcome::{CHECKS, CheckResult, PANIC};
 use super::panics::CaughtPanic;
 use crate::base::SimTime;
 use crate::base::keys::{CheckSpec, RunContext};
 use crate::check::Verdict;
-use crate::monitor::{CONVERGENCE, Monitor, find_cause};
+use crate::monitor::CONVERGENCE;
 
 /// Adds the cause of each violation to `causes`.
-pub(super) fn check_invariants<O, M: Monitor<O>>(
-    monitor: &M,
+pub(super) fn check_invariants(
+    monitor: &dyn ErasedMonitor,
     panic: Option<CaughtPanic>,
     ended: SimTime,
     causes: &mut Vec<Cause>,
 ) -> Vec<CheckResult> {
     let mut checks = Vec::new();
     for &name in monitor.names() {
-        let Some(violation) = monitor.violation(name) else {
+        let Some((violation, cause)) = monitor.find_violation(name) else {
             checks.push(CheckResult {
                 name,
                 verdict: Verdict::Valid,
@@ -34,7 +35,7 @@ pub(super) fn check_invariants<O, M: Monitor<O>>(
             detail,
             at: Some(violation.at),
         });
-        causes.push(find_cause(monitor, violation));
+        causes.push(cause);
     }
 
     // After a panic, the state of the monitor may be inconsistent.
@@ -55,7 +56,7 @@ pub(super) fn check_invariants<O, M: Monitor<O>>(
     checks
 }
 
-fn list_unreported_checks<O>(monitor: &impl Monitor<O>, ended: SimTime) -> Vec<CheckResult> {
+fn list_unreported_checks(monitor: &dyn ErasedMonitor, ended: SimTime) -> Vec<CheckResult> {
     if monitor.omits_checks() {
         return Vec::new();
     }

@@ -22,8 +22,7 @@ use super::stall::{
 use crate::base::{Probability, SimDuration, SimTime};
 use crate::faults::{Action, ClockChange, Fault};
 use crate::history::{Event, History, Kind};
-use crate::scenario::Scenario;
-use crate::workload::{is_abort, is_read_only};
+use crate::scenario::{Scenario, Workload};
 
 #[derive(Clone)]
 pub(super) struct LivenessChecker {
@@ -55,7 +54,7 @@ pub(super) struct LivenessChecker {
     late: [Option<Stall>; 4],
     last_write: Option<SimTime>,
     is_open_loop: bool,
-    has_transactions: bool,
+    workload: Workload,
     /// Number of operations without a response when the faults end.
     backlog: u64,
 }
@@ -165,7 +164,7 @@ impl LivenessChecker {
             late: Default::default(),
             last_write: None,
             is_open_loop: clients.open.is_some(),
-            has_transactions: scenario.transactions().is_some(),
+            workload: scenario.workload(),
             backlog: 0,
         }
     }
@@ -305,12 +304,12 @@ impl LivenessChecker {
 
     #[inline]
     pub(super) fn is_read(&self, event: &Event) -> bool {
-        event.f.is_read() || (self.has_transactions && is_read_only(&event.f, &event.value))
+        self.workload.is_read(&event.f, &event.value)
     }
 
     #[inline]
     pub(super) fn is_abort(&self, event: &Event) -> bool {
-        self.has_transactions && is_abort(event)
+        self.workload.is_abort(event)
     }
 
     #[cold]
@@ -642,7 +641,7 @@ impl LivenessChecker {
             default_length: self.default_bound,
             premise,
             is_in_extra_time,
-            has_transactions: self.has_transactions,
+            requires_commits: self.workload.has_steps(),
         }
     }
 }
@@ -1082,7 +1081,7 @@ mod tests {
             late: Default::default(),
             last_write: None,
             is_open_loop: false,
-            has_transactions: false,
+            workload: Workload::OBJECTS,
             backlog: 0,
         };
         liveness.groups[ReadWriteFilter::Anything as usize].max_attempt_duration =

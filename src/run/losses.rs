@@ -6,12 +6,12 @@
 //! **Limits.** A write is identified by its integer key and value. For other histories, and for
 //! protocols that report no lineage, the account contains only the losses that the history proves.
 
+use super::execution::Execution;
 use super::panics::catch_panic;
 use crate::base::HashTable;
 use crate::check::{ProvenLosses, SelectedModel};
-use crate::engine::World;
 use crate::history::{Completion, Function, HistoryOperation, Value};
-use crate::process::{FinalState, Lineage, Process};
+use crate::process::Lineage;
 
 /// Counts the lost writes and dirty reads of a run. An acknowledged write is lost if the surviving
 /// state does not descend from it.
@@ -27,26 +27,27 @@ pub struct LossAccount {
     pub is_exact: bool,
 }
 
-pub(super) type SurvivorFinder<P> = dyn Fn(&FinalState<P>) -> Vec<Lineage>;
-
 /// The key and the value of a write.
 type WriteId = (u32, i64);
 
 impl LossAccount {
-    pub(super) fn of_run<P: Process, C>(
-        world: &World<P, C>,
-        find_survivors: Option<&SurvivorFinder<P>>,
+    pub(super) fn of_run(
+        execution: &dyn Execution,
         operations: &[HistoryOperation],
         model: &SelectedModel,
     ) -> Option<Self> {
-        let exact = find_survivors.and_then(|find_survivors| {
-            let accesses = Accesses::of(operations)?;
-            // After a violation, a node may be unable to restart from its disk.
-            let survivors =
-                catch_panic(|| world.inspect_final_state(&accesses.list_keys(), find_survivors));
-            Some(accesses.count_losses(&survivors.ok()?))
-        });
-        exact.or_else(|| LossAccount::of_history(operations, model))
+        LossAccount::of_survivors(execution, operations)
+            .or_else(|| LossAccount::of_history(operations, model))
+    }
+
+    fn of_survivors(execution: &dyn Execution, operations: &[HistoryOperation]) -> Option<Self> {
+        if !execution.reports_survivors() {
+            return None;
+        }
+
+        let accesses = Accesses::of(operations)?;
+        let survivors = find_survivors(execution, &accesses.list_keys())?;
+        Some(accesses.count_losses(&survivors))
     }
 
     fn of_history(operations: &[HistoryOperation], model: &SelectedModel) -> Option<Self> {
@@ -58,6 +59,11 @@ impl LossAccount {
             is_exact: false,
         })
     }
+}
+
+/// After a violation, a node may be unable to restart from its disk. The result is then `None`.
+pub(super) fn find_survivors(execution: &dyn Execution, keys: &[u32]) -> Option<Vec<Lineage>> {
+    catch_panic(|| execution.find_survivors(keys)).ok()?
 }
 
 /// The writes and reads of a history.

@@ -12,7 +12,7 @@ use crate::base::keys::CheckSpec;
 use crate::base::{Digest, Fork, ForkedSeed, Seed, SimDuration, SimTime, pluralize};
 use crate::check::transactions::Anomaly;
 use crate::check::{
-    CheckInput, Durability, Measure, Outage, Report, SelectedModel, Staleness, Verdict,
+    CheckInput, CheckReport, Durability, Measure, Outage, Report, SelectedModel, Staleness, Verdict,
 };
 use crate::engine::{Counters, InjectionLog};
 use crate::history::{History, HistoryOperation, OutcomeCounts};
@@ -140,6 +140,30 @@ impl Outcome {
 
     pub(crate) fn private_mut(&mut self) -> &mut PrivateOutcome {
         &mut self.injections
+    }
+
+    /// Adds the cause of a violation. The caller finds the place of the result in `checks`.
+    pub(super) fn record_report(&mut self, name: &'static str, report: CheckReport) -> CheckResult {
+        let mut result = CheckResult {
+            name,
+            verdict: report.verdict,
+            detail: report.note,
+            at: None,
+        };
+        let mut kind = name;
+
+        if let Some(violation) = report.violation {
+            result.detail = Some(violation.describe(str::to_owned));
+            result.at = violation
+                .event
+                .and_then(|event| self.history.events[event].time);
+            kind = violation.kind.unwrap_or(name);
+        }
+
+        if result.verdict == Verdict::Invalid {
+            self.causes.push(Cause::new(name, kind));
+        }
+        result
     }
 
     /// Lists [`Outcome::checks`] and then [`Outcome::not_judged`], each with its status.
@@ -370,7 +394,8 @@ impl Measures {
                 found.map_or_else(MeasurementResult::without_value, summarize_read_staleness)
             }),
             outage: is_requested(Measure::Outage).then(|| {
-                let classified = scenario.transactions().map(|_| classify_events(history));
+                let has_steps = scenario.workload().has_steps();
+                let classified = has_steps.then(|| classify_events(history));
                 let history = classified.as_ref().unwrap_or(history);
                 let found = Outage::of(history, scenario.end_of_workload());
                 let summarize = |outage| MeasurementResult {

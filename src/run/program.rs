@@ -1,14 +1,13 @@
 //! Checks the run of a program against Maelstrom's demands, and keeps its figures and logs.
 
 use super::consistency::{expect_valid_history, find_search_steps, search_within_limits};
-use super::{Cause, CheckResult, Outcome, Watcher};
+use super::{Outcome, Watcher};
 use crate::base::keys::CheckSpec;
 use crate::base::{NodeId, Probability, SimDuration, pluralize};
 use crate::check::workloads::{
-    STABLE_LATENCY_QUANTILES, WorkloadAnomaly, WorkloadModel, WorkloadReport, WorkloadViolation,
-    check_workload_within,
+    STABLE_LATENCY_QUANTILES, WorkloadAnomaly, WorkloadChecker, WorkloadReport, WorkloadViolation,
 };
-use crate::check::{ReachedLimit, Verdict};
+use crate::check::{CheckReport, FirstViolation, HistoryModel, ReachedLimit};
 use crate::guest::NodeLog;
 use crate::history::{Completion, Function, HistoryOperation, OutcomeCounts};
 use crate::scenario::Scenario;
@@ -94,25 +93,25 @@ impl ProgramReport {
         self.is_complete = is_complete;
 
         let config = MaelstromConfig::from_settings(&scenario.protocol_settings);
-        let add = |outcome: &mut Outcome, (check, kind): Finding| {
-            if check.verdict == Verdict::Invalid {
-                outcome.causes.push(Cause::new(check.name, kind));
-            }
-            outcome.checks.push(check);
-        };
+        let mut reports = Vec::new();
 
         // Malformed responses explain an empty history better than the check of the workload does.
         if is_complete {
-            add(outcome, self.check_requests());
+            reports.push((REQUESTS, self.check_requests()));
         }
 
-        if let Some(model) = config.workload.model() {
-            let finding = self.check_history(model, scenario, watcher, outcome);
-            add(outcome, finding);
+        if let HistoryModel::Workload(checker) = config.workload.model() {
+            let report = self.check_history(checker, scenario, watcher, outcome);
+            reports.push((WORKLOAD, report));
         }
 
         if is_complete && let Some(min) = config.availability {
-            add(outcome, check_availability(min, outcome.operations));
+            reports.push((AVAILABILITY, check_availability(min, outcome.operations)));
+        }
+
+        for (check, report) in reports {
+            let result = outcome.record_report(check.name, report);
+            outcome.checks.push(result);
         }
 
         outcome.protocol_counters = self.list_counters(outcome.operations);
@@ -152,11 +151,11 @@ impl ProgramReport {
             .collect()
     }
 
-    fn check_requests(&self) -> Finding {
+    fn check_requests(&self) -> CheckReport {
         let requests = self.clients.requests.iter();
         let failed = requests.filter(|(_, counts)| counts.ok + counts.conflicts == 0);
         let Some((request, counts)) = failed.max_by_key(|(_, counts)| counts.total()) else {
-            return create_finding(REQUESTS, Verdict::Valid, None);
+            return CheckReport::valid();
         };
 
         let cause = match (&counts.example, self.clients.responses_without_id) {
@@ -170,20 +169,15 @@ impl ProgramReport {
         let detail = format!("0 of {} `{request}` succeeded: {cause}", counts.total());
 
         let is_proven = counts.total() >= MIN_FAILED_REQUESTS || counts.malformed > 0;
-        let verdict = if is_proven {
-            Verdict::Invalid
+        if is_proven {
+            CheckReport::invalid(FirstViolation::new(request, detail))
         } else {
-            Verdict::Unknown
-        };
-        (create_finding(REQUESTS, verdict, Some(detail)).0, request)
+            CheckReport::unknown(detail)
+        }
     }
 
     /// Without a final read of each node, one of them may lack data unnoticed.
     fn explain_missing_final_read(&self, scenario: &Scenario) -> Option<String> {
-        scenario
-            .maelstrom()
-            .filter(|config| config.workload.has_final_reads())?;
-
         let mut asked = (0..scenario.nodes.min(scenario.clients.clients)).map(NodeId);
         let unread = asked.find(|node| !self.clients.finally_read.contains(node))?;
         Some(format!("no final read of {unread} succeeded"))
@@ -191,14 +185,14 @@ impl ProgramReport {
 
     fn check_history(
         &mut self,
-        model: WorkloadModel,
+        checker: &WorkloadChecker,
         scenario: &Scenario,
         watcher: &mut dyn Watcher,
         outcome: &Outcome,
-    ) -> Finding {
+    ) -> CheckReport {
         let max_steps = find_search_steps(scenario);
         let checked = search_within_limits(watcher, |limits| {
-            check_workload_within(&outcome.history, model, max_steps, limits)
+            checker.check_history(&outcome.history, max_steps, limits)
         });
         let mut report = expect_valid_history(checked);
 
@@ -225,28 +219,22 @@ impl ProgramReport {
             report.stable_latencies.clear();
         }
 
-        let excuse = no_recovery
-            .map(str::to_owned)
-            .or_else(|| self.explain_missing_final_read(scenario));
-        let finding = match (report.violations.first(), excuse) {
-            (Some(first), _) => {
-                let detail = Some(first.message.clone());
-                let (mut check, _) = create_finding(WORKLOAD, Verdict::Invalid, detail);
-                let last = first.events.last().expect("a violation has an event");
-                check.at = outcome.history.events[*last].time;
-                (check, first.kind)
-            }
-            (None, Some(excuse)) => create_finding(WORKLOAD, Verdict::Unknown, Some(excuse)),
-            (None, None) => create_finding(
-                WORKLOAD,
-                report.verdict,
-                report.explain_verdict(ReachedLimit::suggest_key),
-            ),
+        let excuse = match no_recovery {
+            None if checker.needs_final_reads => self.explain_missing_final_read(scenario),
+            why => why.map(str::to_owned),
         };
 
-        report.verdict = finding.0.verdict;
+        let mut summary = report.to_check_report(ReachedLimit::suggest_key);
+        if let Some(violation) = &mut summary.violation {
+            // A run reports the kind as the cause.
+            violation.title = None;
+        } else if let Some(excuse) = excuse {
+            summary = CheckReport::unknown(excuse);
+        }
+
+        report.verdict = summary.verdict;
         self.workload = Some(report);
-        finding
+        summary
     }
 
     /// The quantiles that Maelstrom reports, with their latencies. The list is empty unless the
@@ -269,29 +257,15 @@ impl Outcome {
     }
 }
 
-/// A check, and the kind of its violation.
-type Finding = (CheckResult, &'static str);
-
-fn create_finding(check: CheckSpec, verdict: Verdict, detail: Option<String>) -> Finding {
-    let result = CheckResult {
-        name: check.name,
-        verdict,
-        detail,
-        at: None,
-    };
-    (result, check.name)
-}
-
-fn check_availability(min: Probability, operations: OutcomeCounts) -> Finding {
+fn check_availability(min: Probability, operations: OutcomeCounts) -> CheckReport {
     let total = operations.total();
     if total == 0 {
-        let detail = "clients started no operation".to_owned();
-        return create_finding(AVAILABILITY, Verdict::Unknown, Some(detail));
+        return CheckReport::unknown("clients started no operation");
     }
 
     let share = operations.ok as f64 / total as f64;
     if share >= min.as_f64() {
-        return create_finding(AVAILABILITY, Verdict::Valid, None);
+        return CheckReport::valid();
     }
 
     let detail = format!(
@@ -300,5 +274,5 @@ fn check_availability(min: Probability, operations: OutcomeCounts) -> Finding {
         pluralize(total, "operation", "operations"),
         min.as_f64()
     );
-    create_finding(AVAILABILITY, Verdict::Invalid, Some(detail))
+    CheckReport::invalid(FirstViolation::new(AVAILABILITY.name, detail))
 }

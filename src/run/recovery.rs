@@ -2,6 +2,8 @@
 //! `convergence-after-heal` and `liveness`.
 
 use super::cause::Cause;
+use super::erased::ErasedMonitor;
+use super::execution::Execution;
 use super::liveness::{
     ClusterState, LivenessChecker, LivenessVerdict, explain_short_client_timeout,
 };
@@ -9,7 +11,7 @@ use super::outcome::{CheckResult, LIVENESS};
 use crate::base::{ClientId, NodeId, SimDuration, SimTime};
 use crate::check::Verdict;
 use crate::engine::ClusterView;
-use crate::monitor::{CONVERGENCE, Monitor, Subject};
+use crate::monitor::CONVERGENCE;
 use crate::scenario::Scenario;
 
 /// The longest time that a node needed to handle its waiting requests.
@@ -24,35 +26,30 @@ pub(super) struct RecoveryResults {
     pub(super) needs_extra_time: bool,
 }
 
-/// [`Monitor::convergence`], without the type of the monitor.
-type ConvergenceCheck<'a> = dyn Fn(SimTime, &[NodeId]) -> Option<Result<(), String>> + 'a;
-
 /// The cluster at the time of a check.
 pub(super) struct Cluster<'a> {
     pub(super) scenario: &'a Scenario,
     pub(super) world: &'a dyn ClusterView,
     /// True if a node has led during the run.
     pub(super) had_leader: bool,
-    convergence: Box<ConvergenceCheck<'a>>,
-    find_stuck_subject: Box<dyn Fn(SimTime) -> Option<Subject> + 'a>,
+    monitor: Box<dyn ErasedMonitor + 'a>,
     pub(super) quorum: usize,
     backlog: Backlog,
 }
 
 impl<'a> Cluster<'a> {
-    pub(super) fn new<O>(
+    pub(super) fn new(
         scenario: &'a Scenario,
-        world: &'a dyn ClusterView,
-        monitor: &'a impl Monitor<O>,
+        execution: &'a dyn Execution,
         quorum: usize,
         backlog: Backlog,
     ) -> Self {
+        let monitor = execution.monitor();
         Cluster {
             scenario,
-            world,
+            world: execution.world().view(),
             had_leader: monitor.leader_terms() > 0,
-            convergence: Box::new(|since, nodes| monitor.convergence(since, nodes)),
-            find_stuck_subject: Box::new(|since| monitor.find_stuck_subject(since)),
+            monitor,
             quorum,
             backlog,
         }
@@ -136,7 +133,7 @@ impl<'a> Cluster<'a> {
         }
 
         let connected = self.world.find_nodes_connected_to_leader();
-        let Some(result) = (self.convergence)(since, &connected) else {
+        let Some(result) = self.monitor.convergence(since, &connected) else {
             return;
         };
 
@@ -157,7 +154,10 @@ impl<'a> Cluster<'a> {
             at: None,
         });
 
-        let subject = (self.find_stuck_subject)(since).filter(|_| !connected.is_empty());
+        let subject = self
+            .monitor
+            .find_stuck_subject(since)
+            .filter(|_| !connected.is_empty());
         let cause = Cause::new(name, kind).with_nodes(connected);
         results.causes.push(cause.with_subject(subject));
     }

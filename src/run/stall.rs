@@ -47,7 +47,7 @@ pub(super) struct LivenessBound {
     pub(super) premise: String,
     pub(super) is_in_extra_time: bool,
     /// If true, the cluster as a whole must commit transactions, not only answer them.
-    pub(super) has_transactions: bool,
+    pub(super) requires_commits: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -136,7 +136,7 @@ impl Stall {
                     operation.map_or(String::new(), |operation| format!(" to its {operation}"));
                 format!("client {client} got no response{operation}")
             }
-            LivenessScope::All(group) if bound.has_transactions => match group {
+            LivenessScope::All(group) if bound.requires_commits => match group {
                 ReadWriteFilter::Writes => "no transaction with a write committed".to_owned(),
                 ReadWriteFilter::Reads => "no read-only transaction committed".to_owned(),
                 ReadWriteFilter::Anything => "no transaction committed".to_owned(),

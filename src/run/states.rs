@@ -7,9 +7,9 @@
 
 use std::hash::Hash;
 
+use super::erased::{ErasedHappening, ErasedWorld};
 use crate::base::{Digest, HashTable, NodeId, SimDuration, SimTime};
-use crate::engine::{Happening, World};
-use crate::process::{AbstractState, Client, Process};
+use crate::process::AbstractState;
 
 /// The first occurrence of an abstract state in a run.
 #[doc(hidden)]
@@ -57,12 +57,11 @@ impl StateRecorder {
         }
     }
 
-    #[inline]
-    pub(super) fn on_happening<P: Process>(&mut self, at: SimTime, happening: &Happening<P>) {
+    pub(super) fn on_happening(&mut self, at: SimTime, happening: &ErasedHappening<'_>) {
         match *happening {
-            Happening::Moment { node, name, .. } => self.add_moment(at, node, name),
-            Happening::Crashed { node, .. } => self.add_moment(at, node, "crash"),
-            Happening::Started { node, .. } => self.add_moment(at, node, "start"),
+            ErasedHappening::Moment { node, name, .. } => self.add_moment(at, node, name),
+            ErasedHappening::Crashed { node, .. } => self.add_moment(at, node, "crash"),
+            ErasedHappening::Started { node, .. } => self.add_moment(at, node, "start"),
             _ => {}
         }
     }
@@ -79,17 +78,13 @@ impl StateRecorder {
         self.pending.push((node, moment));
     }
 
-    /// Call this function after each event.
     #[inline]
-    pub(super) fn record_pending_moments<P: Process, C: Client<P>>(
-        &mut self,
-        world: &World<P, C>,
-        events: u64,
-    ) {
-        if self.pending.is_empty() {
-            return;
-        }
+    pub(super) fn has_pending_moments(&self) -> bool {
+        !self.pending.is_empty()
+    }
 
+    /// Call this function after each event that has left pending moments.
+    pub(super) fn record_pending_moments(&mut self, world: &dyn ErasedWorld, events: u64) {
         for (node, state) in (0..).map(NodeId).zip(&mut self.nodes) {
             *state = world.abstract_state(node).unwrap_or(*state);
         }

@@ -176,12 +176,7 @@ fn apply_random_settings(
         protocol,
         faults,
     } = drawn;
-    fit_clients_to_transactions(scenario, &mut clients);
-
-    // A workload of Maelstrom decides how many clients each node has.
-    if scenario.maelstrom().is_some() {
-        clients.remove_setting("count");
-    }
+    fit_clients_to_workload(scenario, &mut clients);
 
     let mut unfolded = Scenario {
         swarm: None,
@@ -239,16 +234,20 @@ fn remove_swarm_settings(tables: &mut Vec<SectionSettings>) {
     });
 }
 
-/// Transactions have no compare-and-set. A transfer needs two accounts, and swarm testing may
-/// choose the workload `bank` too.
-fn fit_clients_to_transactions(scenario: &Scenario, drawn: &mut Settings) {
-    if scenario.transactions().is_none() {
-        return;
-    }
+fn fit_clients_to_workload(scenario: &Scenario, drawn: &mut Settings) {
+    let workload = scenario.workload();
 
-    drawn.remove_setting("cas");
-    if drawn.count("keys") == Some(1) {
-        drawn.insert_setting("keys", SettingValue::Count(2));
+    if !workload.has_cas {
+        drawn.remove_setting("cas");
+    }
+    if drawn
+        .count("keys")
+        .is_some_and(|keys| keys < workload.min_keys)
+    {
+        drawn.insert_setting("keys", SettingValue::Count(workload.min_keys));
+    }
+    if workload.has_fixed_clients {
+        drawn.remove_setting("count");
     }
 }
 

@@ -3,11 +3,12 @@
 use std::fmt;
 
 use super::details::{MessageDetail, RunDetail};
+use super::erased::ErasedHappening;
 use super::node_roles::NodeRoles;
 use crate::base::{Digest, LinkId, NodeId, SimTime, name_nodes_of_role, pluralize};
-use crate::engine::{DiskFaultEffect, Happening, Loss, LossCause};
+use crate::engine::{DiskFaultEffect, Loss, LossCause};
 use crate::monitor::ObservationId;
-use crate::process::{DEFAULT_MESSAGE_KIND, Payload, Process};
+use crate::process::DEFAULT_MESSAGE_KIND;
 
 /// Follows a run, and can end it early. The watcher `()` ignores all events.
 pub trait Watcher {
@@ -150,13 +151,13 @@ impl TraceLine {
     ];
 
     /// `roles` contains the first node id of each role.
-    pub(super) fn new<P: Process>(
+    pub(super) fn new(
         event: u64,
         time: SimTime,
-        what: &Happening<P>,
+        what: &ErasedHappening<'_>,
         roles: &[NodeId],
     ) -> Self {
-        use Happening::*;
+        use ErasedHappening::*;
         let format = |node: &NodeId, value: &dyn fmt::Debug| format_event(*node, value, roles);
         let (kind, place, text) = match what {
             Started {
@@ -186,7 +187,6 @@ impl TraceLine {
                 format!("{from} -> {client}"),
                 format!("#{} {}", id.0, format(from, response)),
             ),
-            Lost { .. } => unreachable!("`for_lost_message` describes a loss"),
             Timer { node, timer } => ("timer", node.to_string(), format(node, timer)),
             ClientTimer { client, timer } => (
                 "timer",
@@ -202,10 +202,10 @@ impl TraceLine {
                 let peer = peer.map_or_else(String::new, |peer| format!(", with {peer}"));
                 ("moment", node.to_string(), format!("{name}{peer}"))
             }
-            Admin { node, command } if command.kind() == DEFAULT_MESSAGE_KIND => {
+            Admin { node, command } if command.name_kind() == DEFAULT_MESSAGE_KIND => {
                 ("admin", node.to_string(), format(node, command))
             }
-            Admin { node, command } => ("admin", node.to_string(), command.kind().to_owned()),
+            Admin { node, command } => ("admin", node.to_string(), command.name_kind().to_owned()),
             Fault {
                 action,
                 targets,

@@ -2,12 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::losses::{LossAccount, SurvivorFinder};
-use super::panics::catch_panic;
+use super::execution::Execution;
+use super::losses::{LossAccount, find_survivors};
 use crate::base::{HashTable, SimDuration, SimTime};
-use crate::engine::World;
 use crate::history::{Completion, Event, Function, History, HistoryOperation, Value};
-use crate::process::{Lineage, Process};
+use crate::process::Lineage;
 use crate::workload::{is_abort, is_read_only, list_accounts, list_recorded_steps};
 
 /// Returns one read or write for each key of each transaction, in the order of the invocations. A
@@ -107,18 +106,18 @@ fn classify(f: &Function, value: &Value) -> Function {
 
 /// Returns `None` if the protocol reports no lineage, and for transfers, which a lineage cannot
 /// tell apart.
-pub(super) fn count_lost_steps<P: Process, C>(
-    world: &World<P, C>,
-    find_survivors: Option<&SurvivorFinder<P>>,
+pub(super) fn count_lost_steps(
+    execution: &dyn Execution,
     transactions: &[HistoryOperation],
 ) -> Option<LossAccount> {
-    let find_survivors = find_survivors?;
-    let writes = TransactionWrites::of(transactions)?;
+    if !execution.reports_survivors() {
+        return None;
+    }
 
-    // After a violation, a node may be unable to restart from its disk.
+    let writes = TransactionWrites::of(transactions)?;
     let keys: Vec<u32> = writes.keys.iter().copied().collect();
-    let survivors = catch_panic(|| world.inspect_final_state(&keys, find_survivors));
-    Some(writes.count_losses(&survivors.ok()?, transactions))
+    let survivors = find_survivors(execution, &keys)?;
+    Some(writes.count_losses(&survivors, transactions))
 }
 
 /// The steps that write or append, whatever the outcome of their transaction.

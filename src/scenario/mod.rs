@@ -49,6 +49,7 @@ mod topology;
 mod transactions;
 mod variants;
 mod warnings;
+mod workload;
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
@@ -84,6 +85,7 @@ pub use sections::{Limits, ScenarioSection, SectionRepetition, list_sections};
 pub use syntax::convert_toml_to_json;
 #[doc(hidden)]
 pub use variants::Variants;
+pub(crate) use workload::Workload;
 
 use crate::base::keys::used_names::{NameUse, record_used_name};
 use crate::base::keys::{Section, SettingValue, Settings};

@@ -28,7 +28,7 @@ impl ProtocolSpec {
 
 impl Scenario {
     /// Returns `None` unless the nodes are programs.
-    pub(crate) fn maelstrom(&self) -> Option<MaelstromConfig> {
+    pub(super) fn maelstrom(&self) -> Option<MaelstromConfig> {
         let mut settings = self.protocol_settings.iter();
         let has_program = settings.any(|(_, value)| matches!(value, SettingValue::Program(_)));
         has_program.then(|| MaelstromConfig::from_settings(&self.protocol_settings))

@@ -4,7 +4,7 @@ use super::decode::{DecodedTable, Decoder};
 use super::{Effects, ProtocolSpec, Scenario};
 use crate::base::keys::{KeyKind, KeyProblem};
 use crate::check::transactions::IsolationLevel;
-use crate::check::{ConsistencyPromise, Measure};
+use crate::check::{ConsistencyPromise, HistoryModel, Measure};
 use crate::workload::{TransactionConfig, TransactionWorkload};
 
 impl ProtocolSpec {
@@ -81,7 +81,7 @@ impl Decoder<'_> {
 
         // The workload of a program decides which checks fit.
         let (name, has_transactions) = match self.read_maelstrom_config(own) {
-            Some(config) if config.workload.model().is_some() => {
+            Some(config) if matches!(config.workload.model(), HistoryModel::Workload(_)) => {
                 return self.reject_levels_and_measures(config.workload, table, measures);
             }
             Some(config) => (config.workload.name(), config.workload.has_transactions()),

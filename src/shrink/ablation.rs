@@ -187,7 +187,7 @@ fn measure_futures(
 ) -> Option<Vec<FailingFutures>> {
     // The hundreds of runs would take longer than the search, and no fork changes the random numbers
     // of a running program.
-    if case.scenario.maelstrom().is_some() {
+    if case.scenario.workload().cost.is_slow() {
         return None;
     }
 

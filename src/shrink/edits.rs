@@ -440,8 +440,7 @@ pub(super) fn list_pair_removals(case: &Case) -> Vec<Edit> {
 fn list_network_edits(case: &Case) -> Vec<Edit> {
     let network = &case.scenario.network.links.latency;
     let disk = &case.scenario.disk.sync;
-    // Most programs write nothing.
-    let ignores_disk = case.scenario.maelstrom().is_some() && !case.has_syncs;
+    let ignores_disk = !case.scenario.workload().expects_disk_writes && !case.has_syncs;
 
     let mut edits = Vec::new();
     for (header, key, latency) in [("[network]", "latency", network), ("[disk]", "sync", disk)] {
@@ -471,10 +470,10 @@ fn list_workload_edits(case: &Case) -> Vec<Edit> {
         edits.push(Edit::Setting { header, key, value });
     };
 
-    // Each run of a program is slow, and its clients ignore most keys.
-    let keys: &[&str] = match case.scenario.maelstrom() {
-        Some(_) => &["count"],
-        None => &["count", "keys", "reads", "writes", "cas"],
+    let keys: &[&str] = if case.scenario.workload().has_fixed_clients {
+        &["count"]
+    } else {
+        &["count", "keys", "reads", "writes", "cas"]
     };
     for &key in keys {
         for count in list_smaller_counts(clients.count(key).unwrap_or(0)) {

@@ -163,23 +163,17 @@ pub(crate) fn find_reason(outcome: &Outcome) -> Option<String> {
     })
 }
 
-/// The start of a run costs about as much time as this number of events.
-const EVENTS_PER_START: u64 = 300;
-/// The same holds for reading a table of a scenario file.
+/// Reading a scenario file costs about as much time as this number of events.
+const EVENTS_PER_FILE: u64 = 300;
+/// Each of its tables adds this number.
 const EVENTS_PER_TABLE: u64 = 15;
-/// An event of a program, and the start of a program, each count as this number of events.
-const EVENTS_PER_TURN: u64 = 50;
-const EVENTS_PER_PROGRAM: u64 = 50_000;
 /// Smaller gains are not worth another pass over all edits.
 const MIN_GAIN: f64 = 0.001;
 /// One fault or one operation less is a clear gain, and a rounder time is not.
 const CLEAR_GAIN: f64 = 0.15;
 
 fn estimate_work(scenario: &Scenario, events: u64) -> u64 {
-    match scenario.maelstrom() {
-        Some(_) => events * EVENTS_PER_TURN + u64::from(scenario.nodes) * EVENTS_PER_PROGRAM,
-        None => events + EVENTS_PER_START,
-    }
+    scenario.workload().cost.estimate(scenario.nodes, events)
 }
 
 pub(super) struct Search<'a> {
@@ -358,7 +352,7 @@ impl<'a> Search<'a> {
             None => Trial::default(),
         };
 
-        trial.work += EVENTS_PER_START + EVENTS_PER_TABLE * draft.tables.len() as u64;
+        trial.work += EVENTS_PER_FILE + EVENTS_PER_TABLE * draft.tables.len() as u64;
         trial
     }
 

@@ -20,8 +20,6 @@ use crate::scenario::Scenario;
 /// work is an event.
 const WORK_OF_SHORT_RUN: u64 = 250_000;
 const WORK_PER_CHECK_STEP: u64 = 5_000;
-/// The work of an event of a program.
-const WORK_PER_TURN: u64 = 50;
 
 /// Runs `scenario` with `seed`, and turns a panic of the protocol into a failed check `panic`. The
 /// run also ends at the memory limit of the scenario. `run` is a function such as
@@ -48,9 +46,9 @@ fn run_with_guard(
     watcher: &mut dyn Watcher,
     interrupt: &Interrupt,
 ) -> Result<Outcome, Interrupted> {
-    // An event of a program can take long, and the user waits for it after an interrupt.
-    let is_program = scenario.maelstrom().is_some();
-    let is_batched = watcher.events_per_call() >= EVENTS_PER_CLOCK_READING && !is_program;
+    // After an interrupt, the user would wait for a whole batch of slow events.
+    let cost = scenario.workload().cost;
+    let is_batched = watcher.events_per_call() >= EVENTS_PER_CLOCK_READING && !cost.is_slow();
     let mut progress = RunInterrupter {
         events_per_call: if is_batched {
             EVENTS_PER_CLOCK_READING
@@ -64,7 +62,7 @@ fn run_with_guard(
         is_checking: false,
         events: 0,
         digest: Digest::new(),
-        work_per_event: if is_program { WORK_PER_TURN } else { 1 },
+        work_per_event: cost.per_event,
         work_left: WORK_OF_SHORT_RUN,
     };
 

@@ -7,7 +7,6 @@ use super::operations::{HistoryViolation, Operations};
 use crate::check::CheckInput;
 use crate::check::transactions::{Anomaly, Dependency, ReportedTransaction};
 use crate::history::{Completion, Focus, shorten_text};
-use crate::run::find_last_event;
 use crate::workload::{describe_steps, describe_steps_in_focus};
 
 /// An anomaly whose transactions are found among the operations of the history.
@@ -37,7 +36,7 @@ impl HistoryViolation {
 
         let anomalies: Vec<PlacedAnomaly> = anomalies.iter().map(place).collect();
         let first = anomalies.first()?;
-        let last_event = find_last_event(&first.anomaly);
+        let last_event = first.anomaly.find_last_event();
         let is_last =
             |source: &&usize| all[**source].returned.unwrap_or(all[**source].invoked) == last_event;
 

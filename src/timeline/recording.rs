@@ -185,8 +185,8 @@ impl Recording {
 
     /// A program reaches its services over the link to itself.
     pub(super) fn is_service_message(&self, message: &Message) -> bool {
-        let has_programs = |(scenario, _): &(Scenario, _)| scenario.maelstrom().is_some();
-        message.from == message.to && self.setup.as_ref().is_some_and(has_programs)
+        let has_services = |(scenario, _): &(Scenario, _)| scenario.workload().has_services;
+        message.from == message.to && self.setup.as_ref().is_some_and(has_services)
     }
 
     pub(super) fn find_received_message(&self, step: usize) -> Option<(usize, &Message)> {

@@ -27,7 +27,7 @@ pub(crate) use versioned_kv::VersionedKv;
 
 use super::erased::ErasedModel;
 use super::transactions::TransactionModel;
-use super::workloads::{WorkloadAlias, WorkloadModel};
+use super::workloads::{WorkloadAlias, WorkloadChecker};
 use super::{CheckInput, Online};
 use crate::base::keys::choices;
 use crate::history::{
@@ -268,13 +268,10 @@ impl ModelName {
 
     /// Returns the names of all built-in models of `atropos check`, not only those of this enum.
     pub(crate) fn list_all_names() -> Vec<&'static str> {
-        [
-            &Self::NAMES[..],
-            &TransactionModel::NAMES,
-            &WorkloadModel::NAMES,
-            &WorkloadAlias::NAMES,
-        ]
-        .concat()
+        let mut names = [&Self::NAMES[..], &TransactionModel::NAMES].concat();
+        names.extend(WorkloadChecker::ALL.iter().map(|checker| checker.name));
+        names.extend(WorkloadAlias::NAMES);
+        names
     }
 
     /// Returns the model with this name or alias. The error suggests valid names.
@@ -286,7 +283,7 @@ impl ModelName {
             ));
         }
 
-        if WorkloadModel::from_name(name).is_some() {
+        if WorkloadChecker::from_name(name).is_some() {
             let function = "`check::workloads::check_workload`";
             return Err(format!(
                 "the model `{name}` is a workload of Maelstrom: use {function}"

@@ -140,6 +140,13 @@ pub struct Anomaly {
 }
 
 impl Anomaly {
+    /// Returns the index of the event with which the history contains the whole anomaly.
+    pub(crate) fn find_last_event(&self) -> usize {
+        let transactions = self.transactions.iter();
+        let ends = transactions.map(|one| one.returned.unwrap_or(one.invoked));
+        ends.max().expect("an anomaly has a transaction")
+    }
+
     /// Returns the keys and values that the sentences name.
     pub(crate) fn find_focus(&self) -> Focus {
         let mut focus = Focus::default();

@@ -4,7 +4,7 @@ use super::findings::Findings;
 use super::input::Transactions;
 use super::{Anomaly, AnomalyType, IsolationLevel};
 use crate::base::keys::choices;
-use crate::check::{ReachedLimit, ReadEvidence, Verdict};
+use crate::check::{CheckReport, FirstViolation, ReachedLimit, ReadEvidence, Verdict};
 use crate::history::{OutcomeCounts, Value};
 
 choices! {
@@ -134,6 +134,17 @@ choices! {
 }
 
 impl Certainty {
+    /// Returns a phrase such as `no read succeeded`, or `None` for a proof.
+    pub(crate) fn explain(self, suggest: fn(ReachedLimit) -> &'static str) -> Option<String> {
+        let (first, rest) = self.doc().trim_end_matches('.').split_at(1);
+        let phrase = first.to_lowercase() + rest;
+
+        match self.find_limit() {
+            Some(limit) => Some(format!("{phrase}: {}", suggest(limit))),
+            None => (self != Certainty::Proof).then_some(phrase),
+        }
+    }
+
     pub(crate) fn find_limit(self) -> Option<ReachedLimit> {
         match self {
             Self::BudgetExhausted => Some(ReachedLimit::Steps),
@@ -215,6 +226,55 @@ impl IsolationReport {
             search_steps: 0,
             guessed_total: None,
             altered_completions: transactions.altered_completions.clone(),
+        }
+    }
+
+    /// Returns the level whose verdict answers `check`. A check of all levels asks which of them hold,
+    /// so the history is invalid only if none holds. If a search gave up, the strongest is unknown.
+    pub(crate) fn find_deciding_level(&self, check: &IsolationCheck) -> IsolationResult {
+        let requested = IsolationResult {
+            level: check.level,
+            verdict: self.verdict,
+            certainty: self.certainty,
+        };
+        if !check.checks_all_levels {
+            return requested;
+        }
+
+        let is_open = |one: &&IsolationResult| one.certainty.find_limit().is_some();
+        if let Some(open) = self.levels.iter().find(is_open) {
+            return *open;
+        }
+
+        let strongest = self.list_strongest_levels().pop();
+        let level = strongest.or(self.list_weakest_violated_levels().first().copied());
+        let result = self.levels.iter().find(|one| Some(one.level) == level);
+        result.copied().unwrap_or(requested)
+    }
+
+    pub(crate) fn find_first_violation(&self, level: IsolationLevel) -> Option<&Anomaly> {
+        self.anomalies.iter().find(|one| one.kind.violates(level))
+    }
+
+    /// `explain` returns the note, with the advice that fits the command.
+    pub(crate) fn to_check_report(
+        &self,
+        check: &IsolationCheck,
+        explain: fn(Certainty) -> Option<String>,
+    ) -> CheckReport {
+        let result = self.find_deciding_level(check);
+        let first = self.find_first_violation(result.level);
+        let violation = first.map(|anomaly| FirstViolation {
+            kind: Some(anomaly.kind.name()),
+            title: Some(anomaly.kind.to_string()),
+            message: anomaly.explain().join(". "),
+            event: Some(anomaly.find_last_event()),
+        });
+
+        CheckReport {
+            verdict: result.verdict,
+            note: explain(result.certainty),
+            violation,
         }
     }
 

@@ -17,6 +17,11 @@ choices! {
 }
 
 impl WorkloadAlias {
+    /// Returns `name` itself unless it is an alias.
+    pub(crate) fn resolve(name: &str) -> &str {
+        Self::from_name(name).map_or(name, |alias| alias.model_name())
+    }
+
     /// Returns the name of the model that checks this workload.
     pub(crate) const fn model_name(self) -> &'static str {
         match self {

@@ -7,6 +7,7 @@
 
 mod alias;
 mod anomaly;
+mod checker;
 mod counter;
 mod echo;
 mod findings;
@@ -18,13 +19,13 @@ mod unique_ids;
 
 pub(crate) use alias::WorkloadAlias;
 pub use anomaly::WorkloadAnomaly;
+pub(crate) use checker::WorkloadChecker;
 
-use super::{ReachedLimit, ReadEvidence, SearchLimits, Verdict};
+use super::{CheckReport, FirstViolation, ReachedLimit, SearchLimits, Verdict};
 use crate::base::SimDuration;
 use crate::base::keys::choices;
 use crate::history::{
-    Completion, Focus, History, HistoryError, HistoryOperation, OutcomeCounts, Value, shorten_text,
-    suggest_valid_names,
+    Completion, Focus, History, HistoryError, HistoryOperation, OutcomeCounts, Value,
 };
 
 /// The operation with which a client reads a set or a counter after the cluster has recovered.
@@ -59,13 +60,11 @@ choices! {
 impl WorkloadModel {
     /// Returns the functions (`f`) that a history of this workload can have.
     pub const fn list_operation_names(self) -> &'static [&'static str] {
-        match self {
-            Self::Echo => &["echo"],
-            Self::UniqueIds => &["generate"],
-            Self::Broadcast => &["broadcast", "read", FINAL_READ],
-            Self::GSet | Self::GCounter | Self::PnCounter => &["add", "read", FINAL_READ],
-            Self::Kafka => &["send", "poll", "assign", "crash"],
-        }
+        self.checker().operations
+    }
+
+    const fn checker(self) -> &'static WorkloadChecker {
+        &WorkloadChecker::ALL[self as usize]
     }
 }
 
@@ -90,16 +89,24 @@ pub struct WorkloadReport {
 }
 
 impl WorkloadReport {
-    /// Returns the note, with the advice of `suggest` if a search has given up.
-    pub(crate) fn explain_verdict(
-        &self,
-        suggest: fn(ReachedLimit) -> &'static str,
-    ) -> Option<String> {
-        let note = self.note.clone()?;
-        Some(match self.reached_limit {
+    /// The note has the advice of `suggest` if a search has given up.
+    pub(crate) fn to_check_report(&self, suggest: fn(ReachedLimit) -> &'static str) -> CheckReport {
+        let note = self.note.clone().map(|note| match self.reached_limit {
             Some(limit) => format!("{note}: {}", suggest(limit)),
             None => note,
-        })
+        });
+        let violation = self.violations.first().map(|first| FirstViolation {
+            kind: Some(first.kind),
+            title: Some(first.kind.to_owned()),
+            message: first.message.clone(),
+            event: first.events.last().copied(),
+        });
+
+        CheckReport {
+            verdict: self.verdict,
+            note,
+            violation,
+        }
     }
 
     /// Returns the figure with this name, if the workload has it.
@@ -157,84 +164,9 @@ pub fn check_workload(
     history: &History,
     model: WorkloadModel,
 ) -> Result<WorkloadReport, HistoryError> {
-    check_workload_within(history, model, None, SearchLimits::NONE)
-}
-
-/// Returns an upper bound of the memory that a check needs beside the history and the search.
-pub(crate) fn estimate_check_bytes(history: &History, model: WorkloadModel) -> u64 {
-    let bytes_per_operation = match model {
-        WorkloadModel::Kafka => 2_000,
-        WorkloadModel::Broadcast | WorkloadModel::GSet => 600,
-        _ => 300,
-    };
-
-    let size = history.measure_operations();
-    bytes_per_operation * size.operations + 2 * size.value_bytes
-}
-
-/// Only counters need a search.
-pub(crate) fn check_workload_within(
-    history: &History,
-    model: WorkloadModel,
-    max_steps: Option<u64>,
-    limits: SearchLimits,
-) -> Result<WorkloadReport, HistoryError> {
-    let operations = history.operations()?;
-    for operation in &operations {
-        validate_operation(operation, model)
-            .map_err(|why| history.create_error_at(operation.invoked, why))?;
-    }
-
-    let mut report = match model {
-        WorkloadModel::Echo => echo::check(&operations),
-        WorkloadModel::UniqueIds => unique_ids::check(&operations),
-        WorkloadModel::Broadcast | WorkloadModel::GSet => set::check(history, &operations)?,
-        WorkloadModel::GCounter | WorkloadModel::PnCounter => {
-            counter::check(history, &operations, model, max_steps, limits)?
-        }
-        WorkloadModel::Kafka => kafka::check(history, &operations)?,
-    };
-
-    report.operations = Completion::count_by_outcome(&operations);
-
-    let reads = weigh_reads(&operations);
-    if report.verdict == Verdict::Unknown
-        && report.operations.ok > 0
-        && reads == ReadEvidence::NoneTried
-    {
-        report.verdict = Verdict::Valid;
-        report.note = reads.describe().map(str::to_owned);
-    }
-    Ok(report)
-}
-
-/// The responses to `echo` and `generate` are judged, so they count as reads.
-fn weigh_reads(operations: &[HistoryOperation]) -> ReadEvidence {
-    let is_read = |operation: &&HistoryOperation| {
-        matches!(
-            operation.f.name(),
-            "read" | FINAL_READ | "poll" | "echo" | "generate"
-        )
-    };
-    let reads = operations.iter().filter(is_read);
-    ReadEvidence::of_reads(reads.map(|read| read.outcome == Completion::Ok))
-}
-
-fn validate_operation(operation: &HistoryOperation, model: WorkloadModel) -> Result<(), String> {
-    let names = model.list_operation_names();
-    if !names.contains(&operation.f.name()) {
-        let found = shorten_text(operation.f.name());
-        let expected = suggest_valid_names(names, &found);
-        return Err(format!("the model `{model}` has no `{found}`: {expected}"));
-    }
-
-    if operation.key.is_some() {
-        return Err(format!(
-            "this event has a `key`, but the model `{model}` has a single object"
-        ));
-    }
-
-    Ok(())
+    model
+        .checker()
+        .check_history(history, None, SearchLimits::NONE)
 }
 
 /// Returns the index of the event `ok`, if the operation succeeded.

@@ -10,7 +10,7 @@ use super::node::{ELECTED, NodeConfig, ProgramNode, WROTE};
 use crate::base::keys::{Key, KeyProblem, Section, Settings};
 use crate::base::{Seed, SimDuration};
 use crate::check::transactions::IsolationLevel;
-use crate::check::{ConsistencyPromise, SelectedModel};
+use crate::check::{ConsistencyPromise, HistoryModel};
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
 use crate::guest::{NodeLog, Program, RunnerKind};
@@ -46,12 +46,12 @@ const SECTION: Section = Section {
 };
 
 fn list_consistency_levels(settings: &Settings) -> &'static [ConsistencyPromise] {
-    match MaelstromConfig::from_settings(settings).workload {
-        MaelstromWorkload::LinKv => LINEARIZABLE,
-        workload if workload.has_transactions() => {
+    match MaelstromConfig::from_settings(settings).workload.model() {
+        HistoryModel::Objects => LINEARIZABLE,
+        HistoryModel::Transactions(_) => {
             ConsistencyPromise::isolation(IsolationLevel::StrictSerializable)
         }
-        _ => &[],
+        HistoryModel::Workload(_) => &[],
     }
 }
 
@@ -135,15 +135,10 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
     let logs = Rc::new(RefCell::new(vec![NodeLog::default(); nodes as usize]));
     let monitor = ProgramMonitor::new(Rc::clone(&pool), Rc::clone(&logs));
 
-    let mut simulation =
-        Simulation::<ProgramNode, _, _>::new(read_config(&scenario.protocol_settings))
-            .with_node_settings(scenario, read_config)
-            .with_clients(clients.collect())
-            .with_monitor(monitor);
-    if config.workload != MaelstromWorkload::LinKv {
-        let model = SelectedModel::without_constraints("the workload has no registers");
-        simulation = simulation.with_selected_model(model);
-    }
+    let simulation = Simulation::<ProgramNode, _, _>::new(read_config(&scenario.protocol_settings))
+        .with_node_settings(scenario, read_config)
+        .with_clients(clients.collect())
+        .with_monitor(monitor);
 
     let create_report = move || {
         let account = std::mem::take(&mut pool.borrow_mut().account);

@@ -2,7 +2,7 @@
 
 use crate::base::keys::{KeyKind, choices, settings};
 use crate::base::{Probability, SimDuration};
-use crate::check::workloads::WorkloadModel;
+use crate::check::HistoryModel;
 use crate::workload::{TransactionConfig, TransactionWorkload};
 
 choices! {
@@ -80,19 +80,16 @@ settings! {
 }
 
 impl MaelstromWorkload {
-    /// Returns `None` for the workloads that have a consistency level or an isolation level.
-    pub(crate) fn model(self) -> Option<WorkloadModel> {
-        WorkloadModel::from_name(self.name())
+    pub(crate) fn model(self) -> HistoryModel {
+        HistoryModel::from_name(self.name())
     }
 
-    /// True if the check needs reads after the cluster has recovered.
     pub(crate) fn has_final_reads(self) -> bool {
-        use MaelstromWorkload::{Broadcast, GCounter, GSet, Kafka, PnCounter};
-        matches!(self, Broadcast | GSet | GCounter | PnCounter | Kafka)
+        self.model().needs_final_reads()
     }
 
     pub(crate) fn has_transactions(self) -> bool {
-        matches!(self, Self::TxnListAppend | Self::TxnRwRegister)
+        matches!(self.model(), HistoryModel::Transactions(_))
     }
 
     /// True if `clients.keys` and `writes_per_key` select the keys.
@@ -108,14 +105,12 @@ impl MaelstromConfig {
     pub(crate) const FINAL_POLLS: SimDuration = SimDuration::from_secs(10);
 
     pub(crate) fn transactions(&self) -> Option<TransactionConfig> {
-        let workload = match self.workload {
-            MaelstromWorkload::TxnListAppend => TransactionWorkload::ListAppend,
-            MaelstromWorkload::TxnRwRegister => TransactionWorkload::RwRegister,
-            _ => return None,
+        let HistoryModel::Transactions(model) = self.workload.model() else {
+            return None;
         };
 
         Some(TransactionConfig {
-            workload,
+            workload: TransactionWorkload::from_name(model.name())?,
             max_steps: self.max_steps,
             writes_per_key: self.writes_per_key,
             ..TransactionConfig::default()

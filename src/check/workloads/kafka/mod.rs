@@ -13,8 +13,9 @@ mod log;
 
 use self::input::Action;
 use self::log::Logs;
+use super::checker::KAFKA;
 use super::findings::Findings;
-use super::{ACKNOWLEDGED, LOST_ACKNOWLEDGED, WorkloadAnomaly, WorkloadReport, weigh_reads};
+use super::{ACKNOWLEDGED, LOST_ACKNOWLEDGED, WorkloadAnomaly, WorkloadReport};
 use crate::check::ReadEvidence;
 use crate::history::{History, HistoryError, HistoryOperation};
 
@@ -29,7 +30,7 @@ pub(super) fn check(
 
     let mut findings = Findings::default();
     let logs = Logs::reconstruct(history, &actions, &mut findings)?;
-    let reads = weigh_reads(operations);
+    let reads = KAFKA.weigh_reads(operations);
     logs.check_messages(reads, &mut findings);
     clients::check(&actions, &logs, &mut findings);
 

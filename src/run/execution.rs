@@ -1,0 +1,135 @@
+//! The nodes, clients and monitor after the last event of a run, as the judge sees them.
+
+use super::erased::{ErasedMonitor, ErasedWorld, TypedMonitor};
+use super::event_loop::check_limits;
+use super::limits::RunLimitChecker;
+use super::observer::RunObserver;
+use super::outcome::Outcome;
+use crate::base::SimTime;
+use crate::engine::World;
+use crate::history::Event;
+use crate::monitor::Monitor;
+use crate::process::{Client, FinalState, Lineage, Process};
+
+/// Each method is compiled once for each protocol, so it only forwards, and decides nothing.
+pub(super) trait Execution {
+    fn world(&self) -> &dyn ErasedWorld;
+
+    fn monitor(&self) -> Box<dyn ErasedMonitor + '_>;
+
+    fn report_end_to_monitor(&mut self, ended: SimTime);
+
+    /// Moves the figures of the engine and of the monitor into `outcome`.
+    fn take_figures(&mut self, outcome: &mut Outcome);
+
+    fn reports_survivors(&self) -> bool;
+
+    /// Returns the data of `keys` from which the cluster would continue, if the protocol reports it.
+    fn find_survivors(&self, keys: &[u32]) -> Option<Vec<Lineage>>;
+
+    /// Ends all faults at `end`, and lets the clients continue.
+    fn start_extra_time(&mut self, end: SimTime);
+
+    fn next_due_time(&mut self) -> Option<SimTime>;
+
+    /// Executes one event of the extra time. Returns false if an invariant is violated.
+    fn step_until(&mut self, until: SimTime) -> bool;
+
+    /// Returns the operations of the extra time that the caller has not yet removed.
+    fn extra_operations(&mut self) -> &mut Vec<Event>;
+
+    /// `next` is the time of the next event.
+    fn find_reached_limit(
+        &self,
+        limits: &mut RunLimitChecker,
+        next: SimTime,
+        operations: u64,
+    ) -> Option<String>;
+}
+
+pub(super) type SurvivorFinder<P> = dyn Fn(&FinalState<P>) -> Vec<Lineage>;
+
+pub(super) struct TypedExecution<'a, 'w, P: Process, C, M> {
+    pub(super) world: &'a mut World<P, C>,
+    pub(super) observer: &'a mut RunObserver<'w, M>,
+    pub(super) find_survivors: Option<&'a SurvivorFinder<P>>,
+}
+
+impl<P: Process, C: Client<P>, M: Monitor<P::Observation>> Execution
+    for TypedExecution<'_, '_, P, C, M>
+{
+    fn world(&self) -> &dyn ErasedWorld {
+        &*self.world
+    }
+
+    fn monitor(&self) -> Box<dyn ErasedMonitor + '_> {
+        Box::new(TypedMonitor::new(&self.observer.monitor))
+    }
+
+    fn report_end_to_monitor(&mut self, ended: SimTime) {
+        self.observer.monitor.on_end(ended);
+    }
+
+    fn take_figures(&mut self, outcome: &mut Outcome) {
+        let world = &mut *self.world;
+        world.count_clock_faults_without_timer();
+        outcome.digest = world.digest();
+        outcome.counters = *world.counters();
+        outcome.has_default_message_size = world.has_default_message_size();
+        outcome.unreached_moments = world.list_unreached_moments();
+        outcome.private_mut().log = world.take_injections();
+
+        let monitor = &self.observer.monitor;
+        outcome.leader_terms = monitor.leader_terms();
+        outcome.leader_changes = monitor.leader_changes();
+        outcome.protocol_events = monitor.protocol_events();
+        outcome.protocol_counters = monitor.protocol_counters();
+        outcome.election = monitor.election();
+        outcome.private_mut().own_workload = monitor.own_workload();
+        outcome.private_mut().blocked_work = monitor.describe_blocked_work();
+    }
+
+    fn reports_survivors(&self) -> bool {
+        self.find_survivors.is_some()
+    }
+
+    fn find_survivors(&self, keys: &[u32]) -> Option<Vec<Lineage>> {
+        Some(self.world.inspect_final_state(keys, self.find_survivors?))
+    }
+
+    fn start_extra_time(&mut self, end: SimTime) {
+        self.world.end_faults(end, self.observer);
+        self.world.start_extra_time_of_clients(self.observer);
+    }
+
+    fn next_due_time(&mut self) -> Option<SimTime> {
+        self.world.next_due_time()
+    }
+
+    fn step_until(&mut self, until: SimTime) -> bool {
+        self.world.step_until(until, self.observer);
+        !self.observer.monitor.is_violated()
+    }
+
+    fn extra_operations(&mut self) -> &mut Vec<Event> {
+        self.observer.log.extra_operations.get_or_insert_default()
+    }
+
+    fn find_reached_limit(
+        &self,
+        limits: &mut RunLimitChecker,
+        next: SimTime,
+        operations: u64,
+    ) -> Option<String> {
+        let world = &*self.world;
+        if !limits.is_check_due(
+            world.counters().events,
+            world.pending(),
+            world.count_sent_bytes(),
+        ) {
+            return None;
+        }
+
+        check_limits(world, limits, next, operations)
+    }
+}

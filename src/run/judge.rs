@@ -1,0 +1,381 @@
+//! Turns an executed run into its [`Outcome`]: the accounts, the checks and the verdict.
+//!
+//! No function here has a type parameter. The protocol is visible only as an [`Execution`].
+
+use super::accounts::EndedRun;
+use super::caveats::Caveats;
+use super::consistency::{HistoryChecker, expect_valid_history};
+use super::convergence::Convergence;
+use super::erased::TypedMonitor;
+use super::event_loop::RunEnd;
+use super::execution::Execution;
+use super::extra_time::ExtraTime;
+use super::invariants::check_invariants;
+use super::liveness::has_scheduled_faults;
+use super::outcome::{CheckResult, EVIDENCE, LIMITS, LIVENESS, Measures, Outcome};
+use super::panics::CaughtPanic;
+use super::program::ProgramReport;
+use super::recovery::{Cluster, RecoveryResults};
+use super::run_log::RunLog;
+use super::setup::RunSetup;
+use crate::base::{Seed, SimTime, pluralize};
+use crate::check::{CheckInput, ConsistencyPromise, Verdict};
+use crate::monitor::LeaderTracker;
+use crate::scenario::Scenario;
+
+pub(super) fn judge_run(
+    scenario: &Scenario,
+    seed: Seed,
+    setup: &RunSetup,
+    ending: Result<RunEnd, CaughtPanic>,
+    mut log: RunLog<'_>,
+    execution: &mut dyn Execution,
+) -> Outcome {
+    let (ending, panic) = match ending {
+        Ok(ending) => (ending, None),
+        Err(panic) => (RunEnd::Violation, Some(panic)),
+    };
+    let mut outcome = end_run(scenario, seed, &ending, &mut log, execution);
+
+    let mut judge = Judge {
+        scenario,
+        setup,
+        quorum: setup.find_quorum(scenario),
+        ending,
+        log,
+        execution,
+    };
+    let program = setup.create_program_report.as_ref().map(|create| create());
+    let case = judge.take_accounts(program.as_ref(), &mut outcome);
+
+    let (convergence, recovery) = judge.check_final_state(&outcome);
+    outcome.causes = recovery.causes;
+    judge.take_figures(&mut outcome);
+
+    let of_history = judge.check_history(&case, convergence, &mut outcome);
+    outcome.not_judged.extend(recovery.not_judged);
+    outcome.measures = judge.measure_history(&case, &outcome);
+    outcome.paired_operations = Some(case.into_operations());
+
+    let invariants = judge.check_invariants(panic, &mut outcome);
+    let invariant_count = invariants.len();
+    outcome.checks = sort_checks(
+        scenario,
+        [invariants, of_history, recovery.judged],
+        &judge.ending,
+    );
+
+    let is_complete = judge.is_complete();
+    let detour = judge.execution.world().find_longest_detour();
+    outcome.private_mut().caveats = Caveats::find(scenario, &outcome, detour, is_complete);
+
+    // The extra time changes the world and the monitor, so `outcome` must have all figures by now.
+    if recovery.needs_extra_time && setup.allows_extra_time && judge.ending == RunEnd::Duration {
+        judge.check_liveness_in_extra_time(&mut outcome);
+        sort_check_of_extra_time(scenario, &mut outcome.checks, invariant_count);
+    }
+
+    if let Some(program) = program {
+        program.judge(scenario, is_complete, judge.log.watcher, &mut outcome);
+    }
+
+    decide_verdict(&mut outcome);
+    explain_exceeded_max_down(&mut outcome);
+    outcome
+}
+
+/// Reports the end to the watcher and the monitor. Returns an outcome with the records of `log`.
+fn end_run(
+    scenario: &Scenario,
+    seed: Seed,
+    ending: &RunEnd,
+    log: &mut RunLog<'_>,
+    execution: &mut dyn Execution,
+) -> Outcome {
+    let ended = match ending {
+        RunEnd::Duration | RunEnd::Stopped => SimTime::ZERO + scenario.duration,
+        _ => execution.world().now(),
+    };
+
+    // Only a panic leaves events unreported.
+    log.report_remaining_events();
+    log.update_liveness();
+    log.report_ends_of_faults(ended);
+    execution.report_end_to_monitor(ended);
+
+    let recorder = std::mem::take(&mut log.recorder);
+    let faults = std::mem::take(&mut log.faults);
+    Outcome {
+        scenario: scenario.name.clone(),
+        protocol: scenario.protocol.clone(),
+        seed,
+        forks: scenario.forks_of_seed(seed).to_vec(),
+        ended,
+        strikes: faults.recorded,
+        node_faults: faults.node_faults,
+        operations: recorder.counts(),
+        history: recorder.finish(),
+        states: log.states.take().map_or(Vec::new(), |all| all.reached),
+        ..Outcome::default()
+    }
+}
+
+struct Judge<'a, 'w> {
+    scenario: &'a Scenario,
+    setup: &'a RunSetup,
+    quorum: usize,
+    ending: RunEnd,
+    log: RunLog<'w>,
+    execution: &'a mut dyn Execution,
+}
+
+impl Judge<'_, '_> {
+    fn is_complete(&self) -> bool {
+        !matches!(self.ending, RunEnd::Limit(_) | RunEnd::Violation)
+    }
+
+    /// Adds the lost writes and the outages to `outcome`, and prepares its history for the checks.
+    fn take_accounts(&self, program: Option<&ProgramReport>, outcome: &mut Outcome) -> CheckInput {
+        let operations = expect_valid_history(outcome.history.operations());
+        let run = EndedRun {
+            scenario: self.scenario,
+            workload: self.scenario.workload(),
+            setup: self.setup,
+            program,
+            history: &outcome.history,
+            operations: &operations,
+            first_fault: outcome.strikes.first().map(|fault| fault.at),
+            ended: outcome.ended,
+        };
+
+        let accounts = run.take_accounts(self.execution);
+        outcome.losses = accounts.losses;
+        outcome.outages = accounts.outages;
+        outcome.outage_periods = accounts.outage_periods;
+        outcome.shards = accounts.shards;
+        outcome.private_mut().partial_outages = accounts.partial_outages;
+
+        expect_valid_history(self.setup.model.case(&outcome.history, operations))
+    }
+
+    fn check_final_state(&mut self, outcome: &Outcome) -> (Convergence, RecoveryResults) {
+        if !self.is_complete() {
+            return (
+                Convergence::unknown("the run ended early"),
+                RecoveryResults::default(),
+            );
+        }
+
+        let scenario = self.scenario;
+        let liveness = &mut self.log.liveness;
+        let steps_end = self.execution.world().find_end_of_clock_steps();
+        liveness.count_clock_steps_as_faults(steps_end, &outcome.history);
+
+        let mut cluster = Cluster::new(scenario, self.execution, self.quorum, self.log.backlog);
+        if let Some(leaders) = &self.log.leaders {
+            cluster.had_leader |= leaders.count_terms() > 0;
+        }
+
+        let has_bound = scenario.workload().has_known_timing || scenario.liveness.within.is_some();
+        let recovery = match &self.ending {
+            RunEnd::Recovered(judged) => RecoveryResults {
+                judged: judged.clone(),
+                ..RecoveryResults::default()
+            },
+            _ if has_bound => cluster.check_recovery(liveness),
+            _ => RecoveryResults::default(),
+        };
+
+        let convergence = if scenario.promises.contains(&ConsistencyPromise::Convergence) {
+            let excuse = liveness.explain_incomplete_convergence(outcome.ended);
+            Convergence::check(cluster.world, scenario.clients.keys, self.quorum, excuse)
+        } else {
+            Convergence::unknown("the scenario does not require this level")
+        };
+        (convergence, recovery)
+    }
+
+    fn take_figures(&mut self, outcome: &mut Outcome) {
+        self.execution.take_figures(outcome);
+        if let Some(leaders) = &self.log.leaders {
+            add_missing_leader_figures(leaders, outcome);
+        }
+    }
+
+    /// Returns the checks that have a verdict, and adds the others to `outcome`.
+    fn check_history(
+        &mut self,
+        case: &CheckInput,
+        convergence: Convergence,
+        outcome: &mut Outcome,
+    ) -> Vec<CheckResult> {
+        let checker = HistoryChecker {
+            scenario: self.scenario,
+            case,
+            model: &self.setup.model,
+            watcher: self.log.watcher,
+            outcome,
+        };
+        let mut checks = checker.check_levels(convergence, self.log.impossible.as_ref());
+
+        // If only nodes run a workload, the checks of the history do not decide the verdict.
+        if outcome.private().own_workload.is_some() && self.scenario.clients.clients == 0 {
+            let open = checks.extract_if(.., |check| check.verdict == Verdict::Unknown);
+            let open =
+                open.map(|check| CheckResult::not_judged(check.name, "there are no clients"));
+            outcome.not_judged.splice(..0, open);
+        }
+
+        checks
+    }
+
+    fn measure_history(&self, case: &CheckInput, outcome: &Outcome) -> Measures {
+        let Judge {
+            scenario, setup, ..
+        } = self;
+        let why = match &self.ending {
+            RunEnd::Limit(limit) => limit.clone(),
+            RunEnd::Violation => format!("by a violation, at {}", outcome.ended),
+            _ => {
+                return Measures::with_losses(
+                    scenario,
+                    &outcome.history,
+                    case,
+                    &setup.model,
+                    outcome.losses,
+                );
+            }
+        };
+
+        Measures::not_measured(scenario, &format!("the run was cut short: {why}"))
+    }
+
+    fn check_invariants(
+        &self,
+        panic: Option<CaughtPanic>,
+        outcome: &mut Outcome,
+    ) -> Vec<CheckResult> {
+        let Outcome { ended, causes, .. } = outcome;
+
+        let mut checks = check_invariants(&*self.execution.monitor(), panic, *ended, causes);
+        if let Some(leases) = self.log.leases.as_deref() {
+            let leases = TypedMonitor::new(leases);
+            checks.extend(check_invariants(&leases, None, *ended, causes));
+        }
+
+        checks
+    }
+
+    fn check_liveness_in_extra_time(&mut self, outcome: &mut Outcome) {
+        let liveness = &self.log.liveness;
+        let extra_time = ExtraTime::new(
+            self.scenario,
+            self.execution,
+            self.quorum,
+            liveness,
+            outcome,
+        );
+        extra_time.judge_liveness(liveness.has_served_workload(), self.log.watcher, outcome);
+    }
+}
+
+/// The figures of the monitor take precedence.
+fn add_missing_leader_figures(leaders: &LeaderTracker, outcome: &mut Outcome) {
+    if outcome.leader_terms == 0 {
+        outcome.leader_terms = leaders.count_terms();
+        outcome.leader_changes = leaders.count_changes();
+    }
+
+    if outcome.election.is_none() {
+        outcome.election = leaders.election();
+        outcome.has_derived_election = outcome.election.is_some();
+    }
+}
+
+/// Scripts depend on the order of the checks in the results of a run.
+/// If a limit ended the run, its check comes last.
+fn sort_checks(
+    scenario: &Scenario,
+    [invariants, history, end]: [Vec<CheckResult>; 3],
+    ending: &RunEnd,
+) -> Vec<CheckResult> {
+    let (first, last): (Vec<_>, Vec<_>) = end
+        .into_iter()
+        .partition(|check| precedes_history(scenario, check));
+    let mut checks = [invariants, first, history, last].concat();
+
+    if let RunEnd::Limit(why) = ending {
+        checks.push(CheckResult {
+            name: LIMITS,
+            verdict: Verdict::Unknown,
+            detail: Some(why.clone()),
+            at: None,
+        });
+    }
+
+    checks
+}
+
+/// Gives `liveness`, which the extra time has appended, the place that it has in a longer run.
+fn sort_check_of_extra_time(
+    scenario: &Scenario,
+    checks: &mut Vec<CheckResult>,
+    invariant_count: usize,
+) {
+    if let Some(check) =
+        checks.pop_if(|check| check.name == LIVENESS && precedes_history(scenario, check))
+    {
+        checks.insert(invariant_count, check);
+    }
+}
+
+/// `check` judges the recovery of the cluster.
+fn precedes_history(scenario: &Scenario, check: &CheckResult) -> bool {
+    !has_scheduled_faults(scenario)
+        && scenario.liveness.within.is_none()
+        && check.verdict != Verdict::Invalid
+}
+
+/// Beyond its fault model, even a correct protocol can fail a check, or lose its quorum for good.
+fn explain_exceeded_max_down(outcome: &mut Outcome) {
+    let Some(exceeded) = &outcome.injections.exceeded_max_down else {
+        return;
+    };
+
+    let failed = outcome
+        .checks
+        .iter_mut()
+        .filter(|check| check.verdict != Verdict::Valid);
+    for check in failed.chain(&mut outcome.not_judged) {
+        if let Some(detail) = &mut check.detail {
+            *detail += &format!("\n{exceeded}");
+        }
+    }
+}
+
+fn decide_verdict(outcome: &mut Outcome) {
+    let occurs = |verdict: &Verdict| outcome.checks.iter().any(|check| check.verdict == *verdict);
+    outcome.verdict = [Verdict::Invalid, Verdict::Unknown]
+        .into_iter()
+        .find(occurs)
+        .unwrap_or(Verdict::Valid);
+
+    if outcome.verdict == Verdict::Valid && outcome.operations.ok == 0 {
+        let detail = match (outcome.operations.total(), outcome.private().own_workload) {
+            (0, Some((_, 1..))) => return,
+            (0, Some((name, _))) => format!("there were no client operations, and no {name}"),
+            (0, None) => "clients started no operation".to_owned(),
+            (total, _) => format!(
+                "0 of {} succeeded",
+                pluralize(total, "operation", "operations")
+            ),
+        };
+        outcome.verdict = Verdict::Unknown;
+        outcome.checks.push(CheckResult {
+            name: EVIDENCE,
+            verdict: Verdict::Unknown,
+            detail: Some(detail),
+            at: None,
+        });
+    }
+}
