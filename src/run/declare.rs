@@ -71,6 +71,7 @@ use crate::scenario::Scenario;
 /// | section | content | use in the protocol |
 /// | --- | --- | --- |
 /// | `settings { … }` | the keys of the protocol's table, as fields of [`settings!`](crate::settings!) | `config.snapshot_every` |
+/// | <code>config = \|settings, scenario, bugs\| …;</code> | in place of `settings`, creates your own [`Process::Config`], a struct from [`settings!`](crate::settings!) | |
 /// | `bugs { name: "doc", }` | planted bugs | `config.bugs.name` |
 /// | `moments { NAME: "doc", }` | critical moments | `ctx.report_moment(&NAME, peer)` |
 /// | `invariants { function: "doc", }` | [invariants](crate::monitor::Invariants) | `ctx.observe(event)` |
@@ -92,7 +93,7 @@ use crate::scenario::Scenario;
 ///
 /// * `Config` is the [`Process::Config`]. It has the fields `nodes`, `bugs` and one for each
 ///   setting, and the methods `majority()` and `node_ids()`. For unit tests, `Config::new(nodes)`
-///   returns the defaults.
+///   returns the defaults. With the section `config`, the macro does not declare this type.
 /// * `Bugs` has a `bool` for each planted bug.
 /// * `Command` has a variant for each admin command.
 #[macro_export]
@@ -102,6 +103,7 @@ macro_rules! protocol {
         $visibility:vis const $PROTOCOL:ident: Protocol<$Node:ty> = $name:literal;
 
         $(settings { $($settings:tt)+ })?
+        $(config = $read:expr;)?
         $(bugs { $($bug:ident: $bug_doc:literal),+ $(,)? })?
         $(moments { $($MOMENT:ident: $moment_doc:literal),+ $(,)? })?
         $(invariants { $($invariant:ident: $invariant_doc:literal),+ $(,)? })?
@@ -113,7 +115,7 @@ macro_rules! protocol {
         $(clients = $clients:expr;)?
         $(simulation = $adjust:expr;)?
     ) => {
-        $crate::protocol!(@config $visibility, [$($service)?] $($($settings)+)?);
+        $crate::protocol!(@config $visibility, [$($read)?] [$($service)?] $($($settings)+)?);
 
         /// The planted bugs that the scenario enables.
         #[derive(Clone, Copy, Default, Debug)]
@@ -155,6 +157,8 @@ macro_rules! protocol {
                 needs: "",
             }),+)?];
 
+            const KEYS_OF_CONFIG: &[keys::Key] = $crate::protocol!(@keys $Node, [$($read)?]);
+
             const DECLARED_VARIATIONS: &[keys::Variation] = &[$($(keys::Variation::new(
                 stringify!($varied),
                 &const { [$($crate::protocol!(@varied $varied $value)),+] },
@@ -162,7 +166,7 @@ macro_rules! protocol {
 
             const DECLARED_KEYS: &[keys::Key] = $crate::protocol!(
                 @join keys::Key::moments(&[]);
-                Config::KEYS
+                KEYS_OF_CONFIG
                 $(, &[keys::Key::moments(&[$($MOMENT),+])])?
                 $(, &[keys::Key::max_down(stringify!($max_down))])?
             );
@@ -184,7 +188,9 @@ macro_rules! protocol {
                 let bugs = Bugs {
                     $($($bug: scenario.has_bug($crate::name_in_scenarios!(concat!($name, "/"), $bug)),)+)?
                 };
-                let read = |settings: &keys::Settings| Config::read(settings, scenario.nodes, bugs);
+                let create_config: fn(&keys::Settings, &$crate::scenario::Scenario, Bugs) -> _ =
+                    $crate::protocol!(@read [$($read)?]);
+                let read = |settings: &keys::Settings| create_config(settings, scenario, bugs);
 
                 let monitor = $crate::monitor::Invariants::new()
                     $($(.with_invariant(
@@ -223,7 +229,11 @@ macro_rules! protocol {
         };
     };
 
-    (@config $visibility:vis, []) => {
+    (@config $visibility:vis, [$read:expr] [$($service:expr)?]) => {};
+    (@config $visibility:vis, [$read:expr] [$($service:expr)?] $($settings:tt)+) => {
+        compile_error!("`settings` and `config` both set the configuration: remove one of them");
+    };
+    (@config $visibility:vis, [] []) => {
         /// The size of the cluster and the planted bugs.
         #[derive(Clone, Debug)]
         #[allow(dead_code, reason = "a protocol may need no field")]
@@ -244,7 +254,7 @@ macro_rules! protocol {
 
         $crate::protocol!(@methods $visibility,);
     };
-    (@config $visibility:vis, [$($service:expr)?] $($settings:tt)*) => {
+    (@config $visibility:vis, [] [$($service:expr)?] $($settings:tt)*) => {
         $crate::settings! {
             /// The size of the cluster, the planted bugs and the settings of a node.
             #[derive(Clone, Debug)]
@@ -290,6 +300,12 @@ macro_rules! protocol {
         }
     };
 
+    (@keys $Node:ty, []) => { Config::KEYS };
+    (@keys $Node:ty, [$read:expr]) => { <<$Node as Process>::Config>::KEYS };
+
+    (@read []) => { |settings, scenario, bugs| Config::read(settings, scenario.nodes, bugs) };
+    (@read [$read:expr]) => { $read };
+
     (@commands $visibility:vis,) => {};
     (@commands $visibility:vis, $($Command:ident: $doc:literal),+) => {
         $crate::messages! {
@@ -317,7 +333,7 @@ macro_rules! protocol {
     };
 
     (@varied $key:ident $value:literal) => {
-        match keys::find_key_kind(Config::KEYS, stringify!($key)) {
+        match keys::find_key_kind(KEYS_OF_CONFIG, stringify!($key)) {
             None => panic!(concat!(
                 "`variations` names `", stringify!($key), "`, which is not in `settings`"
             )),
@@ -343,6 +359,7 @@ macro_rules! protocol {
     /// A description.
     const NAME: Protocol<Node> = \"name\";
     settings { … }
+    config = |settings, scenario, bugs| …;
     bugs { name: \"description\", }
     moments { NAME: \"description\", }
     invariants { function: \"description\", }

@@ -1,24 +1,16 @@
 //! The scenario keys of ABD, their validation, and the planted bugs.
 
-use crate::base::keys::{Key, KeyKind, KeyProblem, Moment, Section, Settings, Variation, settings};
+use super::PROTOCOL;
+use crate::base::keys::{KeyKind, KeyProblem, Section, Settings, Variation, settings};
 use crate::base::{SimDuration, pluralize};
-use crate::concat_slices;
 use crate::faults::ToleratedFaults;
 use crate::protocols::planted_bugs::planted_bugs;
 use crate::protocols::setting_problems::check_node_count;
-use crate::protocols::{moments, ms};
 use crate::replication::NodeSet;
 use crate::replication::quorum::majority_size;
 
 #[doc(hidden)]
-pub const SECTION: Section = Section {
-    name: "abd",
-    doc: "Settings of ABD, which has one register per key and no leader. ABD does not support \
-          compare-and-set, so clients send writes instead.",
-    keys: concat_slices![AbdConfig::KEYS, &[Key::moments(MOMENTS)]],
-};
-
-const MOMENTS: &[Moment] = &[moments::STORED, moments::COMMITTED];
+pub const SECTION: Section = PROTOCOL.spec.section;
 
 const NODES: KeyKind = KeyKind::count(1..=64, "nodes");
 
@@ -151,7 +143,7 @@ impl AbdConfig {
 }
 
 #[doc(hidden)]
-pub const VARIATIONS: &[Variation] = &[Variation::new("resend_after", &[ms(10), ms(200)])];
+pub const VARIATIONS: &[Variation] = PROTOCOL.spec.varies;
 
 planted_bugs! {
     AbdBugs {

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use super::PROTOCOL;
 use crate::base::NodeId;
-use crate::concat_slices;
 use crate::monitor::{Incarnation, Tag};
 use crate::replication::payload_sizes;
 
@@ -145,19 +145,7 @@ pub enum AbdResponse {
 }
 
 impl Message {
-    pub const KINDS: &'static [&'static str] = concat_slices![
-        &["Query", "Held", "Store", "Stored", "Recover", "Everything"],
-        &[
-            "Open",
-            "Read",
-            "Write",
-            "Opened",
-            "Value",
-            "Written",
-            "Elsewhere",
-            "SessionEnded"
-        ],
-    ];
+    pub const KINDS: &'static [&'static str] = PROTOCOL.spec.message_kinds;
 }
 
 payload_sizes! { Message:
@@ -171,7 +159,13 @@ payload_sizes! { Message:
 
 payload_sizes! { DiskRecord: Stored => 21, Disk => 9, Recovered => 1 }
 payload_sizes! { AbdRequest: Open => 1, Read => 5, Write => 17 }
-payload_sizes! { AbdResponse: Opened | Elsewhere => 5, Value => 9, Written | SessionEnded => 1 }
+payload_sizes! { AbdResponse:
+    Opened => 5,
+    Value => 9,
+    Written => 1,
+    Elsewhere => 5,
+    SessionEnded => 1,
+}
 
 #[cfg(test)]
 mod tests {

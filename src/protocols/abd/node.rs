@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::convert::Infallible;
 use std::sync::Arc;
 
+use super::protocol::{COMMITTED, STORED};
 use super::{
     AbdConfig, AbdRequest, AbdResponse, Bug, DiskRecord, Key, Message, OperationId, ReplacedDisks,
     Version,
@@ -15,7 +16,6 @@ use crate::monitor::{Incarnation, RegisterEvent, Tag};
 use crate::process::{
     AbstractState, Boot, BootKind, Context, OnCorruption, Payload, Process, RequestId,
 };
-use crate::protocols::moments;
 use crate::replication::{NodeSet, Pacer};
 
 /// A node of ABD: a replica of all registers, and a coordinator of operations. [`AbdConfig`]
@@ -208,7 +208,7 @@ impl Process for Abd {
                 version,
             } => {
                 self.save_version(key, version, None, ctx);
-                ctx.report_moment(&moments::STORED, Some(from));
+                ctx.report_moment(&STORED, Some(from));
                 let stored = Message::Stored {
                     operation,
                     disks: self.disks.clone(),
@@ -639,7 +639,7 @@ impl Abd {
             AbdResponse::Written
         };
         self.answer_client(id, response, ctx);
-        ctx.report_moment(&moments::COMMITTED, None);
+        ctx.report_moment(&COMMITTED, None);
     }
 
     fn answer_client(&mut self, id: OperationId, response: AbdResponse, ctx: &mut Context<Self>) {

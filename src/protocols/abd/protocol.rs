@@ -2,28 +2,54 @@
 
 use super::config::Bug;
 use super::survivors::list_surviving_writes;
-use super::{Abd, AbdConfig, AbdRequest, AbdResponse, Message, config};
+use super::{Abd, AbdConfig, AbdRequest, AbdResponse, config};
 use crate::base::keys::{KeyProblem, Settings};
-use crate::base::{Seed, SimDuration, SimTime};
+use crate::base::{SimDuration, SimTime};
 use crate::check::{ConsistencyPromise, ModelName};
 use crate::concat_slices;
 use crate::monitor::{Incarnation, RegisterMonitors, WriteLog};
-use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
+use crate::run::{self, Protocol, Simulation};
 use crate::scenario::{Effects, LINEARIZABLE, LINEARIZABLE_WRITES, Scenario, ValidationContext};
 use crate::workload::{Answer, Operation, Reply, Service, ServiceClient};
 
-pub(in crate::protocols) const PROTOCOL: Protocol = Protocol::new("abd", DESCRIPTION, run_cluster)
-    .with_section(config::SECTION)
-    .with_variations(config::VARIATIONS)
-    .with_bugs(config::BUGS)
-    .with_tolerated_faults(config::TOLERATED_FAULTS)
-    .with_validation(validate)
-    .with_consistency(list_consistency_levels)
-    .with_checks(concat_slices![RegisterMonitors::CHECKS, run::CHECKS])
-    .with_message_kinds(Message::KINDS, &[]);
+crate::protocol! {
+    /// ABD: atomic registers without a leader, so that clients can read and write through any node.
+    pub(super) const ABD: Protocol<Abd> = "abd";
 
-const DESCRIPTION: &str = "ABD: atomic registers without a leader, so that clients can read and \
-    write through any node.";
+    config = |settings, scenario, _| read_config(settings, scenario);
+    moments {
+        STORED: "A node received new data, which may not be durable yet. The target `peer` is the \
+                 sender of the data.",
+        COMMITTED: "A node learned from its peers that new data is committed. Other nodes may not \
+                    know about the commit.",
+    }
+    variations {
+        resend_after: ["10ms", "200ms"],
+    }
+    clients = |scenario| ServiceClient::all(AbdService, &scenario.clients, scenario.nodes);
+    simulation = complete_simulation;
+}
+
+/// The planted bugs and the monitor are public types, so they do not come from the macro.
+pub(in crate::protocols) const PROTOCOL: Protocol = {
+    let mut protocol = ABD
+        .with_bugs(config::BUGS)
+        .with_tolerated_faults(config::TOLERATED_FAULTS)
+        .with_validation(validate)
+        .with_consistency(list_consistency_levels)
+        .with_checks(concat_slices![RegisterMonitors::CHECKS, run::CHECKS])
+        .with_message_kinds(ABD.spec.message_kinds, &[]);
+
+    protocol.spec.section.doc = SECTION_DOC;
+    protocol
+};
+
+const SECTION_DOC: &str = "Settings of ABD, which has one register per key and no leader. ABD does \
+    not support compare-and-set, so clients send writes instead.";
+
+fn read_config(settings: &Settings, scenario: &Scenario) -> AbdConfig {
+    AbdConfig::from_settings(settings, scenario.nodes, &scenario.bugs)
+}
 
 fn list_consistency_levels(settings: &Settings) -> &'static [ConsistencyPromise] {
     // Without write-backs, a read may return an older value than an earlier read.
@@ -74,33 +100,30 @@ fn declare_effects(config: &AbdConfig, effects: &mut Effects<'_>) {
     );
 }
 
-fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
-    let read_config =
-        |settings: &Settings| AbdConfig::from_settings(settings, scenario.nodes, &scenario.bugs);
-    let config = read_config(&scenario.protocol_settings);
+fn complete_simulation<C, M>(
+    simulation: Simulation<Abd, C, M>,
+    scenario: &Scenario,
+) -> Simulation<Abd, C, RegisterMonitors> {
+    let config = read_config(&scenario.protocol_settings, scenario);
     assert_eq!(config.problems(), [], "a validated scenario");
 
     // The recovery time covers four retries at the longest interval, and eight slow round trips.
     let recovery = scenario.find_longest_time(|settings| {
-        let config = read_config(settings);
+        let config = read_config(settings, scenario);
         config.max_retry_interval() * 4 + scenario.estimate_slow_round_trip() * 8
     });
     let write_log = WriteLog::default();
 
     let monitors = RegisterMonitors::new(scenario.nodes, config.write_quorum)
         .with_write_log(write_log.clone());
-    let clients = ServiceClient::all(AbdService, &scenario.clients, scenario.nodes);
 
-    Simulation::<Abd, _, _>::new(config)
-        .with_node_settings(scenario, read_config)
-        .with_clients(clients)
+    simulation
         .with_monitor(monitors)
         .with_surviving_writes(move |state| list_surviving_writes(state, &write_log))
         .with_model_name(ModelName::Register)
         .with_max_damaged_disks(config.max_damaged_disks())
         .with_quorum(config.max_quorum_size())
         .with_recovery_time(recovery.max(scenario.clients.timeout))
-        .run(scenario, seed, watcher)
 }
 
 /// Connects the standard clients to ABD. It turns each compare-and-set into a write.
