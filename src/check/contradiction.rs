@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use super::{Budget, CheckInput, Verdict, find_history_verdict};
+use crate::base::SortIndirectly;
 use crate::history::{Completion, History, HistoryOperation, Value};
 
 /// Limits all checks together to about a second. An operation in a check costs one step.
@@ -51,7 +52,7 @@ impl CheckInput {
 
         // The search removes from the end. It prefers writes to reads, and early operations to
         // later ones.
-        kept.sort_by_key(|&index| search.operations[index].f.is_read());
+        kept.sort_indirectly_by_key(|&index| search.operations[index].f.is_read());
         let is_minimal = search.remove_needless_results(&fixed, &mut kept);
         let mut operations: Vec<usize> = kept
             .iter()

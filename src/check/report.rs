@@ -3,6 +3,7 @@
 use std::fmt;
 
 use super::PerObjectResult;
+use crate::base::SortIndirectly;
 use crate::base::keys::{choices, shorten_text};
 use crate::history::{
     Completion, EventPosition, Function, HistoryOperation, OutcomeCounts, SourceMap, Text, Value,
@@ -345,7 +346,7 @@ fn choose_timeline_operations<'o>(
         }
     }
 
-    rows.sort_unstable_by_key(|row| row.invoked);
+    rows.sort_indirectly_by_key(|row| row.invoked);
     rows
 }
 

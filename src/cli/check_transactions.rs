@@ -6,6 +6,7 @@ use super::check::{CheckArguments, save_page, write_results};
 use super::check_memory::FreeMemory;
 use super::output::quote_for_shell;
 use super::{CommandContext, CommandError, Result};
+use crate::base::SortIndirectly;
 use crate::check::transactions::{
     Anomaly, IsolationCheck, IsolationLevel, IsolationReport, TransactionModel,
     check_transactions_within, estimate_check_bytes,
@@ -204,7 +205,7 @@ pub(super) fn check_transaction_file(
     }
 
     // The output is about the level with the worst verdict.
-    checked.sort_by_key(|(_, report)| {
+    checked.sort_indirectly_by_key(|(_, report)| {
         (
             report.verdict != Verdict::Invalid,
             report.verdict == Verdict::Valid,

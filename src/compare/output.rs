@@ -5,7 +5,7 @@ use super::statistics::describe_speedup;
 use super::{
     Comparison, ContestantResults, LATENCY_STATISTICS, LoadTestResult, MEASURES, MeasureId,
 };
-use crate::base::pluralize;
+use crate::base::{SortIndirectly, pluralize};
 use crate::history::shorten_text;
 use crate::monitor::ProtocolEvents;
 use crate::report::accounts::prefix_lower_bound;
@@ -331,7 +331,7 @@ fn describe_skipped_faults(comparison: &Comparison) -> Vec<String> {
 #[doc(hidden)]
 pub fn format_latency_under_load(load: &[LoadTestResult]) -> Table {
     let mut sorted: Vec<&LoadTestResult> = load.iter().collect();
-    sorted.sort_by_key(|served| {
+    sorted.sort_indirectly_by_key(|served| {
         load.iter()
             .position(|first| first.contestant == served.contestant)
     });

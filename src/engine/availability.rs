@@ -1,6 +1,6 @@
 //! Checks whether available nodes form the quorums that operations need.
 
-use crate::base::{Address, ClientId, LinkId, NodeId, SimDuration, pluralize};
+use crate::base::{Address, ClientId, LinkId, NodeId, SimDuration, SortIndirectly, pluralize};
 use crate::history::Value;
 use crate::network::Partitions;
 use crate::process::{MAX_NAMED, Quorum, format_node_list};
@@ -210,7 +210,7 @@ impl dyn ClusterView + '_ {
 
         let mut nodes = self.list_all_nodes();
         let omitted = nodes.len().saturating_sub(MAX_NAMED);
-        nodes.sort_by_key(|node| (!self.is_leader(*node), connected.contains(node)));
+        nodes.sort_indirectly_by_key(|node| (!self.is_leader(*node), connected.contains(node)));
         nodes.truncate(MAX_NAMED);
         nodes.sort_unstable();
 

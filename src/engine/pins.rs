@@ -10,7 +10,9 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use crate::base::keys::choices;
-use crate::base::{Address, ClientId, LinkId, NodeId, RandomStreamId, Seed, SimDuration, SimTime};
+use crate::base::{
+    Address, ClientId, LinkId, NodeId, RandomStreamId, Seed, SimDuration, SimTime, SortIndirectly,
+};
 use crate::network::Delivery;
 use crate::process::RandomDraws;
 
@@ -205,7 +207,7 @@ impl Pinner {
         }
 
         let mut sorted = pins.operations.clone();
-        sorted.sort_by_key(|operation| operation.at);
+        sorted.sort_indirectly_by_key(|operation| operation.at);
         for operation in sorted {
             if let Some(of_client) = operations.get_mut(operation.client.index()) {
                 of_client.push_back(operation);
@@ -213,7 +215,7 @@ impl Pinner {
         }
 
         let mut sorted: Vec<&Pin> = pins.values.iter().collect();
-        sorted.sort_by_key(|pin| pin.at);
+        sorted.sort_indirectly_by_key(|pin| pin.at);
 
         let mut subjects: BTreeMap<PinSubject, SubjectState> = BTreeMap::new();
         for pin in sorted {

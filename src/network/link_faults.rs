@@ -3,7 +3,9 @@
 use std::fmt;
 
 use super::links::{Arrival, Delivery, Loss, draws};
-use crate::base::{LinkId, NodeId, Probability, SimDuration, SimTime, SkipAhead, pluralize};
+use crate::base::{
+    LinkId, NodeId, Probability, SimDuration, SimTime, SkipAhead, SortIndirectly, pluralize,
+};
 
 /// The effect of a link fault.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -104,7 +106,7 @@ impl LinkFaults {
 
         // Duplication comes first, because the other faults must affect both copies of a message.
         self.active
-            .sort_by_key(|active| !matches!(active.effect, LinkEffect::Duplicate(_)));
+            .sort_indirectly_by_key(|active| !matches!(active.effect, LinkEffect::Duplicate(_)));
         self.update_affected_senders();
         id
     }

@@ -44,7 +44,7 @@ pub(crate) use trial::{ReplicaCounts, Trial};
 use std::iter;
 
 use crate::base::keys::choices;
-use crate::base::mix_bits;
+use crate::base::{SortIndirectly, mix_bits};
 use ranges::RangeTable;
 use rendezvous::{find_highest_score, find_lowest_weighted_rank, order_by_rank, rank_server};
 use server::{choose_first_separate_servers, list_racks};
@@ -144,7 +144,7 @@ impl Placement {
 
     #[track_caller]
     fn create(settings: PlacementSettings, mut servers: Vec<Server>, ranges: &RangeTable) -> Self {
-        servers.sort_by_key(|server| server.id);
+        servers.sort_indirectly_by_key(|server| server.id);
         assert!(!servers.is_empty(), "a placement needs a server");
         assert!(
             servers.is_sorted_by(|one, next| one.id < next.id),

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::Server;
+use crate::base::SortIndirectly;
 
 /// The ranges are sorted and not empty, and cover all keys. Each range has the id of its server.
 #[derive(Clone, Default, Debug)]
@@ -54,7 +55,7 @@ impl RangeTable {
     /// Sorts the pieces, drops the empty ones, and joins neighbours of the same server.
     fn from_pieces(mut pieces: Vec<(Range<u64>, u32)>) -> Self {
         pieces.retain(|(range, _)| !range.is_empty());
-        pieces.sort_unstable_by_key(|(range, _)| range.start);
+        pieces.sort_indirectly_by_key(|(range, _)| range.start);
 
         let mut ranges: Vec<(Range<u64>, u32)> = Vec::new();
         for (piece, server) in pieces {
@@ -87,7 +88,8 @@ impl RangeTable {
             .map(|server| server.id)
             .collect();
 
-        rounded.sort_by_key(|id| stored.get(id).is_none_or(|stored| *stored <= shares[id]));
+        rounded
+            .sort_indirectly_by_key(|id| stored.get(id).is_none_or(|stored| *stored <= shares[id]));
         rounded.truncate((keys - shares.values().sum::<u64>()) as usize);
 
         for id in rounded {

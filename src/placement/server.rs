@@ -1,6 +1,6 @@
 //! The weight and the location of a server.
 
-use crate::base::NodeId;
+use crate::base::{NodeId, SortIndirectly};
 use crate::network::topology::{PlaceLevel, Topology};
 
 /// A server that can store keys. Servers with equal numbers in a field share that host, region,
@@ -140,7 +140,7 @@ pub fn choose_separate_servers<'a>(
 pub(super) fn list_racks(servers: &[Server]) -> Vec<Server> {
     let locate = |server: &Server| (server.region, server.zone, server.rack);
     let mut racks = servers.to_vec();
-    racks.sort_by_key(locate);
+    racks.sort_indirectly_by_key(locate);
     racks.dedup_by_key(|server| locate(server));
 
     racks

@@ -9,8 +9,8 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 use super::Reference;
-use crate::base::SimDuration;
 use crate::base::keys::{AdminCommand, Key, KeyKind, ScenarioItem, Target};
+use crate::base::{SimDuration, SortIndirectly};
 use crate::faults::{FaultKind, MOMENT_CONDITION, SECTION as FAULTS, list_schedulable_fault_kinds};
 use crate::network::topology::SECTION as TOPOLOGY;
 use crate::scenario::sections::{
@@ -384,7 +384,7 @@ fn collect_fault_keys() -> Vec<&'static Key> {
     let mut keys: Vec<&Key> = list_schedulable_fault_kinds()
         .flat_map(|kind| kind.keys)
         .collect();
-    keys.sort_by_key(|key| key.name);
+    keys.sort_indirectly_by_key(|key| key.name);
     keys.dedup_by_key(|key| key.name);
     keys
 }

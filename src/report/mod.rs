@@ -10,8 +10,8 @@
 
 pub(crate) mod accounts;
 pub mod charts;
-mod figure_spec;
 pub(crate) mod checked_file;
+mod figure_spec;
 mod figure_statistics;
 mod figure_table;
 pub(crate) mod figures;

@@ -8,7 +8,7 @@ use super::decode::Span;
 use super::sources::{ScenarioFiles, SourceFile};
 use crate::base::keys::Origin;
 pub(super) use crate::base::keys::quote_input;
-use crate::base::pluralize;
+use crate::base::{SortIndirectly, pluralize};
 
 pub(super) const MAX_RENDERED: usize = 50;
 
@@ -119,7 +119,7 @@ pub(super) fn find_origin(sources: &ScenarioFiles, offset: usize) -> Origin {
 
 impl Diagnostics {
     pub(super) fn new(sources: ScenarioFiles, mut list: Vec<Diagnostic>) -> Self {
-        list.sort_by_key(|problem| problem.span.start);
+        list.sort_indirectly_by_key(|problem| problem.span.start);
         let dropped_count = list.len().saturating_sub(MAX_KEPT);
         list.truncate(MAX_KEPT);
 

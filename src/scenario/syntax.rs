@@ -8,6 +8,7 @@ use super::decode::{Span, Value};
 use super::diagnostics::{MAX_RENDERED, is_invisible};
 use super::sources::SourceFile;
 use super::{Diagnostic, ProtocolSpec, SectionRepetition, list_sections, sections};
+use crate::base::SortIndirectly;
 use crate::base::keys::{KeyKind, quote_for_toml};
 use crate::faults::{SECTION as FAULTS, list_schedulable_fault_kinds};
 use crate::workload::SECTION as CLIENTS;
@@ -96,7 +97,7 @@ impl SyntaxErrors {
         }
 
         let mut broken = self.broken_lines;
-        broken.sort_unstable_by_key(|lines| lines.start);
+        broken.sort_indirectly_by_key(|lines| lines.start);
         problems.retain(|problem| {
             let next = broken.partition_point(|lines| lines.start <= problem.span.start);
             next == 0 || broken[next - 1].end <= problem.span.start

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use crate::base::keys::{SettingValue, Settings, quote_for_toml};
-use crate::base::{ForkedSeed, SimDuration};
+use crate::base::{ForkedSeed, SimDuration, SortIndirectly};
 use crate::scenario::pins::parse_address;
 use crate::scenario::{Scenario, SectionSettings};
 
@@ -170,12 +170,14 @@ impl Draft {
         };
 
         let mut tables: Vec<&SectionSettings> = self.tables.iter().collect();
-        tables.sort_by_key(|table| LAST_TABLES.iter().position(|last| *last == table.header));
+        tables.sort_indirectly_by_key(|table| {
+            LAST_TABLES.iter().position(|last| *last == table.header)
+        });
 
         let mut text = String::new();
         for SectionSettings { header, settings } in tables {
             let mut entries: Vec<_> = settings.iter().collect();
-            entries.sort_by_key(|(key, _)| rank(key));
+            entries.sort_indirectly_by_key(|(key, _)| rank(key));
 
             if header != TOP && !entries.is_empty() {
                 let _ = write!(text, "\n{header}\n");

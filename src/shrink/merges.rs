@@ -3,8 +3,8 @@
 use super::draft::{Draft, is_explicit};
 use super::edits::Edit;
 use super::explicit::identify_fault;
-use crate::base::SimDuration;
 use crate::base::keys::{SettingValue, Settings, Target};
+use crate::base::{SimDuration, SortIndirectly};
 
 /// With many faults, removals gain more than merges.
 const MAX_FAULTS: usize = 60;
@@ -17,7 +17,7 @@ pub(super) fn list_merges(draft: &Draft) -> Vec<Edit> {
 
     let settings = |position: usize| &draft.tables[position].settings;
     faults.retain(|position| is_explicit(settings(*position)));
-    faults.sort_by_key(|position| find_start(settings(*position)));
+    faults.sort_indirectly_by_key(|position| find_start(settings(*position)));
 
     let mut edits = Vec::new();
     for (index, &removed) in faults.iter().enumerate() {

@@ -14,7 +14,7 @@ use super::explicit::{self, MessageSelector};
 use super::search::{Case, Search, has_explicit_faults};
 use crate::base::keys::{SettingValue, Settings};
 use crate::base::long_text::shorten_message;
-use crate::base::{Address, Seed, SimDuration, SimTime};
+use crate::base::{Address, Seed, SimDuration, SimTime, SortIndirectly};
 use crate::engine::{DrawPurpose, ModelRun, Pin, PinSubject, PinnedOperation};
 use crate::history::{Event, Kind, Value};
 use crate::scenario::Scenario;
@@ -265,7 +265,7 @@ pub(super) fn describe_operations(search: &Search<'_>, case: &Case) -> Draft {
     };
 
     let mut positions = draft.list_positions(PINNED_OPERATIONS);
-    positions.sort_by_key(|position| draft.tables[*position].settings.duration("at"));
+    positions.sort_indirectly_by_key(|position| draft.tables[*position].settings.duration("at"));
     let mut invocations: Vec<&Event> = outcome.history.events.iter().collect();
     invocations.retain(|event| event.kind == Kind::Invoke);
 

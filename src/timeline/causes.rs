@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::operations::{Operations, PlacedOperation};
 use super::recording::{Cause, Delivery, Message, Observation, Recording, RolePeriod};
-use crate::base::SimTime;
+use crate::base::{SimTime, SortIndirectly};
 use crate::history::Value;
 use crate::monitor::{ObservationMeaning, Role};
 
@@ -136,7 +136,7 @@ impl Recording {
             }
         }
 
-        latest.sort_by_key(|observation| observation.origin.released_in);
+        latest.sort_indirectly_by_key(|observation| observation.origin.released_in);
         latest
     }
 

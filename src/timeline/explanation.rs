@@ -8,7 +8,7 @@ use super::operations::{HistoryViolation, Operations, PlacedOperation};
 use super::recording::{Delivery, FaultPeriod, Message, Recording, RolePeriod, Step};
 use super::topic::Topic;
 use crate::base::long_text::{fit_debug_text, shorten_message};
-use crate::base::{NodeId, SimDuration, SimTime};
+use crate::base::{NodeId, SimDuration, SimTime, SortIndirectly};
 use crate::check::ConsistencyPromise;
 use crate::history::{Completion, Value};
 use crate::monitor::{CONVERGENCE, EXCLUSIVE_LEASES, ObservationMeaning, Role};
@@ -885,7 +885,7 @@ impl<'a> Explanation<'a> {
         let at = self.failed_at.unwrap_or(SimTime::MAX);
         let count = faults.partition_point(|fault| fault.period.start <= at);
         let mut listed: Vec<usize> = (0..count).collect();
-        listed.sort_by_key(|&index| faults[index].period.end.min(at));
+        listed.sort_indirectly_by_key(|&index| faults[index].period.end.min(at));
         listed.drain(..count.saturating_sub(MAX_FAULTS));
         listed.sort_unstable();
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::CheckedHistory;
 use super::anomalies::PlacedAnomaly;
 use super::recording::Recording;
-use crate::base::{ClientId, SimTime};
+use crate::base::{ClientId, SimTime, SortIndirectly};
 use crate::check::{
     CheckInput, ConsistencyPromise, Durability, Level, LevelViolation, Report, SelectedModel,
     WeakLevelChecker,
@@ -234,7 +234,7 @@ impl Operations {
         let shares_lanes = periods.len() > MAX_PROCESS_LANES;
         let mut processes: Vec<(u64, (SimTime, SimTime))> = periods.into_iter().collect();
         if shares_lanes {
-            processes.sort_by_key(|(_, period)| *period);
+            processes.sort_indirectly_by_key(|(_, period)| *period);
         }
 
         // Each lane has its first process, the number of its processes, and the end of its last

@@ -11,6 +11,7 @@ use super::operations::Operations;
 use super::recording::{Recording, Step};
 use super::states::{Change, EntryHolders, Group, Part};
 use super::topic::{FollowedKey, Topic};
+use crate::base::SortIndirectly;
 use crate::monitor::{ObservationMeaning, Role};
 
 const MAX_STEPS: usize = 10;
@@ -110,10 +111,10 @@ impl Explanation<'_> {
 
     fn list_findings(&mut self, findings: BTreeMap<usize, Finding>) {
         let mut findings: Vec<_> = findings.into_iter().collect();
-        findings.sort_by_key(|(step, finding)| (finding.rank, *step));
+        findings.sort_indirectly_by_key(|(step, finding)| (finding.rank, *step));
         let omitted = findings.len().saturating_sub(MAX_STEPS);
         findings.drain(..omitted);
-        findings.sort_by_key(|(step, _)| *step);
+        findings.sort_indirectly_by_key(|(step, _)| *step);
 
         for (step, finding) in findings {
             let time = format_time(self.recording.steps[step].time);

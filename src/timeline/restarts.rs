@@ -9,6 +9,7 @@ use super::provenance::{Provenance, Rank};
 use super::recording::Recording;
 use super::states::{Change, Part};
 use super::topic::Topic;
+use crate::base::SortIndirectly;
 
 const MAX_RESTARTS: usize = 2;
 const MAX_LOSSES_OF_RESTART: usize = 2;
@@ -67,7 +68,7 @@ impl<'a> Provenance<'a> {
                 losses.retain(|loss| !matches!(loss.part, Part::Record(..)));
             }
 
-            losses.sort_by_key(|loss| !concerns(loss));
+            losses.sort_indirectly_by_key(|loss| !concerns(loss));
             losses.truncate(MAX_LOSSES_OF_RESTART);
             if let Some(first) = losses.first() {
                 let is_related = concerns(first) || restart > first_step;
@@ -75,7 +76,7 @@ impl<'a> Provenance<'a> {
             }
         }
 
-        restarts.sort_by_key(|(priority, _)| *priority);
+        restarts.sort_indirectly_by_key(|(priority, _)| *priority);
 
         // In a run with many crashes, an earlier restart rarely matters if a later one lost state.
         let related = restarts.iter().filter(|((is_related, ..), _)| *is_related);

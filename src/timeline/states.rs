@@ -12,7 +12,7 @@ use std::ops::RangeInclusive;
 
 use super::debug_text::shorten_debug_text;
 use super::recording::Recording;
-use crate::base::JournalId;
+use crate::base::{JournalId, SortIndirectly};
 use crate::monitor::{HashNames, StateEffect, ValueVersion};
 
 const LAST_APPLIED: &str = "last applied";
@@ -119,8 +119,8 @@ impl States {
                 events.push((observation.origin.created_in, observation.group, event));
             }
         }
-        events.sort_by_key(|(step, ..)| *step);
-        samples.sort_by_key(|sample| sample.step);
+        events.sort_indirectly_by_key(|(step, ..)| *step);
+        samples.sort_indirectly_by_key(|sample| sample.step);
 
         let mut events = events.into_iter().peekable();
         let mut samples = samples.into_iter().peekable();

@@ -8,7 +8,7 @@
 use std::rc::Rc;
 
 use super::node_set::NodeSet;
-use crate::base::NodeId;
+use crate::base::{NodeId, SortIndirectly};
 
 /// Orders the rosters: the regime of the exchange that has adopted a roster, and its principal.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
@@ -85,7 +85,7 @@ impl Membership {
             rosters.extend_from_slice(&known.0);
         }
 
-        rosters.sort_by_key(|roster| roster.id);
+        rosters.sort_indirectly_by_key(|roster| roster.id);
         rosters.dedup_by_key(|roster| roster.id);
         let mut current = *rosters.last().expect("each member knows the first roster");
 

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use super::ids::{ServerId, ServerSet};
-use crate::base::NodeId;
+use crate::base::{NodeId, SortIndirectly};
 use crate::network::topology::{PlaceLevel, Topology};
 use crate::placement::Server;
 
@@ -110,7 +110,7 @@ impl Hosts {
     ) -> bool {
         let mut candidates = secondaries.to_vec();
         candidates.retain(|id| self.locate(*id).host != self.locate(primary).host);
-        candidates.sort_by_key(|id| {
+        candidates.sort_indirectly_by_key(|id| {
             let is_taken = find_pair(pairs, *id).is_some();
             let overlap = self.measure_overlap(*id, ServerSet::only(primary));
             (is_taken, overlap)

@@ -11,7 +11,7 @@ use super::monitor::Event;
 use super::storage::{Record, ShardData};
 use super::store::{AgencyState, AgencyStore, Mode};
 use super::task::{ClusterConfig, Ctx, Task, TaskState, Timer};
-use crate::base::{ClientId, DiskError, NodeId, SimDuration, Ticket};
+use crate::base::{ClientId, DiskError, NodeId, SimDuration, SortIndirectly, Ticket};
 use crate::history::Value;
 use crate::monitor::LogEvent;
 use crate::process::{
@@ -295,7 +295,7 @@ impl Process for Node {
             }
         }
 
-        quorums.sort_by_key(|quorum| (quorum.role, quorum.members.clone()));
+        quorums.sort_indirectly_by_key(|quorum| (quorum.role, quorum.members.clone()));
         quorums.dedup();
         Some(quorums)
     }

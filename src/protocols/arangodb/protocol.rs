@@ -10,7 +10,7 @@ use super::node::{Consensus, Node};
 use super::survivors::list_surviving_writes;
 use super::task::ClusterConfig;
 use crate::base::keys::{CheckSpec, KeyProblem, Settings};
-use crate::base::{Seed, SimDuration};
+use crate::base::{Seed, SimDuration, SortIndirectly};
 use crate::check::ConsistencyPromise;
 use crate::concat_slices;
 use crate::protocols::message_kinds::merge_kinds;
@@ -319,7 +319,7 @@ fn count_long_outages(outcome: &Outcome) -> u64 {
         .iter()
         .filter(|outage| outage.duration >= LONG_OUTAGE)
         .collect();
-    outages.sort_by_key(|outage| (outage.part, outage.start));
+    outages.sort_indirectly_by_key(|outage| (outage.part, outage.start));
     outages.dedup_by(|later, earlier| {
         later.part == earlier.part && later.start < earlier.start + earlier.duration
     });

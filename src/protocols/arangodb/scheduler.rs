@@ -15,7 +15,7 @@ use super::message::Message;
 use super::monitor::Event;
 use super::store::{AgencyState, Bootstrap, Entry, Mode, Plan, ServerRecord, Transaction};
 use super::task::{Ctx, Timer};
-use crate::base::SimDuration;
+use crate::base::{SimDuration, SortIndirectly};
 
 /// The running scheduler. After a restart, it learns all of this again from reports and the Agency.
 #[derive(Clone, Debug)]
@@ -263,7 +263,7 @@ impl Scheduler {
         // A spare that has not started yet counts as available, but gets no work.
         let spares = servers.filter(|id| state.mode(id) == Mode::Spare && !self.is_lost(id));
         let mut spares: Vec<ServerId> = spares.iter().collect();
-        spares.sort_by_key(|spare| !self.is_running(*spare));
+        spares.sort_indirectly_by_key(|spare| !self.is_running(*spare));
 
         let pairs = self.hosts.pair_secondaries(primaries, &spares);
         let paired = pairs.iter().map(|(primary, _)| *primary).collect();

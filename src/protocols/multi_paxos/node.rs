@@ -7,7 +7,8 @@ use super::{
     MessageOf, MultiPaxosAdmin, MultiPaxosConfig, ReadMode, RecordOf, Slot, SlotLog, Snapshot,
 };
 use crate::base::{
-    ClientId, DiskError, Draw, JournalId, NodeId, SimDuration, SimTime, Ticket, pluralize,
+    ClientId, DiskError, Draw, JournalId, NodeId, SimDuration, SimTime, SortIndirectly, Ticket,
+    pluralize,
 };
 use crate::history::Value;
 use crate::monitor::{self, SlotEvent};
@@ -282,7 +283,7 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
             }
         }
 
-        sets.sort_by_key(|set| set.iter(NodeSet::CAPACITY).collect::<Vec<_>>());
+        sets.sort_indirectly_by_key(|set| set.iter(NodeSet::CAPACITY).collect::<Vec<_>>());
         sets.dedup();
 
         let up: NodeSet = available.iter().map(|(id, _)| *id).collect();

@@ -9,7 +9,9 @@ use super::{
     Membership, Message, MessageOf, RaftAdmin, RaftConfig, ReadMode, ReadRequester, RecordOf,
     Snapshot, Term, VoteKind,
 };
-use crate::base::{ClientId, DiskError, JournalId, NodeId, SimTime, Ticket, pluralize};
+use crate::base::{
+    ClientId, DiskError, JournalId, NodeId, SimTime, SortIndirectly, Ticket, pluralize,
+};
 use crate::history::Value;
 use crate::monitor::{self, LogEvent};
 use crate::process::{
@@ -386,7 +388,7 @@ impl<M: StateMachine> Process for Raft<M> {
 
     fn quorums(available: &[(NodeId, &Self)]) -> Option<Vec<Quorum>> {
         let mut nodes: Vec<&Self> = available.iter().map(|(_, node)| *node).collect();
-        nodes.sort_by_key(|node| Reverse((node.log.last_term(), node.log.last_index())));
+        nodes.sort_indirectly_by_key(|node| Reverse((node.log.last_term(), node.log.last_index())));
         let latest = nodes.first()?;
         if !latest.config.supports_member_changes() {
             return None;

@@ -1,6 +1,7 @@
 //! Writes transactions as the events of Jepsen's workloads, and reads such events.
 
 use super::{Step, StoredValue, TransactionReply, TransactionWorkload};
+use crate::base::SortIndirectly;
 use crate::history::{Event, Focus, Function, Kind, Map, Value, list_with_gaps};
 
 const TRANSFER: &str = "transfer";
@@ -151,7 +152,7 @@ pub(crate) fn describe_steps_in_focus(
     let is_in_focus = |&index: &usize| focus.keys.contains(steps[index].key);
     let mut in_focus: Vec<usize> = (0..steps.len()).filter(is_in_focus).collect();
     if steps.len() > MAX_STEPS && !in_focus.is_empty() {
-        in_focus.sort_by_cached_key(|&index| !focus.touches(steps[index].value));
+        in_focus.sort_indirectly_by_key(|&index| !focus.touches(steps[index].value));
         let kept = in_focus.into_iter().take(MAX_STEPS).collect();
         return Some(list_with_gaps(&steps, &kept, describe).join(", "));
     }
