@@ -2,7 +2,7 @@
 
 use crate::base::{NodeId, Seed, SimDuration, pluralize};
 use crate::clocks::ClockConfig;
-use crate::faults::{Action, Fault, FaultTrigger, Healing};
+use crate::faults::{Fault, FaultAction, FaultTrigger, Healing, ScheduledFault};
 use crate::network::NetworkConfig;
 use crate::process::Process;
 use crate::storage::DiskConfig;
@@ -53,18 +53,19 @@ impl<P: Process> WorldConfig<P> {
     }
 }
 
-/// The fields of [`WorldConfig`] whose types do not depend on the protocol.
-pub(super) struct EnvironmentConfig {
-    pub(super) seed: Seed,
-    pub(super) nodes: u32,
-    pub(super) network: NetworkConfig,
-    pub(super) disk: DiskConfig,
-    pub(super) clock: ClockConfig,
-    pub(super) service_time: SimDuration,
-    pub(super) faults: Vec<Fault>,
-    pub(super) triggers: Vec<FaultTrigger>,
-    pub(super) healing: Option<Healing>,
-    pub(super) damaged_most: u32,
+/// The fields of [`WorldConfig`] whose types do not depend on the protocol. This type is private,
+/// so it can gain fields.
+pub(crate) struct EnvironmentConfig {
+    pub(crate) seed: Seed,
+    pub(crate) nodes: u32,
+    pub(crate) network: NetworkConfig,
+    pub(crate) disk: DiskConfig,
+    pub(crate) clock: ClockConfig,
+    pub(crate) service_time: SimDuration,
+    pub(crate) faults: Vec<ScheduledFault>,
+    pub(crate) triggers: Vec<FaultTrigger>,
+    pub(crate) healing: Option<Healing>,
+    pub(crate) damaged_most: u32,
 }
 
 impl<P: Process> From<WorldConfig<P>> for EnvironmentConfig {
@@ -76,7 +77,7 @@ impl<P: Process> From<WorldConfig<P>> for EnvironmentConfig {
             disk: world.disk,
             clock: world.clock,
             service_time: world.service_time,
-            faults: world.faults,
+            faults: world.faults.iter().map(Fault::to_private).collect(),
             triggers: world.triggers,
             healing: world.healing,
             damaged_most: world.damaged_most,
@@ -104,7 +105,7 @@ pub(super) fn check_config(config: &EnvironmentConfig, is_command: &dyn Fn(&str)
             duration.check_range(&place);
         }
 
-        if let Action::Admin { command, .. } = &fault.action {
+        if let FaultAction::Admin { command, .. } = &fault.action {
             assert!(
                 is_command(command),
                 "{place}: `Simulation::with_admin_commands` sets no parser for `{command}`"

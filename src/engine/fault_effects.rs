@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Counters;
 use crate::base::{NodeId, SimDuration, SimTime};
-use crate::faults::{Action, list_schedulable_fault_kinds};
+use crate::faults::{FaultAction, list_schedulable_fault_kinds};
 use crate::process::CommandId;
 use crate::storage::DiskFault;
 
@@ -73,12 +73,12 @@ pub(crate) enum MissingEffect {
 /// Limits the memory of a run that sends commands without a pause.
 const MAX_COMMANDS: usize = 100_000;
 
-impl Action {
+impl FaultAction {
     /// Returns true if the fault lasts, but does nothing while its node is down.
     pub(crate) fn needs_running_node(&self) -> bool {
         match self {
-            Action::Disk { ailment, .. } => !matches!(ailment, DiskFault::Rots),
-            other => matches!(other, Action::SlowNode { .. }),
+            FaultAction::Disk { ailment, .. } => !matches!(ailment, DiskFault::Rots),
+            other => matches!(other, FaultAction::SlowNode { .. }),
         }
     }
 }
@@ -95,7 +95,7 @@ impl FaultEffects {
     pub(super) fn begin_occurrence(
         &mut self,
         fault: u32,
-        action: &Action,
+        action: &FaultAction,
         now: SimTime,
         lasts: Option<SimDuration>,
         counters: &Counters,
@@ -124,7 +124,9 @@ impl FaultEffects {
         let may_count_later = action.damages_durable_data()
             || matches!(
                 action,
-                Action::Clock { .. } | Action::CrashLoop { .. } | Action::RollingRestart { .. }
+                FaultAction::Clock { .. }
+                    | FaultAction::CrashLoop { .. }
+                    | FaultAction::RollingRestart { .. }
             );
         let end = lasts
             .filter(|_| !may_count_later)
@@ -220,7 +222,7 @@ impl FaultEffects {
     pub(crate) fn explain_missing_effect(
         &self,
         fault: usize,
-        action: &Action,
+        action: &FaultAction,
         counters: &Counters,
     ) -> Option<MissingEffect> {
         let record = self.faults.get(fault).copied().unwrap_or_default();
@@ -229,11 +231,11 @@ impl FaultEffects {
             _ if record.occurrences == 0 => Some(MissingEffect::NeverOccurred),
             _ if !record.had_target => Some(MissingEffect::NoTarget),
             // Only the end of the run shows whether a clock fault counts as skipped.
-            _ if !record.was_injected && !matches!(action, Action::Clock { .. }) => {
+            _ if !record.was_injected && !matches!(action, FaultAction::Clock { .. }) => {
                 Some(MissingEffect::Skipped)
             }
-            Action::Admin { .. } => self.find_refusals(fault as u32),
-            Action::Messages(_) | Action::TargetedMessages(_) | Action::Hold(_) => {
+            FaultAction::Admin { .. } => self.find_refusals(fault as u32),
+            FaultAction::Messages(_) | FaultAction::TargetedMessages(_) | FaultAction::Hold(_) => {
                 (!record.hit_message).then_some(MissingEffect::NoMessage)
             }
             _ => {

@@ -4,7 +4,7 @@ use super::ExceededMaxDown;
 use super::fault_effects::FaultEffects;
 use super::pins::TimingLog;
 use crate::base::{LinkId, NodeId, SimDuration, SimTime};
-use crate::faults::Action;
+use crate::faults::FaultAction;
 use crate::network::{Delivery, Loss, SentMessage};
 
 /// The faults that a run injected, and the messages that it sent.
@@ -64,7 +64,7 @@ pub(crate) struct InjectedFault {
     /// Index of the fault in the schedule.
     pub(crate) index: u32,
     /// The senders and receivers in the action are node ids.
-    pub(crate) action: Action,
+    pub(crate) action: FaultAction,
     pub(crate) targets: Vec<NodeId>,
     pub(crate) lasts: Option<SimDuration>,
     /// For a partition, `blocked[i]` lists the nodes that node `i` cannot reach.

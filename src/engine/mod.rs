@@ -38,6 +38,7 @@ mod timers;
 mod world;
 
 pub(crate) use availability::ClusterView;
+pub(crate) use config::EnvironmentConfig;
 pub use config::WorldConfig;
 pub use counters::{COUNTERS, CounterSpec, Counters};
 pub(crate) use fault_effects::MissingEffect;

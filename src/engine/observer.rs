@@ -2,7 +2,7 @@
 
 use super::lost_messages::LossCause;
 use crate::base::{ClientId, JournalId, LinkId, NodeId, SimDuration, SimTime};
-use crate::faults::{Action, MessageEffect};
+use crate::faults::{Action, FaultAction, MessageEffect};
 use crate::history;
 use crate::network::Loss;
 use crate::process::{Boot, ClientTimer, Process, RequestId};
@@ -38,6 +38,35 @@ pub trait Observer<P: Process> {
         kind: &'static str,
         effect: MessageEffect,
     ) {
+    }
+
+    /// Reports a [`Happening::Fault`] if the fault has a public [`Action`].
+    #[doc(hidden)]
+    fn on_fault_began(
+        &mut self,
+        at: SimTime,
+        action: &FaultAction,
+        targets: &[NodeId],
+        lasts: Option<SimDuration>,
+    ) {
+        if let Some(action) = &action.clone().into_public() {
+            self.on_happening(
+                at,
+                &Happening::Fault {
+                    action,
+                    targets,
+                    lasts,
+                },
+            );
+        }
+    }
+
+    /// Reports a [`Happening::Over`] if the fault has a public [`Action`].
+    #[doc(hidden)]
+    fn on_fault_ended(&mut self, at: SimTime, action: &FaultAction, targets: &[NodeId]) {
+        if let Some(action) = &action.clone().into_public() {
+            self.on_happening(at, &Happening::Over { action, targets });
+        }
     }
 
     /// In a run with a trace, called with each message, request or response that is lost.

@@ -97,9 +97,17 @@ impl<P: Process, C: Client<P>> World<P, C> {
     /// The function panics if `world` names an unknown node or fault, or if a latency has an
     /// invalid range.
     pub fn new(world: WorldConfig<P>, protocol: P::Config, clients: Vec<C>) -> Self {
-        let nodes = world.nodes;
         let parse_command = world.admin;
-        let config = EnvironmentConfig::from(world);
+        World::in_environment(world.into(), parse_command, protocol, clients)
+    }
+
+    pub(crate) fn in_environment(
+        config: EnvironmentConfig,
+        parse_command: fn(&str) -> Option<P::Admin>,
+        protocol: P::Config,
+        clients: Vec<C>,
+    ) -> Self {
+        let nodes = config.nodes;
         check_config(&config, &|command| parse_command(command).is_some());
 
         let mut core = EngineState::new(config, clients.len());

@@ -2,7 +2,8 @@
 
 use super::swarm::{ClusterRequirement, FaultGenerator, SettingsSampler};
 use super::{
-    Action, COMMON, FOR, FaultKind, OPTIONAL_FOR, TARGET, TIME, parse_target, require_single_key,
+    COMMON, FOR, FaultAction, FaultKind, OPTIONAL_FOR, TARGET, TIME, parse_target,
+    require_single_key,
 };
 use crate::base::keys::{Key, KeyKind, SettingValue, Target};
 use crate::clocks::ClockChange::{Ahead, Back, Drift, Stop};
@@ -19,7 +20,7 @@ pub(super) const KINDS: &[FaultKind] = &[
         matches: |action| {
             matches!(
                 action,
-                Action::Clock {
+                FaultAction::Clock {
                     change: Ahead(_) | Back(_),
                     ..
                 }
@@ -31,7 +32,7 @@ pub(super) const KINDS: &[FaultKind] = &[
             let set = [ahead, back].into_iter().flatten();
             let change =
                 require_single_key(set, "ahead", "this needs exactly one of `ahead` and `back`")?;
-            Ok(Action::Clock {
+            Ok(FaultAction::Clock {
                 target: parse_target(table),
                 change,
             })
@@ -57,7 +58,7 @@ pub(super) const KINDS: &[FaultKind] = &[
         matches: |action| {
             matches!(
                 action,
-                Action::Clock {
+                FaultAction::Clock {
                     change: Drift(_),
                     ..
                 }
@@ -71,7 +72,7 @@ pub(super) const KINDS: &[FaultKind] = &[
             let change =
                 require_single_key(set, "fast", "this needs exactly one of `fast` and `slow`")?;
 
-            Ok(Action::Clock {
+            Ok(FaultAction::Clock {
                 target: parse_target(table),
                 change,
             })
@@ -105,9 +106,9 @@ pub(super) const KINDS: &[FaultKind] = &[
               clocks, because a replaced leader can return stale values.",
         keys: &[TARGET, FOR],
         forms: &[&["target", "for"]],
-        matches: |action| matches!(action, Action::Clock { change: Stop, .. }),
+        matches: |action| matches!(action, FaultAction::Clock { change: Stop, .. }),
         parse: Some(|table| {
-            Ok(Action::Clock {
+            Ok(FaultAction::Clock {
                 target: parse_target(table),
                 change: Stop,
             })

@@ -1,7 +1,7 @@
 //! Disk faults, and the limit on the number of damaged disks.
 
 use super::swarm::{ClusterRequirement, FaultGenerator, SettingsSampler};
-use super::{Action, COMMON, FOR, FaultKind, ProbabilitySetting, TARGET, TIME, parse_target};
+use super::{COMMON, FOR, FaultAction, FaultKind, ProbabilitySetting, TARGET, TIME, parse_target};
 use crate::base::keys::{Key, KeyKind, KeyProblem, Settings, Target};
 use crate::base::{NodeId, SimDuration};
 use crate::storage::DiskFault;
@@ -15,7 +15,7 @@ pub(super) const KINDS: &[FaultKind] = &[
         matches: |action| {
             matches!(
                 action,
-                Action::Disk {
+                FaultAction::Disk {
                     ailment: DiskFault::Stalled,
                     ..
                 }
@@ -39,7 +39,7 @@ pub(super) const KINDS: &[FaultKind] = &[
         matches: |action| {
             matches!(
                 action,
-                Action::Disk {
+                FaultAction::Disk {
                     ailment: DiskFault::Slow { .. },
                     ..
                 }
@@ -81,7 +81,7 @@ pub(super) const KINDS: &[FaultKind] = &[
         matches: |action| {
             matches!(
                 action,
-                Action::Disk {
+                FaultAction::Disk {
                     ailment: DiskFault::FailsSyncs(_),
                     ..
                 }
@@ -123,7 +123,7 @@ pub(super) const KINDS: &[FaultKind] = &[
         matches: |action| {
             matches!(
                 action,
-                Action::Disk {
+                FaultAction::Disk {
                     ailment: DiskFault::Full,
                     ..
                 }
@@ -147,7 +147,7 @@ pub(super) const KINDS: &[FaultKind] = &[
         matches: |action| {
             matches!(
                 action,
-                Action::Disk {
+                FaultAction::Disk {
                     ailment: DiskFault::Rots,
                     ..
                 }
@@ -183,7 +183,7 @@ pub(super) const KINDS: &[FaultKind] = &[
         matches: |action| {
             matches!(
                 action,
-                Action::Disk {
+                FaultAction::Disk {
                     ailment: DiskFault::Lies,
                     ..
                 }
@@ -234,8 +234,8 @@ const COUNT: Key = Key::new(
 )
 .with_default("1");
 
-fn create_disk_fault(fault: DiskFault, table: &Settings) -> Action {
-    Action::Disk {
+fn create_disk_fault(fault: DiskFault, table: &Settings) -> FaultAction {
+    FaultAction::Disk {
         ailment: fault,
         target: parse_target(table),
     }

@@ -5,18 +5,18 @@
 
 use std::fmt;
 
-use super::{ANY_TIME_OR_DISTRIBUTION, Action, PERIOD};
+use super::{ANY_TIME_OR_DISTRIBUTION, FaultAction, PERIOD};
 use crate::base::Latency;
 use crate::base::keys::{Key, KeyKind, KeyProblem, Settings, Target, choices, keys};
 
 /// Holds messages, or copies of them, until their sender or receiver has changed.
 ///
 /// ```
-/// use atropos::faults::{Action, HoldFault, Release};
+/// use atropos::faults::{FaultAction, HoldFault, Release};
 ///
 /// let mut fault = HoldFault::new(Release::ReceiverRestart);
 /// fault.holds_copy = true;
-/// assert_eq!(Action::Hold(fault).to_string(), "duplicate all -> all until the receiver restarts");
+/// assert_eq!(FaultAction::Hold(fault).to_string(), "duplicate all -> all until the receiver restarts");
 /// ```
 #[derive(Clone, PartialEq, Debug)]
 #[non_exhaustive]
@@ -155,7 +155,10 @@ pub(super) const FOR: Key = Key::new(
 );
 
 /// Returns `None` for a fault without the key `release`.
-pub(super) fn parse_hold(table: &Settings, holds_copy: bool) -> Result<Option<Action>, KeyProblem> {
+pub(super) fn parse_hold(
+    table: &Settings,
+    holds_copy: bool,
+) -> Result<Option<FaultAction>, KeyProblem> {
     let release = table.text(RELEASE);
     let Some(release) = release.as_deref().and_then(Release::from_name) else {
         let mut keys = DEPENDENT_KEYS.into_iter();
@@ -179,7 +182,7 @@ pub(super) fn parse_hold(table: &Settings, holds_copy: bool) -> Result<Option<Ac
         return Err(KeyProblem::new("by", message).conflicting_with(RELEASE));
     }
 
-    Ok(Some(Action::Hold(HoldFault {
+    Ok(Some(FaultAction::Hold(HoldFault {
         message: table.text("message"),
         from: table.target("from"),
         to: table.target("to"),

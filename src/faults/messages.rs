@@ -1,7 +1,7 @@
 //! Faults that affect single messages.
 
 use super::swarm::{ClusterRequirement, FaultGenerator, SettingsSampler};
-use super::{Action, COMMON, FaultKind, ProbabilitySetting, TIME, holds};
+use super::{COMMON, FaultAction, FaultKind, ProbabilitySetting, TIME, holds};
 use crate::base::keys::{
     Key, KeyKind, KeyProblem, ScenarioItem, SettingValue, Settings, Target, keys,
 };
@@ -50,11 +50,11 @@ impl MessageFault {
 ///
 /// ```
 /// use atropos::base::keys::Target;
-/// use atropos::faults::{Action, MessageEffect, MessageFault, TargetedMessageFault};
+/// use atropos::faults::{FaultAction, MessageEffect, MessageFault, TargetedMessageFault};
 ///
 /// let mut fault = TargetedMessageFault::from(MessageFault::new(MessageEffect::Drop));
 /// fault.from = Some(Target::Leader);
-/// assert_eq!(Action::TargetedMessages(fault).to_string(), "drop leader -> all");
+/// assert_eq!(FaultAction::TargetedMessages(fault).to_string(), "drop leader -> all");
 /// ```
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
@@ -247,7 +247,7 @@ const SELECTION: &[Key] = keys! {
 const POSITION: KeyKind = KeyKind::count(1..=u64::MAX, "messages");
 const BY: Key = Key::new("by", TIME, "Added latency of each affected message.");
 
-fn parse_delay(table: &Settings) -> Result<Action, KeyProblem> {
+fn parse_delay(table: &Settings) -> Result<FaultAction, KeyProblem> {
     if let Some(hold) = holds::parse_hold(table, false)? {
         return Ok(hold);
     }
@@ -258,7 +258,7 @@ fn parse_delay(table: &Settings) -> Result<Action, KeyProblem> {
     }
 }
 
-fn create_message_fault(effect: MessageEffect, table: &Settings) -> Action {
+fn create_message_fault(effect: MessageEffect, table: &Settings) -> FaultAction {
     let from = table.target("from");
     let to = table.target("to");
     let node = |end: &Option<Target>| match end {
@@ -278,22 +278,22 @@ fn create_message_fault(effect: MessageEffect, table: &Settings) -> Action {
     };
 
     if (from.is_some(), to.is_some()) == (fault.from.is_some(), fault.to.is_some()) {
-        return Action::Messages(fault);
+        return FaultAction::Messages(fault);
     }
 
-    Action::TargetedMessages(TargetedMessageFault {
+    FaultAction::TargetedMessages(TargetedMessageFault {
         from,
         to,
         ..fault.into()
     })
 }
 
-fn find_message_effect(action: &Action) -> Option<MessageEffect> {
+fn find_message_effect(action: &FaultAction) -> Option<MessageEffect> {
     match action {
-        Action::Messages(MessageFault { effect, .. })
-        | Action::TargetedMessages(TargetedMessageFault { effect, .. }) => Some(*effect),
-        Action::Hold(hold) if hold.holds_copy => Some(MessageEffect::Duplicate),
-        Action::Hold(_) => Some(MessageEffect::Delay(SimDuration::ZERO)),
+        FaultAction::Messages(MessageFault { effect, .. })
+        | FaultAction::TargetedMessages(TargetedMessageFault { effect, .. }) => Some(*effect),
+        FaultAction::Hold(hold) if hold.holds_copy => Some(MessageEffect::Duplicate),
+        FaultAction::Hold(_) => Some(MessageEffect::Delay(SimDuration::ZERO)),
         _ => None,
     }
 }

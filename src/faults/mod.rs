@@ -10,6 +10,7 @@ mod bursts;
 mod clocks;
 mod disks;
 mod holds;
+mod interface;
 mod links;
 mod messages;
 mod moments;
@@ -23,10 +24,14 @@ mod themes;
 pub use disks::DamagedDisks;
 pub(crate) use holds::NodeChange;
 pub use holds::{HoldFault, Release};
+pub use interface::{Action, Fault};
 pub use messages::{MessageEffect, MessageFault, TargetedMessageFault};
 pub use moments::{FaultTrigger, MOMENT_CONDITION};
 pub use partitions::PartitionShape;
-pub use schedule::{Action, Fault, Healing, When};
+#[doc(hidden)]
+pub use schedule::FaultAction;
+pub(crate) use schedule::ScheduledFault;
+pub use schedule::{Healing, When};
 
 use crate::base::SimDuration;
 use crate::base::keys::{Key, KeyKind, KeyProblem, ScenarioItem, Section, Settings, Target, keys};
@@ -37,7 +42,7 @@ use swarm::FaultGenerator;
 #[allow(deprecated)]
 pub use crate::deprecated::MessageVerb;
 
-type ActionParser = fn(&Settings) -> Result<Action, KeyProblem>;
+type ActionParser = fn(&Settings) -> Result<FaultAction, KeyProblem>;
 
 /// Scenarios schedule faults in `[[faults]]` tables, or set the probability of a fault.
 #[doc(hidden)]
@@ -54,8 +59,10 @@ pub struct FaultKind {
     /// If true, a fault without a time occurs at the start of the run.
     pub is_time_optional: bool,
     /// Returns true for the actions that `parse` creates.
-    matches: fn(&Action) -> bool,
+    matches: fn(&FaultAction) -> bool,
     parse: Option<ActionParser>,
+    /// False if the public [`Action`] has no variant for this kind of fault.
+    pub(crate) has_public_action: bool,
     /// Name of the counter for the effects of scheduled faults.
     pub counter: Option<&'static str>,
     /// The scenario key that sets the probability of a fault has the same name as the fault.
@@ -93,6 +100,7 @@ const COMMON: FaultKind = FaultKind {
     is_time_optional: false,
     matches: |_| false,
     parse: None,
+    has_public_action: true,
     counter: None,
     probability: None,
     is_tolerated: true,
@@ -297,7 +305,7 @@ mod tests {
     use crate::base::keys::SettingValue;
     use crate::base::{NodeId, Probability};
 
-    fn parse_fault(kind: &FaultKind, keys: &[&'static str]) -> Result<Fault, KeyProblem> {
+    fn parse_fault(kind: &FaultKind, keys: &[&'static str]) -> Result<ScheduledFault, KeyProblem> {
         let mut table = Settings::default();
         table.insert_setting("at", SettingValue::Duration(SimDuration::from_secs(1)));
 
@@ -328,7 +336,23 @@ mod tests {
             table.insert_setting(name, value);
         }
 
-        Fault::from_settings(kind.name, &table)
+        ScheduledFault::from_settings(kind.name, &table)
+    }
+
+    #[test]
+    fn public_fault_equals_the_private_one() {
+        for kind in list_schedulable_fault_kinds() {
+            for form in kind.forms {
+                let fault = parse_fault(kind, form).unwrap();
+                let public = fault.clone().into_public();
+                assert_eq!(public.is_some(), kind.has_public_action, "{}", kind.name);
+
+                if let Some(public) = public {
+                    assert_eq!(public.to_private(), fault);
+                    assert_eq!(public.action.target(), fault.action.target());
+                }
+            }
+        }
     }
 
     #[test]

@@ -22,8 +22,12 @@ impl FaultTrigger {
     /// `when` have no trigger.
     #[doc(hidden)]
     pub fn from_settings(schedule: &[Fault], settings: &Settings) -> Option<Self> {
+        FaultTrigger::of_fault(schedule.len(), settings)
+    }
+
+    pub(crate) fn of_fault(index: usize, settings: &Settings) -> Option<Self> {
         Some(FaultTrigger {
-            fault: schedule.len() as u32,
+            fault: index as u32,
             condition: settings.moment("when")?,
         })
     }

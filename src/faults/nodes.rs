@@ -2,7 +2,7 @@
 
 use super::swarm::{ClusterRequirement, FaultGenerator};
 use super::{
-    Action, COMMON, FOR, FaultKind, MAX_DOWN, OPTIONAL_FOR, PERIOD, TARGET, TIME, parse_target,
+    COMMON, FOR, FaultAction, FaultKind, MAX_DOWN, OPTIONAL_FOR, PERIOD, TARGET, TIME, parse_target,
 };
 use crate::base::SimDuration;
 use crate::base::keys::{Key, KeyKind, ScenarioItem, SettingValue, Settings, Target, keys};
@@ -13,8 +13,8 @@ pub(super) const KINDS: &[FaultKind] = &[
         doc: "Crashes a node. The node loses its memory and a random part of its unsynced writes.",
         keys: &[TARGET, OPTIONAL_FOR, MAX_DOWN],
         forms: &[&["target"]],
-        matches: |action| matches!(action, Action::Crash(_)),
-        parse: Some(|table| Ok(Action::Crash(parse_target(table)))),
+        matches: |action| matches!(action, FaultAction::Crash(_)),
+        parse: Some(|table| Ok(FaultAction::Crash(parse_target(table)))),
         counter: Some("crashes"),
         generators: &[
             FaultGenerator::new(12, ClusterRequirement::Nodes(1), |draw| {
@@ -60,8 +60,8 @@ pub(super) const KINDS: &[FaultKind] = &[
             target = None, KeyKind::Target;
         },
         forms: &[&["target"]],
-        matches: |action| matches!(action, Action::Restart(_)),
-        parse: Some(|table| Ok(Action::Restart(parse_target(table)))),
+        matches: |action| matches!(action, FaultAction::Restart(_)),
+        parse: Some(|table| Ok(FaultAction::Restart(parse_target(table)))),
         counter: Some("restarts_struck"),
         ..COMMON
     },
@@ -70,8 +70,8 @@ pub(super) const KINDS: &[FaultKind] = &[
         doc: "Pauses a node. Messages to the paused node wait, and its timers fire late.",
         keys: &[TARGET, FOR, MAX_DOWN],
         forms: &[&["target", "for"]],
-        matches: |action| matches!(action, Action::Pause(_)),
-        parse: Some(|table| Ok(Action::Pause(parse_target(table)))),
+        matches: |action| matches!(action, FaultAction::Pause(_)),
+        parse: Some(|table| Ok(FaultAction::Pause(parse_target(table)))),
         counter: Some("pauses"),
         generators: &[FaultGenerator::new(
             16,
@@ -91,10 +91,10 @@ pub(super) const KINDS: &[FaultKind] = &[
               duration `for`, and then runs for the duration `up`.",
         keys: &[TARGET, TIMES, DOWN_FOR, UP, MAX_DOWN],
         forms: &[&["target", "for"]],
-        matches: |action| matches!(action, Action::CrashLoop { .. }),
+        matches: |action| matches!(action, FaultAction::CrashLoop { .. }),
         parse: Some(|table| {
             let times = table.count("times").unwrap_or(3);
-            Ok(Action::CrashLoop {
+            Ok(FaultAction::CrashLoop {
                 target: parse_target(table),
                 times,
                 up: parse_uptime(table),
@@ -122,9 +122,9 @@ pub(super) const KINDS: &[FaultKind] = &[
               nodes are targets.",
         keys: &[TARGET, DOWN_FOR, UP, MAX_DOWN],
         forms: &[&["for"]],
-        matches: |action| matches!(action, Action::RollingRestart { .. }),
+        matches: |action| matches!(action, FaultAction::RollingRestart { .. }),
         parse: Some(|table| {
-            Ok(Action::RollingRestart {
+            Ok(FaultAction::RollingRestart {
                 target: parse_target(table),
                 up: parse_uptime(table),
             })
@@ -148,8 +148,8 @@ pub(super) const KINDS: &[FaultKind] = &[
               replicas have the data: single servers do not.",
         keys: &[TARGET, REPLACED_AFTER, MAX_DOWN],
         forms: &[&["target"]],
-        matches: |action| matches!(action, Action::Replace(_)),
-        parse: Some(|table| Ok(Action::Replace(parse_target(table)))),
+        matches: |action| matches!(action, FaultAction::Replace(_)),
+        parse: Some(|table| Ok(FaultAction::Replace(parse_target(table)))),
         counter: Some("disks_lost"),
         generators: &[FaultGenerator::new(
             18,
@@ -168,10 +168,10 @@ pub(super) const KINDS: &[FaultKind] = &[
               timer, and further events wait.",
         keys: &[TARGET, SERVICE_TIME, FOR],
         forms: &[&["target", "service_time", "for"]],
-        matches: |action| matches!(action, Action::SlowNode { .. }),
+        matches: |action| matches!(action, FaultAction::SlowNode { .. }),
         parse: Some(|table| {
             let service_time = table.duration("service_time").unwrap_or_default();
-            Ok(Action::SlowNode {
+            Ok(FaultAction::SlowNode {
                 target: parse_target(table),
                 service_time,
             })
@@ -198,10 +198,10 @@ pub(super) const ADMIN: FaultKind = FaultKind {
     doc: "Sends an admin command of the protocol to a node.",
     keys: &[TARGET, COMMAND],
     forms: &[&["target", "command"]],
-    matches: |action| matches!(action, Action::Admin { .. }),
+    matches: |action| matches!(action, FaultAction::Admin { .. }),
     parse: Some(|table| {
         let command = table.text("command").unwrap_or_default();
-        Ok(Action::Admin {
+        Ok(FaultAction::Admin {
             command,
             target: parse_target(table),
         })

@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::schedule::selects_no_link;
 use super::swarm::{ClusterRequirement, FaultGenerator, SettingsSampler};
-use super::{Action, COMMON, FaultKind, OPTIONAL_FOR, require_single_key};
+use super::{COMMON, FaultAction, FaultKind, OPTIONAL_FOR, require_single_key};
 use crate::base::keys::{Key, KeyKind, KeyProblem, Settings, Target, keys};
 use crate::base::{Draw, NodeId, Probability};
 use crate::concat_slices;
@@ -134,8 +134,8 @@ pub(super) const KINDS: &[FaultKind] = &[
             &["random"],
             &["shape"],
         ],
-        matches: |action| matches!(action, Action::Partition(_)),
-        parse: Some(|table| Ok(Action::Partition(parse_partition_shape(table)?))),
+        matches: |action| matches!(action, FaultAction::Partition(_)),
+        parse: Some(|table| Ok(FaultAction::Partition(parse_partition_shape(table)?))),
         // A partition without traffic between its sides has no effect.
         counter: Some("messages_blocked"),
         generators: &[
@@ -154,8 +154,8 @@ pub(super) const KINDS: &[FaultKind] = &[
     FaultKind {
         name: "heal",
         doc: "Ends all partitions.",
-        matches: |action| matches!(action, Action::Heal),
-        parse: Some(|_| Ok(Action::Heal)),
+        matches: |action| matches!(action, FaultAction::Heal),
+        parse: Some(|_| Ok(FaultAction::Heal)),
         counter: Some("heals_struck"),
         ..COMMON
     },

@@ -12,22 +12,16 @@ use crate::base::{Draw, Latency, NodeId, Probability, SimDuration, SimTime};
 use crate::network::LinkEffect;
 use crate::storage::DiskFault;
 
-/// An entry of the fault schedule, like a `[[faults]]` table of a scenario.
-///
-/// In new programs, use [`Fault::new`] instead of a literal with all fields.
+/// An entry of the fault schedule. The fields are those of the public [`Fault`](super::Fault).
 #[derive(Clone, PartialEq, Debug)]
-pub struct Fault {
-    /// The times at which the fault occurs.
-    pub when: When,
-    /// The effect of each occurrence.
-    pub action: Action,
-    /// Without a duration, the effect of a crash or a partition does not end by itself.
-    pub lasts: Option<Latency>,
-    /// The fault skips targets if too many nodes would become unavailable.
-    pub max_down: Option<u32>,
+pub(crate) struct ScheduledFault {
+    pub(crate) when: When,
+    pub(crate) action: FaultAction,
+    pub(crate) lasts: Option<Latency>,
+    pub(crate) max_down: Option<u32>,
 }
 
-/// The times at which a [`Fault`] occurs.
+/// The times at which a [`Fault`](super::Fault) occurs.
 ///
 /// In new programs, use [`When::once`] or [`When::repeat_every`] instead of a literal with all
 /// fields.
@@ -52,117 +46,55 @@ pub struct Healing {
     pub core: Probability,
 }
 
-/// The effect of a [`Fault`]. `atropos explain` describes each kind of fault in detail.
+/// The effect of a fault. The public [`Action`](super::Action) documents the variants that it has
+/// too. A new kind of fault gets a variant only here.
+#[doc(hidden)]
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Action {
-    /// The nodes lose their memory and a random part of their unsynced writes. They restart after
-    /// [`Fault::lasts`].
+#[non_exhaustive]
+pub enum FaultAction {
     Crash(Target),
-    /// Starts the crashed nodes among the target.
     Restart(Target),
-    /// The nodes handle no event. Messages to them wait, and their timers fire late.
     Pause(Target),
-    /// The nodes crash, and start with an empty disk.
     Replace(Target),
-    /// The nodes crash several times, and stay down for [`Fault::lasts`] each time.
     CrashLoop {
-        /// The nodes that crash.
         target: Target,
-        /// Number of crashes of each node.
         times: u64,
-        /// Time from a restart to the next crash.
         up: SimDuration,
     },
-    /// The nodes restart one after another, and each stays down for [`Fault::lasts`].
     RollingRestart {
-        /// The nodes that restart.
         target: Target,
-        /// Time from the restart of a node to the crash of the next node.
         up: SimDuration,
     },
-    /// The nodes need more time for each event, and further events wait.
     SlowNode {
-        /// The nodes that become slow.
         target: Target,
-        /// Time added to each event.
         service_time: SimDuration,
     },
-    /// The disks of the nodes become slow, fail or lose data.
     Disk {
-        /// The behaviour of each affected disk.
         ailment: DiskFault,
-        /// The nodes whose disks are affected.
         target: Target,
     },
-    /// Blocks links between nodes.
     Partition(PartitionShape),
-    /// Ends all partitions.
     Heal,
-    /// Changes the local clocks of the nodes.
     Clock {
-        /// The nodes whose clocks change.
         target: Target,
-        /// The change of each affected clock.
         change: ClockChange,
     },
-    /// Degrades the directed links from one set of nodes to another.
     Links {
-        /// The senders. `None` selects all senders.
         from: Option<Target>,
-        /// The receivers. `None` selects all receivers.
         to: Option<Target>,
-        /// The effect on the messages of each affected link.
         effect: LinkEffect,
     },
-    /// Drops, delays or duplicates single messages between fixed nodes.
     Messages(MessageFault),
-    /// Like [`Action::Messages`], but selects the nodes with targets such as the leader.
     TargetedMessages(TargetedMessageFault),
-    /// Holds single messages until a node has changed, or until [`Fault::lasts`] has passed.
     Hold(HoldFault),
-    /// Sends an admin command of the protocol.
     Admin {
-        /// The name of the command, followed by node ids if the command needs them.
         command: String,
-        /// The nodes that receive the command.
         target: Target,
     },
 }
 
-impl Fault {
-    /// Creates a fault without a duration. To change other settings, use the struct update syntax:
-    ///
-    /// ```
-    /// use atropos::base::{SimDuration, SimTime, keys::Target};
-    /// use atropos::faults::{Action, Fault, When};
-    ///
-    /// let interval = SimDuration::from_secs(5);
-    /// let when = When { until: SimTime::ZERO + interval * 4, ..When::repeat_every(interval) };
-    /// let crash = Fault::new(when, Action::Crash(Target::Leader)).with_duration(SimDuration::from_secs(1));
-    /// let crash = Fault { max_down: Some(1), ..crash };
-    /// assert_eq!(crash.when.first, Some(SimTime::ZERO + interval));
-    /// ```
-    pub fn new(when: When, action: Action) -> Self {
-        Fault {
-            when,
-            action,
-            lasts: None,
-            max_down: None,
-        }
-    }
-
-    /// Ends each occurrence after `duration`, which is constant or a distribution. For example, a
-    /// crashed node then restarts.
-    #[must_use]
-    pub fn with_duration(self, duration: impl Into<Latency>) -> Self {
-        Fault {
-            lasts: Some(duration.into()),
-            ..self
-        }
-    }
-
-    #[doc(hidden)]
-    pub fn from_settings(kind: &str, table: &Settings) -> Result<Self, KeyProblem> {
+impl ScheduledFault {
+    pub(crate) fn from_settings(kind: &str, table: &Settings) -> Result<Self, KeyProblem> {
         let unknown = || KeyProblem::new("kind", format!("unknown fault `{kind}`"));
         let known = KINDS
             .iter()
@@ -180,7 +112,7 @@ impl Fault {
         let action = parse(table)?;
         let when = When::from_settings(kind, known.is_time_optional, table)?;
         let max_down = table.count("max_down").map(|nodes| nodes as u32);
-        Ok(Fault {
+        Ok(ScheduledFault {
             when,
             action,
             lasts: table.latency("for"),
@@ -199,24 +131,23 @@ impl Fault {
         has_fixed_times && !self.action.target().is_some_and(is_random_target)
     }
 
-    #[doc(hidden)]
-    pub fn explain_missing_effect(&self, nodes: u32) -> Option<KeyProblem> {
-        if let Action::Partition(shape) = &self.action
+    pub(crate) fn explain_missing_effect(&self, nodes: u32) -> Option<KeyProblem> {
+        if let FaultAction::Partition(shape) = &self.action
             && let Some(problem) = explain_ineffective_partition(shape, nodes)
         {
             return Some(problem);
         }
 
         match &self.action {
-            Action::Restart(Target::Leader) => {
+            FaultAction::Restart(Target::Leader) => {
                 let message = "`restart` starts crashed nodes, and a leader is never crashed";
                 Some(KeyProblem::new("target", message))
             }
-            Action::Restart(Target::Follower) => {
+            FaultAction::Restart(Target::Follower) => {
                 let message = "`restart` starts crashed nodes, and a follower is never crashed";
                 Some(KeyProblem::new("target", message))
             }
-            Action::Messages(MessageFault {
+            FaultAction::Messages(MessageFault {
                 from: Some(from),
                 to: Some(to),
                 ..
@@ -231,7 +162,7 @@ impl Fault {
             {
                 let target = action.target()?;
                 let message = format!("`{target}` selects no node in a {nodes}-node cluster");
-                let key = if let Action::Partition(shape) = action {
+                let key = if let FaultAction::Partition(shape) = action {
                     shape.toml_key()
                 } else {
                     "target"
@@ -239,7 +170,7 @@ impl Fault {
 
                 Some(KeyProblem::new(key, message).conflicting_with("nodes"))
             }
-            Action::Links { from, to, .. }
+            FaultAction::Links { from, to, .. }
                 if nodes == 1 || selects_no_link(from.as_ref(), to.as_ref()) =>
             {
                 let problem =
@@ -252,8 +183,11 @@ impl Fault {
 
     /// Returns `None` if the fault may last until the end of the run. A sync takes at most
     /// `max_sync`.
-    #[doc(hidden)]
-    pub fn find_time_of_last_effect(&self, nodes: u32, max_sync: SimDuration) -> Option<SimTime> {
+    pub(crate) fn find_time_of_last_effect(
+        &self,
+        nodes: u32,
+        max_sync: SimDuration,
+    ) -> Option<SimTime> {
         let last = match (&self.when.every, self.when.until) {
             (None, _) => self.when.first?,
             (Some(_), SimTime::MAX) => return None,
@@ -265,15 +199,15 @@ impl Fault {
         let end = last + once;
         Some(match &self.action {
             // A slow link may deliver its last message after the end of the fault.
-            Action::Links { effect, .. } => last + lasts? + effect.max_added_latency(),
+            FaultAction::Links { effect, .. } => last + lasts? + effect.max_added_latency(),
             // A slow node may handle its last event after the end of the fault.
-            Action::SlowNode { service_time, .. } => last + lasts? + *service_time,
-            Action::Hold(hold) => last + lasts? + hold.after.max_sample(),
-            Action::Disk { ailment, .. } => end + ailment.max_effect_after_end(max_sync),
-            Action::CrashLoop { times, up, .. } => last + (once + *up) * *times,
-            Action::RollingRestart { up, .. } => last + (once + *up) * u64::from(nodes),
-            Action::Messages(MessageFault { count, effect, .. })
-            | Action::TargetedMessages(TargetedMessageFault { count, effect, .. }) => {
+            FaultAction::SlowNode { service_time, .. } => last + lasts? + *service_time,
+            FaultAction::Hold(hold) => last + lasts? + hold.after.max_sample(),
+            FaultAction::Disk { ailment, .. } => end + ailment.max_effect_after_end(max_sync),
+            FaultAction::CrashLoop { times, up, .. } => last + (once + *up) * *times,
+            FaultAction::RollingRestart { up, .. } => last + (once + *up) * u64::from(nodes),
+            FaultAction::Messages(MessageFault { count, effect, .. })
+            | FaultAction::TargetedMessages(TargetedMessageFault { count, effect, .. }) => {
                 match effect {
                     // The fault ends after `count` messages, so its end time is not known in
                     // advance.
@@ -390,9 +324,9 @@ impl When {
     }
 }
 
-impl Action {
+impl FaultAction {
     /// Returns the name of the fault in scenarios, such as `crash`.
-    pub fn kind(&self) -> &'static str {
+    pub(crate) fn kind(&self) -> &'static str {
         KINDS
             .iter()
             .find(|kind| (kind.matches)(self))
@@ -402,26 +336,28 @@ impl Action {
 
     /// Returns the nodes that the action hits, if one target describes them. Faults of links and
     /// messages, and some partitions, have no such target.
-    pub fn target(&self) -> Option<&Target> {
+    pub(crate) fn target(&self) -> Option<&Target> {
         match self {
-            Action::Crash(target)
-            | Action::Restart(target)
-            | Action::Pause(target)
-            | Action::Replace(target)
-            | Action::CrashLoop { target, .. }
-            | Action::RollingRestart { target, .. }
-            | Action::SlowNode { target, .. }
-            | Action::Disk { target, .. }
-            | Action::Clock { target, .. }
-            | Action::Admin { target, .. }
-            | Action::Partition(
+            FaultAction::Crash(target)
+            | FaultAction::Restart(target)
+            | FaultAction::Pause(target)
+            | FaultAction::Replace(target)
+            | FaultAction::CrashLoop { target, .. }
+            | FaultAction::RollingRestart { target, .. }
+            | FaultAction::SlowNode { target, .. }
+            | FaultAction::Disk { target, .. }
+            | FaultAction::Clock { target, .. }
+            | FaultAction::Admin { target, .. }
+            | FaultAction::Partition(
                 PartitionShape::Isolate(target)
                 | PartitionShape::Bridge(target)
                 | PartitionShape::Star(target)
                 | PartitionShape::Ring(target),
             ) => Some(target),
-            Action::Partition(_) | Action::Heal | Action::Links { .. } => None,
-            Action::Messages(_) | Action::TargetedMessages(_) | Action::Hold(_) => None,
+            FaultAction::Partition(_) | FaultAction::Heal | FaultAction::Links { .. } => None,
+            FaultAction::Messages(_) | FaultAction::TargetedMessages(_) | FaultAction::Hold(_) => {
+                None
+            }
         }
     }
 
@@ -435,37 +371,36 @@ impl Action {
         };
 
         match self {
-            Action::Partition(PartitionShape::Groups(groups)) => groups.concat(),
-            Action::Partition(PartitionShape::Chain(nodes) | PartitionShape::Mesh(nodes)) => {
+            FaultAction::Partition(PartitionShape::Groups(groups)) => groups.concat(),
+            FaultAction::Partition(PartitionShape::Chain(nodes) | PartitionShape::Mesh(nodes)) => {
                 nodes.clone()
             }
-            Action::Partition(
+            FaultAction::Partition(
                 PartitionShape::OneWay(from, to) | PartitionShape::Between(from, to),
             ) => [list(from), list(to)].concat(),
-            Action::Links { from, to, .. }
-            | Action::Hold(HoldFault { from, to, .. })
-            | Action::TargetedMessages(TargetedMessageFault { from, to, .. }) => {
+            FaultAction::Links { from, to, .. }
+            | FaultAction::Hold(HoldFault { from, to, .. })
+            | FaultAction::TargetedMessages(TargetedMessageFault { from, to, .. }) => {
                 from.iter().chain(to).flat_map(list).collect()
             }
-            Action::Messages(fault) => fault.from.into_iter().chain(fault.to).collect(),
+            FaultAction::Messages(fault) => fault.from.into_iter().chain(fault.to).collect(),
             other => other.target().map_or(Vec::new(), list),
         }
     }
 
     /// Replaces targets such as `"leader"` with the nodes that `resolve(target, is_sender)`
     /// returns.
-    #[doc(hidden)]
-    pub fn resolve_link_endpoints(
+    pub(crate) fn resolve_link_endpoints(
         &mut self,
         mut resolve: impl FnMut(&Target, bool) -> Vec<NodeId>,
     ) {
         let (from, to) = match self {
-            Action::Links { from, to, .. }
-            | Action::Hold(HoldFault { from, to, .. })
-            | Action::TargetedMessages(TargetedMessageFault { from, to, .. }) => {
+            FaultAction::Links { from, to, .. }
+            | FaultAction::Hold(HoldFault { from, to, .. })
+            | FaultAction::TargetedMessages(TargetedMessageFault { from, to, .. }) => {
                 (from.as_mut(), to.as_mut())
             }
-            Action::Partition(PartitionShape::OneWay(from, to)) => (Some(from), Some(to)),
+            FaultAction::Partition(PartitionShape::OneWay(from, to)) => (Some(from), Some(to)),
             _ => return,
         };
 
@@ -481,11 +416,11 @@ impl Action {
     pub(crate) fn takes_nodes_down(&self) -> bool {
         matches!(
             self,
-            Action::Crash(_)
-                | Action::Replace(_)
-                | Action::CrashLoop { .. }
-                | Action::RollingRestart { .. }
-                | Action::Disk {
+            FaultAction::Crash(_)
+                | FaultAction::Replace(_)
+                | FaultAction::CrashLoop { .. }
+                | FaultAction::RollingRestart { .. }
+                | FaultAction::Disk {
                     ailment: DiskFault::FailsSyncs(_) | DiskFault::Full,
                     ..
                 }
@@ -493,16 +428,15 @@ impl Action {
     }
 
     /// [`DamagedDisks`](super::DamagedDisks) limits faults that damage durable data.
-    #[doc(hidden)]
-    pub fn damages_durable_data(&self) -> bool {
+    pub(crate) fn damages_durable_data(&self) -> bool {
         match self {
-            Action::Disk { ailment, .. } => ailment.damages_durable_data(),
-            other => matches!(other, Action::Replace(_)),
+            FaultAction::Disk { ailment, .. } => ailment.damages_durable_data(),
+            other => matches!(other, FaultAction::Replace(_)),
         }
     }
 }
 
-impl fmt::Display for Action {
+impl fmt::Display for FaultAction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let end = |target: &Option<Target>| match target {
             Some(Target::Nodes(nodes)) => format!("{nodes:?}"),
@@ -519,14 +453,14 @@ impl fmt::Display for Action {
         let kind = self.kind();
 
         match self {
-            Action::Partition(shape) => write!(f, "partition {shape}"),
-            Action::Links { from, to, effect } => {
+            FaultAction::Partition(shape) => write!(f, "partition {shape}"),
+            FaultAction::Links { from, to, effect } => {
                 write!(f, "{kind} {} -> {}: {effect}", end(from), end(to))
             }
-            Action::TargetedMessages(TargetedMessageFault { from, to, .. }) => {
+            FaultAction::TargetedMessages(TargetedMessageFault { from, to, .. }) => {
                 write!(f, "{kind} {} -> {}", end(from), end(to))
             }
-            Action::Hold(hold) => {
+            FaultAction::Hold(hold) => {
                 let change = hold.release.describe();
                 write!(
                     f,
@@ -535,8 +469,8 @@ impl fmt::Display for Action {
                     end(&hold.to)
                 )
             }
-            Action::Admin { command, .. } => write!(f, "admin {command}"),
-            Action::Clock { change, .. } => write!(f, "{change}{group}"),
+            FaultAction::Admin { command, .. } => write!(f, "admin {command}"),
+            FaultAction::Clock { change, .. } => write!(f, "{change}{group}"),
             _ => write!(f, "{kind}{group}"),
         }
     }
@@ -550,9 +484,9 @@ mod tests {
         SimTime::ZERO + SimDuration::from_secs(secs)
     }
 
-    fn create_fault(action: Action, lasts: Option<u64>) -> Fault {
+    fn create_fault(action: FaultAction, lasts: Option<u64>) -> ScheduledFault {
         let lasts = lasts.map(|secs| SimDuration::from_secs(secs).into());
-        Fault {
+        ScheduledFault {
             when: When::once(time_after_secs(10)),
             action,
             lasts,
@@ -563,29 +497,29 @@ mod tests {
     #[test]
     fn fault_ends_after_its_last_effect() {
         let up = SimDuration::from_secs(1);
-        let slow = Action::Links {
+        let slow = FaultAction::Links {
             from: None,
             to: None,
             effect: LinkEffect::Slow(up),
         };
-        let slow_disk = Action::Disk {
+        let slow_disk = FaultAction::Disk {
             ailment: DiskFault::Slow { factor: 1, by: up },
             target: Target::Leader,
         };
 
         for (action, lasts, over) in [
             (
-                Action::Crash(Target::Leader),
+                FaultAction::Crash(Target::Leader),
                 None,
                 Some(time_after_secs(10)),
             ),
             (
-                Action::Crash(Target::Leader),
+                FaultAction::Crash(Target::Leader),
                 Some(3),
                 Some(time_after_secs(13)),
             ),
             (
-                Action::CrashLoop {
+                FaultAction::CrashLoop {
                     target: Target::Leader,
                     times: 3,
                     up,
@@ -594,7 +528,7 @@ mod tests {
                 Some(time_after_secs(19)),
             ),
             (
-                Action::RollingRestart {
+                FaultAction::RollingRestart {
                     target: Target::All,
                     up,
                 },
@@ -604,7 +538,7 @@ mod tests {
             // The last message arrives one second after the end of the fault.
             (slow.clone(), Some(4), Some(time_after_secs(15))),
             (
-                Action::SlowNode {
+                FaultAction::SlowNode {
                     target: Target::Leader,
                     service_time: up,
                 },
@@ -621,7 +555,7 @@ mod tests {
             );
         }
 
-        let mut repeated = create_fault(Action::Pause(Target::Random), Some(2));
+        let mut repeated = create_fault(FaultAction::Pause(Target::Random), Some(2));
         repeated.when.every = Some(up.into());
         assert_eq!(
             repeated.find_time_of_last_effect(5, up),

@@ -1001,7 +1001,7 @@ mod tests {
 
     use super::*;
     use crate::base::keys::AdminArguments;
-    use crate::faults::Fault;
+    use crate::faults::ScheduledFault;
 
     fn list_fault_names() -> Vec<&'static str> {
         list_random_fault_kinds()
@@ -1123,9 +1123,10 @@ mod tests {
                 let drawn = create_swarm(nodes, &list_fault_names(), 0.5)
                     .generate_random_settings(Seed(seed), &create_scenario_settings());
                 for (kind, settings) in &drawn.faults {
-                    let fault = Fault::from_settings(kind, settings).unwrap_or_else(|problem| {
-                        panic!("{nodes} {seed} {kind}: {}", problem.message)
-                    });
+                    let fault =
+                        ScheduledFault::from_settings(kind, settings).unwrap_or_else(|problem| {
+                            panic!("{nodes} {seed} {kind}: {}", problem.message)
+                        });
                     let idle = fault.explain_missing_effect(nodes);
                     assert!(
                         idle.is_none(),

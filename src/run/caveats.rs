@@ -11,7 +11,7 @@ use super::transaction_accounts::split_by_key;
 use crate::base::keys::{Origin, SettingValue, Settings, Target};
 use crate::base::{ForkedSeed, SimDuration};
 use crate::engine::{COUNTERS, MissingEffect};
-use crate::faults::Action;
+use crate::faults::FaultAction;
 use crate::history::{Completion, Function, HistoryOperation};
 use crate::scenario::{LocatedError, Scenario};
 use crate::workload::SECTION as CLIENTS;
@@ -99,7 +99,7 @@ impl Caveats {
             .iter()
             .filter(|table| table.header == "[[faults]]");
 
-        for (index, (fault, table)) in scenario.faults.iter().zip(tables).enumerate() {
+        for (index, (fault, table)) in scenario.list_faults().iter().zip(tables).enumerate() {
             let Some(origin) = &table.settings.origin else {
                 continue;
             };
@@ -148,9 +148,13 @@ impl Caveat {
 }
 
 /// `table` has the keys of the fault.
-fn describe_missing_effect(missing: MissingEffect, action: &Action, table: &Settings) -> String {
+fn describe_missing_effect(
+    missing: MissingEffect,
+    action: &FaultAction,
+    table: &Settings,
+) -> String {
     let subject = match action {
-        Action::Admin { command, .. } => format!("the command `{command}`"),
+        FaultAction::Admin { command, .. } => format!("the command `{command}`"),
         _ => format!("this `{}`", action.kind()),
     };
     let find = |name| {
@@ -170,10 +174,10 @@ fn describe_missing_effect(missing: MissingEffect, action: &Action, table: &Sett
         },
         MissingEffect::NoTarget => explain_missing_target(action),
         MissingEffect::Skipped => match action {
-            Action::Crash(_) | Action::Pause(_) => "its target was already down",
-            Action::Restart(_) => "its target was not down",
+            FaultAction::Crash(_) | FaultAction::Pause(_) => "its target was already down",
+            FaultAction::Restart(_) => "its target was not down",
             _ if action.needs_running_node() => "its target was down",
-            Action::Disk { .. } => "the disk had no record",
+            FaultAction::Disk { .. } => "the disk had no record",
             _ => "it selected no link that it could change",
         }
         .to_owned(),
@@ -206,7 +210,7 @@ fn describe_missing_effect(missing: MissingEffect, action: &Action, table: &Sett
     format!("{subject} had no effect: {reason}")
 }
 
-fn explain_missing_target(action: &Action) -> String {
+fn explain_missing_target(action: &FaultAction) -> String {
     let target = action.target().unwrap_or(&Target::All);
     let selection = match target {
         Target::Role { target, .. } => target,

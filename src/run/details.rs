@@ -9,7 +9,7 @@ use super::trace::{TraceLine, format_event};
 use crate::base::{Address, Damaged, Digest, JournalId, LinkId, NodeId, SimDuration, SimTime};
 use crate::check::SelectedModel;
 use crate::engine::LossCause;
-use crate::faults::{Action, MessageEffect};
+use crate::faults::{FaultAction, MessageEffect};
 use crate::history::Value;
 use crate::monitor::ObservationSummary;
 use crate::process::{Payload, Process, RequestId, StateDescription};
@@ -67,12 +67,12 @@ pub enum RunDetail<'a> {
         lasts: SimDuration,
     },
     FaultBegan {
-        action: &'a Action,
+        action: &'a FaultAction,
         targets: &'a [NodeId],
         lasts: Option<SimDuration>,
     },
     FaultEnded {
-        action: &'a Action,
+        action: &'a FaultAction,
         targets: &'a [NodeId],
     },
     /// A `drop`, `delay` or `duplicate` fault affects a message of the kind `kind`.

@@ -7,7 +7,7 @@ use std::marker::PhantomData;
 use super::details::ProcessDetail;
 use crate::base::{ClientId, Digest, NodeId, SimDuration, SimTime};
 use crate::engine::{ClusterView, DiskFaultEffect, Happening, World};
-use crate::faults::Action;
+use crate::faults::FaultAction;
 use crate::monitor::{Cause, Monitor, Subject, Violation, find_cause};
 use crate::process::{AbstractState, Client, ClientTimer, Payload, Process, RequestId};
 
@@ -19,6 +19,8 @@ macro_rules! erased_happenings {
         pub(super) enum ErasedHappening<'a> {
             $($Variant { $($field: $Type),+ },)+
             Timer { node: NodeId, timer: &'a dyn fmt::Debug },
+            Fault { action: &'a FaultAction, targets: &'a [NodeId], lasts: Option<SimDuration> },
+            Over { action: &'a FaultAction, targets: &'a [NodeId] },
         }
 
         impl<'a> ErasedHappening<'a> {
@@ -28,6 +30,9 @@ macro_rules! erased_happenings {
                     $(Happening::$Variant { $($field),+ } => Self::$Variant { $($field),+ },)+
                     Happening::Timer { node, ref timer } => Self::Timer { node, timer },
                     Happening::Lost { .. } => unreachable!("a loss comes with its message"),
+                    Happening::Fault { .. } | Happening::Over { .. } => {
+                        unreachable!("a fault comes with its private action")
+                    }
                 }
             }
         }
@@ -43,8 +48,6 @@ erased_happenings! {
     Durable { node: NodeId, writes: u64 },
     Moment { node: NodeId, peer: Option<NodeId>, name: &'static str },
     Admin { node: NodeId, command: &'a dyn ErasedPayload },
-    Fault { action: &'a Action, targets: &'a [NodeId], lasts: Option<SimDuration> },
-    Over { action: &'a Action, targets: &'a [NodeId] },
     Crashed { node: NodeId, leads: bool, writes_lost: u64 },
     Paused { node: NodeId, leads: bool, lasts: SimDuration },
     Disk { node: NodeId, trouble: DiskFaultEffect },

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::erased::ErasedHappening;
 use crate::base::{NodeId, SimTime};
-use crate::faults::{Action, ClockChange, Healing};
+use crate::faults::{ClockChange, FaultAction, Healing};
 
 /// The period in which one fault of a run was active. Skipped faults have no occurrence.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -68,7 +68,7 @@ impl FaultRecorder {
     pub(super) fn record_fault(&mut self, at: SimTime, happening: &ErasedHappening<'_>) {
         match happening {
             ErasedHappening::Fault { action, lasts, .. } => {
-                use Action::*;
+                use FaultAction::*;
                 let end = lasts.map(|lasts| at + lasts);
                 let until = match action {
                     // If a fault crashes or pauses several nodes, each node gets its own record.

@@ -8,9 +8,9 @@ use std::ops::{Deref, DerefMut};
 use super::details::{RecordDetail, RunDetail};
 use super::erased::{ErasedHappening, TypedMonitor};
 use super::run_log::RunLog;
-use crate::base::{JournalId, LinkId, NodeId, SimTime};
+use crate::base::{JournalId, LinkId, NodeId, SimDuration, SimTime};
 use crate::engine::{Happening, LossCause, Observer, World};
-use crate::faults::MessageEffect;
+use crate::faults::{FaultAction, MessageEffect};
 use crate::history;
 use crate::monitor::{LeaseHolder, Monitor};
 use crate::process::{Boot, Client, Process};
@@ -170,6 +170,26 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
             let copy = *happening;
             self.pass_on_happening(at, &copy, is_frequent);
         }
+    }
+
+    fn on_fault_began(
+        &mut self,
+        at: SimTime,
+        action: &FaultAction,
+        targets: &[NodeId],
+        lasts: Option<SimDuration>,
+    ) {
+        let began = ErasedHappening::Fault {
+            action,
+            targets,
+            lasts,
+        };
+        self.log.record_happening(at, &began);
+    }
+
+    fn on_fault_ended(&mut self, at: SimTime, action: &FaultAction, targets: &[NodeId]) {
+        self.log
+            .record_happening(at, &ErasedHappening::Over { action, targets });
     }
 
     fn on_send(&mut self, at: SimTime, message: &Happening<P>, arrival: Option<SimTime>) {

@@ -21,7 +21,7 @@ use super::trace::Watcher;
 use crate::base::keys::Settings;
 use crate::base::{NodeId, Seed, SimDuration, SimTime};
 use crate::check::{Model, ModelName, SelectedModel};
-use crate::engine::{NodeConfig, World, WorldConfig};
+use crate::engine::{EnvironmentConfig, NodeConfig, World};
 use crate::monitor::Monitor;
 use crate::process::{Client, FinalState, Lineage, NoClient, Process};
 use crate::scenario::{NodeSettings, Scenario};
@@ -335,22 +335,8 @@ impl<P: Process> ClusterSetup<P> {
             "`[[node_settings]]` needs a call of `Simulation::with_node_settings`"
         );
 
-        let world_config = WorldConfig {
-            seed,
-            nodes: scenario.nodes,
-            network: scenario.network.clone(),
-            disk: scenario.disk.clone(),
-            clock: scenario.clock,
-            service_time: scenario.service_time,
-            faults: scenario.faults.clone(),
-            triggers: scenario.triggers.clone(),
-            healing: scenario.liveness.healing,
-            admin: self.admin,
-            damaged_most: setup
-                .max_damaged_disks
-                .unwrap_or(scenario.nodes.saturating_sub(1) / 2),
-        };
-        let mut world = World::new(world_config, self.config, clients);
+        let environment = configure_environment(scenario, seed, setup);
+        let mut world = World::in_environment(environment, self.admin, self.config, clients);
         world.node_configs = self.node_configs.into();
         world.set_max_down(scenario.max_down);
 
@@ -379,5 +365,22 @@ impl<P: Process> ClusterSetup<P> {
         world.pin_timing(&scenario.pins, faults_end);
 
         world
+    }
+}
+
+fn configure_environment(scenario: &Scenario, seed: Seed, setup: &RunSetup) -> EnvironmentConfig {
+    let minority = scenario.nodes.saturating_sub(1) / 2;
+
+    EnvironmentConfig {
+        seed,
+        nodes: scenario.nodes,
+        network: scenario.network.clone(),
+        disk: scenario.disk.clone(),
+        clock: scenario.clock,
+        service_time: scenario.service_time,
+        faults: scenario.list_faults(),
+        triggers: scenario.triggers.clone(),
+        healing: scenario.liveness.healing,
+        damaged_most: setup.max_damaged_disks.unwrap_or(minority),
     }
 }

@@ -7,7 +7,7 @@ use crate::base::keys::{KeyProblem, SettingValue, Settings};
 use crate::base::{ForkedSeed, Seed, SimDuration, SimTime};
 use crate::clocks::ClockConfig;
 use crate::faults::swarm::{GeneratedSettings, ScenarioSettings, Swarm};
-use crate::faults::{Fault, FaultTrigger};
+use crate::faults::{FaultTrigger, ScheduledFault};
 use crate::network::{LINK_SECTION, NetworkConfig};
 use crate::scenario::{Liveness, Scenario, SectionSettings, Variants};
 use crate::storage::DiskConfig;
@@ -89,11 +89,11 @@ fn draw_random_settings(scenario: &Scenario, swarm: &Swarm, seed: Seed) -> Scena
     });
 
     // The faults of the scenario file stay in effect.
-    let end_of = |fault: &Fault| {
+    let end_of = |fault: &ScheduledFault| {
         fault.find_time_of_last_effect(scenario.nodes, scenario.disk.sync.max_sample())
     };
     let all_faults_end = scenario
-        .faults
+        .list_faults()
         .iter()
         .map(end_of)
         .fold(faults_end, |all, one| {
@@ -110,7 +110,7 @@ fn draw_random_settings(scenario: &Scenario, swarm: &Swarm, seed: Seed) -> Scena
 fn find_early_end_of_faults(scenario: &Scenario, swarm: &Swarm, seed: Seed) -> Option<SimTime> {
     let usual = scenario.liveness.healing?.at;
     let mut end = swarm.find_end_of_faults(seed, usual);
-    for fault in &scenario.faults {
+    for fault in &scenario.list_faults() {
         if let Some(first) = fault.when.first {
             let last =
                 fault.find_time_of_last_effect(scenario.nodes, scenario.disk.sync.max_sample());
@@ -197,12 +197,12 @@ fn apply_random_settings(
         }
     }
 
-    for (kind, mut settings) in faults {
-        let fault = Fault::from_settings(kind, &settings)?;
+    for (index, (kind, mut settings)) in (scenario.list_faults().len()..).zip(faults) {
+        let fault = ScheduledFault::from_settings(kind, &settings)?;
         unfolded
             .triggers
-            .extend(FaultTrigger::from_settings(&unfolded.faults, &settings));
-        unfolded.faults.push(fault);
+            .extend(FaultTrigger::of_fault(index, &settings));
+        unfolded.faults.extend(fault.into_public());
         settings.insert_setting("kind", SettingValue::Text(kind.to_owned()));
         unfolded.tables.push(SectionSettings {
             header: "[[faults]]".to_owned(),

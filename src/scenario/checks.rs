@@ -9,7 +9,7 @@ use crate::base::keys::{
 };
 use crate::base::{Probability, SimDuration, SimTime};
 use crate::check::{ConsistencyPromise, Level, Measure};
-use crate::faults::{Fault, Healing};
+use crate::faults::{Healing, ScheduledFault};
 
 #[doc(hidden)]
 pub const CHECK: Section = Section {
@@ -285,7 +285,7 @@ impl Decoder<'_> {
         &mut self,
         mut table: DecodedTable,
         own: Option<&DecodedTable>,
-        faults: &[Fault],
+        faults: &[ScheduledFault],
         has_swarm: bool,
         network: &DecodedNetwork,
     ) -> Liveness {
@@ -324,7 +324,7 @@ impl Decoder<'_> {
         self.add_nonempty_section_settings("[liveness]", &table.settings);
 
         let nodes = self.nodes;
-        let end = |fault: &Fault| fault.find_time_of_last_effect(nodes, SimDuration::ZERO);
+        let end = |fault: &ScheduledFault| fault.find_time_of_last_effect(nodes, SimDuration::ZERO);
         let last_end = faults
             .iter()
             .filter_map(end)

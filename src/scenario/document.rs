@@ -16,7 +16,7 @@ use super::{
 use crate::base::keys::{KeyProblem, Section, SettingValue, Settings};
 use crate::base::{ForkedSeed, SimDuration};
 use crate::clocks::{ClockConfig, SECTION as CLOCK};
-use crate::faults::KINDS;
+use crate::faults::{KINDS, ScheduledFault};
 use crate::network::topology::SECTION as TOPOLOGY;
 use crate::network::{LINK_SECTION, NetworkConfig, SECTION as NETWORK};
 use crate::storage::{DiskConfig, SECTION as DISK};
@@ -119,7 +119,10 @@ impl<'p> Decoder<'p> {
             clock: ClockConfig::from_settings(&clock.settings),
             clients: clients?,
             service_time: service_time.unwrap_or(SimDuration::ZERO),
-            faults,
+            faults: faults
+                .into_iter()
+                .filter_map(ScheduledFault::into_public)
+                .collect(),
             triggers,
             pins,
             swarm,

@@ -4,7 +4,7 @@ use super::diagnostics::format_alternatives;
 use super::{NodeSettings, Scenario, ValidationContext};
 use crate::base::NodeId;
 use crate::base::keys::{AdminCommand, KeyProblem};
-use crate::faults::Action;
+use crate::faults::FaultAction;
 
 /// The faults after which a node starts again.
 pub(super) const CRASHES: [&str; 5] = [
@@ -275,9 +275,9 @@ impl<'a> Effects<'a> {
 impl Scenario {
     /// Returns true if some seed can send one of the admin commands `names`.
     pub(crate) fn may_send(&self, names: &[&str]) -> bool {
-        let Scenario { faults, swarm, .. } = self;
-        let is_scheduled = faults.iter().any(|fault| match &fault.action {
-            Action::Admin { command, .. } => command
+        let swarm = &self.swarm;
+        let is_scheduled = self.list_faults().iter().any(|fault| match &fault.action {
+            FaultAction::Admin { command, .. } => command
                 .split_whitespace()
                 .next()
                 .is_some_and(|name| names.contains(&name)),

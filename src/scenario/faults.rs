@@ -17,7 +17,8 @@ use crate::faults::swarm::{
     list_random_fault_kinds,
 };
 use crate::faults::{
-    Action, Fault, FaultTrigger, MOMENT_CONDITION, SECTION, list_schedulable_fault_kinds,
+    FaultAction, FaultTrigger, MOMENT_CONDITION, SECTION, ScheduledFault,
+    list_schedulable_fault_kinds,
 };
 
 impl Decoder<'_> {
@@ -25,7 +26,7 @@ impl Decoder<'_> {
         &mut self,
         own: Option<&DecodedTable>,
         node_settings: &[NodeSettings],
-    ) -> (Vec<Fault>, Vec<FaultTrigger>, Option<Swarm>) {
+    ) -> (Vec<ScheduledFault>, Vec<FaultTrigger>, Option<Swarm>) {
         let has_nodes = self.top.settings.has_key("nodes");
         let mut faults = Vec::new();
         let mut triggers = Vec::new();
@@ -48,7 +49,7 @@ impl Decoder<'_> {
             let mut settings = self.locate_settings(&decoded);
             settings.insert_setting("kind", SettingValue::Text(fault.action.kind().to_owned()));
             self.add_section_settings("[[faults]]", settings);
-            triggers.extend(FaultTrigger::from_settings(&faults, &decoded.settings));
+            triggers.extend(FaultTrigger::of_fault(faults.len(), &decoded.settings));
             tables.push(decoded);
             faults.push(fault);
         }
@@ -60,7 +61,11 @@ impl Decoder<'_> {
         (faults, triggers, swarm)
     }
 
-    fn decode_fault(&mut self, header: Span, table: &DeTable<'_>) -> Option<(Fault, DecodedTable)> {
+    fn decode_fault(
+        &mut self,
+        header: Span,
+        table: &DeTable<'_>,
+    ) -> Option<(ScheduledFault, DecodedTable)> {
         if !table.contains_key("kind") {
             let label = "expected the kind of this fault";
             let problem = Diagnostic::new(header.clone(), "`kind` is missing", label);
@@ -126,7 +131,7 @@ impl Decoder<'_> {
         }
 
         self.reject_targets_without_critical_moment(&decoded);
-        match Fault::from_settings(kind.name, &decoded.settings) {
+        match ScheduledFault::from_settings(kind.name, &decoded.settings) {
             Ok(fault) => Some((fault, decoded)),
             Err(problem) => {
                 self.report_conflict(&problem, &[&decoded]);
@@ -219,7 +224,7 @@ impl Decoder<'_> {
         }
     }
 
-    fn reject_fault_after_run_end(&mut self, fault: &Fault, decoded: &DecodedTable) {
+    fn reject_fault_after_run_end(&mut self, fault: &ScheduledFault, decoded: &DecodedTable) {
         let Some(duration) = self.top.settings.duration("duration") else {
             return;
         };
@@ -349,7 +354,7 @@ impl Decoder<'_> {
     /// Some admin commands have an effect only if another command changes the cluster members.
     fn report_ineffective_admin_commands(
         &mut self,
-        faults: &[Fault],
+        faults: &[ScheduledFault],
         tables: &[DecodedTable],
         swarm: Option<&Swarm>,
         own: &DecodedTable,
@@ -360,8 +365,8 @@ impl Decoder<'_> {
 
         let settings = &own.settings;
         let nodes = self.nodes;
-        let explain_missing_effect = |fault: &Fault, has_fixed_members| {
-            let Action::Admin {
+        let explain_missing_effect = |fault: &ScheduledFault, has_fixed_members| {
+            let FaultAction::Admin {
                 command,
                 target: to,
             } = &fault.action
@@ -378,8 +383,8 @@ impl Decoder<'_> {
             })
         };
 
-        let can_change_members = |fault: &Fault| {
-            let Action::Admin { command, .. } = &fault.action else {
+        let can_change_members = |fault: &ScheduledFault| {
+            let FaultAction::Admin { command, .. } = &fault.action else {
                 return false;
             };
 
@@ -509,8 +514,8 @@ impl Decoder<'_> {
 
 /// Swarm testing may generate admin commands that have no effect, at random intervals or at
 /// critical moments.
-fn is_random_admin_command(fault: &Fault) -> bool {
-    let Action::Admin { command, .. } = &fault.action else {
+fn is_random_admin_command(fault: &ScheduledFault) -> bool {
+    let FaultAction::Admin { command, .. } = &fault.action else {
         return false;
     };
 

@@ -37,6 +37,7 @@ mod program;
 mod protocol;
 mod reader;
 mod roles;
+mod schedule;
 mod section_effects;
 #[doc(hidden)]
 pub mod sections;
@@ -148,6 +149,7 @@ pub struct Scenario {
     /// The time that a node takes to handle one event.
     pub service_time: SimDuration,
     /// The fault schedule, without the faults that swarm testing adds for a seed.
+    /// It omits each kind of fault that has no [`Action`](crate::faults::Action).
     pub faults: Vec<Fault>,
     /// The conditions of the faults that occur at critical moments.
     pub triggers: Vec<FaultTrigger>,

@@ -18,7 +18,7 @@ use super::{
 };
 use crate::base::keys::{KeyProblem, Section, SettingValue, Settings, Target};
 use crate::base::{NodeId, SimTime};
-use crate::faults::{Action, Fault, SECTION as FAULTS};
+use crate::faults::{FaultAction, SECTION as FAULTS, ScheduledFault};
 use crate::network::{LINK_SECTION, LinkOverride};
 use crate::process::format_node_list;
 
@@ -384,7 +384,11 @@ impl<'p> Decoder<'p> {
             .get("faults")
             .and_then(|faults| faults.get_ref().as_array());
 
-        for (fault, table) in scenario.faults.iter().zip(tables.into_iter().flatten()) {
+        for (fault, table) in scenario
+            .list_faults()
+            .iter()
+            .zip(tables.into_iter().flatten())
+        {
             if fault.when.first.is_some_and(|first| first > healing.at) {
                 let reason = format!(
                     "all faults end at {} (`liveness.after`)",
@@ -401,14 +405,14 @@ impl<'p> Decoder<'p> {
             return;
         };
 
-        for (fault, table) in scenario.faults.iter().zip(self.find_tables(&FAULTS)) {
+        for (fault, table) in scenario.list_faults().iter().zip(self.find_tables(&FAULTS)) {
             let Some(at) = fault.when.first else { continue };
             let mut down = list_nodes_crashed_at(scenario, fault, at);
             if down.is_empty() {
                 continue;
             }
 
-            for other in &scenario.faults {
+            for other in &scenario.list_faults() {
                 down.extend(list_nodes_crashed_at(scenario, other, at));
             }
 
@@ -456,21 +460,26 @@ impl<'p> Decoder<'p> {
 
 /// Lists the nodes that the first occurrence of `fault` keeps crashed at the time `at`, whatever the
 /// seed.
-fn list_nodes_crashed_at(scenario: &Scenario, fault: &Fault, at: SimTime) -> BTreeSet<NodeId> {
-    let (Action::Crash(target) | Action::Replace(target) | Action::CrashLoop { target, .. }) =
-        &fault.action
+fn list_nodes_crashed_at(
+    scenario: &Scenario,
+    fault: &ScheduledFault,
+    at: SimTime,
+) -> BTreeSet<NodeId> {
+    let (FaultAction::Crash(target)
+    | FaultAction::Replace(target)
+    | FaultAction::CrashLoop { target, .. }) = &fault.action
     else {
         return BTreeSet::new();
     };
 
     let has_restarts = scenario
-        .faults
+        .list_faults()
         .iter()
-        .any(|other| matches!(other.action, Action::Restart(_)));
+        .any(|other| matches!(other.action, FaultAction::Restart(_)));
     let is_active = fault.when.first.is_some_and(|first| match &fault.lasts {
         _ if first >= at || has_restarts => first == at,
         Some(lasts) => at < first + lasts.min_sample(),
-        None => matches!(fault.action, Action::Crash(_)),
+        None => matches!(fault.action, FaultAction::Crash(_)),
     });
 
     // The fault's own `max_down` can skip any target.
@@ -522,14 +531,14 @@ fn may_restart_any(scenario: &Scenario, nodes: &BTreeSet<NodeId>) -> bool {
         _ => true,
     };
 
-    let may_restart = |fault: &Fault| {
+    let may_restart = |fault: &ScheduledFault| {
         CRASHES.contains(&fault.action.kind()) && fault.action.target().is_none_or(may_select)
     };
 
     // The end of all faults can restart any node.
     scenario.swarm.is_some()
         || scenario.liveness.healing.is_some()
-        || scenario.faults.iter().any(may_restart)
+        || scenario.list_faults().iter().any(may_restart)
 }
 
 /// An empty list selects all nodes.

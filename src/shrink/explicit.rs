@@ -7,7 +7,7 @@ use super::edits::round_down;
 use crate::base::keys::{SettingValue, Settings, Target};
 use crate::base::{Address, NodeId, SimDuration, SimTime};
 use crate::engine::{InjectedFault, InjectionLog, Loss, RoutedMessage};
-use crate::faults::{Action, HoldFault, PartitionShape, TargetedMessageFault};
+use crate::faults::{FaultAction, HoldFault, PartitionShape, TargetedMessageFault};
 
 /// Each message takes time for each active message fault. With more faults than this, a draft keeps
 /// its random choices.
@@ -50,7 +50,10 @@ pub(super) fn make_faults_explicit(
         let template = schedule[fault.index as usize];
 
         // A repeated fault of links or of a node's speed ends its previous occurrence.
-        let ends_previous = matches!(fault.action, Action::Links { .. } | Action::SlowNode { .. });
+        let ends_previous = matches!(
+            fault.action,
+            FaultAction::Links { .. } | FaultAction::SlowNode { .. }
+        );
         let later = &log.faults[position + 1..];
         if ends_previous && let Some(next) = later.iter().find(|next| next.index == fault.index) {
             let gap = next.at.since(fault.at);
@@ -172,9 +175,9 @@ fn create_fault_tables(template: &Settings, fault: &InjectedFault) -> Vec<Settin
     }
 
     match &fault.action {
-        Action::Links { from, to, .. }
-        | Action::Hold(HoldFault { from, to, .. })
-        | Action::TargetedMessages(TargetedMessageFault { from, to, .. }) => {
+        FaultAction::Links { from, to, .. }
+        | FaultAction::Hold(HoldFault { from, to, .. })
+        | FaultAction::TargetedMessages(TargetedMessageFault { from, to, .. }) => {
             if let Some(from) = from {
                 set_target(&mut table, "from", from);
             }
@@ -182,14 +185,14 @@ fn create_fault_tables(template: &Settings, fault: &InjectedFault) -> Vec<Settin
                 set_target(&mut table, "to", to);
             }
         }
-        Action::Partition(shape) if template.has_key("shape") => {
+        FaultAction::Partition(shape) if template.has_key("shape") => {
             set_target(&mut table, shape.toml_key(), &targets);
         }
-        Action::Partition(PartitionShape::OneWay(from, to)) => {
+        FaultAction::Partition(PartitionShape::OneWay(from, to)) => {
             set_target(&mut table, "one_way_from", from);
             set_target(&mut table, "one_way_to", to);
         }
-        Action::Partition(PartitionShape::Between(
+        FaultAction::Partition(PartitionShape::Between(
             one @ Target::Place { .. },
             other @ Target::Place { .. },
         )) => {
@@ -198,10 +201,10 @@ fn create_fault_tables(template: &Settings, fault: &InjectedFault) -> Vec<Settin
                 SettingValue::TargetPair([one.clone(), other.clone()]),
             );
         }
-        Action::Partition(PartitionShape::Between(..) | PartitionShape::Random(_)) => {
+        FaultAction::Partition(PartitionShape::Between(..) | PartitionShape::Random(_)) => {
             return describe_blocked_links(&table, &fault.blocked);
         }
-        Action::Crash(_) => {
+        FaultAction::Crash(_) => {
             table.remove_setting("times");
             table.remove_setting("up");
             table.insert_setting("kind", SettingValue::Text("crash".to_owned()));

@@ -59,7 +59,7 @@ impl IneffectiveFaults {
 
 /// Returns the kinds of the faults of `case` that had no effect.
 pub(super) fn list_ineffective_kinds(case: &Case) -> Vec<&'static str> {
-    let faults = &case.scenario.faults;
+    let faults = &case.scenario.list_faults();
     let mut kinds = case.ineffective.all.clone();
     kinds.retain(|kind| faults.iter().any(|fault| fault.action.kind() == *kind));
 

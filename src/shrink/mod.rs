@@ -202,7 +202,7 @@ fn list_removed_kinds(original: &Outcome, shrunk: &Case) -> Vec<&'static str> {
     ];
 
     let is_kept = |kind: &'static str| {
-        shrunk.scenario.faults.iter().any(|fault| {
+        shrunk.scenario.list_faults().iter().any(|fault| {
             let kept = fault.action.kind();
             kept == kind || STAND_INS.contains(&(kind, kept))
         })

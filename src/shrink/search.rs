@@ -409,9 +409,11 @@ impl<'a> Search<'a> {
     }
 
     fn damages_too_many_disks(&self, scenario: &Scenario, seed: &ForkedSeed) -> bool {
-        let mut faults = scenario.faults.iter();
+        let faults = scenario.list_faults();
 
-        faults.any(|fault| fault.action.damages_durable_data())
+        faults
+            .iter()
+            .any(|fault| fault.action.damages_durable_data())
             && self.record_injections(scenario, seed).exceeds_disk_limit
     }
 

@@ -51,12 +51,9 @@ impl FaultCoverage {
             }
         };
 
+        let faults = scenario.list_faults();
         for kind in list_schedulable_fault_kinds() {
-            if scenario
-                .faults
-                .iter()
-                .any(|fault| fault.action.kind() == kind.name)
-            {
+            if faults.iter().any(|fault| fault.action.kind() == kind.name) {
                 add(kind.name, kind.counter);
             }
         }

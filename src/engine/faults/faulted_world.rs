@@ -7,7 +7,7 @@ use crate::engine::environment::Environment;
 use crate::engine::event::{CorruptedMessage, Event, FaultEvent};
 use crate::engine::observer::{Happening, Observer};
 use crate::engine::world::World;
-use crate::faults::Action;
+use crate::faults::FaultAction;
 use crate::network::PartitionId;
 use crate::process::Process;
 
@@ -32,7 +32,7 @@ pub(super) trait FaultedWorld {
         &mut self,
         fault: u32,
         node: NodeId,
-        action: &Action,
+        action: &FaultAction,
         lasts: Option<SimDuration>,
     );
 
@@ -65,12 +65,12 @@ impl dyn FaultedWorld + '_ {
 /// Becomes a [`Happening`].
 pub(super) enum FaultReport<'a> {
     Fault {
-        action: &'a Action,
+        action: &'a FaultAction,
         targets: &'a [NodeId],
         lasts: Option<SimDuration>,
     },
     EndOfLinkFault {
-        action: &'a Action,
+        action: &'a FaultAction,
     },
     Settled {
         core: &'a [NodeId],
@@ -187,25 +187,23 @@ impl<P: Process, C, O: Observer<P>> FaultedWorld for ObservedWorld<'_, P, C, O> 
     }
 
     fn report(&mut self, report: FaultReport<'_>) {
-        let happening = match report {
+        let now = self.env().now;
+        let observer = &mut self.observer;
+
+        match report {
             FaultReport::Fault {
                 action,
                 targets,
                 lasts,
-            } => Happening::Fault {
-                action,
-                targets,
-                lasts,
-            },
-            FaultReport::EndOfLinkFault { action } => Happening::Over {
-                action,
-                targets: &[],
-            },
-            FaultReport::Settled { core } => Happening::Settled { core },
-            FaultReport::Connectivity { components } => Happening::Connectivity { components },
-        };
-
-        self.observer.on_happening(self.env().now, &happening);
+            } => observer.on_fault_began(now, action, targets, lasts),
+            FaultReport::EndOfLinkFault { action } => observer.on_fault_ended(now, action, &[]),
+            FaultReport::Settled { core } => {
+                observer.on_happening(now, &Happening::Settled { core });
+            }
+            FaultReport::Connectivity { components } => {
+                observer.on_happening(now, &Happening::Connectivity { components });
+            }
+        }
     }
 
     fn schedule_at(&mut self, at: SimTime, event: FaultEvent) {
@@ -235,7 +233,7 @@ impl<P: Process, C, O: Observer<P>> FaultedWorld for ObservedWorld<'_, P, C, O> 
         &mut self,
         fault: u32,
         node: NodeId,
-        action: &Action,
+        action: &FaultAction,
         lasts: Option<SimDuration>,
     ) {
         self.world

@@ -6,7 +6,7 @@ use super::choose_random_nodes;
 use super::faulted_world::{FaultReport, FaultedWorld};
 use crate::base::keys::Target;
 use crate::base::{Draw, NodeId, Probability, RandomStreamId, SimTime};
-use crate::faults::Action;
+use crate::faults::FaultAction;
 use crate::network::Shape;
 
 impl dyn FaultedWorld + '_ {
@@ -63,16 +63,16 @@ impl dyn FaultedWorld + '_ {
 
         for action in self.list_future_actions() {
             match action {
-                Action::Heal => {
+                FaultAction::Heal => {
                     self.env_mut().counters.heals +=
                         self.env_mut().network.partitions.heal_all_partitions();
                 }
-                Action::Restart(
+                FaultAction::Restart(
                     Target::Nodes(nodes) | Target::Place { nodes, .. } | Target::Role { nodes, .. },
                 ) => {
                     restarting.extend(nodes);
                 }
-                Action::Restart(_) => restarting = self.view().list_all_nodes(),
+                FaultAction::Restart(_) => restarting = self.view().list_all_nodes(),
                 _ => {}
             }
         }
@@ -97,7 +97,7 @@ impl dyn FaultedWorld + '_ {
     }
 
     /// Lists the faults that would occur again if the run went on.
-    fn list_future_actions(&self) -> Vec<Action> {
+    fn list_future_actions(&self) -> Vec<FaultAction> {
         if self.env().schedule.is_over {
             return Vec::new();
         }

@@ -9,7 +9,7 @@ use crate::engine::environment::Environment;
 use crate::engine::event::{Event, FaultEvent};
 use crate::engine::queue::Entry;
 use crate::engine::world::World;
-use crate::faults::{Action, HoldFault, MessageEffect, PartitionShape, TargetedMessageFault};
+use crate::faults::{FaultAction, HoldFault, MessageEffect, PartitionShape, TargetedMessageFault};
 use crate::network::{Delivery, LinkFault, LinkFaultId, PartialPartition, PartitionId, Shape};
 use crate::process::Process;
 
@@ -167,8 +167,8 @@ impl dyn FaultedWorld + '_ {
     }
 
     /// `action` is about to begin. If it selects other links, it ends the previous occurrence.
-    pub(super) fn report_replaced_link_fault(&mut self, fault: u32, action: &Action) {
-        let Action::Links { from, to, .. } = action else {
+    pub(super) fn report_replaced_link_fault(&mut self, fault: u32, action: &FaultAction) {
+        let FaultAction::Links { from, to, .. } = action else {
             return;
         };
 

@@ -21,13 +21,13 @@ use super::injections::{InjectedFault, InjectionLog};
 use crate::base::keys::{Moment, Target};
 use crate::base::{Draw, LinkId, NodeId, RandomStreamId, SimDuration, SimTime};
 use crate::clocks::ClockChange;
-use crate::faults::{Action, Fault, Healing, NodeChange, PartitionShape};
+use crate::faults::{FaultAction, Healing, NodeChange, PartitionShape, ScheduledFault};
 use crate::network::Shape;
 
 #[derive(Clone, Debug)]
 pub(super) struct FaultSchedule {
     /// Shared, so that a fault can be read while it changes the world.
-    faults: Arc<[Fault]>,
+    faults: Arc<[ScheduledFault]>,
     /// How often each of `faults` has occurred.
     occurrences: Vec<u64>,
     sequences: Vec<CrashSequence>,
@@ -57,7 +57,7 @@ struct CrashSequence {
 }
 
 impl FaultSchedule {
-    pub(super) fn new(nodes: u32, faults: Vec<Fault>, healing: Option<Healing>) -> Self {
+    pub(super) fn new(nodes: u32, faults: Vec<ScheduledFault>, healing: Option<Healing>) -> Self {
         FaultSchedule {
             occurrences: vec![0; faults.len()],
             faults: faults.into(),
@@ -93,8 +93,8 @@ impl Environment {
     }
 
     pub(super) fn has_fault_at_new_role(&self) -> bool {
-        let awaits_role = |fault: &Fault| match &fault.action {
-            Action::Hold(hold) => hold.release.change() == NodeChange::Role,
+        let awaits_role = |fault: &ScheduledFault| match &fault.action {
+            FaultAction::Hold(hold) => hold.release.change() == NodeChange::Role,
             _ => false,
         };
 
@@ -106,7 +106,7 @@ impl Environment {
 impl dyn FaultedWorld + '_ {
     fn inject_fault(&mut self, fault: u32) {
         let faults = Arc::clone(&self.env().schedule.faults);
-        let Fault {
+        let ScheduledFault {
             when,
             action,
             lasts,
@@ -123,8 +123,10 @@ impl dyn FaultedWorld + '_ {
         let mut next = when.next(now, &mut draws);
         let lasts = lasts.as_ref().map(|lasts| lasts.sample(&mut draws));
 
-        if matches!(*action, Action::Partition(PartitionShape::Drawn)) {
-            action = Cow::Owned(Action::Partition(PartitionShape::draw(nodes, &mut draws)));
+        if matches!(*action, FaultAction::Partition(PartitionShape::Drawn)) {
+            action = Cow::Owned(FaultAction::Partition(PartitionShape::draw(
+                nodes, &mut draws,
+            )));
             next = next
                 .map(|next| next + lasts.unwrap_or_default())
                 .filter(|next| *next < when.until);
@@ -143,7 +145,7 @@ impl dyn FaultedWorld + '_ {
         };
 
         // A rolling restart checks `max_down` before each crash.
-        if !matches!(*action, Action::RollingRestart { .. }) {
+        if !matches!(*action, FaultAction::RollingRestart { .. }) {
             if let Some(max_down) = *max_down {
                 self.limit_unavailable_nodes(max_down, action.target(), &mut targets);
             }
@@ -177,13 +179,15 @@ impl dyn FaultedWorld + '_ {
 
         if !matches!(
             action,
-            Action::Partition(_) | Action::CrashLoop { .. } | Action::RollingRestart { .. }
+            FaultAction::Partition(_)
+                | FaultAction::CrashLoop { .. }
+                | FaultAction::RollingRestart { .. }
         ) {
             self.log_injection(fault, (&action, &targets, lasts), None);
         }
 
         match &action {
-            Action::Partition(shape) => {
+            FaultAction::Partition(shape) => {
                 let shape = self.choose_partition_shape(fault, shape, &targets);
                 if shape.is_some() {
                     self.log_injection(fault, (&action, &targets, lasts), shape.as_ref());
@@ -199,13 +203,13 @@ impl dyn FaultedWorld + '_ {
                     }
                 }
             }
-            Action::Heal => {
+            FaultAction::Heal => {
                 let healed = self.env_mut().network.partitions.heal_all_partitions();
                 self.env_mut().counters.heals += healed;
                 self.env_mut().counters.heals_struck += healed;
                 self.report_connected_node_groups();
             }
-            Action::Links { from, to, effect } => {
+            FaultAction::Links { from, to, effect } => {
                 if let Some(ends) = self.select_link_endpoints(fault, [from, to]) {
                     let link_fault = self
                         .env_mut()
@@ -223,12 +227,14 @@ impl dyn FaultedWorld + '_ {
                     self.schedule_after(lasts, end);
                 }
             }
-            Action::Messages(messages) => self.inject_message_fault(fault, messages.clone().into()),
-            Action::TargetedMessages(messages) => {
+            FaultAction::Messages(messages) => {
+                self.inject_message_fault(fault, messages.clone().into());
+            }
+            FaultAction::TargetedMessages(messages) => {
                 self.inject_message_fault(fault, messages.clone());
             }
-            Action::Hold(hold) => self.inject_hold_fault(fault, hold, lasts),
-            Action::CrashLoop { .. } | Action::RollingRestart { .. } => {
+            FaultAction::Hold(hold) => self.inject_hold_fault(fault, hold, lasts),
+            FaultAction::CrashLoop { .. } | FaultAction::RollingRestart { .. } => {
                 self.env_mut().schedule.sequences.push(CrashSequence {
                     fault,
                     targets,
@@ -254,7 +260,7 @@ impl dyn FaultedWorld + '_ {
         let record = self.env_mut().effects.of_fault(fault);
         let is_sequence = matches!(
             action,
-            Action::CrashLoop { .. } | Action::RollingRestart { .. }
+            FaultAction::CrashLoop { .. } | FaultAction::RollingRestart { .. }
         );
         record.had_target = true;
         record.was_injected |= is_sequence || misses < attempts;
@@ -270,7 +276,7 @@ impl dyn FaultedWorld + '_ {
             targets,
             step,
         } = &mut env.schedule.sequences[sequence as usize];
-        let Fault {
+        let ScheduledFault {
             action,
             lasts,
             max_down,
@@ -285,8 +291,8 @@ impl dyn FaultedWorld + '_ {
             .map_or(SimDuration::ZERO, |lasts| lasts.sample(&mut draws));
 
         let (mut crashing, steps, up, is_rolling) = match *action {
-            Action::CrashLoop { times, up, .. } => (targets.clone(), times, up, false),
-            Action::RollingRestart { up, .. } => (
+            FaultAction::CrashLoop { times, up, .. } => (targets.clone(), times, up, false),
+            FaultAction::RollingRestart { up, .. } => (
                 vec![targets[*step as usize]],
                 targets.len() as u64,
                 up,
@@ -310,7 +316,7 @@ impl dyn FaultedWorld + '_ {
         if !crashing.is_empty() {
             self.log_injection(
                 index,
-                (&Action::Crash(Target::All), &crashing, Some(lasts)),
+                (&FaultAction::Crash(Target::All), &crashing, Some(lasts)),
                 None,
             );
         }
@@ -329,7 +335,7 @@ impl dyn FaultedWorld + '_ {
     }
 
     /// Reports the moment `previous-fault` to the next fault of the schedule.
-    fn continue_burst(&mut self, fault: u32, action: &Action, targets: &[NodeId]) {
+    fn continue_burst(&mut self, fault: u32, action: &FaultAction, targets: &[NodeId]) {
         let Some(following) = self.env().find_following_fault(fault) else {
             return;
         };
@@ -352,7 +358,7 @@ impl dyn FaultedWorld + '_ {
     fn log_injection(
         &mut self,
         index: u32,
-        (action, targets, lasts): (&Action, &[NodeId], Option<SimDuration>),
+        (action, targets, lasts): (&FaultAction, &[NodeId], Option<SimDuration>),
         partition: Option<&Shape>,
     ) {
         let Some(mut log) = self.env_mut().injections.take() else {
@@ -395,12 +401,12 @@ impl dyn FaultedWorld + '_ {
 
     /// A fault of single messages ends an earlier occurrence. A hold does so only between the same
     /// nodes.
-    fn log_replaced_occurrence(&self, log: &mut InjectionLog, index: u32, action: &Action) {
+    fn log_replaced_occurrence(&self, log: &mut InjectionLog, index: u32, action: &FaultAction) {
         let mut earlier = log.faults.iter_mut().filter(|fault| fault.index == index);
         let mut message_faults = self.env().message_faults.iter();
 
         let (replaced, matches) = match action {
-            Action::Hold(hold) => (
+            FaultAction::Hold(hold) => (
                 earlier.rfind(|fault| fault.action == *action),
                 self.env().held.count_matches(index, hold),
             ),

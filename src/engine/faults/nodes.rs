@@ -9,7 +9,7 @@ use crate::engine::event::{Event, FaultEvent};
 use crate::engine::observer::{DiskFaultEffect, Happening, Observer};
 use crate::engine::pins::DrawPurpose;
 use crate::engine::world::World;
-use crate::faults::Action;
+use crate::faults::FaultAction;
 use crate::process::{BootKind, Process};
 use crate::storage::{DiskFault, LostWriteCounts, SyncResult};
 
@@ -18,32 +18,32 @@ impl<P: Process, C> World<P, C> {
         &mut self,
         fault: u32,
         node: NodeId,
-        action: &Action,
+        action: &FaultAction,
         lasts: Option<SimDuration>,
         observer: &mut O,
     ) {
         let duration = lasts.unwrap_or_default();
         match action {
-            Action::Crash(_) => self.crash_node(node, lasts, observer),
-            Action::Restart(_) => {
+            FaultAction::Crash(_) => self.crash_node(node, lasts, observer),
+            FaultAction::Restart(_) => {
                 let before = self.core.env.counters.restarts;
                 self.restart_node(node, observer);
                 self.core.env.counters.restarts_struck += self.core.env.counters.restarts - before;
             }
-            Action::Pause(_) => self.pause_node(node, duration, observer),
-            Action::Replace(_) => self.replace_disk(node, lasts, observer),
-            Action::SlowNode { service_time, .. } => {
+            FaultAction::Pause(_) => self.pause_node(node, duration, observer),
+            FaultAction::Replace(_) => self.replace_disk(node, lasts, observer),
+            FaultAction::SlowNode { service_time, .. } => {
                 let state = &mut self.core.nodes[node.index()];
                 state.flags.may_be_busy = true;
                 let slowdowns = &mut state.inbox.get_or_init().slowdowns;
                 slowdowns.retain(|(other, ..)| *other != fault);
                 slowdowns.push((fault, *service_time, self.core.env.now + duration));
             }
-            Action::Disk {
+            FaultAction::Disk {
                 ailment: DiskFault::Rots,
                 ..
             } => self.corrupt_disk_record(node, observer),
-            Action::Disk {
+            FaultAction::Disk {
                 ailment: disk_fault,
                 ..
             } => {
@@ -60,8 +60,8 @@ impl<P: Process, C> World<P, C> {
                     .add_disk_fault(*disk_fault, self.core.env.now + duration);
                 state.flags.writes_need_sync = true;
             }
-            Action::Clock { change, .. } => self.inject_clock_fault(node, *change, lasts),
-            Action::Admin { command, .. } => {
+            FaultAction::Clock { change, .. } => self.inject_clock_fault(node, *change, lasts),
+            FaultAction::Admin { command, .. } => {
                 if let Some(command) = (self.parse_command)(command) {
                     let hash = Digest::of(&command);
                     self.core
@@ -404,17 +404,11 @@ impl<P: Process, C> World<P, C> {
         });
 
         if let Some(change) = ended {
-            let action = Action::Clock {
+            let action = FaultAction::Clock {
                 target: Target::Nodes(vec![node]),
                 change,
             };
-            observer.on_happening(
-                self.core.env.now,
-                &Happening::Over {
-                    action: &action,
-                    targets: &[node],
-                },
-            );
+            observer.on_fault_ended(self.core.env.now, &action, &[node]);
         }
     }
 }

@@ -234,7 +234,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         let latency = scenario.network.tail_latency();
         let vote = scenario.estimate_vote_time(config.election_min);
         let recovery = config.max_recovery_time(latency, vote);
-        let has_faults = !scenario.faults.is_empty() || scenario.liveness.healing.is_some();
+        let has_faults = !scenario.list_faults().is_empty() || scenario.liveness.healing.is_some();
 
         // Without faults, supervisors never replace a primary.
         if has_faults {
