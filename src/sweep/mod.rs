@@ -24,6 +24,7 @@ mod record;
 mod seeds;
 mod shard;
 mod statistics;
+mod summary;
 #[cfg(test)]
 mod tests;
 
@@ -58,6 +59,7 @@ pub(crate) use shard::{ShardFile, ShardHeader, format_version};
 pub use statistics::Statistics;
 #[doc(hidden)]
 pub use statistics::{ElectionStatistics, MeasurementStatistics};
+pub(crate) use summary::SweepSummary;
 
 use std::ops::Range;
 

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-use serde_json::{Value, json};
+use serde_json::{Map, Value};
 
 use super::table::SavedSweep;
 use super::{SweepPlan, SweepScenario, SweepTable};
-use crate::base::{DIGEST_SCHEME, ForkedSeed, SimTime, pluralize};
+use crate::base::{ForkedSeed, SimTime, pluralize};
 use crate::check::{Measure, Verdict};
 use crate::cli::execution::{FinishedRun, find_cause_time_of_record, report_nondeterminism};
 use crate::cli::output::{
@@ -19,10 +19,10 @@ use crate::report::palette::{self, BAD, FAINT, HEADING, WARNING, style_text};
 use crate::report::summary_line::{LevelsOfLosses, format_violation_reason, surround_verdict};
 use crate::report::{FileError, Table as TextTable, convert_warning_to_json};
 use crate::run::CaveatTally;
-use crate::scenario::{LocatedError, RequiredEvent};
+use crate::scenario::LocatedError;
 use crate::sweep::{
     Ending, EventCoverage, FailureKinds, FaultCoverage, FeatureUse, Record, Statistics,
-    UnusedFeature,
+    SweepSummary, UnusedFeature,
 };
 
 /// Only this number of failures of a scenario get a result folder.
@@ -141,23 +141,6 @@ pub(crate) enum StopReason {
     Failed,
     MaxFailures,
     ShardsMissing,
-}
-
-fn convert_observation_to_json(coverage: &EventCoverage) -> Value {
-    let RequiredEvent {
-        sight,
-        check,
-        target,
-    } = &coverage.sometimes;
-    let first = coverage.first.as_ref().map(ToString::to_string);
-
-    let mut observation =
-        json!({ "sight": sight, "check": check, "runs": coverage.runs, "first": first });
-    if let Some(target) = target {
-        observation["target"] = target.to_string().into();
-    }
-
-    observation
 }
 
 pub(in crate::cli) fn create_run_record(execution: &FinishedRun) -> Record {
@@ -513,100 +496,39 @@ impl<'a> ScenarioSweep<'a> {
         index.is_some_and(|index| index < self.seeds.runs)
     }
 
-    /// The content of `sweep.json` is the same for any number of threads or shards.
+    /// Returns the content of `sweep.json`.
     pub(crate) fn summary(&self) -> Value {
-        let scenario = &self.subject.scenario;
-        let Statistics {
-            valid,
-            invalid,
-            unknown,
-            ..
-        } = self.statistics;
-
-        let coverage = self
-            .statistics
-            .summarize_counters()
-            .map(|(name, median, runs)| {
-                let counter = json!({ "median": median, "runs": runs });
-                (name.replace(' ', "_"), counter)
-            });
-
-        let kinds = self.seeds.kinds.iter_with_names().map(|(name, kind)| {
-            let seeds: Vec<String> = kind.seeds.iter().map(ToString::to_string).collect();
-            json!({ "failure_kind": name, "kind": kind.shape, "count": kind.count, "seeds": seeds })
-        });
-        let sometimes = self.observations.iter().map(convert_observation_to_json);
-
-        let mut summary = json!({
-            "scenario": scenario.name,
-            "protocol": scenario.protocol,
-            "set": scenario.overrides,
-            "settings": scenario.fingerprint().to_string(),
-            "atropos": env!("CARGO_PKG_VERSION"),
-            "digest_scheme": DIGEST_SCHEME,
-            "seeds": self.format_seed_range(),
-            "complete": self.seeds.runs == self.plan.seeds.count,
-            "verdict": self.verdict().to_string(),
-            "valid": valid,
-            "invalid": invalid,
-            "unknown": unknown,
-            "panics": self.seeds.panics,
-            "failures": self.seeds.failures,
-            "expected_failures": self.seeds.expected_violations,
-            "mismatches": self.seeds.mismatches,
-            "sim_seconds": self.seeds.sim_seconds,
-            "kinds": kinds.collect::<Value>(),
-            "coverage": coverage.collect::<Value>(),
-            "low_coverage_faults": self.find_faults_with_low_coverage(),
-            "elections": self.statistics.elections.to_json(),
-            "sometimes": sometimes.collect::<Value>(),
-        });
-
-        self.add_figures_to_summary(&mut summary);
+        let mut inapplicable_faults = Map::new();
         for (feature, kinds) in self.group_inapplicable_faults() {
             for kind in kinds {
-                summary["inapplicable_faults"][kind] = feature.name().into();
+                inapplicable_faults.insert(kind.to_owned(), feature.name().into());
             }
         }
 
-        if !self.failed_outside_table.is_empty() {
-            summary["failed_regression_seeds"] = self
-                .failed_outside_table
+        let failed_regressions = self.failed_outside_table.iter();
+        let summary = SweepSummary {
+            seeds: self.format_seed_range(),
+            complete: self.seeds.runs == self.plan.seeds.count,
+            verdict: self.verdict().to_string(),
+            panics: self.seeds.panics,
+            failures: self.seeds.failures,
+            expected_failures: self.seeds.expected_violations,
+            mismatches: self.seeds.mismatches,
+            sim_seconds: self.seeds.sim_seconds,
+            kinds: self.seeds.kinds.summarize(),
+            sometimes: self
+                .observations
                 .iter()
-                .map(ToString::to_string)
-                .collect();
-        }
+                .map(EventCoverage::summarize)
+                .collect(),
+            low_coverage_faults: self.find_faults_with_low_coverage(),
+            inapplicable_faults,
+            failed_regression_seeds: failed_regressions.map(ToString::to_string).collect(),
+            warnings: self.warnings.iter().map(convert_warning_to_json).collect(),
+            guided: self.plan.is_guided,
+        };
 
-        if !self.warnings.is_empty() {
-            summary["warnings"] = self.warnings.iter().map(convert_warning_to_json).collect();
-        }
-
-        if self.plan.is_guided {
-            summary["guided"] = true.into();
-        }
-
-        summary
-    }
-
-    fn add_figures_to_summary(&self, summary: &mut Value) {
-        let figures = self.statistics.figures();
-        let [losses, outages] = figures.convert_accounts_to_json();
-        summary["losses"] = losses;
-        summary["outages"] = outages;
-
-        let measures = figures.convert_measures_to_json(&self.subject.scenario.measures);
-        if !measures.is_empty() {
-            summary["measures"] = measures.into();
-        }
-
-        if let Some(counters) = figures.convert_counters_to_json() {
-            summary["protocol_counters"] = counters;
-        }
-
-        let not_reported = figures.list_unreported_names();
-        if !not_reported.is_empty() {
-            summary["not_reported"] = not_reported.into();
-        }
+        summary.to_json(&self.subject.scenario, &self.statistics)
     }
 
     fn format_seed_range(&self) -> String {
