@@ -6,7 +6,7 @@ use super::history_check::convert_value_to_json;
 use super::palette::{BAD, HEADING, style_text};
 use crate::base::pluralize;
 use crate::check::workloads::{
-    STABLE_LATENCY_QUANTILES, WorkloadAnomaly, WorkloadChecker, WorkloadReport, WorkloadViolation,
+    STABLE_LATENCY_QUANTILES, WorkloadChecker, WorkloadReport, WorkloadViolation,
 };
 use crate::check::{CheckReport, ReachedLimit, Verdict};
 use crate::history::{Focus, History, OutcomeCounts};
@@ -134,7 +134,7 @@ impl WorkloadCheckResults<'_> {
     fn explain_violation(&self, violation: &WorkloadViolation) -> String {
         let kind = style_text(BAD, violation.kind);
         let cases = pluralize(violation.count, "case", "cases");
-        let doc = WorkloadAnomaly::from_name(violation.kind).map_or("", WorkloadAnomaly::doc);
+        let doc = violation.doc;
 
         let mut text = format!("\n{kind}, {cases}. {doc}\n\n");
         text += &format!("  Example: {}.\n", violation.message);

@@ -50,3 +50,25 @@ impl WorkloadAnomaly {
         )
     }
 }
+
+/// A kind of violation. [`WorkloadAnomaly`] is public and exhaustive, so a further kind is a
+/// constant of this type.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct AnomalyKind {
+    /// A report lists its violations by rank.
+    pub(crate) rank: usize,
+    pub(crate) name: &'static str,
+    pub(crate) doc: &'static str,
+    pub(crate) is_eventual: bool,
+}
+
+impl From<WorkloadAnomaly> for AnomalyKind {
+    fn from(anomaly: WorkloadAnomaly) -> Self {
+        AnomalyKind {
+            rank: anomaly as usize,
+            name: anomaly.name(),
+            doc: anomaly.doc(),
+            is_eventual: anomaly.is_eventual(),
+        }
+    }
+}

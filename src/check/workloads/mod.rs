@@ -154,6 +154,8 @@ pub struct WorkloadViolation {
     pub events: Vec<usize>,
     /// The parts of these events that show the example.
     pub(crate) focus: Focus,
+    /// Describes `kind`.
+    pub(crate) doc: &'static str,
 }
 
 /// Checks `history`.
