@@ -28,26 +28,18 @@ pub(super) fn check_invariants(
             continue;
         };
 
-        let detail = Some(format!("at {}: {}", violation.at, violation.detail));
-        checks.push(CheckResult {
+        checks.push(CheckResult::violated_at(
             name,
-            verdict: Verdict::Invalid,
-            detail,
-            at: Some(violation.at),
-        });
+            violation.at,
+            &violation.detail,
+        ));
         causes.push(cause);
     }
 
     // After a panic, the state of the monitor may be inconsistent.
     match panic {
         Some(panic) => {
-            let detail = Some(format!("at {ended}: {panic}"));
-            checks.push(CheckResult {
-                name: PANIC,
-                verdict: Verdict::Invalid,
-                detail,
-                at: Some(ended),
-            });
+            checks.push(CheckResult::violated_at(PANIC, ended, &panic));
             causes.push(Cause::of_panic(PANIC, panic));
         }
         None => checks.extend(list_unreported_checks(monitor, ended)),

@@ -253,6 +253,27 @@ impl CheckStatus {
 }
 
 impl CheckResult {
+    /// Creates the result of an invariant or a panic. The public `detail` repeats the time.
+    pub(super) fn violated_at(
+        name: &'static str,
+        at: SimTime,
+        message: &dyn std::fmt::Display,
+    ) -> Self {
+        CheckResult {
+            name,
+            verdict: Verdict::Invalid,
+            detail: Some(format!("at {at}: {message}")),
+            at: Some(at),
+        }
+    }
+
+    /// The inverse of [`Self::violated_at`]. This type is exhaustive, so the message has no field.
+    pub(crate) fn message_after_time(&self) -> Option<&str> {
+        let time = format!("at {}", self.at?);
+        let message = self.detail.as_deref()?.strip_prefix(&time)?;
+        Some(message.trim_start_matches([':', ',', ' ']))
+    }
+
     /// Creates an entry of [`Outcome::not_judged`], with the verdict that earlier programs expect.
     pub(super) fn not_judged(name: &'static str, why: &str) -> Self {
         CheckResult {

@@ -19,7 +19,8 @@ pub(super) fn describe_case(case: &Case) -> String {
     let check = case.violation.name;
     let detail = case.violation.detail.as_deref().unwrap_or_default();
     let detail = shorten_message(detail.lines().next().unwrap_or_default());
-    let separator = if detail.starts_with("at ") { " " } else { ": " };
+    let has_time = case.violation.message_after_time().is_some();
+    let separator = if has_time { " " } else { ": " };
     let detail = detail.trim_end_matches('.');
 
     format!("{faults}{healing}{pins} The check `{check}` fails{separator}{detail}.")

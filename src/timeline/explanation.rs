@@ -944,10 +944,9 @@ pub(super) fn describe_role(period: &RolePeriod) -> String {
 
 fn remove_time_prefix(check: &CheckResult) -> &str {
     let detail = check.detail.as_deref().unwrap_or("no detail");
-    let rest = check
-        .at
-        .and_then(|at| detail.strip_prefix(&format!("at {at}")));
-    rest.map_or(detail, |rest| rest.trim_start_matches([':', ',', ' ']))
+    check
+        .message_after_time()
+        .unwrap_or(detail)
         .trim_end_matches('.')
 }
 
