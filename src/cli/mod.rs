@@ -36,6 +36,7 @@ mod shrink;
 mod sweep;
 #[cfg(test)]
 mod tests;
+mod toml_strings;
 mod validate;
 mod warnings;
 

@@ -373,7 +373,7 @@ pub(super) fn write_run_files(
             &scenario.with_forks(&outcome.forked_seed()),
             outcome.seed,
         ));
-        let text = relocate_programs(text, scenario, draft.folder());
+        let text = relocate_programs(&text, scenario, draft.folder());
         draft.write(SCENARIO, |file| file.write_all(text.as_bytes()))?;
     }
 

@@ -8,9 +8,10 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::LazyLock;
 
 use super::exit_code::format_name_suggestion;
+use super::toml_strings::replace_strings;
 use super::warnings::print_warning;
 use super::{CommandError, Result};
-use crate::base::keys::quote_for_toml;
+use crate::base::decode_text;
 use crate::registry::explain_missing_protocol;
 use crate::scenario::{
     Contestant, ContestantSelection, Diagnostics, Opened, ProtocolSpec, Reader, Scenario, Source,
@@ -172,18 +173,19 @@ pub(super) fn prepare_programs(scenario: &Scenario) -> Result<()> {
 
 /// Returns `text`, which has the settings of `scenario`, with paths of programs that are valid in
 /// `folder`. A copy of a program would lack the files that it imports.
-pub(super) fn relocate_programs(mut text: String, scenario: &Scenario, folder: &Path) -> String {
+pub(super) fn relocate_programs(text: &str, scenario: &Scenario, folder: &Path) -> String {
     let programs = scenario.list_programs().into_iter();
     let files = programs.filter_map(|program| program.file);
     let paths: BTreeMap<String, String> = files.map(|file| (file.name, file.path)).collect();
 
-    for (name, path) in paths {
-        let moved = make_path_relative(folder, Path::new(&path));
-        let [old, new] = [&*name, &moved.to_string_lossy()].map(quote_for_toml);
-        text = text.replace(&format!("bin = {old}"), &format!("bin = {new}"));
-    }
-
-    text
+    replace_strings(text, &mut |string| {
+        let path = paths.get(&string.value).filter(|_| string.key == "bin")?;
+        Some(
+            make_path_relative(folder, Path::new(path))
+                .display()
+                .to_string(),
+        )
+    })
 }
 
 fn print_warnings(scenario: &Scenario) {
@@ -245,7 +247,8 @@ pub(super) fn rewrite_relative_paths(
     };
 
     let text = read_scenario(protocols, named, |source| {
-        let text = String::from_utf8_lossy(source.text).into_owned();
+        // The reader rejects a file that is no text.
+        let text = decode_text(source.text).unwrap_or_default();
         Reader::new(protocols)
             .opener(&open)
             .read_all(source, ContestantSelection::All)
@@ -253,21 +256,20 @@ pub(super) fn rewrite_relative_paths(
     })?;
 
     // In another folder, the relative path to the schema would be wrong.
-    let mut copy = match text.split_once('\n') {
-        Some((first, rest)) if first.starts_with("#:schema") => rest.to_owned(),
-        _ => text,
+    let text = match text.split_once('\n') {
+        Some((first, rest)) if first.starts_with("#:schema") => rest,
+        _ => &text,
     };
-    for (base, file) in references.into_inner() {
-        let file = make_path_relative(dir, Path::new(&file))
-            .display()
-            .to_string();
-        for quote in ['"', '\''] {
-            copy = copy.replace(
-                &format!("{quote}{base}{quote}"),
-                &format!("{quote}{file}{quote}"),
-            );
-        }
-    }
+
+    let references = references.into_inner();
+    let copy = replace_strings(text, &mut |string| {
+        let (_, file) = references.iter().find(|(name, _)| *name == string.value)?;
+        Some(
+            make_path_relative(dir, Path::new(file))
+                .display()
+                .to_string(),
+        )
+    });
 
     Ok(copy)
 }

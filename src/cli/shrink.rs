@@ -14,9 +14,9 @@ use super::execution::{format_short_trace_line, report_nondeterminism};
 use super::output::{find_program_name, quote_file_name};
 use super::run_options::parse_simulated_time;
 use super::scenario_file::{self, ReferencedFiles};
+use super::toml_strings::replace_strings;
 use super::warnings::{add_new_mistakes, report_mistakes};
 use super::{CommandContext, CommandError, ExitCode, Result, results_folder};
-use crate::base::keys::quote_for_toml;
 use crate::base::{Digest, ForkedSeed, SimTime, pluralize};
 use crate::report::palette::{FAINT, style_text};
 use crate::report::{FileBatch, convert_warning_to_json};
@@ -113,8 +113,8 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
         return print_saved_result(args, &folder, saved, size, watch, session);
     }
 
-    let text = scenario_file::relocate_programs(shrunk.text.clone(), &small, &folder);
-    let text = copy_referenced_files(text, &files, &mut batch)?;
+    let text = scenario_file::relocate_programs(&shrunk.text.clone(), &small, &folder);
+    let text = copy_referenced_files(&text, &files, &mut batch)?;
     let written = scenario_file
         .write_all(text.as_bytes())
         .and_then(|()| scenario_file.flush());
@@ -468,21 +468,30 @@ fn read_variant(
 /// Copies the files that `text` refers to, such as a latency matrix. Returns the text with the
 /// names of the copies.
 fn copy_referenced_files(
-    mut text: String,
+    text: &str,
     files: &ReferencedFiles,
     batch: &mut FileBatch,
 ) -> Result<String> {
-    for (number, (name, file)) in files.iter().enumerate() {
-        let quoted = quote_for_toml(name);
-        if text.contains(&quoted) && !text.contains(&format!("bin = {quoted}")) {
-            // Files from different folders can have the same name.
-            let copy = format!(
-                "{number}-{}",
-                Path::new(name).file_name().unwrap_or_default().display()
-            );
-            batch.write(&copy, |out| out.write_all(&file.text))?;
-            text = text.replace(&quoted, &quote_for_toml(&copy));
+    let mut copies = Vec::new();
+    let text = replace_strings(text, &mut |string| {
+        // A copy of a program would lack the files that it imports.
+        if string.key == "bin" {
+            return None;
         }
+
+        // Files from different folders can have the same name.
+        let number = files.keys().position(|name| *name == string.value)?;
+        let name = Path::new(&string.value).file_name().unwrap_or_default();
+        let copy = format!("{number}-{}", name.display());
+
+        if copies.iter().all(|(known, _)| *known != copy) {
+            copies.push((copy.clone(), &files[&string.value]));
+        }
+        Some(copy)
+    });
+
+    for (copy, file) in copies {
+        batch.write(&copy, |out| out.write_all(&file.text))?;
     }
 
     Ok(text)
