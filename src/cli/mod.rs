@@ -36,7 +36,6 @@ mod shrink;
 mod sweep;
 #[cfg(test)]
 mod tests;
-mod toml_strings;
 mod validate;
 mod warnings;
 

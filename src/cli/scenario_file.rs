@@ -8,11 +8,11 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::LazyLock;
 
 use super::exit_code::format_name_suggestion;
-use super::toml_strings::replace_strings;
 use super::warnings::print_warning;
 use super::{CommandError, Result};
 use crate::base::decode_text;
 use crate::registry::explain_missing_protocol;
+use crate::scenario::toml_strings::replace_strings;
 use crate::scenario::{
     Contestant, ContestantSelection, Diagnostics, Opened, ProtocolSpec, Reader, Scenario, Source,
     find_name_within_two_edits,

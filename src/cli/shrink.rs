@@ -14,13 +14,13 @@ use super::execution::{format_short_trace_line, report_nondeterminism};
 use super::output::{find_program_name, quote_file_name};
 use super::run_options::parse_simulated_time;
 use super::scenario_file::{self, ReferencedFiles};
-use super::toml_strings::replace_strings;
 use super::warnings::{add_new_mistakes, report_mistakes};
 use super::{CommandContext, CommandError, ExitCode, Result, results_folder};
 use crate::base::{Digest, ForkedSeed, SimTime, pluralize};
 use crate::report::palette::{FAINT, style_text};
 use crate::report::{FileBatch, convert_warning_to_json};
 use crate::run::{Outcome, TraceLine, Watcher};
+use crate::scenario::toml_strings::replace_strings;
 use crate::scenario::{Diagnostics, ProtocolSpec, Reader, Scenario, Source};
 use crate::shrink::{self, Environment, MAX_WORK, Progress, RunSize, ShrunkScenario};
 use crate::sweep::{

@@ -46,6 +46,7 @@ mod syntax;
 mod table_lists;
 #[cfg(test)]
 mod tests;
+pub(crate) mod toml_strings;
 mod topology;
 mod transactions;
 mod variants;

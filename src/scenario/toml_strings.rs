@@ -9,15 +9,15 @@ use crate::base::SortIndirectly;
 use crate::base::keys::quote_for_toml;
 
 /// A string in a TOML text.
-pub(super) struct TomlString {
+pub(crate) struct TomlString {
     /// The innermost key. The elements of an array have the key of the array.
-    pub(super) key: String,
-    pub(super) value: String,
+    pub(crate) key: String,
+    pub(crate) value: String,
     span: Range<usize>,
 }
 
 /// Replaces each string for which `replace` returns another one.
-pub(super) fn replace_strings(
+pub(crate) fn replace_strings(
     text: &str,
     replace: &mut dyn FnMut(&TomlString) -> Option<String>,
 ) -> String {
