@@ -138,7 +138,9 @@ pub fn run(registry: &Registry) -> ExitCode {
         err: &mut err,
         exit_code: ExitCode::Unknown,
         is_for_program,
-        is_terminal: io::stdout().is_terminal(),
+        terminal_width: io::stdout()
+            .is_terminal()
+            .then(|| console::Term::stdout().size().1.into()),
         quiet: args.appearance.quiet,
         verbose: args.appearance.verbose && !args.appearance.quiet,
         interrupt: Interrupt::create_interrupt_for_signals(),
@@ -167,8 +169,8 @@ struct CommandContext<'a> {
     out: &'a mut dyn Write,
     err: &'a mut dyn Write,
     is_for_program: bool,
-    /// Whether `out` is a terminal.
-    is_terminal: bool,
+    /// The number of columns, if `out` is a terminal.
+    terminal_width: Option<usize>,
     quiet: bool,
     verbose: bool,
     exit_code: ExitCode,

@@ -85,7 +85,7 @@ fn execute_command_line(
         err: &mut err,
         exit_code: ExitCode::Unknown,
         is_for_program: parsed.command.has_machine_readable_output(),
-        is_terminal: false,
+        terminal_width: None,
         quiet: parsed.appearance.quiet,
         verbose: parsed.appearance.verbose,
         interrupt: interrupt.clone(),

@@ -126,9 +126,10 @@ mod on_terminal {
         let bugs = run(&folder, "list scenarios bugs");
         assert_eq!(find_row(&bugs, "bugs/paxos/"), names.len().to_string());
 
+        // A terminal of unknown size counts as 80 columns wide.
         let paxos = run(&folder, "list scenarios bugs/paxos/");
         assert!(
-            paxos.lines().all(|line| line.chars().count() <= 100),
+            paxos.lines().all(|line| line.chars().count() <= 80),
             "{paxos}"
         );
         for name in names {

@@ -39,6 +39,7 @@ pub(super) fn format_folder(
     protocols: &[ProtocolSpec],
     prefix: &str,
     listed: &[ListedScenario],
+    terminal_width: usize,
 ) -> String {
     let mut folders = Vec::new();
     let mut scenarios = Vec::new();
@@ -74,7 +75,10 @@ pub(super) fn format_folder(
         ("where to begin", steps),
     ] {
         if !rows.is_empty() {
-            parts.push(format!("{heading}\n{}", align_columns(&rows, 2, MAX_WIDTH)));
+            parts.push(format!(
+                "{heading}\n{}",
+                align_columns(&rows, 2, terminal_width.min(MAX_WIDTH))
+            ));
         }
     }
     parts.join("\n")
@@ -95,7 +99,7 @@ fn create_folder_row(
     if let Some((_, content)) = FOLDERS.iter().find(|(name, _)| *name == folder) {
         notes.push((*content).to_owned());
     } else if protocols.iter().any(|protocol| protocol.name == folder) {
-        notes.push("features and typical faults of this protocol".to_owned());
+        notes.push("features and faults of this protocol".to_owned());
     }
 
     let invalid = scenarios

@@ -63,8 +63,10 @@ pub(super) fn print_available_names(
             let prefix = scenarios::parse_folder(args.folder.as_deref().unwrap_or_default());
             let listed = scenarios::list_folder(session.protocols, &prefix)?;
 
-            if session.is_terminal && !args.json {
-                let text = folders::format_folder(session.protocols, &prefix, &listed);
+            if let Some(width) = session.terminal_width
+                && !args.json
+            {
+                let text = folders::format_folder(session.protocols, &prefix, &listed, width);
                 write!(session.out, "{text}")?;
                 continue;
             }
