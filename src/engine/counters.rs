@@ -42,7 +42,11 @@ macro_rules! counters {
 
             /// Returns the value of each counter in [`COUNTERS`].
             pub fn all(&self) -> impl Iterator<Item = (&'static CounterSpec, u64)> + use<> {
-                COUNTERS.iter().zip([$(self.$name),*])
+                COUNTERS.iter().zip(self.values())
+            }
+
+            fn values(&self) -> [u64; COUNTERS.len()] {
+                [$(self.$name),*]
             }
         }
     };
@@ -214,6 +218,26 @@ impl Counters {
 #[inline(always)]
 pub(super) fn increase_counter(count: &mut u64, more: u64) {
     *count = count.wrapping_add(more);
+}
+
+/// Reads a counter without a search for its name.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct CounterId {
+    index: usize,
+    pub(super) name: &'static str,
+}
+
+impl CounterId {
+    pub(super) fn from_name(name: &'static str) -> Option<Self> {
+        let index = COUNTERS
+            .iter()
+            .position(|counter| counter.names.contains(&name))?;
+        Some(CounterId { index, name })
+    }
+
+    pub(super) fn read(self, counters: &Counters) -> u64 {
+        counters.values()[self.index]
+    }
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Counters;
+use super::counters::CounterId;
 use crate::base::{NodeId, SimDuration, SimTime};
 use crate::faults::{FaultAction, list_schedulable_fault_kinds};
 use crate::process::CommandId;
@@ -33,7 +34,7 @@ pub(super) struct FaultRecord {
     pub(super) exceeds_disk_limit: bool,
     /// The counter of the fault's kind, and its value before the first occurrence that may have
     /// raised it.
-    counter: Option<(&'static str, u64)>,
+    counter: Option<(CounterId, u64)>,
     /// After this time, the occurrences so far cannot raise the counter.
     ends_at: SimTime,
     /// True if the fault has ended without raising the counter, which another fault may now raise.
@@ -101,14 +102,14 @@ impl FaultEffects {
         counters: &Counters,
     ) {
         let record = self.of_fault(fault);
-        let name = if record.occurrences == 0 {
+        let id = if record.occurrences == 0 {
             let name = action.kind();
             let kind = list_schedulable_fault_kinds().find(|kind| kind.name == name);
-            kind.and_then(|kind| kind.counter)
+            kind.and_then(|kind| CounterId::from_name(kind.counter?))
         } else {
-            record.counter.map(|(name, _)| name)
+            record.counter.map(|(id, _)| id)
         };
-        let counter = name.and_then(|name| Some((name, counters.get(name)?)));
+        let counter = id.map(|id| (id, id.read(counters)));
 
         for other in &mut self.faults {
             other.has_ended_idle |= other.ends_at < now && other.counter == counter;
@@ -239,9 +240,9 @@ impl FaultEffects {
                 (!record.hit_message).then_some(MissingEffect::NoMessage)
             }
             _ => {
-                let (name, before) = record.counter?;
-                let is_idle = record.has_ended_idle || counters.get(name) == Some(before);
-                is_idle.then_some(MissingEffect::NothingCounted(name))
+                let (id, before) = record.counter?;
+                let is_idle = record.has_ended_idle || id.read(counters) == before;
+                is_idle.then_some(MissingEffect::NothingCounted(id.name))
             }
         }
     }

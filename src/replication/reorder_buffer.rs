@@ -53,7 +53,7 @@ impl<T> ReorderBuffer<T> {
     }
 
     /// Removes a message that leaves no gap after the entry `last_index`.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn take_next(&mut self, last_index: u64) -> Option<(NodeId, T)> {
         let place = self
             .early
