@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
+use std::ops::RangeInclusive;
 
 use super::explain::{DISTRIBUTIONS, describe_required_keys, find_fault_counter_name};
 use super::output_names::format_table_of_messages;
-use super::{NameCategory, Reference, join_key_path};
+use super::{NameCategory, Reference, Topic, join_key_path};
 use crate::base::keys::{Key, KeyKind, Target};
 use crate::engine::{COUNTERS, CounterSpec};
 use crate::faults::{FaultKind, SECTION, list_schedulable_fault_kinds};
@@ -13,6 +14,25 @@ use crate::scenario::{OBSERVATIONS, ProtocolSpec, ScenarioSection};
 
 const INTRODUCTION: &str = include_str!("introduction.md");
 const CHAPTERS: &str = include_str!("chapters.txt");
+const EXAMPLE_LINES: RangeInclusive<usize> = 2..=12;
+
+/// For a section, the page of the manual that explains it.
+const GUIDES: &[(&str, &str)] = &[
+    ("network", "faults/links.md"),
+    ("topology", "faults/topology.md"),
+    ("disk", "faults/nodes-and-disks.md"),
+    ("faults", "faults.md"),
+    ("swarm", "faults.md#swarm-testing"),
+    ("variant", "faults.md#the-deep-search"),
+    ("node_settings", "faults.md#rolling-upgrades"),
+    ("liveness", "liveness.md"),
+    ("compare", "compare.md"),
+    ("contestant", "compare.md"),
+    ("program", "programs.md"),
+    ("pinned_operations", "shrink.md#pins"),
+    ("pinned_deliveries", "shrink.md#pins"),
+    ("pinned_draws", "shrink.md#pins"),
+];
 
 #[derive(Clone, Copy)]
 enum Layout {
@@ -110,7 +130,7 @@ impl Reference {
     fn list_chapters(&self, layout: Layout) -> Vec<Chapter> {
         let mut chapters = Vec::new();
         for entry in &self.sections {
-            chapters.push(self.create_section_chapter(entry));
+            chapters.push(self.create_section_chapter(entry, layout));
 
             if entry.section.name == SECTION.name {
                 chapters.push(self.create_fault_overview(layout));
@@ -180,15 +200,32 @@ impl Reference {
         chapters
     }
 
-    fn create_section_chapter(&self, entry: &ScenarioSection) -> Chapter {
+    fn create_section_chapter(&self, entry: &ScenarioSection, layout: Layout) -> Chapter {
         let section = &entry.section;
         let keys = self.format_key_table(section.name, section.keys);
+
+        let mut text = section.doc.to_owned();
+        if matches!(layout, Layout::Pages) {
+            if let Some((_, page)) = GUIDES.iter().find(|(name, _)| *name == section.name) {
+                text += &format!(" [The guide](../{page}) shows how to use this section.");
+            } else if self.protocol(section.name).is_some() {
+                text += " [The manual](../README.md) describes each built-in protocol.";
+            }
+
+            // A longer example only repeats the defaults of the table.
+            let example = self
+                .create_example_scenario(&Topic::Section(entry))
+                .unwrap_or_default();
+            if EXAMPLE_LINES.contains(&example.lines().count()) {
+                text += &format!("\n\n```toml\n{example}```");
+            }
+        }
 
         Chapter {
             page: find_page_name(section.name).to_owned(),
             level: 2,
             heading: format_section_heading(entry),
-            text: format!("{}\n\n{keys}", section.doc),
+            text: format!("{text}\n\n{keys}"),
         }
     }
 

@@ -202,11 +202,22 @@ impl Reference {
             .collect::<Vec<_>>()
             .join(".");
 
+        let all = self.list_all_topics();
+        let find = |name: &str| {
+            let is_named =
+                |topic: &&Topic| topic.list_search_terms().iter().any(|term| term == name);
+            all.iter().filter(is_named).copied().collect::<Vec<_>>()
+        };
+
         // Reports print the counter `faults_skipped` as `faults skipped`.
         let counter = query.replace(' ', "_");
         let is_named = |term: &String| *term == query || *term == counter;
-        let mut topics = self.list_all_topics();
+        let mut topics = all.clone();
         topics.retain(|topic| topic.list_search_terms().iter().any(is_named));
+
+        if topics.is_empty() {
+            return find_path_in_output(&query, &find);
+        }
         topics
     }
 
@@ -295,6 +306,31 @@ impl NameCategory {
         } else {
             self.name()
         }
+    }
+}
+
+/// Finds a path in JSON, such as `losses.lost`, or the column of a protocol's counter.
+fn find_path_in_output<'r>(path: &str, find: &dyn Fn(&str) -> Vec<Topic<'r>>) -> Vec<Topic<'r>> {
+    let find_output = |name: &str| {
+        let mut topics = find(name);
+        topics.retain(|topic| {
+            matches!(
+                topic,
+                Topic::OutputNames(_) | Topic::Counter(_) | Topic::Observation(_)
+            )
+        });
+        topics
+    };
+
+    let column = path.replace('.', "_");
+    let topics = find_output(column.strip_prefix("protocol_counters_").unwrap_or(&column));
+
+    match path.rsplit_once('.') {
+        Some((objects, field)) if topics.is_empty() => {
+            let is_known = objects.split('.').all(|name| !find_output(name).is_empty());
+            if is_known { find_output(field) } else { topics }
+        }
+        _ => topics,
     }
 }
 

@@ -426,7 +426,7 @@ const PARTIAL_OUTAGES: &[FigureSpec] = &[
     },
     FigureSpec {
         name: "lower_bound",
-        doc: "true if clients never saw its end",
+        doc: "true if clients never saw the end of the longest outage",
         field: Some(FigureField::LowerBound),
         read: |run, group| {
             Some(
@@ -439,14 +439,14 @@ const PARTIAL_OUTAGES: &[FigureSpec] = &[
     },
     FigureSpec {
         name: "longest_id",
-        doc: "the key or the client",
+        doc: "the key or the client with the longest outage",
         field: Some(FigureField::LongestId),
         read: |run, group| partial(run, group)?.id,
         ..IDENTIFIER
     },
     FigureSpec {
         name: "longest_start_ms",
-        doc: "the time at which it began",
+        doc: "the time at which the longest outage began",
         field: Some(FigureField::LongestStart),
         aggregation: Aggregation::OfLongest,
         read: |run, group| Some(longest(run, group)??.start.as_ns()),
@@ -454,7 +454,7 @@ const PARTIAL_OUTAGES: &[FigureSpec] = &[
     },
     FigureSpec {
         name: "longest_ongoing",
-        doc: "true if it lasted to the end of the run",
+        doc: "true if the longest outage lasted to the end of the run",
         field: Some(FigureField::LongestOngoing),
         read: |run, group| {
             Some(

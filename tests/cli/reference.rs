@@ -305,6 +305,21 @@ fn new_scenario_runs_and_never_overwrites_a_file() {
     );
 }
 
+#[test]
+fn copy_of_a_scenario_in_utf16_finds_its_base() {
+    let folder = Folder::new("copy-utf16");
+    let text = "\u{feff}extends = \"b\\u0061se.toml\"\r\n";
+    let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    std::fs::create_dir(folder.0.join("old")).unwrap();
+    folder.write("old/base.toml", "protocol = 'raft'\n");
+    folder.write("old/own.toml", utf16);
+
+    run_ok(&folder, "new --from old/own.toml -o copy.toml");
+
+    assert!(folder.read("copy.toml").contains("\"old/base.toml\""));
+    run_ok(&folder, "validate copy.toml");
+}
+
 /// `.ci/extended` builds and runs `examples/my-protocol`. With `ATROPOS_BLESS=1`, the test writes
 /// this package.
 #[test]
@@ -458,6 +473,20 @@ fn explain_knows_every_name_in_the_output() {
     folder.atropos("run run.toml --seeds 0..2").with(0);
     folder.atropos("compare run.toml --protocols raft,abd --seeds 0..5");
 
+    for protocol in [
+        "sharded",
+        "two-phase-commit",
+        "arangodb",
+        "aerospike",
+        "zookeeper",
+    ] {
+        let file = format!("{protocol}.toml");
+        folder.write(&file, format!("protocol = '{protocol}'\nduration = '5s'\n"));
+        folder
+            .atropos(&format!("sweep {file} --seeds 0..1"))
+            .with(0);
+    }
+
     let mut names = list_names_in_results(&folder);
     for options in ["--strongest --staleness --durability", "--level causal"] {
         let checked = folder.atropos(&format!(
@@ -479,6 +508,10 @@ fn explain_knows_every_name_in_the_output() {
             "low coverage",
             "throughput",
             "expected_failure",
+            "losses.lost",
+            "latency_ms.p99",
+            "program.workload.never_read",
+            "wrong-count",
         ]
         .map(str::to_owned),
     );
@@ -499,7 +532,7 @@ fn explain_knows_every_name_in_the_output() {
     assert!(names.len() > 150 && unknown.is_empty(), "{unknown:?}");
     assert!(!run_ok(&folder, "explain linearizable").contains("Herlihy"));
 
-    for no_output in ["drain", ":x"] {
+    for no_output in ["drain", ":x", "raft.lost", "protocol_counters_typo"] {
         assert!(
             run_rejected(&folder, &format!("explain {no_output}")).contains("unknown name"),
             "{no_output}"

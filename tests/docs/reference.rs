@@ -297,7 +297,9 @@ fn short_names_find_all_matching_topics() {
             "network.duplicate",
             "network.link.duplicate",
             "duplicate",
-            "faults.degrade.duplicate"
+            "faults.degrade.duplicate",
+            // A violation in the workload `kafka`.
+            "duplicate"
         ]
     );
     assert_eq!(found("crash.target"), ["faults.crash.target"]);

@@ -37,7 +37,8 @@ const DESCRIPTION: &str = "Your own program in Python, JavaScript, Go or another
 const SECTION: Section = Section {
     name: "program",
     doc: "The program that each node runs, and its workload. `atropos maelstrom test` writes this \
-          section. A scenario with a program runs foreign code: run only scenarios that you trust.",
+          section. Sets, counters and `kafka` need `clients.until`, after which the cluster \
+          recovers. A scenario with a program runs foreign code: run only scenarios that you trust.",
     keys: concat_slices![
         Program::KEYS,
         MaelstromConfig::KEYS,

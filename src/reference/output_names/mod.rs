@@ -7,6 +7,7 @@ mod check;
 mod compare;
 mod counters;
 mod messages;
+mod programs;
 mod run;
 mod sweep;
 
@@ -15,14 +16,16 @@ use std::sync::LazyLock;
 pub(super) use messages::{find_meaning_of_message, format_table_of_messages};
 
 use super::Reference;
+use crate::check::workloads::WorkloadAnomaly;
 use crate::report::figures::{Figure, FigureGroup};
 
-const TABLES: [&[OutputTable]; 5] = [
+const TABLES: [&[OutputTable]; 6] = [
     run::TABLES,
     sweep::TABLES,
     check::TABLES,
     compare::TABLES,
     counters::TABLES,
+    programs::TABLES,
 ];
 
 struct OutputTable {
@@ -87,6 +90,14 @@ pub(super) static OUTPUT_ROWS: LazyLock<Vec<OutputRow>> = LazyLock::new(|| {
     let mut rows = Vec::new();
     for table in TABLES.into_iter().flatten() {
         rows.extend(table.list_rows());
+    }
+
+    for anomaly in WorkloadAnomaly::ALL {
+        rows.push(OutputRow::new(
+            vec![anomaly.name()],
+            anomaly.name(),
+            anomaly.doc(),
+        ));
     }
 
     rows.retain(|row| !row.names.is_empty());

@@ -1,0 +1,75 @@
+//! The figures of programs and of their workloads.
+
+use super::{FigureRows, OutputTable, rows};
+
+pub(super) const TABLES: &[OutputTable] = &[
+    OutputTable {
+        page: "docs/programs/maelstrom.md",
+        name: "program",
+        heading: &["field", "content"],
+        figures: FigureRows::None,
+        rows: rows! {
+            /// the check and the kind of its violation, such as `workload/lost`, or null
+            ["failure_kind"];
+            /// the share of operations that ended `ok`
+            ["availability"];
+            /// for each type of request, the responses that were `ok`, a `conflict` (a failed
+            /// `cas`, or the error 30), `refused` (other definite errors), `unknown` (timeouts and
+            /// other errors) or `malformed`
+            ["requests": "ok", "conflict", "refused", "unknown", "malformed"];
+            /// sent messages of `servers` (with services), of `clients` (with `init` and
+            /// `topology`), and `all`; and these divided by all operations. The targets of Gossip
+            /// Glomers mean `servers`
+            ["messages", "messages_per_operation": "servers", "clients", "all"];
+            /// the [stable latencies](workloads.md#sets) of a set
+            ["stable_latency_ms": "min", "p50", "p95", "p99", "max"];
+            /// the [figures of the workload](workloads.md#figures); null if the cluster had no time
+            /// to recover
+            ["workload"];
+        },
+    },
+    OutputTable {
+        page: "docs/programs/maelstrom.md",
+        name: "counters",
+        heading: &["counter", "meaning"],
+        figures: FigureRows::None,
+        rows: rows! {
+            /// messages that the nodes of a program and the services sent
+            ["server_messages", "server_messages_per_100_operations"];
+            /// the median and the maximum of the stable latencies of a set
+            ["median_stable_latency_ms", "max_stable_latency_ms"];
+            /// responses of a program that the workload does not allow
+            ["malformed_responses"];
+        },
+    },
+    OutputTable {
+        page: "docs/programs/workloads.md",
+        name: "figures",
+        heading: &["figure", "workloads", "meaning"],
+        figures: FigureRows::None,
+        rows: rows! {
+            /// responses with the right payload
+            ["echoed"] as "{} | echo";
+            /// ids, elements, deltas or messages with a successful response
+            ["acknowledged"] as "{} | all but echo";
+            /// ids that occur several times; elements that occur several times in one read
+            ["duplicated"] as "{} | unique-ids, sets";
+            /// elements that clients tried to add
+            ["attempted"] as "{} | sets";
+            /// the attempted elements, by their [outcome](#sets)
+            ["stable", "lost", "never_read"] as "{}, {}, {} | sets";
+            /// stable elements with a stable latency of 1 ms or more; needs times
+            ["stale"] as "{} | sets";
+            /// the minimum, the quantiles 0.5, 0.95 and 0.99, and the maximum; needs times
+            ["stable_latency_ms"] as "{} | sets";
+            /// lost elements that were acknowledged; acknowledged messages that no poll returned
+            ["lost_acknowledged"] as "{} | sets, kafka";
+            /// adds that a final read may have or not
+            ["unknown"] as "{} | counters";
+            /// successful final reads
+            ["final_reads"] as "{} | counters";
+            /// logs, and different messages that polls returned
+            ["keys", "polled"] as "{}, {} | kafka";
+        },
+    },
+];
