@@ -113,7 +113,7 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
         return print_saved_result(args, &folder, saved, size, watch, session);
     }
 
-    let text = scenario_file::relocate_programs(&shrunk.text.clone(), &small, &folder);
+    let text = scenario_file::relocate_programs(&shrunk.text, &small, &folder);
     let text = copy_referenced_files(&text, &files, &mut batch)?;
     let written = scenario_file
         .write_all(text.as_bytes())

@@ -405,15 +405,16 @@ impl<'p> Decoder<'p> {
             return;
         };
 
-        for (fault, table) in scenario.list_faults().iter().zip(self.find_tables(&FAULTS)) {
+        let faults = scenario.list_faults();
+        for (fault, table) in faults.iter().zip(self.find_tables(&FAULTS)) {
             let Some(at) = fault.when.first else { continue };
-            let mut down = list_nodes_crashed_at(scenario, fault, at);
+            let mut down = list_nodes_crashed_at(scenario, &faults, fault, at);
             if down.is_empty() {
                 continue;
             }
 
-            for other in &scenario.list_faults() {
-                down.extend(list_nodes_crashed_at(scenario, other, at));
+            for other in &faults {
+                down.extend(list_nodes_crashed_at(scenario, &faults, other, at));
             }
 
             if down.len() > max_down as usize {
@@ -462,6 +463,7 @@ impl<'p> Decoder<'p> {
 /// seed.
 fn list_nodes_crashed_at(
     scenario: &Scenario,
+    schedule: &[ScheduledFault],
     fault: &ScheduledFault,
     at: SimTime,
 ) -> BTreeSet<NodeId> {
@@ -472,8 +474,7 @@ fn list_nodes_crashed_at(
         return BTreeSet::new();
     };
 
-    let has_restarts = scenario
-        .list_faults()
+    let has_restarts = schedule
         .iter()
         .any(|other| matches!(other.action, FaultAction::Restart(_)));
     let is_active = fault.when.first.is_some_and(|first| match &fault.lasts {
