@@ -387,7 +387,7 @@ impl<P: Process> EngineState<P> {
         observer: &mut impl Observer<P>,
     ) {
         let link = sent.link;
-        if self.env.network.partitions.blocks_link(link) {
+        if self.env.network.block_message(link) {
             return self.drop_sent_message(link, &event, Loss::Blocked, observer);
         }
 

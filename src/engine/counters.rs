@@ -172,9 +172,10 @@ impl Counters {
 
     /// Returns the value of the counter `name`.
     pub fn get(&self, name: &str) -> Option<u64> {
-        self.all()
-            .find(|(counter, _)| counter.names.contains(&name))
-            .map(|(_, value)| value)
+        let index = COUNTERS
+            .iter()
+            .position(|counter| counter.names.contains(&name))?;
+        Some(self.values()[index])
     }
 
     #[inline(always)]
@@ -218,26 +219,6 @@ impl Counters {
 #[inline(always)]
 pub(super) fn increase_counter(count: &mut u64, more: u64) {
     *count = count.wrapping_add(more);
-}
-
-/// Reads a counter without a search for its name.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct CounterId {
-    index: usize,
-    pub(super) name: &'static str,
-}
-
-impl CounterId {
-    pub(super) fn from_name(name: &'static str) -> Option<Self> {
-        let index = COUNTERS
-            .iter()
-            .position(|counter| counter.names.contains(&name))?;
-        Some(CounterId { index, name })
-    }
-
-    pub(super) fn read(self, counters: &Counters) -> u64 {
-        counters.values()[self.index]
-    }
 }
 
 #[cfg(test)]

@@ -287,9 +287,8 @@ impl Environment {
         let pinner = self.pinner.take();
 
         let mut effects = std::mem::take(&mut self.effects);
-        for fault in &self.held.effective_faults {
-            effects.of_fault(*fault).hit_message = true;
-        }
+        effects.hits.merge(&self.held.hits);
+        effects.hits.merge(&self.network.hits);
 
         InjectionLog {
             timing: pinner.map(|pinner| pinner.into_log()).unwrap_or_default(),

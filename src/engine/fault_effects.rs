@@ -2,9 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Counters;
-use super::counters::CounterId;
-use crate::base::{NodeId, SimDuration, SimTime};
+use crate::base::{FaultHits, NodeId, SimTime};
 use crate::faults::{FaultAction, list_schedulable_fault_kinds};
 use crate::process::CommandId;
 use crate::storage::DiskFault;
@@ -13,6 +11,8 @@ use crate::storage::DiskFault;
 pub(crate) struct FaultEffects {
     /// Indexed like the schedule. The list ends with the last fault that has occurred.
     faults: Vec<FaultRecord>,
+    /// The network, the disks and the held messages add their hits at the end of the run.
+    pub(super) hits: FaultHits,
     /// One element for each receiver of each command, indexed by [`CommandId`].
     commands: Vec<CommandRecord>,
     /// The commands that wait for the commit of each log entry.
@@ -29,16 +29,7 @@ pub(super) struct FaultRecord {
     pub(super) had_target: bool,
     /// True if an occurrence was not skipped for all its targets.
     pub(super) was_injected: bool,
-    /// Only for faults of single messages.
-    pub(super) hit_message: bool,
     pub(super) exceeds_disk_limit: bool,
-    /// The counter of the fault's kind, and its value before the first occurrence that may have
-    /// raised it.
-    counter: Option<(CounterId, u64)>,
-    /// After this time, the occurrences so far cannot raise the counter.
-    ends_at: SimTime,
-    /// True if the fault has ended without raising the counter, which another fault may now raise.
-    has_ended_idle: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -75,6 +66,24 @@ pub(crate) enum MissingEffect {
 const MAX_COMMANDS: usize = 100_000;
 
 impl FaultAction {
+    /// Returns false if the injection itself is the effect, as in a crash. Other faults record
+    /// their hits.
+    fn may_hit_nothing(&self) -> bool {
+        self.needs_running_node()
+            || matches!(
+                self,
+                FaultAction::Partition(_)
+                    | FaultAction::Heal
+                    | FaultAction::Links { .. }
+                    | FaultAction::Messages(_)
+                    | FaultAction::TargetedMessages(_)
+                    | FaultAction::Hold(_)
+                    | FaultAction::Clock { .. }
+                    | FaultAction::CrashLoop { .. }
+                    | FaultAction::RollingRestart { .. }
+            )
+    }
+
     /// Returns true if the fault lasts, but does nothing while its node is down.
     pub(crate) fn needs_running_node(&self) -> bool {
         match self {
@@ -91,48 +100,6 @@ impl FaultEffects {
             self.faults.resize(index + 1, FaultRecord::default());
         }
         &mut self.faults[index]
-    }
-
-    pub(super) fn begin_occurrence(
-        &mut self,
-        fault: u32,
-        action: &FaultAction,
-        now: SimTime,
-        lasts: Option<SimDuration>,
-        counters: &Counters,
-    ) {
-        let record = self.of_fault(fault);
-        let id = if record.occurrences == 0 {
-            let name = action.kind();
-            let kind = list_schedulable_fault_kinds().find(|kind| kind.name == name);
-            kind.and_then(|kind| CounterId::from_name(kind.counter?))
-        } else {
-            record.counter.map(|(id, _)| id)
-        };
-        let counter = id.map(|id| (id, id.read(counters)));
-
-        for other in &mut self.faults {
-            other.has_ended_idle |= other.ends_at < now && other.counter == counter;
-        }
-
-        let record = self.of_fault(fault);
-        record.occurrences += 1;
-        if record.occurrences == 1 || record.has_ended_idle {
-            record.counter = counter;
-            record.has_ended_idle = false;
-        }
-
-        let may_count_later = action.damages_durable_data()
-            || matches!(
-                action,
-                FaultAction::Clock { .. }
-                    | FaultAction::CrashLoop { .. }
-                    | FaultAction::RollingRestart { .. }
-            );
-        let end = lasts
-            .filter(|_| !may_count_later)
-            .map_or(SimTime::MAX, |lasts| now + lasts);
-        record.ends_at = record.ends_at.max(end);
     }
 
     /// The fault counts as injected only if `node` restarts before `end`.
@@ -219,12 +186,10 @@ impl FaultEffects {
             .is_some_and(|record| record.exceeds_disk_limit)
     }
 
-    /// `counters` are those at the end of the run.
     pub(crate) fn explain_missing_effect(
         &self,
         fault: usize,
         action: &FaultAction,
-        counters: &Counters,
     ) -> Option<MissingEffect> {
         let record = self.faults.get(fault).copied().unwrap_or_default();
 
@@ -236,13 +201,13 @@ impl FaultEffects {
                 Some(MissingEffect::Skipped)
             }
             FaultAction::Admin { .. } => self.find_refusals(fault as u32),
+            _ if !action.may_hit_nothing() || self.hits.contains(fault as u32) => None,
             FaultAction::Messages(_) | FaultAction::TargetedMessages(_) | FaultAction::Hold(_) => {
-                (!record.hit_message).then_some(MissingEffect::NoMessage)
+                Some(MissingEffect::NoMessage)
             }
             _ => {
-                let (id, before) = record.counter?;
-                let is_idle = record.has_ended_idle || id.read(counters) == before;
-                is_idle.then_some(MissingEffect::NothingCounted(id.name))
+                let kind = list_schedulable_fault_kinds().find(|kind| kind.name == action.kind());
+                kind?.counter.map(MissingEffect::NothingCounted)
             }
         }
     }

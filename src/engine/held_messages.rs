@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::pins::Pinner;
 use super::queue::EventQueue;
-use crate::base::{Address, LinkId, NodeId, RandomStreamId, SimTime};
+use crate::base::{Address, FaultHits, LinkId, NodeId, RandomStreamId, SimTime};
 use crate::faults::{HoldFault, NodeChange};
 use crate::process::RandomDraws;
 
@@ -27,7 +27,7 @@ pub(super) struct HeldMessages {
     /// The messages that a fault has released since the last report, with their first arrival.
     pub(super) unreported: Vec<LateMessage>,
     /// The indices of the faults that have held a message.
-    pub(super) effective_faults: BTreeSet<u32>,
+    pub(super) hits: FaultHits,
 }
 
 #[derive(Clone, Debug)]
@@ -210,7 +210,7 @@ impl HeldMessages {
 
             active.match_count += 1;
             if active.match_count >= fault.nth && hold.is_none() {
-                self.effective_faults.insert(active.entry);
+                self.hits.insert(active.entry);
                 hold = Some(Hold {
                     entry: active.entry,
                     occurrence: active.occurrence,

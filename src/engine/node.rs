@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use super::timers::{NodeClock, Timers};
-use crate::base::{ClientId, DiskError, Fifo, NodeId, SimDuration, SimTime, Ticket};
+use crate::base::{ClientId, DiskError, FaultHits, Fifo, NodeId, SimDuration, SimTime, Ticket};
 use crate::process::{Process, RequestId};
 use crate::storage::Disk;
 
@@ -128,11 +128,17 @@ pub(super) enum InboxItem<P: Process> {
 }
 
 impl<P: Process> NodeInbox<P> {
-    pub(super) fn service_time_added_by_faults(&self, now: SimTime) -> SimDuration {
-        let active = self.slowdowns.iter().filter(|(.., until)| now < *until);
-        active.fold(SimDuration::ZERO, |sum, (_, service_time, _)| {
-            sum + *service_time
-        })
+    /// Returns the time that faults add to the service of an item.
+    pub(super) fn apply_slowdowns(&self, now: SimTime, hits: &mut FaultHits) -> SimDuration {
+        let mut added = SimDuration::ZERO;
+        for &(fault, service_time, until) in &self.slowdowns {
+            if now < until && !service_time.is_zero() {
+                added = added + service_time;
+                hits.insert(fault);
+            }
+        }
+
+        added
     }
 }
 

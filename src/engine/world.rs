@@ -240,6 +240,15 @@ impl<P: Process, C: Client<P>> World<P, C> {
 
     /// Also ends all pins, because clients must follow their random workload in extra time.
     pub(crate) fn take_injections(&mut self) -> InjectionLog {
+        for writes in self
+            .core
+            .nodes
+            .iter()
+            .filter_map(|node| node.writes.as_ref())
+        {
+            self.core.env.effects.hits.merge(&writes.disk.faults.hits);
+        }
+
         self.core.env.take_injections()
     }
 
@@ -518,13 +527,13 @@ impl<P: Process, C: Client<P>> World<P, C> {
                 }
             }
 
-            if self.core.env.network.partitions.blocks_link(link) {
+            if self.core.env.network.block_message(link) {
                 return self
                     .core
                     .report_lost_message(link, &event, Loss::Blocked, observer);
             }
 
-            if self.core.env.network.link_faults.is_link_stalled(link) {
+            if self.core.env.network.stall_message(link) {
                 self.core.env.counters.messages_clogged += 1;
                 return self.core.stalled_messages.push(event);
             }
@@ -710,7 +719,7 @@ impl<P: Process, C> World<P, C> {
 
         let inbox = state.inbox.get_or_init();
         let is_idle = self.core.env.now >= inbox.paused_until && inbox.items.is_empty();
-        let added_time = inbox.service_time_added_by_faults(self.core.env.now);
+        let added_time = inbox.apply_slowdowns(self.core.env.now, &mut self.core.env.effects.hits);
         let service_time = self.core.env.service_times[node.index()] + added_time;
         self.core.env.counters.deliveries_slowed += u64::from(!added_time.is_zero());
         if is_idle && service_time.is_zero() {
@@ -745,10 +754,11 @@ impl<P: Process, C> World<P, C> {
         } else {
             inbox.items.pop_front()
         };
-        let service_time =
-            self.core.env.service_times[node.index()] + inbox.service_time_added_by_faults(now);
-        inbox.wakes_at =
-            (!inbox.items.is_empty()).then_some(now.max(inbox.paused_until) + service_time);
+        let env = &mut self.core.env;
+        inbox.wakes_at = (!inbox.items.is_empty()).then(|| {
+            let added_time = inbox.apply_slowdowns(now, &mut env.effects.hits);
+            now.max(inbox.paused_until) + (env.service_times[node.index()] + added_time)
+        });
 
         if let Some(next) = inbox.wakes_at {
             self.core

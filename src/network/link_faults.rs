@@ -4,7 +4,8 @@ use std::fmt;
 
 use super::links::{Arrival, Delivery, Loss, draws};
 use crate::base::{
-    LinkId, NodeId, Probability, SimDuration, SimTime, SkipAhead, SortIndirectly, pluralize,
+    FaultHits, LinkId, NodeId, Probability, SimDuration, SimTime, SkipAhead, SortIndirectly,
+    pluralize,
 };
 
 /// The effect of a link fault.
@@ -164,6 +165,15 @@ impl LinkFaults {
                 .any(|active| active.effect == LinkEffect::Clog)
     }
 
+    #[inline(never)]
+    pub(super) fn record_hits(&self, link: LinkId, effect: LinkEffect, hits: &mut FaultHits) {
+        for active in self.find_faults_on_link(link) {
+            if active.effect == effect {
+                hits.insert(active.fault);
+            }
+        }
+    }
+
     fn find_faults_on_link(&self, link: LinkId) -> impl Iterator<Item = &LinkFault> {
         self.active
             .iter()
@@ -205,6 +215,7 @@ impl LinkFaults {
         draws: &D,
         arrival: impl Fn(&mut D) -> SimTime,
         delivery: &mut Delivery,
+        hits: &mut FaultHits,
     ) {
         for LinkFault { fault, effect, .. } in self.find_faults_on_link(link) {
             let mut own = draws.skip_draws(draws::first_draw_index_of_fault(*fault));
@@ -214,9 +225,11 @@ impl LinkFaults {
                         copy.at += by;
                     }
                     delivery.is_slowed = true;
+                    hits.insert(*fault);
                 }
                 LinkEffect::Lose(chance) if own.chance(chance) => {
                     delivery.loss = Some(Loss::Degraded);
+                    hits.insert(*fault);
                 }
                 LinkEffect::Duplicate(chance)
                     if own.chance(chance) && delivery.second.is_none() =>
@@ -226,13 +239,16 @@ impl LinkFaults {
                         corrupted: None,
                     });
                     delivery.is_degraded = true;
+                    hits.insert(*fault);
                 }
                 LinkEffect::Corrupt(chance) => {
                     for copy in delivery.message_arrivals_mut() {
                         let is_hit = own.chance(chance);
                         let word = own.next_u64();
-                        copy.corrupted =
-                            copy.corrupted.or(is_hit.then_some((word, Loss::Degraded)));
+                        if is_hit {
+                            copy.corrupted.get_or_insert((word, Loss::Degraded));
+                            hits.insert(*fault);
+                        }
                     }
                 }
                 LinkEffect::Reorder(chance, by) => {
@@ -243,6 +259,7 @@ impl LinkFaults {
                     {
                         copy.at += by;
                         is_delayed = true;
+                        hits.insert(*fault);
                     }
                     delivery.is_degraded |= is_delayed;
                 }

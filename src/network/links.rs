@@ -7,12 +7,14 @@
 //! [`Network::decide_message_delivery`] simulates every effect. Two fast paths use the same random
 //! numbers, and give up if a fault hits the message.
 
-use super::link_faults::{LinkFaults, is_link_selected};
+use super::link_faults::{LinkEffect, LinkFaults, is_link_selected};
 use super::link_state::{LinkMap, LinkTransmitter, LossBurstState};
 use super::partitions::Partitions;
 use super::topology::Topology;
 use super::{LinkConfig, LinkOverride, NetworkConfig};
-use crate::base::{Draw, Latency, LinkId, LinkLoad, NodeId, SimDuration, SimTime, SkipAhead};
+use crate::base::{
+    Draw, FaultHits, Latency, LinkId, LinkLoad, NodeId, SimDuration, SimTime, SkipAhead,
+};
 
 /// Indices into the list of random numbers that a message uses. Each network setting has its own
 /// indices.
@@ -41,6 +43,7 @@ pub(crate) struct Network {
     pub(crate) config: NetworkConfig,
     pub(crate) partitions: Partitions,
     pub(crate) link_faults: LinkFaults,
+    pub(crate) hits: FaultHits,
     latest_arrivals: LinkMap<SimTime>,
     link_states: LinkMap<LinkState>,
 }
@@ -119,6 +122,7 @@ impl Network {
         Network {
             partitions: Partitions::default(),
             link_faults: LinkFaults::default(),
+            hits: FaultHits::default(),
             latest_arrivals: if has_fifo_links {
                 LinkMap::new(nodes, clients)
             } else {
@@ -250,6 +254,27 @@ impl Network {
         Some((self.enforce_fifo_order(link, at), is_queued))
     }
 
+    /// Returns false if no partition blocks the link.
+    #[inline(always)]
+    pub(crate) fn block_message(&mut self, link: LinkId) -> bool {
+        let is_blocked = self.partitions.blocks_link(link);
+        if is_blocked {
+            self.partitions.record_hits(link, &mut self.hits);
+        }
+        is_blocked
+    }
+
+    /// Returns false if no `clog` fault stalls the link.
+    #[inline(always)]
+    pub(crate) fn stall_message(&mut self, link: LinkId) -> bool {
+        let is_stalled = self.link_faults.is_link_stalled(link);
+        if is_stalled {
+            self.link_faults
+                .record_hits(link, LinkEffect::Clog, &mut self.hits);
+        }
+        is_stalled
+    }
+
     pub(crate) fn measure_load(&mut self, node: NodeId, peer: NodeId, now: SimTime) -> LinkLoad {
         let (bandwidth, send_queue) = self.measure_link(node, peer, now).unzip();
         let (receive_bandwidth, receive_queue) = self.measure_link(peer, node, now).unzip();
@@ -318,6 +343,10 @@ impl Network {
         let is_narrowed =
             limit.is_some_and(|max| config.bandwidth.is_none_or(|bandwidth| max < bandwidth));
         let bandwidth = if is_narrowed { limit } else { config.bandwidth };
+        if is_narrowed && let Some(limit) = limit {
+            self.link_faults
+                .record_hits(link, LinkEffect::Narrow(limit), &mut self.hits);
+        }
 
         let mut sent_at = now;
         let mut is_queued = false;
@@ -394,6 +423,7 @@ impl Network {
                 draws,
                 |own| sent_at + latency(own),
                 &mut delivery,
+                &mut self.hits,
             );
         }
 

@@ -7,7 +7,9 @@
 use petgraph::algo::tarjan_scc;
 use petgraph::graph::{DiGraph, NodeIndex};
 
-use crate::base::{Address, ClientId, Draw, LinkId, NetworkRngSeed, NodeId, Probability, SimTime};
+use crate::base::{
+    Address, ClientId, Draw, FaultHits, LinkId, NetworkRngSeed, NodeId, Probability, SimTime,
+};
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) struct PartitionId(pub(crate) u64);
@@ -21,6 +23,8 @@ pub(crate) struct Partitions {
 #[derive(Clone, Debug)]
 struct Partition {
     id: PartitionId,
+    /// The index in the schedule. The partition that remains after all faults has none.
+    fault: Option<u32>,
     shape: Shape,
     /// True if the partition lasts until [`heal_all_partitions`](Partitions::heal_all_partitions).
     is_permanent: bool,
@@ -103,6 +107,7 @@ impl Partitions {
     /// Returns `None` if the same permanent partition is already active.
     pub(crate) fn begin_partition(
         &mut self,
+        fault: Option<u32>,
         shape: Shape,
         is_permanent: bool,
     ) -> Option<PartitionId> {
@@ -119,6 +124,7 @@ impl Partitions {
         self.next_id += 1;
         self.active.push(Partition {
             id,
+            fault,
             shape,
             is_permanent,
         });
@@ -154,6 +160,18 @@ impl Partitions {
         self.active
             .iter()
             .any(|partition| partition.shape.blocks_link(link))
+    }
+
+    #[inline(never)]
+    pub(super) fn record_hits(&self, link: LinkId, hits: &mut FaultHits) {
+        for partition in &self.active {
+            if let Some(fault) = partition.fault
+                && !hits.contains(fault)
+                && partition.shape.blocks_link(link)
+            {
+                hits.insert(fault);
+            }
+        }
     }
 
     /// Returns the groups of nodes that can reach each other. The largest group comes first.
@@ -364,11 +382,15 @@ mod tests {
         let mut partitions = Partitions::default();
         let link = LinkId::new(NodeId(0), NodeId(2));
         let groups = partitions
-            .begin_partition(create_two_group_partition([&[0, 1], &[2]]).unwrap(), false)
+            .begin_partition(
+                None,
+                create_two_group_partition([&[0, 1], &[2]]).unwrap(),
+                false,
+            )
             .unwrap();
         let one_way =
             Shape::create_one_way_partition(to_node_ids(&[0]), to_node_ids(&[0, 2])).unwrap();
-        let one_way = partitions.begin_partition(one_way, false).unwrap();
+        let one_way = partitions.begin_partition(None, one_way, false).unwrap();
         assert!(partitions.blocks_link(link));
         assert!(partitions.heal_partition(groups));
         assert!(partitions.blocks_link(link));
@@ -388,7 +410,11 @@ mod tests {
     fn node_outside_all_groups_keeps_its_links() {
         let mut partitions = Partitions::default();
         partitions
-            .begin_partition(create_two_group_partition([&[0], &[1]]).unwrap(), true)
+            .begin_partition(
+                None,
+                create_two_group_partition([&[0], &[1]]).unwrap(),
+                true,
+            )
             .unwrap();
         assert!(!partitions.blocks_link(LinkId::new(NodeId(0), NodeId(2))));
         assert!(!partitions.blocks_link(LinkId::new(NodeId(2), NodeId(1))));
@@ -406,9 +432,13 @@ mod tests {
         );
 
         let shape = create_two_group_partition([&[0], &[1]]).unwrap();
-        assert!(partitions.begin_partition(shape.clone(), true).is_some());
+        assert!(
+            partitions
+                .begin_partition(None, shape.clone(), true)
+                .is_some()
+        );
         assert_eq!(
-            partitions.begin_partition(shape, true),
+            partitions.begin_partition(None, shape, true),
             None,
             "the same permanent partition is active"
         );
@@ -419,6 +449,7 @@ mod tests {
         let mut partitions = Partitions::default();
         partitions
             .begin_partition(
+                None,
                 Shape::create_one_way_partition(to_node_ids(&[0]), to_node_ids(&[1, 2])).unwrap(),
                 true,
             )

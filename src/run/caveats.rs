@@ -124,7 +124,7 @@ impl Caveats {
                 self.add(CaveatKind::TooManyDamagedDisks, origin, message);
             }
 
-            let missing = effects.explain_missing_effect(index, &fault.action, &outcome.counters);
+            let missing = effects.explain_missing_effect(index, &fault.action);
             let was_effective = match missing {
                 Some(MissingEffect::Refused { refused, sent, .. }) => refused < sent,
                 _ => missing.is_none(),

@@ -856,7 +856,7 @@ const ROUND_TRIPS_OF_FIRST_WRITE: u64 = 5;
 const MAX_LOST_PERCENT: f64 = 5.0;
 
 pub(super) fn has_scheduled_faults(scenario: &Scenario) -> bool {
-    !scenario.list_faults().is_empty() || scenario.liveness.healing.is_some()
+    scenario.liveness.healing.is_some() || !scenario.list_faults().is_empty()
 }
 
 fn find_end_of_faults(scenario: &Scenario) -> Result<SimTime, String> {

@@ -7,8 +7,8 @@
 //! 2020).
 
 use crate::base::{
-    Damaged, DiskError, Draw, Fifo, JournalId, Latency, PushInPlace, SimDuration, SimTime, Ticket,
-    cold_path,
+    Damaged, DiskError, Draw, FaultHits, Fifo, JournalId, Latency, PushInPlace, SimDuration,
+    SimTime, Ticket, cold_path,
 };
 use crate::storage::DiskConfig;
 
@@ -28,6 +28,8 @@ struct Journal<R> {
     pending: Fifo<(Ticket, Write<R>)>,
     false_reports: usize,
     sync_size: usize,
+    /// The faults that have caused the false reports, if there are any.
+    liars: FaultHits,
 }
 
 impl<R> Journal<R> {
@@ -102,6 +104,7 @@ impl<R: Clone> Disk<R> {
     ) -> WriteSlot<'_, R> {
         if now < self.faults.full_until {
             self.faults.broken = self.faults.broken.or(Some(DiskError::Full));
+            self.faults.record_hits(DiskFault::Full, now);
         }
         let broken = self.faults.broken;
         let pending = &mut self.find_or_create_journal(journal).pending;
@@ -168,6 +171,7 @@ impl<R: Clone> Disk<R> {
         results: &mut Fifo<(Ticket, Result<(), DiskError>)>,
     ) -> SyncResult {
         if let Some(until) = self.faults.find_end_of_stall(now) {
+            self.faults.record_hits(DiskFault::Stalled, now);
             return SyncResult::Stalled(until);
         }
 
@@ -198,6 +202,10 @@ impl<R: Clone> Disk<R> {
         }
 
         let is_lying = now < self.faults.lying_until;
+        if is_lying {
+            self.record_liars(journal, now);
+        }
+
         let journal = self.find_or_create_journal(journal);
         let covered = std::mem::take(&mut journal.sync_size);
         let mut refused = 0;
@@ -240,6 +248,19 @@ impl<R: Clone> Disk<R> {
         SyncResult::Done { refused }
     }
 
+    /// A lie has an effect only if a crash follows before a correct sync.
+    #[cold]
+    fn record_liars(&mut self, journal: JournalId, now: SimTime) {
+        let liars = self.faults.find_active(DiskFault::Lies, now);
+        let journal = self.find_or_create_journal(journal);
+
+        if journal.false_reports == 0 {
+            journal.liars = liars;
+        } else {
+            journal.liars.merge(&liars);
+        }
+    }
+
     /// Loses a random suffix of the unsynced writes.
     pub(crate) fn simulate_crash(
         &mut self,
@@ -278,7 +299,10 @@ impl<R: Clone> Disk<R> {
                         journal.durable.push(Err(Damaged::Torn));
                         loss.torn += 1;
                     }
-                    _ if i < false_reports => loss.forgotten += 1,
+                    _ if i < false_reports => {
+                        loss.forgotten += 1;
+                        self.faults.hits.merge(&journal.liars);
+                    }
                     _ => loss.lost += 1,
                 }
             }
@@ -320,6 +344,7 @@ impl<R: Clone> Disk<R> {
             pending: Fifo::default(),
             false_reports: 0,
             sync_size: 0,
+            liars: FaultHits::default(),
         });
         self.journals.len() - 1
     }
@@ -335,6 +360,7 @@ impl<R: Clone> Disk<R> {
         self.faults = ActiveDiskFaults {
             had_fault,
             broken,
+            hits: std::mem::take(&mut self.faults.hits),
             ..ActiveDiskFaults::default()
         };
 
@@ -365,10 +391,9 @@ impl<R: Clone> Disk<R> {
     }
 
     pub(crate) fn replace_with_empty_disk(&mut self) {
-        *self = Disk {
-            is_spare: true,
-            ..Disk::new()
-        };
+        let lost = std::mem::replace(self, Disk::new());
+        self.is_spare = true;
+        self.faults.hits = lost.faults.hits;
     }
 
     /// Returns true if the disk replaces a lost disk and contains no complete record.
@@ -449,8 +474,11 @@ pub(crate) struct ActiveDiskFaults {
     stalled_until: SimTime,
     lying_until: SimTime,
     full_until: SimTime,
-    /// Contains the end time, the factor and the additional delay of each slowdown.
-    slow: Vec<(SimTime, u64, SimDuration)>,
+    /// Contains the end time, the factor, the additional delay and the index of each slowdown.
+    slow: Vec<(SimTime, u64, SimDuration, u32)>,
+    /// The index, the kind and the latest end of each fault that the disk has had.
+    injected: Vec<(u32, DiskFault, SimTime)>,
+    pub(crate) hits: FaultHits,
     failing: u64,
     /// After a write error, all writes fail until the process is notified, so that the journal has
     /// no gap.
@@ -458,11 +486,17 @@ pub(crate) struct ActiveDiskFaults {
 }
 
 impl ActiveDiskFaults {
-    pub(crate) fn add_disk_fault(&mut self, fault: DiskFault, until: SimTime) {
+    /// `index` is the position of the fault in the schedule.
+    pub(crate) fn add_disk_fault(&mut self, index: u32, fault: DiskFault, until: SimTime) {
         self.had_fault = true;
+        match self.injected.iter_mut().find(|(own, ..)| *own == index) {
+            Some((.., end)) => *end = until.max(*end),
+            None => self.injected.push((index, fault, until)),
+        }
+
         match fault {
             DiskFault::Stalled => self.stalled_until = self.stalled_until.max(until),
-            DiskFault::Slow { factor, by } => self.slow.push((until, factor, by)),
+            DiskFault::Slow { factor, by } => self.slow.push((until, factor, by, index)),
             DiskFault::FailsSyncs(count) => self.failing = self.failing.max(count),
             DiskFault::Lies => self.lying_until = self.lying_until.max(until),
             DiskFault::Full => self.full_until = self.full_until.max(until),
@@ -474,10 +508,33 @@ impl ActiveDiskFaults {
     #[cold]
     fn calculate_slowed_sync_duration(&mut self, now: SimTime, takes: SimDuration) -> SimDuration {
         self.slow.retain(|(until, ..)| *until > now);
-        self.slow
-            .iter()
-            .fold(takes, |takes, (_, factor, by)| takes * *factor + *by)
-            .min(LONGEST_SYNC)
+
+        let mut slowed = takes;
+        for &(_, factor, by, index) in &self.slow {
+            let before = slowed;
+            slowed = before * factor + by;
+            if slowed > before {
+                self.hits.insert(index);
+            }
+        }
+
+        slowed.min(LONGEST_SYNC)
+    }
+
+    fn find_active(&self, kind: DiskFault, now: SimTime) -> FaultHits {
+        let mut active = FaultHits::default();
+        for &(index, fault, until) in &self.injected {
+            if fault == kind && now < until {
+                active.insert(index);
+            }
+        }
+
+        active
+    }
+
+    #[cold]
+    fn record_hits(&mut self, kind: DiskFault, now: SimTime) {
+        self.hits.merge(&self.find_active(kind, now));
     }
 
     #[inline]
@@ -493,8 +550,22 @@ impl ActiveDiskFaults {
     #[inline]
     pub(crate) fn consume_injected_sync_failure(&mut self) -> bool {
         let fails = self.failing > 0;
-        self.failing -= u64::from(fails);
+        if fails {
+            self.fail_sync();
+        }
         fails
+    }
+
+    /// Each earlier `fail_sync` fault has failed a sync already, or has waited for this one.
+    #[cold]
+    fn fail_sync(&mut self) {
+        self.failing -= 1;
+
+        for &(index, fault, _) in &self.injected {
+            if matches!(fault, DiskFault::FailsSyncs(_)) {
+                self.hits.insert(index);
+            }
+        }
     }
 }
 

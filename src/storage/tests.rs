@@ -259,8 +259,8 @@ fn failed_sync_also_fails_waiting_writes() {
 #[test]
 fn fault_makes_the_configured_number_of_syncs_fail() {
     let mut disk = Disk::<u64>::new();
-    disk.faults.add_disk_fault(DiskFault::FailsSyncs(2), NOW);
-    disk.faults.add_disk_fault(DiskFault::FailsSyncs(2), NOW);
+    disk.faults.add_disk_fault(0, DiskFault::FailsSyncs(2), NOW);
+    disk.faults.add_disk_fault(0, DiskFault::FailsSyncs(2), NOW);
     let fails: Vec<bool> = (0..4)
         .map(|_| disk.faults.consume_injected_sync_failure())
         .collect();
@@ -279,7 +279,7 @@ fn crash_loses_writes_that_a_disk_falsely_reported_as_durable() {
         let mut disk = Disk::new();
         disk.write(NOW, LOG, Append(1), Ticket(0));
         sync_disk(&mut disk);
-        disk.faults.add_disk_fault(DiskFault::Lies, LATER);
+        disk.faults.add_disk_fault(0, DiskFault::Lies, LATER);
         disk.write(NOW, LOG, Append(2), Ticket(1));
         disk.write(NOW, LOG, Append(3), Ticket(2));
         assert_eq!(sync_disk(&mut disk), [1, 2], "acknowledged");
@@ -304,7 +304,7 @@ fn crash_loses_writes_that_a_disk_falsely_reported_as_durable() {
 fn sync_after_a_lying_disk_fault_saves_all_records() {
     let mut stream = create_random_stream(3);
     let mut disk = Disk::new();
-    disk.faults.add_disk_fault(DiskFault::Lies, LATER);
+    disk.faults.add_disk_fault(0, DiskFault::Lies, LATER);
     disk.write(NOW, LOG, Append(1), Ticket(0));
     assert_eq!(sync_disk(&mut disk), [0]);
     disk.write(LATER, LOG, Append(2), Ticket(1));
@@ -327,7 +327,7 @@ fn full_disk_rejects_writes_in_order_and_keeps_old_records() {
     let mut stream = create_random_stream(3);
     let mut disk = Disk::new();
     disk.write(NOW, LOG, Append(1), Ticket(0));
-    disk.faults.add_disk_fault(DiskFault::Full, LATER);
+    disk.faults.add_disk_fault(0, DiskFault::Full, LATER);
     disk.write(NOW, LOG, Append(2), Ticket(1));
     disk.write(NOW, LOG, Replace(vec![]), Ticket(2));
 
@@ -350,7 +350,7 @@ fn full_disk_rejects_writes_in_order_and_keeps_old_records() {
 fn sync_does_not_end_while_the_disk_is_stalled() {
     let mut stream = create_random_stream(3);
     let mut disk = Disk::new();
-    disk.faults.add_disk_fault(DiskFault::Stalled, LATER);
+    disk.faults.add_disk_fault(0, DiskFault::Stalled, LATER);
     disk.write(NOW, LOG, Append(1), Ticket(0));
     assert_eq!(
         run_disk_sync(&mut disk, NOW, false, &mut stream),
@@ -373,7 +373,7 @@ fn slow_disk_delays_syncs_while_the_fault_lasts() {
     let mut takes = |now, active: &[DiskFault]| {
         let mut disk = Disk::new();
         for fault in active.iter() {
-            disk.faults.add_disk_fault(*fault, LATER);
+            disk.faults.add_disk_fault(0, *fault, LATER);
         }
         disk.write(NOW, LOG, Append(1), Ticket(0));
         let mut takes = SimDuration::ZERO;

@@ -234,6 +234,104 @@ fn only_faults_without_an_effect_get_a_warning() {
     }
 }
 
+/// Each of `faults` is a line of a scenario in which n0 is down. Returns the positions of those that
+/// get a warning.
+fn find_idle_faults(faults: &[String]) -> Vec<usize> {
+    let lines: String = faults
+        .iter()
+        .map(|fault| format!("{{ {fault} }},\n"))
+        .collect();
+    let folder = create_folder(&format!(
+        "protocol = 'raft'\nnodes = 3\nfaults = [{{ kind = 'crash', target = 0, at = '1ms' }},\n{lines}]
+        duration = '3s'\n[expect]\nverdict = 'valid'"
+    ));
+
+    let ended = folder.atropos("run a.toml -q");
+    assert!(!ended.err.contains("error"), "{}", ended.err);
+
+    let has_warning = |position: &usize| {
+        let place = format!("a.toml:{}:", position + 4);
+        ended
+            .err
+            .lines()
+            .any(|line| line.contains(&place) && line.contains("had no effect"))
+    };
+    (0..faults.len()).filter(has_warning).collect()
+}
+
+#[test]
+fn fault_that_hits_does_not_hide_an_idle_one_of_its_kind() {
+    let links = ["from = 0, for = '300ms'", "from = 1, for = '300ms'"];
+    let periods = ["target = 1, for = '1ns'", "target = 1, for = '300ms'"];
+    let nodes = ["target = 0, for = '100ms'", "target = 1, for = '100ms'"];
+
+    for (kind, [idle, hitting]) in [
+        ("'clog'", links),
+        ("'slow_link', by = '5ms'", links),
+        ("'degrade', duplicate = 0.9", links),
+        ("'degrade', corrupt = 0.9", links),
+        ("'degrade', reorder = 0.9, reorder_by = '5ms'", links),
+        ("'degrade', bandwidth = 100000", links),
+        (
+            "'degrade', for = '300ms'",
+            ["loss = 0.000001", "loss = 0.9"],
+        ),
+        (
+            "'partition', one_way_to = [2], for = '300ms'",
+            ["one_way_from = [0]", "one_way_from = [1]"],
+        ),
+        ("'slow_node', service_time = '1ms'", periods),
+        ("'stall_disk'", periods),
+        ("'slow_disk', by = '5ms'", periods),
+        ("'full_disk'", periods),
+        ("'step_clock', ahead = '1ms'", ["target = 0", "target = 1"]),
+        ("'drift_clock', fast = 1000", nodes),
+        ("'stop_clock'", nodes),
+        ("'crash_loop'", nodes),
+        ("'rolling_restart'", nodes),
+    ] {
+        let faults = [idle, hitting].map(|keys| format!("at = '1s', kind = {kind}, {keys}"));
+        assert_eq!(find_idle_faults(&faults), [0], "{faults:?}");
+    }
+}
+
+#[test]
+fn late_effect_belongs_to_the_fault_that_caused_it() {
+    for (faults, idle) in [
+        // Correct syncs undo the first lie before the crash. The new disk has no faults.
+        (
+            [
+                "at = '1s', kind = 'lying_disk', target = 1, for = '100ms'",
+                "at = '2s', kind = 'lying_disk', target = 1, for = '500ms'",
+                "at = '2400ms', kind = 'replace', target = 1",
+            ],
+            0,
+        ),
+        (
+            [
+                "at = '1s', kind = 'fail_sync', target = 1",
+                "at = '1s', kind = 'fail_sync', target = 2",
+                "at = '1s', kind = 'replace', target = 2",
+            ],
+            1,
+        ),
+        (
+            [
+                "at = '1s', kind = 'heal'",
+                "at = '1100ms', kind = 'partition', isolate = 1",
+                "at = '1500ms', kind = 'heal'",
+            ],
+            0,
+        ),
+    ] {
+        assert_eq!(
+            find_idle_faults(&faults.map(str::to_owned)),
+            [idle],
+            "{faults:?}"
+        );
+    }
+}
+
 #[test]
 fn change_of_members_that_is_rolled_back_gets_a_warning() {
     for protocol in ["raft", "multi-paxos"] {

@@ -45,7 +45,7 @@ impl dyn FaultedWorld + '_ {
             self.env_mut()
                 .network
                 .partitions
-                .begin_partition(shape, true);
+                .begin_partition(None, shape, true);
         }
 
         self.clear_faults_of_links_and_random_faults();

@@ -209,7 +209,7 @@ impl<P: Process, C> World<P, C> {
     pub(super) fn release_stalled_messages(&mut self) {
         for event in std::mem::take(&mut self.core.stalled_messages) {
             let link = event.find_network_link();
-            if link.is_some_and(|link| self.core.env.network.link_faults.is_link_stalled(link)) {
+            if link.is_some_and(|link| self.core.env.network.stall_message(link)) {
                 self.core.stalled_messages.push(event);
             } else {
                 self.core.schedule_event(self.core.env.now, event);
@@ -253,7 +253,7 @@ impl Environment {
         let (fault, effect) =
             find_message_fault_effect(&mut self.message_faults, link, kind).unzip();
         if let Some(fault) = fault {
-            self.effects.of_fault(fault).hit_message = true;
+            self.effects.hits.insert(fault);
         }
         if self.message_faults.is_empty() {
             self.update_link_fault_flags();

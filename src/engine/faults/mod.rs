@@ -41,7 +41,7 @@ pub(super) struct FaultSchedule {
     /// The nodes that do not restart when all faults end.
     stay_crashed: Vec<NodeId>,
     /// The clock faults that count as skipped, because their node had no pending timer.
-    clock_faults_without_timer: Vec<ClockChange>,
+    clock_faults_without_timer: Vec<(u32, ClockChange)>,
     /// Random faults leave at most this number of nodes down at the same time.
     max_down: Option<usize>,
     /// `None` while scripted faults have respected `max_down` too.
@@ -154,8 +154,7 @@ impl dyn FaultedWorld + '_ {
 
         let env = self.env_mut();
         env.schedule.occurrences[fault as usize] += 1;
-        env.effects
-            .begin_occurrence(fault, &action, now, lasts, &env.counters);
+        env.effects.of_fault(fault).occurrences += 1;
         if targets.is_empty() && action.target().is_some() {
             self.env_mut().counters.misses += 1;
             return;
@@ -194,7 +193,9 @@ impl dyn FaultedWorld + '_ {
                 }
 
                 let partitions = &mut self.env_mut().network.partitions;
-                match shape.and_then(|shape| partitions.begin_partition(shape, lasts.is_none())) {
+                match shape.and_then(|shape| {
+                    partitions.begin_partition(Some(fault), shape, lasts.is_none())
+                }) {
                     None => self.env_mut().counters.misses += 1,
                     Some(partition) => {
                         self.env_mut().counters.partitions += 1;
@@ -207,6 +208,9 @@ impl dyn FaultedWorld + '_ {
                 let healed = self.env_mut().network.partitions.heal_all_partitions();
                 self.env_mut().counters.heals += healed;
                 self.env_mut().counters.heals_struck += healed;
+                if healed > 0 {
+                    self.env_mut().effects.hits.insert(fault);
+                }
                 self.report_connected_node_groups();
             }
             FaultAction::Links { from, to, effect } => {
@@ -327,6 +331,10 @@ impl dyn FaultedWorld + '_ {
         }
 
         let crashes = self.env().counters.crashes - before;
+        if crashes > 0 {
+            self.env_mut().effects.hits.insert(index);
+        }
+
         if is_rolling {
             self.env_mut().counters.crashes_in_turn += crashes;
         } else {

@@ -52,15 +52,16 @@ impl<P: Process, C> World<P, C> {
                 }
 
                 let state = &mut self.core.nodes[node.index()];
-                state
-                    .writes
-                    .get_or_init()
-                    .disk
-                    .faults
-                    .add_disk_fault(*disk_fault, self.core.env.now + duration);
+                state.writes.get_or_init().disk.faults.add_disk_fault(
+                    fault,
+                    *disk_fault,
+                    self.core.env.now + duration,
+                );
                 state.flags.writes_need_sync = true;
             }
-            FaultAction::Clock { change, .. } => self.inject_clock_fault(node, *change, lasts),
+            FaultAction::Clock { change, .. } => {
+                self.inject_clock_fault(fault, node, *change, lasts)
+            }
             FaultAction::Admin { command, .. } => {
                 if let Some(command) = (self.parse_command)(command) {
                     let hash = Digest::of(&command);
@@ -354,6 +355,7 @@ impl<P: Process, C> World<P, C> {
     /// A clock fault on a node without a pending timer counts as skipped.
     fn inject_clock_fault(
         &mut self,
+        fault: u32,
         node: NodeId,
         change: ClockChange,
         lasts: Option<SimDuration>,
@@ -369,13 +371,14 @@ impl<P: Process, C> World<P, C> {
 
         if has_timer {
             self.core.env.counters.count_clock_fault(change);
+            self.core.env.effects.hits.insert(fault);
         } else {
             self.core.env.counters.misses += 1;
             self.core
                 .env
                 .schedule
                 .clock_faults_without_timer
-                .push(change);
+                .push((fault, change));
         }
     }
 
@@ -386,9 +389,10 @@ impl<P: Process, C> World<P, C> {
             return;
         }
 
-        for change in self.core.env.schedule.clock_faults_without_timer.drain(..) {
+        for (fault, change) in self.core.env.schedule.clock_faults_without_timer.drain(..) {
             self.core.env.counters.misses -= 1;
             self.core.env.counters.count_clock_fault(change);
+            self.core.env.effects.hits.insert(fault);
         }
     }
 
