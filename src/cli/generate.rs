@@ -8,7 +8,8 @@ use clap_complete::Shell;
 use super::exit_code::format_name_suggestion;
 use super::{CommandContext, CommandError, EXIT_CODES, Result, list, scenario_file};
 use crate::check::ModelName;
-use crate::reference::{Reference, align_columns};
+use crate::check::workloads::WorkloadChecker;
+use crate::reference::{NameMatch, Reference, Topic, align_columns};
 use crate::registry::explain_missing_protocol;
 
 /// Explain a name from a scenario file or a result
@@ -30,11 +31,26 @@ pub(super) fn explain_name(args: &ExplainArguments, session: &mut CommandContext
         )?);
     };
 
-    let topics = reference.find_topics(name);
+    let (topics, name_match) = reference.search_topics(name);
     let own_models = session.models.iter().filter(|model| model.name == name);
+
+    // `Topic` can name only the workloads of the public `WorkloadModel`.
+    let has_topic = topics
+        .iter()
+        .any(|topic| matches!(topic, Topic::WorkloadModel(_)));
+    let workload = WorkloadChecker::from_name(name).filter(|_| !has_topic);
+
     let mut texts: Vec<String> = own_models
-        .map(|model| format!("{name}: a model for `atropos check`\n\n  {}\n", model.doc))
+        .map(|model| model.doc)
+        .chain(workload.map(|checker| checker.doc))
+        .map(|doc| format!("{name}: a model for `atropos check`\n\n  {doc}\n"))
         .collect();
+
+    if name_match == NameMatch::EndOfPath {
+        texts.push(
+            "This describes the last name of the path. Its nesting is not checked.\n".to_owned(),
+        );
+    }
 
     if topics.is_empty() && texts.is_empty() {
         if let Some(description) = list::find_scenario_description(session.protocols, name) {

@@ -191,6 +191,10 @@ impl Reference {
     /// Ignores list indices, so `faults.0.every` matches `faults.every`.
     #[doc(hidden)]
     pub fn find_topics(&self, query: &str) -> Vec<Topic<'_>> {
+        self.search_topics(query).0
+    }
+
+    pub(crate) fn search_topics(&self, query: &str) -> (Vec<Topic<'_>>, NameMatch) {
         let query = query.trim().trim_matches(['[', ']', '"', '`']).trim();
         // The topic `role` explains all targets such as `role:server/leader`.
         let query = query.split(':').next().unwrap_or_default();
@@ -203,22 +207,12 @@ impl Reference {
             .join(".");
 
         let all = self.list_all_topics();
-        let find = |name: &str| {
-            let is_named =
-                |topic: &&Topic| topic.list_search_terms().iter().any(|term| term == name);
-            all.iter().filter(is_named).copied().collect::<Vec<_>>()
-        };
-
-        // Reports print the counter `faults_skipped` as `faults skipped`.
-        let counter = query.replace(' ', "_");
-        let is_named = |term: &String| *term == query || *term == counter;
-        let mut topics = all.clone();
-        topics.retain(|topic| topic.list_search_terms().iter().any(is_named));
-
+        let topics = select_topics(&all, &query);
         if topics.is_empty() {
-            return find_path_in_output(&query, &find);
+            return find_path_in_output(all, &query);
         }
-        topics
+
+        (topics, NameMatch::Whole)
     }
 
     fn list_all_topics(&self) -> Vec<Topic<'_>> {
@@ -309,29 +303,52 @@ impl NameCategory {
     }
 }
 
-/// Finds a path in JSON, such as `losses.lost`, or the column of a protocol's counter.
-fn find_path_in_output<'r>(path: &str, find: &dyn Fn(&str) -> Vec<Topic<'r>>) -> Vec<Topic<'r>> {
-    let find_output = |name: &str| {
-        let mut topics = find(name);
-        topics.retain(|topic| {
-            matches!(
-                topic,
-                Topic::OutputNames(_) | Topic::Counter(_) | Topic::Observation(_)
-            )
-        });
-        topics
+/// How much of a query names its topics.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum NameMatch {
+    Whole,
+    /// The output has each name of the path, but perhaps not in this nesting.
+    EndOfPath,
+}
+
+fn select_topics<'r>(topics: &[Topic<'r>], name: &str) -> Vec<Topic<'r>> {
+    // Reports print the counter `faults_skipped` as `faults skipped`.
+    let counter = name.replace(' ', "_");
+    let is_named = |topic: &&Topic| {
+        let terms = topic.list_search_terms();
+        terms.iter().any(|term| term == name || *term == counter)
     };
 
-    let column = path.replace('.', "_");
-    let topics = find_output(column.strip_prefix("protocol_counters_").unwrap_or(&column));
+    topics.iter().filter(is_named).copied().collect()
+}
 
-    match path.rsplit_once('.') {
-        Some((objects, field)) if topics.is_empty() => {
-            let is_known = objects.split('.').all(|name| !find_output(name).is_empty());
-            if is_known { find_output(field) } else { topics }
-        }
-        _ => topics,
+/// Finds a path in JSON, such as `losses.lost`, or the column of a protocol's counter.
+fn find_path_in_output<'r>(mut topics: Vec<Topic<'r>>, path: &str) -> (Vec<Topic<'r>>, NameMatch) {
+    topics.retain(|topic| {
+        matches!(
+            topic,
+            Topic::OutputNames(_) | Topic::Counter(_) | Topic::Observation(_)
+        )
+    });
+
+    let column = path.replace('.', "_");
+    let of_column = select_topics(
+        &topics,
+        column.strip_prefix("protocol_counters_").unwrap_or(&column),
+    );
+    let is_known = |name| !select_topics(&topics, name).is_empty();
+    if !of_column.is_empty() || !path.split('.').all(is_known) {
+        return (of_column, NameMatch::Whole);
     }
+
+    // Many objects have a field such as `p99`. The nearest one in the path selects the description.
+    let mut names = path.rsplit('.');
+    let of_field = select_topics(&topics, names.next().unwrap_or_default());
+    let of_object = names
+        .map(|object| select_topics(&of_field, object))
+        .find(|found| !found.is_empty());
+
+    (of_object.unwrap_or(of_field), NameMatch::EndOfPath)
 }
 
 #[doc(hidden)]

@@ -532,6 +532,11 @@ fn explain_knows_every_name_in_the_output() {
     assert!(names.len() > 150 && unknown.is_empty(), "{unknown:?}");
     assert!(!run_ok(&folder, "explain linearizable").contains("Herlihy"));
 
+    let of_path = run_ok(&folder, "explain stable_latency_ms.p99");
+    assert_eq!(of_path.matches("part of the output").count(), 1);
+    assert!(run_ok(&folder, "explain losses.p99").contains("nesting is not checked"));
+    assert!(!run_ok(&folder, "explain losses.lost").contains("nesting"));
+
     for no_output in ["drain", ":x", "raft.lost", "protocol_counters_typo"] {
         assert!(
             run_rejected(&folder, &format!("explain {no_output}")).contains("unknown name"),
