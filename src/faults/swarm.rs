@@ -254,9 +254,10 @@ impl Swarm {
     /// Returns true if `kinds` contains the fault, and the cluster meets the needs of one of its
     /// generators.
     pub fn may_select_fault_kind(&self, kind: &str) -> bool {
-        self.list_usable_fault_generators()
-            .iter()
-            .any(|(known, _)| known.name == kind)
+        let named = KINDS.iter().filter(|known| known.name == kind);
+        let mut generators = named.flat_map(|known| known.generators);
+
+        self.kinds.contains(&kind) && generators.any(|one| self.meets_needs_of(one))
     }
 
     /// If a seed uses several generators of a fault, the list contains the fault several times.
@@ -344,15 +345,17 @@ impl Swarm {
     fn list_usable_fault_generators(&self) -> Vec<(&'static FaultKind, &'static FaultGenerator)> {
         let mut generators = list_fault_generators();
         generators.retain(|(kind, generator)| {
-            let is_met = match generator.needs {
-                ClusterRequirement::Nodes(min) => self.nodes >= min,
-                ClusterRequirement::AdminCommands => !self.list_random_commands().is_empty(),
-                ClusterRequirement::Stragglers => self.nodes >= 2 && !self.stragglers.is_empty(),
-            };
-            is_met && self.kinds.contains(&kind.name)
+            self.meets_needs_of(generator) && self.kinds.contains(&kind.name)
         });
-
         generators
+    }
+
+    fn meets_needs_of(&self, generator: &FaultGenerator) -> bool {
+        match generator.needs {
+            ClusterRequirement::Nodes(min) => self.nodes >= min,
+            ClusterRequirement::AdminCommands => !self.list_random_commands().is_empty(),
+            ClusterRequirement::Stragglers => self.nodes >= 2 && !self.stragglers.is_empty(),
+        }
     }
 
     fn select_faults_and_settings(&self, seed: Seed) -> SelectedFaultsAndSettings {

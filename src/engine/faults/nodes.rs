@@ -60,7 +60,7 @@ impl<P: Process, C> World<P, C> {
                 state.flags.writes_need_sync = true;
             }
             FaultAction::Clock { change, .. } => {
-                self.inject_clock_fault(fault, node, *change, lasts)
+                self.inject_clock_fault(fault, node, *change, lasts);
             }
             FaultAction::Admin { command, .. } => {
                 if let Some(command) = (self.parse_command)(command) {
