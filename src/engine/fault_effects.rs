@@ -175,8 +175,11 @@ impl FaultEffects {
     }
 
     pub(super) fn report_commit(&mut self, entry: u64) {
-        if let Some(CommandId(Some(index))) = self.uncommitted.remove(&entry) {
-            self.commands[index as usize].refusal = None;
+        // In extra time the records are gone, but a node may still hold the id of a command.
+        if let Some(CommandId(Some(index))) = self.uncommitted.remove(&entry)
+            && let Some(command) = self.commands.get_mut(index as usize)
+        {
+            command.refusal = None;
         }
     }
 

@@ -333,6 +333,13 @@ fn late_effect_belongs_to_the_fault_that_caused_it() {
 }
 
 #[test]
+fn command_can_be_committed_in_extra_time() {
+    Folder::new("cases")
+        .atropos("run hunt/raft-members --seed 0x7735943e -q")
+        .with(0);
+}
+
+#[test]
 fn change_of_members_that_is_rolled_back_gets_a_warning() {
     for protocol in ["raft", "multi-paxos"] {
         for (isolated, is_rolled_back) in [("leader", true), ("follower", false)] {
