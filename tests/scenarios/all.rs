@@ -117,22 +117,27 @@ fn every_scenario_has_its_verdict_and_pinned_digest() {
 #[test]
 #[ignore = "takes half a minute"]
 fn every_scenario_except_canaries_passes_with_four_seeds() {
-    for (name, scenario) in ALL.iter() {
+    parallel::map(ALL.as_slice(), &|(name, scenario)| {
         if !must_pass(name) {
-            continue;
+            return;
         }
 
         let scenario = Scenario {
             duration: SimDuration::from_secs(20),
             ..scenario.clone()
         };
+
+        // Seeds with bursts have few clients and end early, so they need more runs for as many
+        // operations.
+        let seeds = if is_in(&["deep/"], name) { 20 } else { 4 };
+
         let mut operations = 0;
-        for seed in (0..4).map(Seed) {
+        for seed in (0..seeds).map(Seed) {
             let outcome = registry::run(&scenario, seed, &mut ());
             assert_passes(name, &outcome);
             operations += outcome.operations.ok;
         }
 
         assert!(operations > 400, "{name}: {operations} operations");
-    }
+    });
 }
