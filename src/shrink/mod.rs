@@ -12,6 +12,7 @@
 //! Each variant is the text of a scenario file, so the result reproduces the failure on its own.
 
 mod ablation;
+mod command_nodes;
 mod describe;
 mod draft;
 mod edits;
@@ -33,6 +34,7 @@ use crate::run::{LINEARIZABILITY, LIVENESS, Outcome, create_scenario_for_seed};
 use crate::scenario::Scenario;
 use crate::sweep::{Interrupt, RunFunction};
 use ablation::Ablation;
+use command_nodes::name_nodes_of_commands;
 use draft::Draft;
 use edits::{
     Edit, list_large_edits, list_removals, list_small_edits, resize_cluster, round_down, round_up,
@@ -297,6 +299,14 @@ fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Case {
     // One `degrade` fault is easier to read than a `drop` for each of its many lost messages.
     if best.size.faults > random.size.faults.max(MAX_READABLE_FAULTS) {
         best = random;
+    }
+
+    let max_work = search.work + share(5);
+    if let Some(mut named) = name_nodes_of_commands(search, &best, max_work) {
+        shrink_run(search, &mut named, max_work);
+        if named.size.faults <= best.size.faults {
+            best = named;
+        }
     }
 
     // Each new seed can leave other faults without an effect, so this step comes again, with

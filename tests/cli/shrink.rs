@@ -352,6 +352,20 @@ fn report_counts_and_describes_pins() {
     assert!(page.contains("From 1ms on, n1 draws fixed random numbers for its disk."));
 }
 
+#[test]
+fn command_gets_the_ids_that_its_node_has_chosen() {
+    let folder = Folder::new("shrink-command-ids");
+    folder.write(
+        "bug.toml",
+        include_str!("../cases/members-without-ids.toml"),
+    );
+
+    let report = shrink(&folder, "--effort 10");
+    let text = folder.read(report["file"].as_str().unwrap());
+    assert!(text.contains("command = \"members 0 3 4\""), "{text}");
+    assert_eq!(report["shrunk"]["operations"], 0, "{text}");
+}
+
 /// Few other seeds fail, and most of the 340 faults only shift the timing.
 #[test]
 #[ignore = "slow"]
