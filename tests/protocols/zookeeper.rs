@@ -38,6 +38,20 @@ fn only_a_write_makes_the_next_read_fresh() {
 }
 
 #[test]
+fn election_stalls_only_if_the_worse_vote_is_more_frequent() {
+    let causes = shipped::contestants("zookeeper/election-stalls", &[])
+        .into_iter()
+        .map(|contestant| {
+            let outcome = registry::run(&contestant.scenario, Seed(0), &mut ());
+            assert!(outcome.was_liveness_checked());
+            outcome.cause().map(|cause| cause.kind)
+        });
+
+    let stall = Some("no-leader");
+    assert_eq!(causes.collect::<Vec<_>>(), [stall, None, None]);
+}
+
+#[test]
 fn jump_of_the_leaders_clock_expires_live_sessions() {
     // The leader has last heard of its followers' clients at the ping after 2.2 s.
     let text = "nodes = 3\nduration = '6s'\nclients.count = 2\n\
