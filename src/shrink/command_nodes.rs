@@ -51,7 +51,7 @@ fn name_nodes_of_command(
             value: Some(SettingValue::Text(format!("{command} {ids}"))),
         };
 
-        // The digest includes the command, so it cannot show that the run is the same.
+        // Several sets can lead to the same failure, and any of them will do.
         if let Some(named) = search.reproduce(&edit.apply(&case.draft), &case.seed)
             && (named.ended, named.size.events) == (case.ended, case.size.events)
         {

@@ -353,7 +353,7 @@ fn report_counts_and_describes_pins() {
 }
 
 #[test]
-fn command_gets_the_ids_that_its_node_has_chosen() {
+fn commands_get_node_ids_and_then_need_no_operation() {
     let folder = Folder::new("shrink-command-ids");
     folder.write(
         "bug.toml",
@@ -362,7 +362,7 @@ fn command_gets_the_ids_that_its_node_has_chosen() {
 
     let report = shrink(&folder, "--effort 10");
     let text = folder.read(report["file"].as_str().unwrap());
-    assert!(text.contains("command = \"members 0 3 4\""), "{text}");
+    assert_eq!(text.matches("command = \"members ").count(), 2, "{text}");
     assert_eq!(report["shrunk"]["operations"], 0, "{text}");
 }
 
