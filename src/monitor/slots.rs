@@ -17,7 +17,8 @@ use crate::concat_slices;
 /// first slot is 0.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum SlotEvent {
-    /// After `Recovered`, a node reports each promise and acceptance on its disk.
+    /// After `Recovered`, a node reports each promise on its disk, and then the acceptances that the
+    /// promise covers. It can omit the slots that it applies at once.
     Recovered,
     /// A `Candidate` requests promises. A `Leader` has promises from a quorum.
     Role {
@@ -118,6 +119,8 @@ pub struct SlotMonitors {
     /// The highest promised ballot of each acceptor and slot, if `promises_by_slot` is true.
     slot_promises: HashTable<(NodeId, u64), Ballot>,
     promises_by_slot: bool,
+    /// The latest start of each acceptor.
+    starts: Vec<Option<AcceptorStart>>,
     safety: StateMachineSafety,
     equality: ReplicaEquality,
     violations: Violations,
@@ -259,6 +262,19 @@ impl SlotMonitors {
 
         self.violations
             .record(at, MONOTONE_ACCEPTORS, Err(evidence));
+    }
+
+    fn find_start_at(&mut self, at: SimTime, node: NodeId) -> Option<&mut AcceptorStart> {
+        let start = self.starts.get_mut(node.index())?.as_mut();
+        start.filter(|start| start.at == at)
+    }
+
+    /// An acceptance from the disk can be older than the promise that the node has reported first.
+    fn is_recovered_acceptance(&mut self, at: SimTime, node: NodeId, slot: u64) -> bool {
+        let promised = self
+            .find_start_at(at, node)
+            .and_then(|start| start.promised_slot);
+        promised.is_some_and(|promised| promised == slot || !self.promises_by_slot)
     }
 
     fn on_value_accepted(
@@ -439,6 +455,13 @@ fn find_acceptance(
     })
 }
 
+#[derive(Clone, Copy, Debug)]
+struct AcceptorStart {
+    at: SimTime,
+    /// The slot of the last promise that the acceptor has recovered.
+    promised_slot: Option<u64>,
+}
+
 impl Monitor<SlotEvent> for SlotMonitors {
     fn observe(&mut self, at: SimTime, node: NodeId, event: &SlotEvent) {
         self.earlier.record(node, event);
@@ -447,7 +470,14 @@ impl Monitor<SlotEvent> for SlotMonitors {
             .counter
             .is_first_event_after_boot(node, matches!(event, SlotEvent::Recovered));
         match *event {
-            SlotEvent::Recovered => self.check_state_machine(at, node, LogEvent::Recovered),
+            SlotEvent::Recovered => {
+                let start = AcceptorStart {
+                    at,
+                    promised_slot: None,
+                };
+                *entry_or_default(&mut self.starts, u64::from(node.0)) = Some(start);
+                self.check_state_machine(at, node, LogEvent::Recovered);
+            }
             SlotEvent::Role { role, ballot } => {
                 self.counter.count_role_change(node, role);
                 if role == Role::Leader {
@@ -456,13 +486,18 @@ impl Monitor<SlotEvent> for SlotMonitors {
             }
             SlotEvent::Promised { slot, ballot } => {
                 self.check_promise(at, node, slot, ballot, false);
+                if let Some(start) = self.find_start_at(at, node) {
+                    start.promised_slot = Some(slot);
+                }
             }
             SlotEvent::Accepted {
                 slot,
                 ballot,
                 value,
             } => {
-                self.check_promise(at, node, slot, ballot, true);
+                if !self.is_recovered_acceptance(at, node, slot) {
+                    self.check_promise(at, node, slot, ballot, true);
+                }
                 self.on_value_accepted(at, node, slot, (ballot, value));
             }
             SlotEvent::Chosen {

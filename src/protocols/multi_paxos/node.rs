@@ -410,6 +410,15 @@ impl<M: StateMachine> MultiPaxos<M> {
             node.apply(&command, ctx);
         }
 
+        // An applied slot can hold a learned command, which the node has never accepted.
+        for proposal in node.log.proposals_after_slot(node.applied.max(chosen)) {
+            ctx.observe(SlotEvent::Accepted {
+                slot: proposal.slot.0,
+                ballot: proposal.ballot,
+                value: proposal.command.digest(),
+            });
+        }
+
         node.take_snapshot_if_due(ctx);
         node.arm_election_timer(ctx);
         node

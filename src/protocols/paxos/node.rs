@@ -405,18 +405,21 @@ impl Paxos {
         let Acceptor { promised, accepted } = *self.acceptor(instance);
         let slot = u64::from(instance);
 
-        let event = match accepted {
-            Some((ballot, value)) if ballot == promised => SlotEvent::Accepted {
+        // An acceptance includes the promise of its own ballot.
+        if accepted.is_none_or(|(ballot, _)| ballot != promised) {
+            ctx.observe(SlotEvent::Promised {
+                slot,
+                ballot: promised,
+            });
+        }
+
+        if let Some((ballot, value)) = accepted {
+            ctx.observe(SlotEvent::Accepted {
                 slot,
                 ballot,
                 value: value as u64,
-            },
-            _ => SlotEvent::Promised {
-                slot,
-                ballot: promised,
-            },
-        };
-        ctx.observe(event);
+            });
+        }
     }
 
     fn stop_node(&mut self, ctx: &mut Context<Self>) {
