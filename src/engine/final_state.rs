@@ -1,10 +1,11 @@
 //! Shows what the nodes hold at the end of a run, without changing the run.
 
 use super::event::{Event, FaultEvent};
+use super::node::DelayedOutput;
 use super::world::{World, select_config};
 use crate::base::{ClientId, JournalId, NodeId, SimDuration, SimTime, Ticket, mix_bits};
 use crate::process::{Boot, BootKind, FinalState, Process, ProcessHost, RequestId, SendTiming};
-use crate::storage::Disk;
+use crate::storage::{Disk, Journals};
 
 impl<P: Process, C> World<P, C> {
     pub(crate) fn inspect_final_state<T>(
@@ -17,7 +18,11 @@ impl<P: Process, C> World<P, C> {
         for (node, process) in (0..).map(NodeId).zip(&self.processes) {
             match process {
                 Some(process) if process.takes_part() => running.push(process),
-                _ => restarted.push((node, self.restart_in_isolation(node))),
+                _ => restarted.push((
+                    node,
+                    self.restart_in_isolation(node, Disk::read_durable_records)
+                        .0,
+                )),
             }
         }
 
@@ -43,45 +48,85 @@ impl<P: Process, C> World<P, C> {
         })
     }
 
-    fn restart_in_isolation(&self, node: NodeId) -> P {
+    pub(crate) fn list_held_observations(&self, node: NodeId) -> Vec<P::Observation> {
+        let mut held = Vec::new();
+        if let Some(writes) = self.core.nodes[node.index()].writes.as_ref() {
+            for (_, output) in writes.delayed.iter() {
+                if let DelayedOutput::Observation(observation) = output {
+                    held.push(observation.clone());
+                }
+            }
+        }
+        held
+    }
+
+    /// Returns `None` if the disk is damaged, or if the node or its copy does not take part.
+    pub(crate) fn restart_copy_after_syncs(&self, node: NodeId) -> Option<(P, StartOutput<P>)> {
+        let writes = self.core.nodes[node.index()].writes.as_ref();
+        let is_intact = writes.is_none_or(|writes| writes.disk.can_keep_all_writes());
+        if !is_intact || !self.process(node)?.takes_part() {
+            return None;
+        }
+
+        let (copy, output) = self.restart_in_isolation(node, Disk::read_written_records);
+        copy.takes_part().then_some((copy, output))
+    }
+
+    fn restart_in_isolation(
+        &self,
+        node: NodeId,
+        read: fn(&Disk<P::Record>) -> Journals<P::Record>,
+    ) -> (P, StartOutput<P>) {
         let state = &self.core.nodes[node.index()];
         let disk = state.writes.as_ref().map(|writes| &writes.disk);
-        let is_replacement = disk.is_some_and(Disk::is_empty_replacement_disk);
+        let records = disk.map_or(Vec::new(), read);
+
+        let has_record = records.iter().any(|(_, all)| all.iter().any(Result::is_ok));
+        let is_replacement = !has_record && disk.is_some_and(Disk::is_empty_replacement_disk);
         let kind = if is_replacement {
             BootKind::Replacement
         } else {
             BootKind::Restart
         };
-        let records = disk.map_or(Vec::new(), Disk::read_durable_records);
 
         let boot = Boot::new(kind, state.incarnation, records);
         let mut host = IsolatedHost {
             node,
             now: self.core.env.now,
             calls: 0,
+            output: StartOutput {
+                observations: Vec::new(),
+                has_written: false,
+            },
         };
         let config = select_config(&*self.config, &self.node_configs, node, self.core.env.now);
 
-        P::start(config, boot, &mut host)
+        (P::start(config, boot, &mut host), host.output)
     }
 }
 
-/// Discards all output of a process.
-struct IsolatedHost {
+pub(crate) struct StartOutput<P: Process> {
+    pub(crate) observations: Vec<P::Observation>,
+    pub(crate) has_written: bool,
+}
+
+/// Keeps all output of a process out of the run.
+struct IsolatedHost<P: Process> {
     node: NodeId,
     now: SimTime,
     /// The source of tickets and random numbers.
     calls: u64,
+    output: StartOutput<P>,
 }
 
-impl IsolatedHost {
+impl<P: Process> IsolatedHost<P> {
     fn next_number(&mut self) -> u64 {
         self.calls += 1;
         self.calls
     }
 }
 
-impl<P: Process> ProcessHost<P> for IsolatedHost {
+impl<P: Process> ProcessHost<P> for IsolatedHost<P> {
     fn now(&self) -> SimTime {
         self.now
     }
@@ -95,10 +140,12 @@ impl<P: Process> ProcessHost<P> for IsolatedHost {
     fn reply(&mut self, _: ClientId, _: RequestId, _: P::Response) {}
 
     fn write_record(&mut self, _: JournalId, _: P::Record, _: bool) -> Ticket {
+        self.output.has_written = true;
         Ticket(self.next_number())
     }
 
     fn compact_journal(&mut self, _: JournalId, _: Vec<P::Record>) -> Ticket {
+        self.output.has_written = true;
         Ticket(self.next_number())
     }
 
@@ -115,5 +162,7 @@ impl<P: Process> ProcessHost<P> for IsolatedHost {
         true
     }
 
-    fn observe(&mut self, _: P::Observation) {}
+    fn observe(&mut self, observation: P::Observation) {
+        self.output.observations.push(observation);
+    }
 }

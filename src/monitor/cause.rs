@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use super::Part;
 use super::{ObservationId, Subject};
 use crate::base::NodeId;
 
@@ -23,6 +24,8 @@ pub struct Cause {
     pub(crate) key: Option<u32>,
     /// The result of [`Monitor::find_stuck_subject`](super::Monitor::find_stuck_subject).
     pub(crate) subject: Option<Subject>,
+    /// The part of its state that the first of `nodes` has lost.
+    pub(crate) part: Option<Part>,
 }
 
 impl Cause {
@@ -36,6 +39,7 @@ impl Cause {
             panic: None,
             key: None,
             subject: None,
+            part: None,
         }
     }
 
@@ -104,6 +108,7 @@ struct EvidenceParts {
     message: String,
     nodes: Vec<NodeId>,
     clashes: Vec<ObservationId>,
+    part: Option<Part>,
 }
 
 impl Evidence {
@@ -140,17 +145,24 @@ impl Evidence {
         self
     }
 
-    pub(super) fn into_message_and_cause(self, check: &'static str) -> (String, Cause) {
+    pub(super) fn with_part(mut self, part: Part) -> Self {
+        self.0.part = Some(part);
+        self
+    }
+
+    pub(crate) fn into_message_and_cause(self, check: &'static str) -> (String, Cause) {
         let EvidenceParts {
             kind,
             message,
             nodes,
             clashes,
+            part,
         } = *self.0;
 
         let cause = Cause {
             nodes,
             clashes,
+            part,
             ..Cause::new(check, kind.unwrap_or(check))
         };
         (message, cause)
@@ -166,6 +178,7 @@ impl From<String> for Evidence {
             message,
             nodes: Vec::new(),
             clashes: Vec::new(),
+            part: None,
         }))
     }
 }

@@ -17,6 +17,7 @@
 //! the message.
 
 mod cause;
+mod durable_state;
 mod elections;
 mod hash_names;
 mod invariants;
@@ -30,11 +31,13 @@ mod roles;
 mod slots;
 mod state_events;
 mod state_machines;
+mod state_parts;
 mod subjects;
 mod writers;
 
 pub(crate) use cause::CaughtPanic;
 pub use cause::{Cause, Evidence};
+pub(crate) use durable_state::{DURABLE_STATE, DurableState};
 pub use elections::{Election, ProtocolEvents};
 pub(crate) use hash_names::HashNames;
 pub use hash_names::name_hash;
@@ -51,6 +54,7 @@ pub use roles::RoleMonitors;
 pub use slots::{SlotEvent, SlotMonitors};
 pub(crate) use state_events::{StateEffect, StateEvent, ValueVersion};
 pub use state_machines::CONVERGENCE;
+pub(crate) use state_parts::{Group, Part};
 pub use subjects::Subject;
 pub(crate) use writers::TWO_WRITERS;
 
@@ -137,7 +141,8 @@ pub trait Monitor<O> {
         self.violations().ignores_others
     }
 
-    /// Tells a timeline what `event` means. Other runs never call this function.
+    /// Tells a timeline and the check `durable-state` what `event` means. Other runs never call
+    /// this function.
     fn summarize(&self, event: &O) -> ObservationSummary {
         ObservationSummary::new(event)
     }

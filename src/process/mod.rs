@@ -190,8 +190,9 @@ pub trait Process: Sized {
             .with_terms([self.leads().unwrap_or(0)])
     }
 
-    /// Adds variables and a log to the state that timelines show and explanations follow. Only the
-    /// run that records a timeline calls this method, after each handler.
+    /// Adds variables and a log to the state that timelines show and explanations follow. The run
+    /// that records a timeline calls this method after each handler. With `check.restart`, every run
+    /// calls it at its end, and a restart must recover the log and the durable variables.
     fn describe_state(&self, state: &mut StateDescription) {
         let _ = state;
     }

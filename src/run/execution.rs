@@ -2,14 +2,15 @@
 
 use super::erased::{ErasedMonitor, ErasedWorld, TypedMonitor};
 use super::event_loop::check_limits;
+use super::final_restart::RestartedNode;
 use super::limits::RunLimitChecker;
 use super::observer::RunObserver;
 use super::outcome::Outcome;
-use crate::base::SimTime;
+use crate::base::{NodeId, SimTime};
 use crate::engine::World;
 use crate::history::Event;
-use crate::monitor::Monitor;
-use crate::process::{Client, FinalState, Lineage, Process};
+use crate::monitor::{DurableState, Monitor};
+use crate::process::{Client, FinalState, Lineage, Process, StateDescription};
 
 /// Each method is compiled once for each protocol, so it only forwards, and decides nothing.
 pub(super) trait Execution {
@@ -26,6 +27,12 @@ pub(super) trait Execution {
 
     /// Returns the data of `keys` from which the cluster would continue, if the protocol reports it.
     fn find_survivors(&self, keys: &[u32]) -> Option<Vec<Lineage>>;
+
+    /// Adds the description of `node`, and its observations that still wait for a sync.
+    fn complete_reported_state(&self, node: NodeId, state: &mut DurableState);
+
+    /// Returns `None` if the node does not serve from its own disk, before or after the restart.
+    fn restart_copy(&self, node: NodeId) -> Option<RestartedNode>;
 
     /// Ends all faults at `end`, and lets the clients continue.
     fn start_extra_time(&mut self, end: SimTime);
@@ -97,6 +104,23 @@ impl<P: Process, C: Client<P>, M: Monitor<P::Observation>> Execution
         Some(self.world.inspect_final_state(keys, self.find_survivors?))
     }
 
+    fn complete_reported_state(&self, node: NodeId, state: &mut DurableState) {
+        if let Some(process) = self.world.process(node) {
+            self.add_reports(process, &self.world.list_held_observations(node), state);
+        }
+    }
+
+    fn restart_copy(&self, node: NodeId) -> Option<RestartedNode> {
+        let (process, output) = self.world.restart_copy_after_syncs(node)?;
+
+        let mut state = DurableState::default();
+        self.add_reports(&process, &output.observations, &mut state);
+        Some(RestartedNode {
+            state,
+            has_written: output.has_written,
+        })
+    }
+
     fn start_extra_time(&mut self, end: SimTime) {
         self.world.end_faults(end, self.observer);
         self.world.start_extra_time_of_clients(self.observer);
@@ -131,5 +155,20 @@ impl<P: Process, C: Client<P>, M: Monitor<P::Observation>> Execution
         }
 
         check_limits(world, limits, next, operations)
+    }
+}
+
+impl<P: Process, C: Client<P>, M: Monitor<P::Observation>> TypedExecution<'_, '_, P, C, M> {
+    fn add_reports(&self, process: &P, observations: &[P::Observation], state: &mut DurableState) {
+        for observation in observations {
+            state.observe(
+                self.world.now(),
+                &self.observer.monitor.summarize(observation),
+            );
+        }
+
+        let mut description = StateDescription::default();
+        process.describe_state(&mut description);
+        state.add_description(description);
     }
 }

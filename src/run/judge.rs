@@ -10,6 +10,7 @@ use super::erased::TypedMonitor;
 use super::event_loop::RunEnd;
 use super::execution::Execution;
 use super::extra_time::ExtraTime;
+use super::final_restart::check_durable_state;
 use super::invariants::check_invariants;
 use super::liveness::has_scheduled_faults;
 use super::outcome::{CheckResult, EVIDENCE, LIMITS, LIVENESS, Measures, Outcome};
@@ -66,6 +67,11 @@ pub(super) fn judge_run(
     );
 
     let is_complete = judge.is_complete();
+    if is_complete && let Some(reported) = judge.log.durable_states.take() {
+        let check = check_durable_state(reported, judge.execution, &mut outcome);
+        outcome.checks.extend(check);
+    }
+
     let detour = judge.execution.world().find_longest_detour();
     outcome.private_mut().caveats = Caveats::find(scenario, &outcome, detour, is_complete);
 

@@ -26,6 +26,7 @@ mod fault_ends;
 #[cfg(test)]
 pub(crate) mod fault_model_tests;
 mod fault_occurrences;
+mod final_restart;
 mod invariants;
 mod isolation;
 mod judge;

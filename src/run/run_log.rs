@@ -15,7 +15,7 @@ use crate::base::{Digest, NodeId, Seed, SimDuration, SimTime, cold_path};
 use crate::check::{Online, ReportedOperation};
 use crate::engine::LossCause;
 use crate::history::{self, Recorder};
-use crate::monitor::{LeaderTracker, LeaseMonitor, Monitor, ObservationSummary};
+use crate::monitor::{DurableState, LeaderTracker, LeaseMonitor, Monitor, ObservationSummary};
 use crate::scenario::{CheckSettings, Scenario, sections};
 
 /// Limits the memory of the consistency check during a run to a few tens of megabytes.
@@ -43,10 +43,12 @@ pub(super) struct RunLog<'w> {
     pub(super) active_nodes: Vec<NodeId>,
     /// `None` without `check.leases`.
     pub(super) leases: Option<Box<LeaseMonitor>>,
+    /// What each node has reported since its last start. `None` without `check.restart`.
+    pub(super) durable_states: Option<Vec<DurableState>>,
     /// True if `states`, `details`, `leaders` or `leases` need the state of the world after each
     /// event.
     pub(super) inspects_world: bool,
-    /// True if the watcher needs observations or their trace lines.
+    /// True if `durable_states` or the watcher needs observations, or their trace lines.
     pub(super) forwards_observations: bool,
     /// The first node of each role that numbers its nodes from 0.
     role_starts: &'w [NodeId],
@@ -98,8 +100,11 @@ impl<'w> RunLog<'w> {
 
         let create_tracker = || Box::new(LeaderTracker::new(scenario.nodes, &scenario.role_starts));
 
-        let CheckSettings { checks_leases, .. } =
-            CheckSettings::from_settings(&scenario.section_settings(&sections::CHECK));
+        let CheckSettings {
+            checks_leases,
+            restarts_nodes,
+            ..
+        } = CheckSettings::from_settings(&scenario.section_settings(&sections::CHECK));
 
         RunLog {
             recorder: Recorder::default(),
@@ -117,11 +122,19 @@ impl<'w> RunLog<'w> {
             leaders: tracks_leaders.then(create_tracker),
             active_nodes: Vec::new(),
             leases: checks_leases.then(|| Box::new(LeaseMonitor::new(&scenario.role_starts))),
+            durable_states: restarts_nodes.then(|| {
+                (0..scenario.nodes)
+                    .map(|_| DurableState::default())
+                    .collect()
+            }),
             inspects_world: scenario.records_states
                 || needs_details
                 || tracks_leaders
                 || checks_leases,
-            forwards_observations: watcher.traces() || watcher.listens() || needs_details,
+            forwards_observations: watcher.traces()
+                || watcher.listens()
+                || needs_details
+                || restarts_nodes,
             watcher,
             role_starts: if setup.has_cluster_ids {
                 &[]
@@ -166,6 +179,7 @@ impl<'w> RunLog<'w> {
             leaders: None,
             active_nodes: Vec::new(),
             leases: None,
+            durable_states: None,
             inspects_world: false,
             forwards_observations: false,
             role_starts: &[],
@@ -218,6 +232,12 @@ impl<'w> RunLog<'w> {
             && let ErasedHappening::Crashed { node, .. } = happening
         {
             leaders.on_crash(at, *node);
+        }
+
+        if let Some(states) = &mut self.durable_states
+            && let ErasedHappening::Crashed { node, .. } = happening
+        {
+            states[node.index()] = DurableState::default();
         }
 
         if self.forwards_lines {
@@ -351,6 +371,10 @@ impl<'w> RunLog<'w> {
         monitor: &dyn ErasedMonitor,
     ) {
         self.watcher.on_observation(observation);
+
+        if let Some(states) = &mut self.durable_states {
+            states[node.index()].observe(at, &summary());
+        }
 
         if self.details.is_some() {
             let mut violated = Vec::new();

@@ -46,6 +46,10 @@ settings! {
         /// reads under a lease, even if no client reads. The key has no effect if no node gets a
         /// lease, as in Raft and Multi-Paxos without `reads = "lease"`.
         pub checks_leases as leases: bool = const { false };
+        /// If true, the check `durable-state` restarts a copy of each node at the end of the run. The
+        /// copy must recover the entries, promises, registers and durable variables that the node has
+        /// reported. The digest of the run stays the same.
+        pub restarts_nodes as restart: bool = const { false };
         /// Maximum number of steps of a search for an order of operations, for an order of the
         /// versions in transactions, or for the sum of a program's counter. If a search needs more,
         /// the verdict is unknown. The default is 400,000,000 for an order of operations, and grows

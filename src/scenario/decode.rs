@@ -27,7 +27,7 @@ use crate::check::transactions::IsolationLevel;
 use crate::check::{ConsistencyPromise, Level, Measure};
 use crate::faults::list_schedulable_fault_kinds;
 use crate::faults::swarm::list_random_fault_kinds;
-use crate::monitor::EXCLUSIVE_LEASES;
+use crate::monitor::{DURABLE_STATE, EXCLUSIVE_LEASES};
 use crate::network::topology::Topology;
 
 pub(super) type Value<'a> = Spanned<DeValue<'a>>;
@@ -1003,12 +1003,12 @@ pub fn list_protocol_checks(protocol: &ProtocolSpec) -> impl Iterator<Item = Che
     let linearizability = ConsistencyPromise::Level(Level::Linearizable).find_check_name();
     let own = protocol.checks.iter().copied();
 
-    // A program cannot report a lease.
-    let of_leases = (!protocol.runs_program()).then_some(EXCLUSIVE_LEASES);
+    // A program cannot report a lease or durable state.
+    let of_nodes = (!protocol.runs_program()).then_some([EXCLUSIVE_LEASES, DURABLE_STATE]);
 
     own.filter(move |check| !has_transactions || check.name != linearizability)
         .chain(of_levels)
-        .chain(of_leases)
+        .chain(of_nodes.into_iter().flatten())
 }
 
 pub(super) fn integer_to_u64(integer: &DeInteger<'_>) -> Option<u64> {

@@ -1,7 +1,7 @@
 //! Declares the conditions under which keys and planted bugs have an effect.
 
 use super::diagnostics::format_alternatives;
-use super::{NodeSettings, Scenario, ValidationContext};
+use super::{CheckSettings, NodeSettings, Scenario, ValidationContext, sections};
 use crate::base::NodeId;
 use crate::base::keys::{AdminCommand, KeyProblem};
 use crate::faults::FaultAction;
@@ -109,7 +109,7 @@ impl<'a> Effects<'a> {
     /// `settings` have an effect only if a node crashes or starts again.
     pub fn require_crash(&mut self, settings: impl IntoIterator<Item = impl Into<&'static str>>) {
         self.require(
-            self.may_crash(),
+            self.may_restart(),
             "no node crashes: add a fault such as `crash`",
             settings,
         );
@@ -122,7 +122,12 @@ impl<'a> Effects<'a> {
     ) {
         let otherwise =
             "no node crashes, so it only saves a disk write: add a fault such as `crash`";
-        self.require(self.may_crash(), otherwise, bugs);
+        self.require(self.may_restart(), otherwise, bugs);
+    }
+
+    fn may_restart(&self) -> bool {
+        let settings = self.scenario().section_settings(&sections::CHECK);
+        self.may_crash() || CheckSettings::from_settings(&settings).restarts_nodes
     }
 
     /// `settings` have an effect only after one of the admin commands `names`.

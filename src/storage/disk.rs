@@ -19,6 +19,9 @@ pub(crate) struct Disk<R> {
     is_spare: bool,
 }
 
+/// The records of each journal, as a starting node reads them.
+pub(crate) type Journals<R> = Vec<(JournalId, Vec<Result<R, Damaged>>)>;
+
 #[derive(Clone, Debug)]
 struct Journal<R> {
     id: JournalId,
@@ -312,7 +315,7 @@ impl<R: Clone> Disk<R> {
     }
 
     /// Returns torn records only once, and then deletes them.
-    pub(crate) fn recover_records(&mut self) -> Vec<(JournalId, Vec<Result<R, Damaged>>)> {
+    pub(crate) fn recover_records(&mut self) -> Journals<R> {
         let read = self.read_durable_records();
         for journal in &mut self.journals {
             journal
@@ -322,7 +325,7 @@ impl<R: Clone> Disk<R> {
         read
     }
 
-    pub(crate) fn read_durable_records(&self) -> Vec<(JournalId, Vec<Result<R, Damaged>>)> {
+    pub(crate) fn read_durable_records(&self) -> Journals<R> {
         self.journals
             .iter()
             .map(|journal| (journal.id, journal.durable.clone()))
@@ -404,6 +407,23 @@ impl<R: Clone> Disk<R> {
                 .journals
                 .iter()
                 .all(|journal| journal.durable.iter().all(is_torn))
+    }
+
+    /// Returns the records that the disk will have after all syncs.
+    pub(crate) fn read_written_records(&self) -> Journals<R> {
+        let mut all = self.read_durable_records();
+        for ((_, records), journal) in all.iter_mut().zip(&self.journals) {
+            for (_, write) in journal.pending.iter() {
+                make_write_durable(records, write.clone());
+            }
+        }
+        all
+    }
+
+    /// Returns false if the disk rejects writes, or has a damaged record.
+    pub(crate) fn can_keep_all_writes(&self) -> bool {
+        let is_intact = |one: &Journal<R>| one.durable.iter().all(Result::is_ok);
+        self.faults.broken.is_none() && self.journals.iter().all(is_intact)
     }
 
     /// Returns true if all writes that the disk reported as durable are readable.

@@ -11,7 +11,7 @@ use crate::base::long_text::{fit_debug_text, shorten_message};
 use crate::base::{NodeId, SimDuration, SimTime, SortIndirectly};
 use crate::check::ConsistencyPromise;
 use crate::history::{Completion, Value};
-use crate::monitor::{CONVERGENCE, EXCLUSIVE_LEASES, ObservationMeaning, Role};
+use crate::monitor::{CONVERGENCE, DURABLE_STATE, EXCLUSIVE_LEASES, ObservationMeaning, Role};
 use crate::run::{CheckResult, LIVENESS, Outcome, PANIC};
 
 const MAX_OPERATIONS: usize = 6;
@@ -119,6 +119,7 @@ impl<'a> Explanation<'a> {
                     let nodes = outcome.cause().map_or(&[][..], |cause| &cause.nodes);
                     explanation.explain_leases(check, nodes);
                 }
+                None if check.name == DURABLE_STATE.name => explanation.add_claim(check),
                 None => explanation.explain_final_state(check),
             }
         }
@@ -134,6 +135,9 @@ impl<'a> Explanation<'a> {
             Some(&(_, observation)) => Topic::of_clash(recording, operations, observation),
             None if check.name == PANIC && check.at.is_some() => Topic::of_panic(recording),
             None if recording.is_truncated => None,
+            None if check.name == DURABLE_STATE.name => {
+                outcome.cause().and_then(Topic::of_lost_part)
+            }
             None => explanation.explain_missing_recovery(check, outcome),
         };
 

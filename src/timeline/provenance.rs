@@ -77,7 +77,8 @@ impl Explanation<'_> {
         }
 
         let first_step = self.steps.first().copied().unwrap_or(0);
-        let has_restarts = provenance.follow_restarts(topic.as_ref(), first_step);
+        let has_restarts = !matches!(topic, Some(Topic::LostPart(..)))
+            && provenance.follow_restarts(topic.as_ref(), first_step);
         if topic.is_none() && !has_restarts {
             topic = reporter.map(Topic::Node);
         }
@@ -91,6 +92,7 @@ impl Explanation<'_> {
                 provenance.follow_divergent_key(*key, lanes, *step);
             }
             Some(Topic::Subject(subject)) => provenance.follow_subject(subject),
+            Some(Topic::LostPart(lane, part)) => provenance.follow_final_loss(*lane, *part),
             Some(Topic::Node(lane)) => provenance.follow_node(*lane),
             Some(Topic::Stall(since)) => provenance.follow_stall(*since),
             None => {}

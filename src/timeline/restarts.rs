@@ -126,6 +126,22 @@ impl<'a> Provenance<'a> {
         };
 
         self.add_change(loss, Rank::Damage);
+        self.follow_lost_value(origin, loss.step);
+    }
+
+    /// Shows the last change of a part that a restart after the run would lose.
+    pub(super) fn follow_final_loss(&mut self, lane: usize, part: Part) {
+        let mut changes = self.recording.states.changes.iter();
+        if let Some(origin) = changes.rfind(|change| change.lane == lane && change.part == part) {
+            self.follow_lost_value(origin, self.last_step + 1);
+        }
+    }
+
+    /// Shows the step that set a value, and the work of the disk from then until `restart`.
+    fn follow_lost_value(&mut self, origin: &Change, restart: usize) {
+        let recording = self.recording;
+        let states = &recording.states;
+
         self.add_change(origin, Rank::Origin);
         if recording.steps[origin.step].is_restart {
             return;
@@ -143,18 +159,18 @@ impl<'a> Provenance<'a> {
             None => self.add(origin.step, Rank::Origin, "wrote no record".to_owned()),
         }
 
-        self.follow_disk(origin.step, loss);
+        self.follow_disk(origin.lane, origin.step, restart);
     }
 
-    /// Reports the first disk fault and the first rewrite of a journal between `first_step` and the
-    /// loss.
-    fn follow_disk(&mut self, first_step: usize, loss: &Change) {
+    /// Reports the first disk fault and the first rewrite of a journal between `first_step` and
+    /// `restart`.
+    fn follow_disk(&mut self, lane: usize, first_step: usize, restart: usize) {
         let recording = self.recording;
         let is_between = |step: &usize| {
-            (first_step + 1..loss.step).contains(step) && recording.steps[*step].lane == loss.lane
+            (first_step + 1..restart).contains(step) && recording.steps[*step].lane == lane
         };
 
-        let mut steps = (first_step..loss.step).filter(is_between);
+        let mut steps = (first_step..restart).filter(is_between);
         if let Some(fault) = steps.find(|&step| recording.steps[step].kind == "disk") {
             self.add_disk_fault(fault, Rank::Origin);
         }
@@ -162,7 +178,7 @@ impl<'a> Provenance<'a> {
         let mut rewrites = recording.states.rewrites.iter();
         if let Some(&(step, journal)) = rewrites.find(|(step, _)| is_between(step)) {
             let selects = |part| matches!(part, Part::Record(own, _) if own == journal);
-            let records = recording.states.read_parts(loss.lane, step, selects);
+            let records = recording.states.read_parts(lane, step, selects);
             let records: Vec<&str> = records.into_values().collect();
 
             let effect = format!("replaced its records by {}", quote(&records.join(", ")));

@@ -13,56 +13,11 @@ use std::ops::RangeInclusive;
 use super::debug_text::shorten_debug_text;
 use super::recording::Recording;
 use crate::base::{JournalId, SortIndirectly};
+pub(super) use crate::monitor::{Group, Part};
 use crate::monitor::{HashNames, StateEffect, ValueVersion};
 
 const LAST_APPLIED: &str = "last applied";
 const LAST_COMMITTED: &str = "last committed as leader";
-
-/// A node can host a member of several groups, each with its own log.
-pub(super) type Group = Option<u32>;
-
-/// A part of the state of a node. The page lists the parts in this order.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Part {
-    Status,
-    /// A variable that must survive a restart.
-    Durable(Group, &'static str),
-    Volatile(Group, &'static str),
-    /// The promise for one slot.
-    Promise(Group, u64),
-    /// The value of a key in the state machine.
-    Key(u32),
-    /// The durable tag and value of a key.
-    Register(u32),
-    Snapshot(Group),
-    Entry(Group, u64),
-    /// A position in a journal. The record may not be durable yet.
-    Record(JournalId, usize),
-}
-
-impl Part {
-    pub(super) fn format_name(self) -> String {
-        let (group, name) = match self {
-            Part::Status => (None, "status".to_owned()),
-            Part::Durable(group, name) | Part::Volatile(group, name) => (group, name.to_owned()),
-            Part::Promise(group, slot) => (group, format!("promise for slot {slot}")),
-            Part::Key(key) => (None, format!("key {key}")),
-            Part::Register(key) => (None, format!("register {key}")),
-            Part::Snapshot(group) => (group, "snapshot".to_owned()),
-            Part::Entry(group, index) => (group, format!("entry {index}")),
-            Part::Record(JournalId(0), position) => (None, format!("record {}", position + 1)),
-            Part::Record(JournalId(journal), position) => (
-                None,
-                format!("record {} of journal {journal}", position + 1),
-            ),
-        };
-
-        match group {
-            Some(group) => format!("{name} of group {group}"),
-            None => name,
-        }
-    }
-}
 
 /// The net effect of one step on one part.
 pub(super) struct Change {
@@ -296,10 +251,7 @@ impl Update {
 
 impl NodeState {
     fn apply(&mut self, group: Group, effect: StateEffect, names: &HashNames) {
-        let promise = |slot| match slot {
-            Some(slot) => Part::Promise(group, slot),
-            None => Part::Durable(group, "promise"),
-        };
+        let promise = |slot| Part::of_promise(group, slot);
 
         match effect {
             StateEffect::ClearLog => self.on_recovery(group),
@@ -329,7 +281,7 @@ impl NodeState {
                 self.set_with_version(promise(slot), ballot.text, ballot.number);
             }
             StateEffect::Commit(index) => self.set(Part::Volatile(group, LAST_COMMITTED), index),
-            StateEffect::Apply(index) => self.set(Part::Volatile(group, LAST_APPLIED), index),
+            StateEffect::Apply(index) => self.on_apply(group, index),
             StateEffect::InstallSnapshot(index) => self.on_snapshot(group, index),
         }
     }
@@ -343,6 +295,14 @@ impl NodeState {
             .insert(Part::Volatile(group, LAST_APPLIED), Update::default());
         self.updates
             .insert(Part::Volatile(group, LAST_COMMITTED), Update::default());
+    }
+
+    fn on_apply(&mut self, group: Group, index: u64) {
+        self.set(Part::Volatile(group, LAST_APPLIED), index);
+
+        // A restarted acceptor need not report the entries that it applies.
+        let entry = Part::Entry(group, index);
+        self.parts.extend(self.removed.remove_entry(&entry));
     }
 
     fn on_snapshot(&mut self, group: Group, index: u64) {

@@ -8,7 +8,7 @@ use super::states::{Change, Group, Part};
 use super::writes::{FollowedWrite, find_text_of_write};
 use crate::base::SimTime;
 use crate::history::Value;
-use crate::monitor::{StateEvent, Subject};
+use crate::monitor::{Cause, StateEvent, Subject};
 
 pub(super) enum Topic {
     /// A position in the log of `lane` and its peers.
@@ -27,6 +27,8 @@ pub(super) enum Topic {
     Subject(Subject),
     /// The state of a node whose handler has panicked.
     Node(usize),
+    /// The part that the node of this lane would lose in a restart after the run.
+    LostPart(usize, Part),
     /// The cluster, from the time of its last progress on.
     Stall(SimTime),
 }
@@ -44,6 +46,10 @@ pub(super) struct FollowedKey {
 }
 
 impl Topic {
+    pub(super) fn of_lost_part(cause: &Cause) -> Option<Self> {
+        Some(Topic::LostPart(cause.nodes.first()?.index(), cause.part?))
+    }
+
     /// `violating` is the observation that has violated an invariant.
     pub(super) fn of_clash(
         recording: &Recording,
@@ -149,6 +155,9 @@ impl Topic {
             Topic::DivergentKey { key, .. } => Part::Key(*key).format_name(),
             Topic::Subject(subject) => subject.to_string(),
             Topic::Node(lane) => recording.label_lane(*lane),
+            Topic::LostPart(lane, part) => {
+                format!("{} on {}", part.format_name(), recording.label_lane(*lane))
+            }
             Topic::Stall(_) => "the stall".to_owned(),
         }
     }

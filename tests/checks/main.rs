@@ -5,6 +5,7 @@ mod support;
 
 mod canaries;
 mod consistency_levels;
+mod durable_state;
 mod during_run;
 mod extra_time;
 mod false_verdicts;

@@ -270,6 +270,21 @@ fn read_of_a_failed_write_is_shown_with_that_write() {
 }
 
 #[test]
+fn lost_vote_is_shown_with_the_step_that_set_it() {
+    let arguments =
+        "raft/leader-partition --set check.restart=true --set bugs=['raft/vote-not-persisted']";
+    let text = explain(&Folder::new("lost-vote"), arguments);
+    assert_contains_in_order(
+        &text,
+        &[
+            "n0 loses its vote",
+            "History of",
+            "n0 received `RequestVote` from n2",
+        ],
+    );
+}
+
+#[test]
 fn acknowledgement_without_the_entry_is_shown_before_the_commit() {
     let text = explain_deep_seed("zookeeper/logs-diff-late", "0xbdb70");
     let parts = [
