@@ -127,9 +127,12 @@ fn every_scenario_except_canaries_passes_with_four_seeds() {
             ..scenario.clone()
         };
 
-        // Seeds with bursts have few clients and end early, so they need more runs for as many
-        // operations.
-        let seeds = if is_in(&["deep/"], name) { 20 } else { 4 };
+        // Hunts have few clients and end early, so they need more runs for as many operations.
+        let seeds = if is_in(&["hunt/", "deep/"], name) {
+            20
+        } else {
+            4
+        };
 
         let mut operations = 0;
         for seed in (0..seeds).map(Seed) {
