@@ -61,7 +61,7 @@ impl DurableState {
                 version,
             } => set(entry(index), version, Some(hash)),
             StateEffect::SetRegister { key, hash, version } => {
-                set(Part::Register(key), version, Some(hash))
+                set(Part::Register(key), version, Some(hash));
             }
             StateEffect::SetPromise { slot, ballot } => {
                 // A restarted acceptor reports its values by slot, and not by ballot.
@@ -82,7 +82,7 @@ impl DurableState {
                 self.snapshots.insert(group, index);
             }
             StateEffect::RemoveEntries(indices) => {
-                self.remove(entry(*indices.start())..=entry(*indices.end()))
+                self.remove(entry(*indices.start())..=entry(*indices.end()));
             }
             StateEffect::ClearLog => {
                 self.snapshots.remove(&group);
@@ -92,7 +92,7 @@ impl DurableState {
                 self.remove(promise(by_slot.then_some(0))..=promise(by_slot.then_some(u64::MAX)));
             }
             StateEffect::ClearRegisters => {
-                self.remove(Part::Register(0)..=Part::Register(u32::MAX))
+                self.remove(Part::Register(0)..=Part::Register(u32::MAX));
             }
             // A node need not store the term of its role. If it must, it describes the term.
             StateEffect::SetTerm(_) | StateEffect::Commit(_) => {}
