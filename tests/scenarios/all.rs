@@ -122,20 +122,25 @@ fn every_scenario_except_canaries_passes_with_four_seeds() {
             return;
         }
 
-        let scenario = Scenario {
-            duration: SimDuration::from_secs(20),
-            ..scenario.clone()
-        };
+        // Replicas converge only after the clients stop, so such a run keeps its length.
+        let mut scenario = scenario.clone();
+        if scenario.clients.until.is_none() {
+            scenario.duration = SimDuration::from_secs(20);
+        }
 
         // Hunts have few clients and end early, so they need more runs for as many operations.
-        let seeds = if is_in(&["hunt/", "deep/"], name) {
+        let max_seeds = if is_in(&["hunt/", "deep/"], name) {
             20
         } else {
             4
         };
 
         let mut operations = 0;
-        for seed in (0..seeds).map(Seed) {
+        for seed in (0..max_seeds).map(Seed) {
+            if seed.0 >= 4 && operations > 400 {
+                break;
+            }
+
             let outcome = registry::run(&scenario, seed, &mut ());
             assert_passes(name, &outcome);
             operations += outcome.operations.ok;
