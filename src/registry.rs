@@ -8,8 +8,8 @@ use crate::base::keys::{BugSwitch, CheckSpec, RunContext, ScenarioItem};
 use crate::check::{Model, ModelName, NamedModel, SelectedModel};
 use crate::protocols::FEATURES;
 use crate::run::{
-    CHECKS, Outcome, ProtocolMistake, Watcher, find_declared_mistakes, run_and_find_mistakes,
-    unfold,
+    CHECKS, Outcome, ProtocolMistake, Watcher, allow_twins, find_declared_mistakes,
+    run_and_find_mistakes, unfold,
 };
 use crate::scenario::{ProtocolSpec, Scenario, list_valid_names, sections};
 
@@ -125,6 +125,7 @@ impl Registry {
         if index < self.builtin_count {
             let mut context = RunContext {
                 checks: protocol.spec.checks,
+                twin: Some(allow_twins(protocol.run)),
                 ..RunContext::default()
             };
             return context.enter(run);

@@ -9,6 +9,8 @@ use super::{Seed, SimDuration, SimTime};
 
 /// A change of the seed during a run. All random choices from the time `at` on depend on `seed`
 /// instead of the earlier seed.
+///
+/// A fork at time zero changes no seed. It holds the [version](ForkedSeed::version) of the search.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Fork {
     /// The simulated time of the change.
@@ -16,6 +18,19 @@ pub struct Fork {
     /// The seed from `at` until the next fork.
     pub seed: Seed,
 }
+
+impl Fork {
+    /// Separates the version of the search from the changes of the seed.
+    pub(crate) fn split_version(forks: &[Fork]) -> (Option<u64>, &[Fork]) {
+        match forks {
+            [first, changes @ ..] if first.at == SimTime::ZERO => (Some(first.seed.0), changes),
+            changes => (None, changes),
+        }
+    }
+}
+
+/// The highest value of `swarm.version`.
+pub(crate) const NEWEST_SEARCH: u64 = 2;
 
 /// A seed and its forks identify a run.
 ///
@@ -31,7 +46,7 @@ pub struct Fork {
 pub struct ForkedSeed {
     /// The seed with which the run starts.
     pub seed: Seed,
-    /// The changes of the seed. Their times increase, and are above zero.
+    /// The changes of the seed. Their times increase.
     pub forks: Vec<Fork>,
 }
 
@@ -50,7 +65,29 @@ impl ForkedSeed {
 
     /// Returns the seed that determines the end of the run.
     pub fn last_seed(&self) -> Seed {
-        self.forks.last().map_or(self.seed, |fork| fork.seed)
+        self.changes().last().map_or(self.seed, |fork| fork.seed)
+    }
+
+    /// Returns the version of the search that the seed names, as `0x2a+v2` does.
+    pub fn version(&self) -> Option<u64> {
+        Fork::split_version(&self.forks).0
+    }
+
+    /// Replaces or removes the [version](Self::version).
+    #[must_use]
+    pub fn with_version(&self, version: Option<u64>) -> Self {
+        let first = version.map(|version| Fork {
+            at: SimTime::ZERO,
+            seed: Seed(version),
+        });
+        ForkedSeed {
+            seed: self.seed,
+            forks: [first.as_slice(), self.changes()].concat(),
+        }
+    }
+
+    pub(crate) fn changes(&self) -> &[Fork] {
+        Fork::split_version(&self.forks).1
     }
 }
 
@@ -75,7 +112,12 @@ impl FromStr for ForkedSeed {
         };
 
         let mut forked = ForkedSeed::from(seed.parse::<Seed>()?);
-        for fork in forks.split('+') {
+        let mut forks = forks.split('+').peekable();
+        if let Some(version) = forks.next_if(|first| first.starts_with('v')) {
+            forked = forked.with_version(Some(parse_version(version)?));
+        }
+
+        for fork in forks {
             let expected =
                 || format!("`{fork}` is not a fork: expected SEED@TIME, as in 0x2a+0x77@1.5s");
             let (seed, time) = fork
@@ -99,7 +141,7 @@ impl FromStr for ForkedSeed {
             });
         }
 
-        match forked.forks.len() {
+        match forked.changes().len() {
             count if count > Self::MAX_FORKS => Err(format!(
                 "a seed has at most {} forks, found {count}",
                 Self::MAX_FORKS
@@ -109,10 +151,21 @@ impl FromStr for ForkedSeed {
     }
 }
 
+fn parse_version(text: &str) -> Result<u64, String> {
+    let known = (1..=NEWEST_SEARCH).find(|version| text == format!("v{version}"));
+    known.ok_or_else(|| {
+        format!("`{text}` is not a version of the search: expected v1 to v{NEWEST_SEARCH}")
+    })
+}
+
 impl fmt::Display for ForkedSeed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.seed)?;
-        self.forks
+        if let Some(version) = self.version() {
+            write!(f, "+v{version}")?;
+        }
+
+        self.changes()
             .iter()
             .try_for_each(|Fork { at, seed }| write!(f, "+{seed}@{}", format_seconds(*at)))
     }

@@ -42,6 +42,7 @@ pub(crate) use fate::mix_bits;
 pub use fate::{HashRng, LinkRngSeed, NetworkRngSeed};
 pub(crate) use fault_hits::FaultHits;
 pub(crate) use fifo::Fifo;
+pub(crate) use forks::NEWEST_SEARCH;
 pub use forks::{Fork, ForkedSeed};
 pub(crate) use hints::{PushInPlace, cold_path};
 pub(crate) use ids::debug_as_number;
@@ -62,3 +63,6 @@ pub use stream::{RandomStream, RandomStreamId, Seed};
 pub use table::HashTable;
 pub use text_file::decode_text;
 pub use time::{SimDuration, SimTime};
+
+/// The records of each journal, as a starting node reads them.
+pub(crate) type Journals<R> = Vec<(JournalId, Vec<Result<R, Damaged>>)>;

@@ -143,6 +143,7 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
     session.interrupt.listen_for_signals()?;
 
     let seed = args.seed.clone().unwrap_or_else(|| scenario.forked_seed());
+    scenario.check_version_of_seed(&seed)?;
     let scenario = scenario.with_forks(&seed);
     let folder = results_folder::prepare_results_folder(&args.out, &scenario, session);
     let folder = folder.join(seed.to_string());

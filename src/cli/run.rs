@@ -80,6 +80,7 @@ fn run_one_seed(
         ..
     } = args;
     let seed = seed.clone().unwrap_or_else(|| scenario.forked_seed());
+    scenario.check_version_of_seed(&seed)?;
     let scenario = &*scenario.with_forks(&seed);
     let runner = session.runner;
     let interrupt = &session.interrupt;

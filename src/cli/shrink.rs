@@ -77,6 +77,7 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     session.interrupt.listen_for_signals()?;
 
     let seed = args.seed.clone().unwrap_or_else(|| scenario.forked_seed());
+    scenario.check_version_of_seed(&seed)?;
     let scenario = scenario.with_forks(&seed);
     let results = results_folder::prepare_results_folder(&args.out, &scenario, session);
     let folder = results.join(format!("shrunk-{seed}"));

@@ -13,7 +13,7 @@ pub const SECTION: Section = Section {
     name: "clock",
     doc: "Settings of the nodes' clocks. Clock errors also affect the timers of a node. Client \
           clocks are exact.",
-    keys: ClockConfig::KEYS,
+    keys: crate::concat_slices![ClockConfig::KEYS, TimerSettings::KEYS],
 };
 
 /// A clock can drift by at most half of the true rate.
@@ -61,6 +61,18 @@ settings! {
 
     /// Reads `[clock]`.
     pub fn from_settings(settings: &Settings) -> Self;
+}
+
+settings! {
+    /// The keys of `[clock]` that affect only timers.
+    #[derive(Clone, Copy, Debug)]
+    pub(crate) struct TimerSettings {
+        /// Maximum random delay of each timer of a node, as from the scheduler of an operating
+        /// system. A timer without a duration has no delay. By default, timers are exact.
+        pub(crate) jitter: Option<SimDuration> = None, TIME;
+    }
+
+    pub(crate) fn from_settings(settings: &Settings) -> Self;
 }
 
 impl ClockConfig {

@@ -265,7 +265,7 @@ impl dyn ClusterView + '_ {
 
     /// Leaves out spare and removed nodes. A replica is a member even without a vote, if a quorum
     /// lists it.
-    fn list_available_members(&self, leader: Option<NodeId>) -> Vec<NodeId> {
+    pub(crate) fn list_available_members(&self, leader: Option<NodeId>) -> Vec<NodeId> {
         let mut available = self.list_available_nodes();
         let voters = leader.map_or(Vec::new(), |leader| self.electorates(leader).concat());
         if voters.is_empty() {

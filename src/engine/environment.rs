@@ -10,6 +10,7 @@ use super::fault_effects::FaultEffects;
 use super::faults::{ActiveMessageFault, FaultSchedule};
 use super::held_messages::HeldMessages;
 use super::injections::InjectionLog;
+use super::journal_sizes::CompactionsByJournal;
 use super::moments::{CriticalMomentFault, select_moment_bit};
 use super::node::SentMessageCounter;
 use super::pins::{DrawPurpose, Pinner, Pins};
@@ -69,6 +70,8 @@ pub(super) struct Environment {
     /// Set once a node has read its clock.
     pub(super) reads_clocks: Flag,
     pub(super) calm_share: Probability,
+    /// `None` unless a check needs them.
+    pub(super) compactions: Option<CompactionsByJournal>,
     /// `None` if each client knows only its own answers.
     pub(super) shared_answers: Option<SharedAnswers>,
     pub(super) disk: DiskConfig,
@@ -174,6 +177,7 @@ impl Environment {
             clock_steps_end: SimTime::ZERO,
             reads_clocks: Flag::default(),
             calm_share: Probability::ALWAYS,
+            compactions: None,
             shared_answers: None,
             disk: config.disk,
             clock: config.clock,

@@ -3,21 +3,32 @@
 use super::event::{Event, FaultEvent};
 use super::node::DelayedOutput;
 use super::world::{World, select_config};
-use crate::base::{ClientId, JournalId, NodeId, SimDuration, SimTime, Ticket, mix_bits};
+use crate::base::{ClientId, JournalId, Journals, NodeId, SimDuration, SimTime, Ticket, mix_bits};
 use crate::process::{Boot, BootKind, FinalState, Process, ProcessHost, RequestId, SendTiming};
-use crate::storage::{Disk, Journals};
+use crate::storage::Disk;
+
+/// Selects what the nodes of a [`FinalState`] still have.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Power {
+    On,
+    /// Each node restarts from its synced records.
+    Lost,
+}
 
 impl<P: Process, C> World<P, C> {
     pub(crate) fn inspect_final_state<T>(
         &self,
         keys: &[u32],
+        power: Power,
         inspect: impl FnOnce(&FinalState<P>) -> T,
     ) -> T {
         let mut running = Vec::new();
         let mut restarted = Vec::new();
         for (node, process) in (0..).map(NodeId).zip(&self.processes) {
             match process {
-                Some(process) if process.takes_part() => running.push(process),
+                Some(process) if process.takes_part() && power == Power::On => {
+                    running.push(process);
+                }
                 _ => restarted.push((
                     node,
                     self.restart_in_isolation(node, Disk::read_durable_records)
@@ -36,6 +47,19 @@ impl<P: Process, C> World<P, C> {
             returning: returning.map(|(_, process)| process).collect(),
             keys,
         })
+    }
+
+    pub(crate) fn have_disks_kept_synced_writes(&self) -> bool {
+        let env = &self.core.env;
+        let damages =
+            env.counters.disks_lost + env.counters.records_rotted + env.counters.writes_forgotten;
+        let mut disks = self
+            .core
+            .nodes
+            .iter()
+            .filter_map(|node| node.writes.as_ref());
+
+        damages == 0 && disks.all(|writes| writes.disk.has_all_synced_writes(env.now))
     }
 
     fn is_restart_scheduled(&self, node: NodeId) -> bool {

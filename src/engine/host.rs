@@ -250,6 +250,10 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
                 .on_write(self.core.env.now, self.node, journal, &records, true);
         }
 
+        if self.core.env.compactions.is_some() {
+            self.core.record_compaction(self.node, journal);
+        }
+
         let (ticket, slot) = self.begin_write(journal, true);
         slot.fill(Write::Replace(records));
         ticket

@@ -27,6 +27,7 @@ mod held_messages;
 mod host;
 mod injections;
 mod inspection;
+mod journal_sizes;
 mod lost_messages;
 mod moments;
 mod node;
@@ -43,8 +44,10 @@ pub use config::WorldConfig;
 pub use counters::{COUNTERS, CounterSpec, Counters};
 pub(crate) use fault_effects::MissingEffect;
 pub(crate) use faults::ExceededMaxDown;
+pub(crate) use final_state::Power;
 pub use injections::InjectionLog;
 pub(crate) use injections::{InjectedFault, RoutedMessage};
+pub(crate) use journal_sizes::{JournalSize, MeasuredJournal};
 #[doc(hidden)]
 pub use lost_messages::LossCause;
 pub use observer::{DiskFaultEffect, Happening, Observer};

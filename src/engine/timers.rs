@@ -10,7 +10,9 @@ use std::hash::Hash;
 
 use super::core::EngineState;
 use super::event::{Event, FaultEvent};
-use crate::base::{Draw, HashTable, NodeId, RandomStreamId, SimDuration, SimTime, cold_path};
+use crate::base::{
+    Draw, HashTable, NodeId, RandomStreamId, SimDuration, SimTime, cold_path, mix_bits,
+};
 use crate::clocks::Clock;
 use crate::process::{ClientTimer, Process};
 
@@ -346,9 +348,23 @@ pub(super) struct NodeClock {
     pub(super) clock: Clock,
     /// The clock reading at which each timer is due.
     readings: Vec<SimTime>,
+    /// The maximum delay of a timer, and a random number of this node.
+    jitter: Option<(SimDuration, u64)>,
 }
 
 impl NodeClock {
+    /// The delay depends on no other timer, so it survives the removal of events by the shrinker.
+    /// Timers with the same deadline keep their order.
+    fn add_jitter(&self, now: SimTime, after: SimDuration) -> SimDuration {
+        match self.jitter {
+            Some((max, salt)) if !after.is_zero() => {
+                let word = mix_bits(salt ^ (now + after).as_ns());
+                after + SimDuration::from_ns(word % (max.as_ns() + 1))
+            }
+            _ => after,
+        }
+    }
+
     #[inline]
     fn store_timer_deadline_on_node_clock(&mut self, index: u32, reading: SimTime) {
         if self.readings.len() <= index as usize {
@@ -359,6 +375,17 @@ impl NodeClock {
 }
 
 impl<P: Process> EngineState<P> {
+    pub(super) fn delay_timers(&mut self, max: SimDuration) {
+        for (node, state) in (0..).map(NodeId).zip(&mut self.nodes) {
+            let salt = self
+                .env
+                .decisions
+                .random_stream(RandomStreamId::Clock(node))
+                .next_u64();
+            state.clock.get_or_init().jitter = Some((max, salt));
+        }
+    }
+
     pub(super) fn initialize_node_clocks(&mut self) {
         if self.env.clock.has_exact_clocks() {
             return;
@@ -391,6 +418,7 @@ impl<P: Process> EngineState<P> {
         let state = &mut self.nodes[node.index()];
         let own = state.clock.get_or_init();
         let timers = state.timers.get_or_init();
+        let after = own.add_jitter(self.env.now, after);
         let reading = own.clock.calculate_clock_reading(self.env.now) + after;
 
         // A slow or stopped clock may have shown its current reading for some time.

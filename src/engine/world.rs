@@ -264,6 +264,11 @@ impl<P: Process, C: Client<P>> World<P, C> {
         self.core.env.calm_share = share;
     }
 
+    /// Applies `clock.jitter`, before the run begins.
+    pub(crate) fn delay_timers(&mut self, max: SimDuration) {
+        self.core.delay_timers(max);
+    }
+
     pub(crate) fn share_answers_of_clients(&mut self, probe_chance: Probability) {
         self.core.env.shared_answers = Some(SharedAnswers::new(probe_chance));
     }

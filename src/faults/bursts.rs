@@ -19,6 +19,10 @@ pub(super) enum Pattern {
     Split,
     /// A new leader changes the members and is cut off, so that its successor begins another change.
     NewMembers,
+    /// As `NewMembers`, but the leader may have made some progress, and the change too.
+    NewMembersAtAnyMoment,
+    /// A link breaks some messages after a moment, in the middle of a handshake or a transfer.
+    BrokenExchange,
     /// Messages outlive a fault of the given kind.
     LateMessages(&'static str),
     /// Faults of any kind reach the cases that the other patterns miss.
@@ -45,8 +49,10 @@ impl Pattern {
     pub(super) fn is_possible(self, is_allowed: impl Fn(&str) -> bool) -> bool {
         match self {
             Pattern::Restart => is_allowed("crash"),
-            Pattern::Split => is_allowed("partition"),
-            Pattern::NewMembers => is_allowed("partition") && is_allowed("admin"),
+            Pattern::Split | Pattern::BrokenExchange => is_allowed("partition"),
+            Pattern::NewMembers | Pattern::NewMembersAtAnyMoment => {
+                is_allowed("partition") && is_allowed("admin")
+            }
             Pattern::LateMessages(cause) => is_allowed(cause) && HOLDS.into_iter().any(is_allowed),
             Pattern::Any => ANY_KINDS.into_iter().any(is_allowed),
         }
@@ -81,7 +87,10 @@ impl Pattern {
                     "partition",
                 ]),
             ],
-            Pattern::NewMembers => vec![Some("partition"), Some("admin")],
+            Pattern::BrokenExchange => vec![Some("partition")],
+            Pattern::NewMembers | Pattern::NewMembersAtAnyMoment => {
+                vec![Some("partition"), Some("admin")]
+            }
             Pattern::LateMessages(cause) => {
                 vec![Some(cause), choose(&["delay", "delay", "duplicate"])]
             }
@@ -109,6 +118,8 @@ pub(super) fn add_bursts(draw: &mut SettingsSampler<'_>, pattern: Pattern, kinds
         Pattern::Restart => burst.add_restart(),
         Pattern::Split => burst.add_split(),
         Pattern::NewMembers => return add_changes_of_new_leaders(burst.draw),
+        Pattern::NewMembersAtAnyMoment => return add_interrupted_changes(burst.draw),
+        Pattern::BrokenExchange => burst.add_broken_link(),
         Pattern::LateMessages(cause) => burst.add_late_messages(cause),
         Pattern::Any => burst.add_any_faults(),
     }
@@ -117,6 +128,7 @@ pub(super) fn add_bursts(draw: &mut SettingsSampler<'_>, pattern: Pattern, kinds
     // if the next node does the same.
     let (after, min_chance) = match pattern {
         Pattern::LateMessages(_) => (Latency::ZERO, 0.8),
+        Pattern::BrokenExchange => (choose_gap(draw, 10, 10.0), 0.3),
         _ => (choose_gap(draw, 6, 10.0), 0.55),
     };
     let chance = draw.sample_log_uniform(min_chance, 1.5);
@@ -179,6 +191,38 @@ fn add_changes_of_new_leaders(draw: &mut SettingsSampler<'_>) {
             .set_toml_key("command", SettingValue::Text(name.to_owned()))
             .set_target("target", Target::Itself);
     }
+}
+
+/// The command and the partition have delays of their own, so the partition can follow any step of
+/// the change. A leader usually accepts a change only after its second moment, the first commit.
+fn add_interrupted_changes(draw: &mut SettingsSampler<'_>) {
+    let index = draw.choose(&[0, 1, 1, 1]);
+    let own = draw.swarm.moments.get(index).copied();
+    let start = MomentCondition {
+        after: create_exponential(draw.sample_duration(2.0, 8.0)),
+        ..MomentCondition::new(own.unwrap_or(Moment::ROLE_CHANGED.name))
+    };
+
+    let at_once = MomentCondition::new(Moment::PREVIOUS_FAULT.name);
+    draw.add_fault_table("heal")
+        .set_toml_key("when", SettingValue::Moment(start.clone()));
+    draw.add_fault_table("partition")
+        .set_toml_key("when", SettingValue::Moment(at_once))
+        .set_target("isolate", Target::Itself)
+        .set_random_fault_duration(400.0, 1_500.0);
+
+    let commands = draw.swarm.list_commands_that_change_members();
+    let name = draw.choose(&commands).name;
+
+    // Some leaders keep the members, and so continue the change of their predecessor.
+    let chance = Probability::new(0.6).expect("the chance is a probability");
+    draw.add_fault_table("admin")
+        .set_toml_key(
+            "when",
+            SettingValue::Moment(MomentCondition { chance, ..start }),
+        )
+        .set_toml_key("command", SettingValue::Text(name.to_owned()))
+        .set_target("target", Target::Itself);
 }
 
 /// Returns commands that change the members. A node on each side of a split may execute them.
@@ -270,6 +314,22 @@ impl<'b> Burst<'_, 'b> {
     fn add_restart(&mut self) {
         let node = self.choose_node();
         set_restart(self.add_fault("crash", Latency::ZERO), node, 500.0);
+    }
+
+    /// A short break loses one step of the exchange, and a long one makes a side give up.
+    fn add_broken_link(&mut self) {
+        let other = self
+            .draw
+            .choose(&[None, Some(Target::Peer), Some(Target::Leader)]);
+        let draw = self.add_fault("partition", Latency::ZERO);
+
+        match other {
+            Some(other) => {
+                draw.set_toml_key("between", SettingValue::TargetPair([Target::Itself, other]))
+            }
+            None => draw.set_target("isolate", Target::Itself),
+        };
+        draw.set_random_fault_duration(2.0, 1_000.0);
     }
 
     fn add_split(&mut self) {

@@ -8,6 +8,7 @@
 
 mod bursts;
 mod clocks;
+mod conditions;
 mod disks;
 mod holds;
 mod interface;

@@ -26,6 +26,8 @@ pub(super) enum Storm {
     HeldCopies,
     LateKinds,
     SlowClocks,
+    LostKinds,
+    PowerLosses,
 }
 
 impl Storm {
@@ -34,7 +36,8 @@ impl Storm {
         match self {
             Storm::StalledLinks => "clog",
             Storm::BlockedLinks | Storm::IsolatedLeaders | Storm::IsolatedNodes => "partition",
-            Storm::CrashedLeaders | Storm::Restarts => "crash",
+            Storm::CrashedLeaders | Storm::Restarts | Storm::PowerLosses => "crash",
+            Storm::LostKinds => "drop",
             Storm::NewDisks => "replace",
             Storm::Commands => "admin",
             Storm::StalledDisks => "stall_disk",
@@ -59,6 +62,8 @@ pub(super) fn add_storm(draw: &mut SettingsSampler<'_>, storm: Storm) {
         Storm::StalledDisks => add_stalled_disks(draw),
         Storm::HeldCopies => add_held_copies(draw),
         Storm::SlowClocks => add_slow_leader_clocks(draw),
+        Storm::LostKinds => add_lost_kinds(draw),
+        Storm::PowerLosses => add_power_losses(draw),
     }
 }
 
@@ -87,6 +92,27 @@ fn add_late_kinds(draw: &mut SettingsSampler<'_>) {
             draw.set_toml_key("message", SettingValue::Text(kind.to_owned()));
         }
     }
+}
+
+/// A message that its sender never repeats shows only if just this message is lost.
+fn add_lost_kinds(draw: &mut SettingsSampler<'_>) {
+    let all = draw.swarm.message_kinds;
+
+    for _ in 0..all.len().div_ceil(3).max(1) {
+        add_frequent_fault(draw, 200.0, 1_000.0);
+        draw.set_random_integer("count", 1, 3);
+
+        if !all.is_empty() {
+            let kind = draw.choose(all);
+            draw.set_toml_key("message", SettingValue::Text(kind.to_owned()));
+        }
+    }
+}
+
+/// No node is left that could repair what the others have not stored.
+fn add_power_losses(draw: &mut SettingsSampler<'_>) {
+    add_frequent_fault(draw, 500.0, 2_000.0);
+    set_restart(draw, Target::All, 100.0);
 }
 
 fn add_crashed_leaders(draw: &mut SettingsSampler<'_>) {

@@ -7,15 +7,16 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use super::conditions::Conditions;
 use super::themes::{Theme, choose_item};
 use super::{FaultKind, KINDS, disks, is_clock_fault, links, messages, moments, nodes};
 use crate::base::keys::{
-    AdminCommand, KeyKind, REORDERED_MESSAGES, SLOW_ROUND_TRIPS, ScenarioItem, Section,
-    SettingValue, Settings, Target, Variation, VariedValue, settings,
+    AdminCommand, FIRST_SEARCH, KeyKind, REORDERED_MESSAGES, SLOW_ROUND_TRIPS, SLOW_TRANSFERS,
+    ScenarioItem, Section, SettingValue, Settings, Target, Variation, VariedValue, settings,
 };
 use crate::base::{
-    Draw, Fork, Latency, NodeId, Probability, RandomStream, RandomStreamId, Seed, SimDuration,
-    SimTime,
+    Draw, Fork, Latency, NEWEST_SEARCH, NodeId, Probability, RandomStream, RandomStreamId, Seed,
+    SimDuration, SimTime,
 };
 
 #[doc(hidden)]
@@ -56,7 +57,8 @@ settings! {
         pub min_nodes: Option<u32> = None, CLUSTER_SIZE;
         /// Each seed draws the number of nodes between `min_nodes` and `max_nodes`, and three most
         /// often. It draws no size that conflicts with other settings. The key has no effect if the
-        /// scenario sets `nodes`, or if the protocol has roles.
+        /// scenario sets `nodes`. If the protocol has roles, a seed of version 2 instead gives one role
+        /// a node more or less, unless the scenario sets the size of that role.
         pub max_nodes: Option<u32> = None, CLUSTER_SIZE;
         /// If true, each seed also varies settings of the protocol. Each setting remains unchanged
         /// in about half of the seeds. The default is true.
@@ -70,10 +72,23 @@ settings! {
         /// `[[faults]]` with random times or targets, and to `liveness.core`. The default is the
         /// `max_down` of the protocol, and most protocols have no limit.
         pub max_down: Option<u32> = None, KeyKind::Quota;
+        /// Version of the search, by default 1. A version keeps its runs in later releases. Version 2
+        /// turns on `check.health` and `check.restart`. It also varies the sizes of roles, the timeout
+        /// of clients, the bandwidth, the offset of clocks and the jitter of timers, and has more
+        /// settings and bursts.
+        pub version: u64 = const { 1 }, VERSION;
+        /// Version of a seed that names none, by default `version`. When you raise `version`, set
+        /// this key to the old value: stored seeds then keep their runs, and sweeps write new seeds
+        /// as `0x2a+v2`.
+        pub plain_seeds: Option<u64> = None, VERSION;
+        /// If true, some seeds of version 2 replace `clients.timeout`. The default is true, unless
+        /// the file sets that key.
+        pub varies_timeout as timeouts: bool = const { true };
     }
     pub fn from_settings(settings: &Settings) -> Self;
 }
 
+pub(crate) const VERSION: KeyKind = KeyKind::count(1..=NEWEST_SEARCH, "");
 const CLUSTER_SIZE: KeyKind = KeyKind::count(1..=16, "nodes");
 
 impl SwarmSettings {
@@ -179,6 +194,8 @@ const BURST_PLAN: u32 = MOMENTS + 3;
 const BURSTS: u32 = MOMENTS + 4;
 const EXTREMES: u32 = MOMENTS + 5;
 pub(crate) const VARIANT_STREAM: u32 = MOMENTS + 6;
+const CONDITIONS: u32 = MOMENTS + 7;
+const VALUES_OF_CONDITIONS: u32 = MOMENTS + 8;
 
 #[doc(hidden)]
 pub fn list_random_fault_kinds() -> Vec<&'static FaultKind> {
@@ -287,7 +304,7 @@ impl Swarm {
     }
 
     fn plan_bursts(&self, seed: Seed) -> Option<BurstPlan> {
-        if self.settings.burst_chance.is_zero() {
+        if self.settings.burst_chance.is_zero() || self.select_conditions(seed).has_large_data() {
             return None;
         }
 
@@ -299,7 +316,12 @@ impl Swarm {
         let usable = self.list_usable_fault_generators();
         let is_allowed = |name: &str| usable.iter().any(|(kind, _)| kind.name == name);
         let can_change_members = !self.list_commands_that_change_members().is_empty();
-        let theme = Theme::choose(&mut stream, is_allowed, can_change_members)?;
+        let theme = Theme::choose(
+            &mut stream,
+            is_allowed,
+            can_change_members,
+            self.settings.version,
+        )?;
 
         // Themes lack most kinds of fault, so some seeds also have the faults of other seeds.
         let factor = choose_item(&mut stream, &[0.0, 0.0, 0.0, 0.0, 0.0, 0.3, 0.3, 1.0])?;
@@ -321,6 +343,20 @@ impl Swarm {
             }
             None => healing,
         }
+    }
+
+    /// Returns false if `variation` needs a later version of the search.
+    pub(crate) fn has_variation(&self, variation: &Variation) -> bool {
+        self.settings.version > 1 || !variation.excluded_faults.contains(&FIRST_SEARCH)
+    }
+
+    fn select_conditions(&self, seed: Seed) -> Conditions {
+        if self.settings.version < 2 {
+            return Conditions::default();
+        }
+
+        let mut stream = RandomStream::new(seed, RandomStreamId::Swarm(CONDITIONS));
+        Conditions::choose(&mut stream, self)
     }
 
     fn selects_extremes(&self, seed: Seed) -> bool {
@@ -410,6 +446,7 @@ impl Swarm {
         }
 
         let has_extremes = self.selects_extremes(seed);
+        let conditions = self.select_conditions(seed);
         for (number, variation) in self.variations.iter().enumerate() {
             let mut stream = stream(SETTINGS + number as u32);
             let has_any = |of: &[&str]| of.iter().any(|kind| kinds.contains(kind));
@@ -418,7 +455,10 @@ impl Swarm {
             // value.
             let count = variation.values.len();
             let is_extreme = |value: &VariedValue| matches!(value, VariedValue::Extreme(_));
-            let choices = if has_any(variation.requiring_faults) {
+            let is_certain = has_any(variation.requiring_faults)
+                || variation.is_for_large_data()
+                || (conditions.has_many_settings && stream.below(2) == 0);
+            let choices = if is_certain {
                 count
             } else if variation.values.iter().all(is_extreme) {
                 // Extreme values reveal more bugs together.
@@ -431,6 +471,8 @@ impl Swarm {
             let is_allowed = |value: &VariedValue| has_extremes || !is_extreme(value);
             if variation.values.get(value).is_some_and(is_allowed)
                 && !has_any(variation.excluded_faults)
+                && self.has_variation(variation)
+                && (conditions.has_large_data() || !variation.is_for_large_data())
             {
                 settings.push((variation, value));
                 excluded.extend(variation.unless);
@@ -457,7 +499,14 @@ impl Swarm {
         let selection = self.select_without_unsafe_leases(seed, baseline.protocol);
         let stream = |number| RandomStream::new(seed, RandomStreamId::Swarm(number));
         let mut sampler = SettingsSampler::new(stream(ENVIRONMENT), self, &mut drawn);
-        sampler.set_random_latency("latency", baseline.latency, 0.3, 12.0);
+
+        // Version 2 has larger clusters, whose handshakes must still fit into the shortest timeouts.
+        let max_factor = if self.settings.version == 1 {
+            12.0
+        } else {
+            8.0
+        };
+        sampler.set_random_latency("latency", baseline.latency, 0.3, max_factor);
         sampler
             .select_section(|drawn| &mut drawn.disk)
             .set_random_latency("sync", baseline.sync, 0.2, 20.0);
@@ -497,7 +546,15 @@ impl Swarm {
             drawn.clients.remove_setting("retry");
         }
 
+        let conditions = self.select_conditions(seed);
+        let has_slow_transfers = self.settings.version > 1
+            && (drawn.network.has_key("latency") || conditions.has_strain());
+
         for &(variation, value) in &selection.settings {
+            if has_slow_transfers && variation.unless.contains(&SLOW_TRANSFERS) {
+                continue;
+            }
+
             let varied = baseline.create_variation_settings(variation, value);
             overwrite_settings(&mut drawn.protocol, &varied);
         }
@@ -526,6 +583,9 @@ impl Swarm {
             let mut sampler = SettingsSampler::new(stream(BURSTS), self, &mut drawn);
             plan.theme.add_faults(&mut sampler, &selection.excluded);
         }
+
+        let mut sampler = SettingsSampler::new(stream(VALUES_OF_CONDITIONS), self, &mut drawn);
+        conditions.apply(&mut sampler, baseline, &selection.excluded);
 
         drawn
     }
@@ -875,6 +935,12 @@ impl<'a> SettingsSampler<'a> {
 
     pub(super) fn set_toml_key(&mut self, key: &'static str, value: SettingValue) -> &mut Self {
         (self.table)(self.drawn).insert_setting(key, value);
+        self
+    }
+
+    /// The key keeps the value of the scenario.
+    pub(super) fn remove_toml_key(&mut self, key: &str) -> &mut Self {
+        (self.table)(self.drawn).remove_setting(key);
         self
     }
 

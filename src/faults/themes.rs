@@ -8,10 +8,12 @@ use super::storms::{self, Storm};
 use super::swarm::SettingsSampler;
 use crate::base::Draw;
 
-use Pattern::{Any, LateMessages, NewMembers, Restart, Split};
+use Pattern::{
+    Any, BrokenExchange, LateMessages, NewMembers, NewMembersAtAnyMoment, Restart, Split,
+};
 use Storm::{
     BlockedLinks, Commands, CrashedLeaders, HeldCopies, IsolatedLeaders, IsolatedNodes, LateKinds,
-    NewDisks, Restarts, SlowClocks, StalledDisks, StalledLinks,
+    LostKinds, NewDisks, PowerLosses, Restarts, SlowClocks, StalledDisks, StalledLinks,
 };
 
 /// A seed draws one storm from each list.
@@ -69,6 +71,26 @@ const THEMES: [(usize, StormChoices, Option<Pattern>); 20] = [
     (1, &[&[StalledDisks], &[BlockedLinks]], Some(Restart)),
 ];
 
+/// The further themes of version 2.
+const SECOND_THEMES: [(usize, StormChoices, Option<Pattern>); 4] = [
+    (
+        4,
+        &[&[IsolatedLeaders, Restarts, Commands, CrashedLeaders]],
+        Some(BrokenExchange),
+    ),
+    (4, &[&[IsolatedLeaders]], Some(NewMembersAtAnyMoment)),
+    (
+        2,
+        &[&[LostKinds], &[Commands, Restarts, IsolatedLeaders]],
+        None,
+    ),
+    (
+        2,
+        &[&[PowerLosses], &[StalledDisks, Commands, IsolatedNodes]],
+        None,
+    ),
+];
+
 #[derive(Clone, Debug)]
 pub(super) struct Theme {
     storms: Vec<Storm>,
@@ -83,12 +105,15 @@ impl Theme {
         draws: &mut impl Draw,
         is_allowed: impl Fn(&str) -> bool,
         can_change_members: bool,
+        version: u64,
     ) -> Option<Self> {
         let has_storm = |choices: &&[Storm]| choices.iter().any(|storm| is_allowed(storm.kind()));
         let mut complete = Vec::new();
         let mut without_storms = Vec::new();
-        for (weight, storms, pattern) in THEMES {
-            let lacks_commands = matches!(pattern, Some(NewMembers)) && !can_change_members;
+        let later = SECOND_THEMES.into_iter().filter(|_| version >= 2);
+        for (weight, storms, pattern) in THEMES.into_iter().chain(later) {
+            let lacks_commands =
+                matches!(pattern, Some(NewMembers | NewMembersAtAnyMoment)) && !can_change_members;
             if lacks_commands || !pattern.is_none_or(|pattern| pattern.is_possible(&is_allowed)) {
                 continue;
             }

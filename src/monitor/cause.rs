@@ -26,6 +26,8 @@ pub struct Cause {
     pub(crate) subject: Option<Subject>,
     /// The part of its state that the first of `nodes` has lost.
     pub(crate) part: Option<Part>,
+    /// The hashes of two states that should be equal, the earlier report first.
+    pub(crate) states: Option<[u64; 2]>,
 }
 
 impl Cause {
@@ -40,6 +42,7 @@ impl Cause {
             key: None,
             subject: None,
             part: None,
+            states: None,
         }
     }
 
@@ -109,6 +112,7 @@ struct EvidenceParts {
     nodes: Vec<NodeId>,
     clashes: Vec<ObservationId>,
     part: Option<Part>,
+    states: Option<[u64; 2]>,
 }
 
 impl Evidence {
@@ -150,6 +154,11 @@ impl Evidence {
         self
     }
 
+    pub(super) fn with_states(mut self, states: [u64; 2]) -> Self {
+        self.0.states = Some(states);
+        self
+    }
+
     pub(crate) fn into_message_and_cause(self, check: &'static str) -> (String, Cause) {
         let EvidenceParts {
             kind,
@@ -157,12 +166,14 @@ impl Evidence {
             nodes,
             clashes,
             part,
+            states,
         } = *self.0;
 
         let cause = Cause {
             nodes,
             clashes,
             part,
+            states,
             ..Cause::new(check, kind.unwrap_or(check))
         };
         (message, cause)
@@ -179,6 +190,7 @@ impl From<String> for Evidence {
             nodes: Vec::new(),
             clashes: Vec::new(),
             part: None,
+            states: None,
         }))
     }
 }

@@ -24,6 +24,8 @@ pub(crate) struct DurableState {
     snapshots: BTreeMap<Group, u64>,
     /// For each group, the last applied index.
     applied: BTreeMap<Group, u64>,
+    /// An acceptor may replace an accepted value by the chosen one, without a report.
+    has_slots: bool,
 }
 
 struct ObservedValue {
@@ -40,7 +42,17 @@ impl DurableState {
 
     pub(crate) fn observe(&mut self, at: SimTime, summary: &ObservationSummary) {
         if let Some(event) = summary.event {
+            self.has_slots |= event.has_independent_entries();
+
             for effect in event.list_effects() {
+                // An acceptor need not store a later ballot for a slot that it knows to be chosen.
+                if let StateEffect::SetEntry { index, .. } = effect
+                    && event.has_independent_entries()
+                    && self.has_applied(Part::Entry(summary.group, index))
+                {
+                    continue;
+                }
+
                 self.apply(at, summary.group, effect);
             }
         }
@@ -184,7 +196,8 @@ impl DurableState {
     fn find_lost_observation(&self, recovered: &DurableState) -> Option<Loss> {
         let (part, reported) = self.observed.iter().find(|(part, reported)| {
             let found = recovered.observed.get(part);
-            !found.is_some_and(|found| found.preserves(reported)) && !recovered.has_applied(**part)
+            let is_replaced = (found.is_none() || self.has_slots) && recovered.has_applied(**part);
+            !found.is_some_and(|found| found.preserves(reported)) && !is_replaced
         })?;
 
         let found = recovered.observed.get(part).map(|found| {

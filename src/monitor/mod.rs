@@ -20,6 +20,7 @@ mod cause;
 mod durable_state;
 mod elections;
 mod hash_names;
+mod health;
 mod invariants;
 mod leaders;
 mod leases;
@@ -40,7 +41,11 @@ pub use cause::{Cause, Evidence};
 pub(crate) use durable_state::{DURABLE_STATE, DurableState};
 pub use elections::{Election, ProtocolEvents};
 pub(crate) use hash_names::HashNames;
-pub use hash_names::name_hash;
+pub use hash_names::{name_hash, name_state};
+pub(crate) use health::{
+    COMPLETION, COST, ELECTIONS, HEALTH_CHECKS, INSTALLED_SNAPSHOTS, RETENTION, STABILITY,
+    add_own_workload, list_usual_disruptions,
+};
 pub use invariants::{Invariants, Origin};
 pub(crate) use leaders::LeaderTracker;
 pub(crate) use leases::{EXCLUSIVE_LEASES, LeaseHolder, LeaseMonitor};
@@ -60,6 +65,7 @@ pub(crate) use writers::TWO_WRITERS;
 
 use crate::base::keys::CheckSpec;
 use crate::base::{NodeId, SimTime};
+use crate::process::OpenWork;
 
 /// Checks the observations that nodes report with `ctx.observe`.
 ///
@@ -181,10 +187,23 @@ pub trait Monitor<O> {
         Vec::new()
     }
 
+    /// Names and counts the events that only a fault or an operator should cause, as in
+    /// `("expired sessions", 3)`. The check `stability-after-heal` fails if they go on. By default,
+    /// they follow from [`Self::leader_terms`] and [`Self::protocol_events`].
+    fn count_disruptions(&self) -> Vec<(&'static str, u64)> {
+        list_usual_disruptions(self.leader_terms(), &self.protocol_events())
+    }
+
     /// If nodes run a workload of their own, names its successes and counts them, as in
     /// `("acquisitions of the lock", 12)`. A run without client operations can then be `valid`.
     fn own_workload(&self) -> Option<(&'static str, u64)> {
         None
+    }
+
+    /// Lists the work that the cluster as a whole must finish, for the check
+    /// `completion-after-heal`. By default, that is the next success of [`Self::own_workload`].
+    fn list_open_work(&self, work: &mut OpenWork) {
+        add_own_workload(self.own_workload(), work);
     }
 
     /// Describes work that has long been waiting at the end of the run, such as a transaction in

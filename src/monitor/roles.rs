@@ -4,7 +4,7 @@ use std::cell::OnceCell;
 
 use super::{Election, Monitor, ObservationSummary, ProtocolEvents, Subject, Violations};
 use crate::base::{NodeId, SimTime, name_nodes_of_role};
-use crate::process::Either;
+use crate::process::{Either, OpenWork};
 
 /// Uses a separate monitor for each role of a cluster. See the [example](crate::process::TwoRoles).
 ///
@@ -134,6 +134,19 @@ impl<E, F, A: Monitor<E>, B: Monitor<F>> Monitor<Either<E, F>> for RoleMonitors<
             *total += count;
         }
         sum
+    }
+
+    fn count_disruptions(&self) -> Vec<(&'static str, u64)> {
+        [
+            self.first.count_disruptions(),
+            self.second.count_disruptions(),
+        ]
+        .concat()
+    }
+
+    fn list_open_work(&self, work: &mut OpenWork) {
+        self.first.list_open_work(work);
+        name_nodes_of_role(self.first_nodes, || self.second.list_open_work(work));
     }
 
     fn protocol_counters(&self) -> Vec<(&'static str, u64)> {

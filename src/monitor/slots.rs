@@ -5,7 +5,7 @@ use super::log::{Invariant, ObservedEvent};
 use super::state_machines::{ReplicaEquality, StateMachineSafety, entry_or_default};
 use super::{
     Evidence, LogEvent, Monitor, ObservationId, ObservationSummary, Observations, ProtocolEvents,
-    Role, StateEvent, Violations,
+    Role, StateEvent, Violations, list_usual_disruptions,
 };
 use crate::base::keys::CheckSpec;
 use crate::base::{Ballot, HashTable, NodeId, SimTime};
@@ -562,6 +562,15 @@ impl Monitor<SlotEvent> for SlotMonitors {
         } else {
             self.leader_terms().saturating_sub(1)
         }
+    }
+
+    /// Each proposal for an independent slot has a ballot of its own.
+    fn count_disruptions(&self) -> Vec<(&'static str, u64)> {
+        if self.promises_by_slot {
+            return Vec::new();
+        }
+
+        list_usual_disruptions(self.leader_terms(), &self.counter.events)
     }
 
     fn protocol_events(&self) -> ProtocolEvents {

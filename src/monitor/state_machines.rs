@@ -147,12 +147,10 @@ impl Invariant for ReplicaEquality {
                     return Ok(());
                 }
 
-                Err(describe_different_states(
-                    step.earlier,
-                    [first, node],
-                    index,
-                    first_state,
-                ))
+                Err(
+                    describe_different_states(step.earlier, [first, node], index, first_state)
+                        .with_states([first_state, state]),
+                )
             }
             _ => Ok(()),
         }

@@ -42,6 +42,8 @@ pub(crate) struct DescribedVariable {
 }
 
 impl StateDescription {
+    pub(crate) const STATE_MACHINE: &str = "the hash of the state machine";
+
     /// Adds a variable that must survive a restart, such as a vote. If a restart changes it, the
     /// explanation of a failure says so.
     pub fn add_durable(&mut self, name: &'static str, value: impl Debug) {
@@ -51,6 +53,12 @@ impl StateDescription {
     /// Adds a variable that a restart may reset, such as a commit index.
     pub fn add_volatile(&mut self, name: &'static str, value: impl Debug) {
         self.add_variable(name, false, &value);
+    }
+
+    /// Adds the hash of a replicated state machine, which only the log may change. If a timer
+    /// changes it, the explanation of a failure says so.
+    pub fn add_state_machine(&mut self, hash: u64) {
+        self.add_volatile(Self::STATE_MACHINE, hash);
     }
 
     fn add_variable(&mut self, name: &'static str, is_durable: bool, value: &dyn Debug) {

@@ -17,6 +17,7 @@ mod decisions;
 mod description;
 mod lineage;
 mod messages;
+mod open_work;
 mod quorum;
 mod recovery;
 mod roles;
@@ -39,6 +40,7 @@ pub use description::StateDescription;
 pub use lineage::{FinalState, Lineage};
 #[doc(hidden)]
 pub use messages::measure_fields;
+pub use open_work::OpenWork;
 pub use quorum::Quorum;
 pub(crate) use quorum::{MAX_NAMED, format_node_list};
 pub use recovery::{OnCorruption, RecoveredJournal};
@@ -49,7 +51,7 @@ pub use scope::{OutputWrapper, ResponseDestination};
 pub use shared_answers::SharedAnswers;
 pub use status::ProcessStatus;
 
-use crate::base::{ClientId, NodeId, SimTime};
+use crate::base::{ClientId, Journals, NodeId, SimTime};
 pub use crate::base::{Damaged, DiskError, JournalId, Ticket};
 #[allow(deprecated)]
 pub use crate::deprecated::Role;
@@ -197,6 +199,17 @@ pub trait Process: Sized {
         let _ = state;
     }
 
+    /// Lists the work that the node must finish without faults, such as a change of members or a
+    /// transaction that holds locks. Only the check `completion-after-heal` calls this method. By
+    /// default, the work is the wait or the recovery of [`process_status`](Self::process_status).
+    fn list_open_work(&self, work: &mut OpenWork) {
+        if let ProcessStatus::WaitingFor(event) | ProcessStatus::Recovering(event) =
+            self.process_status()
+        {
+            work.add("wait for", event);
+        }
+    }
+
     /// Describes the node in the explanation of a cluster without progress. The text follows the name
     /// of the node, as in `waits for the start of view 3`.
     fn waits_for(&self) -> Option<String> {
@@ -215,8 +228,6 @@ pub enum BootKind {
     Replacement,
 }
 
-type JournalRecords<R> = Vec<(JournalId, Vec<Result<R, Damaged>>)>;
-
 /// Contains the reason for the start of a node, and the surviving records.
 #[derive(Clone, Debug)]
 pub struct Boot<R> {
@@ -224,12 +235,12 @@ pub struct Boot<R> {
     pub kind: BootKind,
     /// Number of earlier starts of the node.
     pub incarnation: u64,
-    journals: JournalRecords<R>,
+    journals: Journals<R>,
 }
 
 impl<R> Boot<R> {
     /// Creates a `Boot` with the reason for the start and the surviving `journals`.
-    pub fn new(kind: BootKind, incarnation: u64, journals: JournalRecords<R>) -> Self {
+    pub fn new(kind: BootKind, incarnation: u64, journals: Journals<R>) -> Self {
         Boot {
             kind,
             incarnation,
@@ -237,7 +248,7 @@ impl<R> Boot<R> {
         }
     }
 
-    pub(crate) fn journals(&self) -> &JournalRecords<R> {
+    pub(crate) fn journals(&self) -> &Journals<R> {
         &self.journals
     }
 

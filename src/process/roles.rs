@@ -11,8 +11,9 @@ use std::convert::Infallible;
 
 use super::messages::JoinedKinds;
 use super::{
-    AbstractState, Boot, Client, ClientContext, ClientHost, ClientTimer, Context, OutputWrapper,
-    Payload, Process, Quorum, RequestId, ResponseDestination, SharedAnswers, StateDescription,
+    AbstractState, Boot, Client, ClientContext, ClientHost, ClientTimer, Context, OpenWork,
+    OutputWrapper, Payload, Process, Quorum, RequestId, ResponseDestination, SharedAnswers,
+    StateDescription,
 };
 use crate::base::{ClientId, DiskError, NodeId, SimDuration, SimTime, Ticket, name_nodes_of_role};
 use crate::history::{self, Value};
@@ -584,6 +585,15 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Proces
             |first| first.stores_key(key),
             |second| second.stores_key(key),
         )
+    }
+
+    fn list_open_work(&self, work: &mut OpenWork) {
+        match &self.process {
+            Either::First(node) => node.list_open_work(work),
+            Either::Second(node) => {
+                name_nodes_of_role(self.nodes.counts[0], || node.list_open_work(work));
+            }
+        }
     }
 
     fn waits_for(&self) -> Option<String> {

@@ -4,7 +4,7 @@ use std::fmt::Debug;
 use std::hash::Hash;
 
 use crate::base::{ClientId, Digest};
-use crate::monitor::name_hash;
+use crate::monitor::{name_hash, name_state};
 use crate::process::{Context, Payload, Process, RequestId};
 use crate::replication::{KvCommand, LogResponse, StateMachine};
 
@@ -69,8 +69,15 @@ pub(super) fn count_extra_bytes(command: &impl Payload) -> u32 {
     command.size().saturating_sub(KvCommand::BYTES)
 }
 
-pub(super) fn state_digest(machine: &impl StateMachine, members: &impl Hash) -> u64 {
-    machine.digest() ^ Digest::of(members)
+pub(super) fn state_digest(
+    machine: &impl StateMachine,
+    members: &(impl Hash + std::fmt::Debug),
+) -> u64 {
+    name_state(machine.digest() ^ Digest::of(members), || {
+        let mut parts = machine.list_parts();
+        parts.push(("the members".to_owned(), format!("{members:?}")));
+        parts
+    })
 }
 
 pub(super) type RequestOrigin = (ClientId, RequestId);

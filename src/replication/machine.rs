@@ -122,6 +122,41 @@ impl StateMachine for KvMachine {
         Some(KvResponse::Done(self.execute(command.op)))
     }
 
+    fn list_parts(&self) -> Vec<(String, String)> {
+        let writes = self.lineage().into_iter().flat_map(Lineage::writes);
+        let mut keys: Vec<u32> = writes.map(|(key, _)| key).collect();
+        keys.sort_unstable();
+        keys.dedup();
+
+        let mut parts = Vec::new();
+        for key in keys {
+            parts.extend(
+                self.store
+                    .get(&key)
+                    .map(|value| (format!("key {key}"), value.to_string())),
+            );
+        }
+        for ClientSession {
+            id, latest, answer, ..
+        } in &self.sessions.open
+        {
+            parts.push((
+                format!("session {id:?}"),
+                format!("command {latest}: {answer:?}"),
+            ));
+        }
+
+        parts.push((
+            "opened sessions".to_owned(),
+            self.sessions.opened.to_string(),
+        ));
+        parts.push((
+            "uses of sessions".to_owned(),
+            self.sessions.uses.to_string(),
+        ));
+        parts
+    }
+
     fn list_values(&self, keys: u32) -> Option<Vec<Value>> {
         Some(self.values(keys))
     }

@@ -78,6 +78,12 @@ pub trait StateMachine: Clone + Debug {
         self.apply(command)
     }
 
+    /// Returns the name and the value of each part of the state. If the digests of two replicas
+    /// differ, the explanation shows the parts that differ.
+    fn list_parts(&self) -> Vec<(String, String)> {
+        vec![("the state machine".to_owned(), format!("{self:?}"))]
+    }
+
     /// Returns the values of the keys `0..keys` for the check `convergence`.
     fn list_values(&self, keys: u32) -> Option<Vec<Value>> {
         let _ = keys;

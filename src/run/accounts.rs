@@ -9,6 +9,7 @@ use super::program::ProgramReport;
 use super::setup::RunSetup;
 use super::transaction_accounts::{count_lost_steps, remove_lost_conflicts, split_by_key};
 use crate::base::{SimDuration, SimTime};
+use crate::engine::Power;
 use crate::history::{Completion, History, HistoryOperation, Value};
 use crate::scenario::{Scenario, Workload};
 
@@ -54,7 +55,7 @@ impl EndedRun<'_> {
         .measure_outages();
 
         if self.workload.has_steps() {
-            accounts.losses = count_lost_steps(execution, self.operations);
+            accounts.losses = count_lost_steps(execution, self.operations, Power::On);
             // An operation with several keys has no single shard.
             accounts.shards = Vec::new();
         } else {

@@ -109,7 +109,7 @@ impl Convergence {
 }
 
 /// Returns a text such as `3 on n0, n2; 4 on n1`.
-fn describe_values(values: &[(NodeId, &Value)]) -> String {
+pub(super) fn describe_values(values: &[(NodeId, &Value)]) -> String {
     let mut holders: Vec<(&Value, String)> = Vec::new();
     for (node, value) in values {
         match holders.iter_mut().find(|(other, _)| other == value) {

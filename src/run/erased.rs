@@ -6,10 +6,10 @@ use std::marker::PhantomData;
 
 use super::details::ProcessDetail;
 use crate::base::{ClientId, Digest, NodeId, SimDuration, SimTime};
-use crate::engine::{ClusterView, DiskFaultEffect, Happening, World};
+use crate::engine::{ClusterView, Counters, DiskFaultEffect, Happening, MeasuredJournal, World};
 use crate::faults::FaultAction;
 use crate::monitor::{Cause, Monitor, Subject, Violation, find_cause};
-use crate::process::{AbstractState, Client, ClientTimer, Payload, Process, RequestId};
+use crate::process::{AbstractState, Client, ClientTimer, OpenWork, Payload, Process, RequestId};
 
 /// Takes the variants that have the same fields in both enums.
 macro_rules! erased_happenings {
@@ -99,6 +99,10 @@ pub(super) trait ErasedWorld {
     fn count_writes_and_held_outputs(&self, node: NodeId) -> (u64, usize);
 
     fn count_events(&self) -> u64;
+    fn counters(&self) -> &Counters;
+    fn list_open_work(&self, node: NodeId) -> OpenWork;
+    fn measure_journals(&self) -> Vec<MeasuredJournal>;
+    fn have_disks_kept_synced_writes(&self) -> bool;
 
     fn find_end_of_clock_steps(&self) -> SimTime;
 
@@ -134,6 +138,26 @@ impl<P: Process, C: Client<P>> ErasedWorld for World<P, C> {
         self.counters().events
     }
 
+    fn counters(&self) -> &Counters {
+        World::counters(self)
+    }
+
+    fn list_open_work(&self, node: NodeId) -> OpenWork {
+        let mut work = OpenWork::default();
+        if let Some(process) = World::process(self, node) {
+            process.list_open_work(&mut work);
+        }
+        work
+    }
+
+    fn measure_journals(&self) -> Vec<MeasuredJournal> {
+        World::measure_journals(self)
+    }
+
+    fn have_disks_kept_synced_writes(&self) -> bool {
+        World::have_disks_kept_synced_writes(self)
+    }
+
     fn find_end_of_clock_steps(&self) -> SimTime {
         World::find_end_of_clock_steps(self)
     }
@@ -158,6 +182,8 @@ pub(super) trait ErasedMonitor {
     fn find_stuck_subject(&self, since: SimTime) -> Option<Subject>;
 
     fn leader_terms(&self) -> u64;
+    fn list_open_work(&self) -> OpenWork;
+    fn count_disruptions(&self) -> Vec<(&'static str, u64)>;
 }
 
 /// A type can be a monitor of several types of observation. This one selects `O`.
@@ -193,6 +219,16 @@ impl<M: Monitor<O>, O> ErasedMonitor for TypedMonitor<'_, M, O> {
 
     fn find_stuck_subject(&self, since: SimTime) -> Option<Subject> {
         self.0.find_stuck_subject(since)
+    }
+
+    fn count_disruptions(&self) -> Vec<(&'static str, u64)> {
+        self.0.count_disruptions()
+    }
+
+    fn list_open_work(&self) -> OpenWork {
+        let mut work = OpenWork::default();
+        self.0.list_open_work(&mut work);
+        work
     }
 
     fn leader_terms(&self) -> u64 {

@@ -50,7 +50,7 @@ pub(super) fn execute_run<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
     let end = SimTime::ZERO + scenario.duration;
     let mut limits = RunLimitChecker::new(scenario.limits);
     let mut forks = scenario
-        .forks_of_seed(seed)
+        .list_changes_of_seed(seed)
         .iter()
         .filter(|fork| fork.at <= end)
         .peekable();

@@ -1,13 +1,16 @@
 //! The nodes, clients and monitor after the last event of a run, as the judge sees them.
 
+use std::cell::RefCell;
+
 use super::erased::{ErasedMonitor, ErasedWorld, TypedMonitor};
 use super::event_loop::check_limits;
 use super::final_restart::RestartedNode;
 use super::limits::RunLimitChecker;
 use super::observer::RunObserver;
 use super::outcome::Outcome;
+use super::trace::TraceLine;
 use crate::base::{NodeId, SimTime};
-use crate::engine::World;
+use crate::engine::{Power, World};
 use crate::history::Event;
 use crate::monitor::{DurableState, Monitor};
 use crate::process::{Client, FinalState, Lineage, Process, StateDescription};
@@ -26,7 +29,7 @@ pub(super) trait Execution {
     fn reports_survivors(&self) -> bool;
 
     /// Returns the data of `keys` from which the cluster would continue, if the protocol reports it.
-    fn find_survivors(&self, keys: &[u32]) -> Option<Vec<Lineage>>;
+    fn find_survivors(&self, keys: &[u32], power: Power) -> Option<Vec<Lineage>>;
 
     /// Adds the description of `node`, and its observations that still wait for a sync.
     fn complete_reported_state(&self, node: NodeId, state: &mut DurableState);
@@ -36,6 +39,12 @@ pub(super) trait Execution {
 
     /// Ends all faults at `end`, and lets the clients continue.
     fn start_extra_time(&mut self, end: SimTime);
+
+    /// Brings back all nodes at `end`, and lets the clients continue.
+    fn start_calm_phase(&mut self, end: SimTime, traces: bool);
+
+    /// Removes and returns the trace of the calm phase so far.
+    fn take_extra_lines(&mut self) -> Vec<TraceLine>;
 
     fn next_due_time(&mut self) -> Option<SimTime>;
 
@@ -60,6 +69,7 @@ pub(super) struct TypedExecution<'a, 'w, P: Process, C, M> {
     pub(super) world: &'a mut World<P, C>,
     pub(super) observer: &'a mut RunObserver<'w, M>,
     pub(super) find_survivors: Option<&'a SurvivorFinder<P>>,
+    pub(super) extra_lines: &'a RefCell<Vec<TraceLine>>,
 }
 
 impl<P: Process, C: Client<P>, M: Monitor<P::Observation>> Execution
@@ -100,8 +110,11 @@ impl<P: Process, C: Client<P>, M: Monitor<P::Observation>> Execution
         self.find_survivors.is_some()
     }
 
-    fn find_survivors(&self, keys: &[u32]) -> Option<Vec<Lineage>> {
-        Some(self.world.inspect_final_state(keys, self.find_survivors?))
+    fn find_survivors(&self, keys: &[u32], power: Power) -> Option<Vec<Lineage>> {
+        Some(
+            self.world
+                .inspect_final_state(keys, power, self.find_survivors?),
+        )
     }
 
     fn complete_reported_state(&self, node: NodeId, state: &mut DurableState) {
@@ -126,11 +139,25 @@ impl<P: Process, C: Client<P>, M: Monitor<P::Observation>> Execution
         self.world.start_extra_time_of_clients(self.observer);
     }
 
+    fn start_calm_phase(&mut self, end: SimTime, traces: bool) {
+        if traces {
+            self.observer.start_trace();
+        }
+
+        self.world.bring_back_all_nodes(end, self.observer);
+        self.world.start_extra_time_of_clients(self.observer);
+    }
+
+    fn take_extra_lines(&mut self) -> Vec<TraceLine> {
+        self.extra_lines.take()
+    }
+
     fn next_due_time(&mut self) -> Option<SimTime> {
         self.world.next_due_time()
     }
 
     fn step_until(&mut self, until: SimTime) -> bool {
+        self.observer.event += 1;
         self.world.step_until(until, self.observer);
         !self.observer.monitor.is_violated()
     }

@@ -17,7 +17,7 @@ use super::execution::Execution;
 use super::invariants::check_invariants;
 use super::limits::RunLimitChecker;
 use super::liveness::{LivenessChecker, LivenessVerdict};
-use super::outcome::{CheckResult, LIVENESS, Outcome};
+use super::outcome::{LIVENESS, Outcome};
 use super::panics::{CaughtPanic, catch_panic_in_sweep};
 use super::recovery::{Backlog, Cluster, RecoveryResults};
 use super::trace::Watcher;
@@ -27,9 +27,9 @@ use crate::history::{Event, Kind};
 use crate::scenario::Scenario;
 
 /// The extra time inspects the cluster at this interval.
-const INSPECTION_INTERVAL: SimDuration = SimDuration::from_ms(250);
+pub(super) const INSPECTION_INTERVAL: SimDuration = SimDuration::from_ms(250);
 /// Restarted and reconnected nodes may need heartbeats before they count as available.
-const MAX_UNAVAILABLE: SimDuration = SimDuration::from_secs(3);
+pub(super) const MAX_UNAVAILABLE: SimDuration = SimDuration::from_secs(3);
 /// The extra time waits this long for a client that has no pending operation.
 const MAX_CLIENT_PAUSE: SimDuration = SimDuration::from_secs(1);
 /// The extra time waits this long if no client has a pending operation, or if a stall would be no
@@ -49,9 +49,7 @@ pub(super) struct ExtraTime<'a> {
     quorum: usize,
     liveness: LivenessChecker,
     service: ServiceProgress,
-    limits: RunLimitChecker,
-    /// The total number of events at which the extra time ends.
-    max_events: u64,
+    limits: ExtraLimits,
     backlog: Backlog,
     /// The latest time at which the cluster had its quorums.
     last_available: SimTime,
@@ -82,8 +80,7 @@ impl<'a> ExtraTime<'a> {
             quorum,
             liveness: continued,
             service: ServiceProgress::new(scenario, outcome, liveness, from),
-            limits: RunLimitChecker::new(scenario.limits),
-            max_events: outcome.counters.events * (1 + EVENTS_PER_EVENT) + MIN_EVENTS,
+            limits: ExtraLimits::new(scenario, outcome),
             backlog: None,
             last_available: from,
             last_write: liveness.describe_last_write(outcome.ended),
@@ -162,7 +159,11 @@ impl<'a> ExtraTime<'a> {
         let was_served = self.service.has_served_all();
 
         while let Some(next) = self.execution.next_due_time().filter(|next| *next <= until) {
-            if let Some(why) = self.explain_reached_limit(next, watcher) {
+            let operations = self.service.operations;
+            if let Some(why) =
+                self.limits
+                    .explain_reached_limit(self.execution, next, operations, watcher)
+            {
                 return Err(why);
             }
 
@@ -179,33 +180,6 @@ impl<'a> ExtraTime<'a> {
     fn count_new_operations(&mut self) {
         for event in self.execution.extra_operations().drain(..) {
             self.service.observe(&event, &mut self.liveness);
-        }
-    }
-
-    fn explain_reached_limit(
-        &mut self,
-        next: SimTime,
-        watcher: &mut dyn Watcher,
-    ) -> Option<String> {
-        let events = self.execution.world().count_events();
-        if events >= self.max_events {
-            return Some(format!(
-                "the extra time after the run reached its maximum number of events at {next}"
-            ));
-        }
-
-        let operations = self.service.operations;
-        if let Some(limit) = self
-            .execution
-            .find_reached_limit(&mut self.limits, next, operations)
-        {
-            return Some(format!("in the extra time after its end, {limit}"));
-        }
-
-        if events.is_multiple_of(EVENTS_PER_WATCHER_CALL) {
-            explain_interruption(watcher)
-        } else {
-            None
         }
     }
 
@@ -308,15 +282,10 @@ impl<'a> ExtraTime<'a> {
         panic: Option<CaughtPanic>,
         outcome: &mut Outcome,
     ) -> LivenessVerdict {
-        let mut causes = Vec::new();
-        let checks = check_invariants(
-            &*self.execution.monitor(),
-            panic,
-            self.execution.world().now(),
-            &mut causes,
-        );
-
-        add_violations(checks, &causes, self.scenario.duration, outcome);
+        let end = self.scenario.duration;
+        let hint = format!("to trace it, set `liveness.after` to {end} and a longer `duration`");
+        let note = format!("this happened in the extra time after the end of the run: {hint}");
+        add_violations(self.execution, panic, &note, outcome);
 
         LivenessVerdict::Inconclusive("a violation ended the extra time after the run".to_owned())
     }
@@ -326,7 +295,49 @@ impl<'a> ExtraTime<'a> {
     }
 }
 
-fn explain_interruption(watcher: &mut dyn Watcher) -> Option<String> {
+/// Ends the events after a run, however long a verdict would take.
+pub(super) struct ExtraLimits {
+    limits: RunLimitChecker,
+    /// The total number of events at which the extra time ends.
+    max_events: u64,
+}
+
+impl ExtraLimits {
+    pub(super) fn new(scenario: &Scenario, outcome: &Outcome) -> Self {
+        ExtraLimits {
+            limits: RunLimitChecker::new(scenario.limits),
+            max_events: outcome.counters.events * (1 + EVENTS_PER_EVENT) + MIN_EVENTS,
+        }
+    }
+
+    /// `next` is the time of the next event.
+    pub(super) fn explain_reached_limit(
+        &mut self,
+        execution: &dyn Execution,
+        next: SimTime,
+        operations: u64,
+        watcher: &mut dyn Watcher,
+    ) -> Option<String> {
+        let events = execution.world().count_events();
+        if events >= self.max_events {
+            return Some(format!(
+                "the extra time after the run reached its maximum number of events at {next}"
+            ));
+        }
+
+        if let Some(limit) = execution.find_reached_limit(&mut self.limits, next, operations) {
+            return Some(format!("in the extra time after its end, {limit}"));
+        }
+
+        if events.is_multiple_of(EVENTS_PER_WATCHER_CALL) {
+            explain_interruption(watcher)
+        } else {
+            None
+        }
+    }
+}
+
+pub(super) fn explain_interruption(watcher: &mut dyn Watcher) -> Option<String> {
     if watcher.on_check_step() {
         return None;
     }
@@ -339,13 +350,21 @@ fn explain_interruption(watcher: &mut dyn Watcher) -> Option<String> {
     ))
 }
 
-/// Replaces the checks of `outcome` that failed in the extra time, which began at `end`.
-fn add_violations(
-    checks: Vec<CheckResult>,
-    causes: &[Cause],
-    end: SimDuration,
+/// Replaces the checks of `outcome` that failed after the run. Their messages end with `note`.
+pub(super) fn add_violations(
+    execution: &dyn Execution,
+    panic: Option<CaughtPanic>,
+    note: &str,
     outcome: &mut Outcome,
 ) {
+    let mut causes = Vec::new();
+    let checks = check_invariants(
+        &*execution.monitor(),
+        panic,
+        execution.world().now(),
+        &mut causes,
+    );
+
     // Without its own kind, shrinking would move each violation into the extra time, where
     // events cost nothing.
     for cause in causes {
@@ -359,9 +378,7 @@ fn add_violations(
             continue;
         }
 
-        let hint = format!("to trace it, set `liveness.after` to {end} and a longer `duration`");
-        let note = format!("\nthis happened in the extra time after the end of the run: {hint}");
-        check.detail = check.detail.map(|detail| detail + &note);
+        check.detail = check.detail.map(|detail| format!("{detail}\n{note}"));
         check.at = None;
 
         outcome.checks.retain(|earlier| earlier.name != check.name);

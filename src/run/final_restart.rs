@@ -1,15 +1,21 @@
 //! The check `durable-state` restarts a copy of each node at the end of a run.
 //!
-//! The copy reads all that the node has written, as if its disk had completed every sync. So the
-//! check finds omitted writes and wrong recoveries, but no response that leaves before its sync.
+//! It has two parts. First, the copy reads all that the node has written, and must recover what the
+//! node has reported. That finds omitted writes and wrong recoveries. Then all copies read only their
+//! synced records, and must together have each write that a client has seen acknowledged.
 
 use super::execution::Execution;
+use super::losses::LossAccount;
 use super::outcome::{CheckResult, Outcome};
 use super::panics::catch_panic_in_sweep;
 use super::recovery::create_passed_check;
-use crate::base::NodeId;
+use super::setup::RunSetup;
+use super::transaction_accounts::count_lost_steps;
+use crate::base::{NodeId, pluralize};
 use crate::check::Verdict;
+use crate::engine::Power;
 use crate::monitor::{DURABLE_STATE, DurableState, Evidence};
+use crate::scenario::Scenario;
 
 /// What a node reports at its start.
 pub(super) struct RestartedNode {
@@ -20,6 +26,8 @@ pub(super) struct RestartedNode {
 /// `reported` has the observations of each node since its last start. Returns the check if it has a
 /// verdict, and otherwise adds it to `outcome`.
 pub(super) fn check_durable_state(
+    scenario: &Scenario,
+    setup: &RunSetup,
     reported: Vec<DurableState>,
     execution: &dyn Execution,
     outcome: &mut Outcome,
@@ -27,8 +35,16 @@ pub(super) fn check_durable_state(
     let name = DURABLE_STATE.name;
     let mut is_judged = false;
 
-    for (node, state) in (0..).map(NodeId).zip(reported) {
-        match compare_with_restart(node, state, execution) {
+    let nodes = (0..).map(NodeId).zip(reported);
+    let mut results: Vec<_> = nodes
+        .map(|(node, state)| compare_with_restart(node, state, execution))
+        .collect();
+    if setup.has_durable_writes && execution.world().have_disks_kept_synced_writes() {
+        results.push(compare_with_power_loss(scenario, execution, outcome));
+    }
+
+    for result in results {
+        match result {
             None => {}
             Some(Ok(())) => is_judged = true,
             Some(Err(evidence)) => {
@@ -81,4 +97,33 @@ fn compare_with_restart(
         Some(loss) => Some(Err(loss)),
         None => (!state.is_empty()).then_some(Ok(())),
     }
+}
+
+/// Returns `None` if the history has no acknowledged write that can be traced.
+fn compare_with_power_loss(
+    scenario: &Scenario,
+    execution: &dyn Execution,
+    outcome: &Outcome,
+) -> Option<Result<(), Evidence>> {
+    let operations = outcome.paired_operations.as_ref()?;
+    let account = if scenario.workload().has_steps() {
+        count_lost_steps(execution, operations, Power::Lost)?
+    } else {
+        LossAccount::of_survivors(execution, operations, Power::Lost)?
+    };
+
+    if account.lost == 0 {
+        return (account.acknowledged > 0).then_some(Ok(()));
+    }
+
+    let message = format!(
+        "a restart of all nodes from their synced records loses {} of {}",
+        account.lost,
+        pluralize(
+            account.acknowledged,
+            "acknowledged write",
+            "acknowledged writes"
+        )
+    );
+    Some(Err(Evidence::new("lost-write", message)))
 }

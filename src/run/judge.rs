@@ -11,6 +11,7 @@ use super::event_loop::RunEnd;
 use super::execution::Execution;
 use super::extra_time::ExtraTime;
 use super::final_restart::check_durable_state;
+use super::health::{self, CalmPhase};
 use super::invariants::check_invariants;
 use super::liveness::has_scheduled_faults;
 use super::outcome::{CheckResult, EVIDENCE, LIMITS, LIVENESS, Measures, Outcome};
@@ -46,6 +47,12 @@ pub(super) fn judge_run(
         log,
         execution,
     };
+    if let Some(length) = health::find_length_of_twin() {
+        let baseline = judge.prepare_calm_phase(&outcome).measure_baseline(length);
+        outcome.private_mut().baseline = baseline.map(Box::new);
+        return outcome;
+    }
+
     let program = setup.create_program_report.as_ref().map(|create| create());
     let case = judge.take_accounts(program.as_ref(), &mut outcome);
 
@@ -68,7 +75,7 @@ pub(super) fn judge_run(
 
     let is_complete = judge.is_complete();
     if is_complete && let Some(reported) = judge.log.durable_states.take() {
-        let check = check_durable_state(reported, judge.execution, &mut outcome);
+        let check = check_durable_state(scenario, setup, reported, judge.execution, &mut outcome);
         outcome.checks.extend(check);
     }
 
@@ -80,6 +87,9 @@ pub(super) fn judge_run(
         judge.check_liveness_in_extra_time(&mut outcome);
         sort_check_of_extra_time(scenario, &mut outcome.checks, invariant_count);
     }
+
+    judge.check_health(&mut outcome);
+    judge.excuse_overload(&mut outcome);
 
     if let Some(program) = program {
         program.judge(scenario, is_complete, judge.log.watcher, &mut outcome);
@@ -270,6 +280,51 @@ impl Judge<'_, '_> {
         }
 
         checks
+    }
+
+    fn prepare_calm_phase(&mut self, outcome: &Outcome) -> CalmPhase<'_> {
+        CalmPhase::new(
+            self.scenario,
+            self.setup,
+            self.execution,
+            &self.log.liveness,
+            self.log.watcher,
+            outcome,
+        )
+    }
+
+    fn excuse_overload(&mut self, outcome: &mut Outcome) {
+        if !self.setup.allows_extra_time || outcome.violation().is_none() {
+            return;
+        }
+        let Some(why) = health::excuse_overload(self.prepare_calm_phase(outcome), outcome) else {
+            return;
+        };
+
+        for name in self.scenario.list_health_checks() {
+            if outcome.status_of(name).is_none() {
+                outcome.not_judged.push(CheckResult::not_judged(name, &why));
+            }
+        }
+    }
+
+    fn check_health(&mut self, outcome: &mut Outcome) {
+        let checks = self.scenario.list_health_checks();
+        if checks.is_empty() || outcome.violation().is_some() {
+            return;
+        }
+
+        let why = if !self.setup.allows_extra_time {
+            "the clients of this protocol cannot continue after the run"
+        } else if !self.is_complete() || self.ending == RunEnd::Stopped {
+            "the run ended early"
+        } else {
+            return health::check_health(self.prepare_calm_phase(outcome), &checks, outcome);
+        };
+
+        for name in checks {
+            outcome.not_judged.push(CheckResult::not_judged(name, why));
+        }
     }
 
     fn check_liveness_in_extra_time(&mut self, outcome: &mut Outcome) {

@@ -364,6 +364,11 @@ impl LivenessChecker {
         self.bound
     }
 
+    /// Returns the bound that the protocol and the network need, whatever the scenario demands.
+    pub(super) fn default_bound(&self) -> SimDuration {
+        self.default_bound
+    }
+
     fn find_oldest_pending_operation(&self, waiter: LivenessScope) -> Option<Event> {
         let clients = match waiter {
             LivenessScope::Client(client) => &self.pending[client..=client],

@@ -10,6 +10,7 @@ use super::execution::Execution;
 use super::panics::catch_panic;
 use crate::base::HashTable;
 use crate::check::{ProvenLosses, SelectedModel};
+use crate::engine::Power;
 use crate::history::{Completion, Function, HistoryOperation, Value};
 use crate::process::Lineage;
 
@@ -36,17 +37,21 @@ impl LossAccount {
         operations: &[HistoryOperation],
         model: &SelectedModel,
     ) -> Option<Self> {
-        LossAccount::of_survivors(execution, operations)
+        LossAccount::of_survivors(execution, operations, Power::On)
             .or_else(|| LossAccount::of_history(operations, model))
     }
 
-    fn of_survivors(execution: &dyn Execution, operations: &[HistoryOperation]) -> Option<Self> {
+    pub(super) fn of_survivors(
+        execution: &dyn Execution,
+        operations: &[HistoryOperation],
+        power: Power,
+    ) -> Option<Self> {
         if !execution.reports_survivors() {
             return None;
         }
 
         let accesses = Accesses::of(operations)?;
-        let survivors = find_survivors(execution, &accesses.list_keys())?;
+        let survivors = find_survivors(execution, &accesses.list_keys(), power)?;
         Some(accesses.count_losses(&survivors))
     }
 
@@ -62,8 +67,12 @@ impl LossAccount {
 }
 
 /// After a violation, a node may be unable to restart from its disk. The result is then `None`.
-pub(super) fn find_survivors(execution: &dyn Execution, keys: &[u32]) -> Option<Vec<Lineage>> {
-    catch_panic(|| execution.find_survivors(keys)).ok()?
+pub(super) fn find_survivors(
+    execution: &dyn Execution,
+    keys: &[u32],
+    power: Power,
+) -> Option<Vec<Lineage>> {
+    catch_panic(|| execution.find_survivors(keys, power)).ok()?
 }
 
 /// The writes and reads of a history.

@@ -27,6 +27,7 @@ mod fault_ends;
 pub(crate) mod fault_model_tests;
 mod fault_occurrences;
 mod final_restart;
+mod health;
 mod invariants;
 mod isolation;
 mod judge;
@@ -59,6 +60,7 @@ pub use declare::{adjust_simulation, create_clients};
 #[doc(hidden)]
 pub use details::{MessageDetail, ProcessDetail, RecordDetail, RunDetail};
 pub use fault_occurrences::{FaultOccurrence, NodeFault};
+pub(crate) use health::allow_twins;
 pub(crate) use limits::estimate_check_bytes;
 pub use losses::LossAccount;
 pub use mistakes::{MistakeKind, ProtocolMistake};

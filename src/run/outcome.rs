@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Deref;
 
+use super::health::Baseline;
 use super::transaction_accounts::classify_events;
 use super::{
     Cause, Caveats, FaultOccurrence, LossAccount, MistakeKind, NodeFault, OutageAccount,
@@ -123,6 +124,8 @@ pub struct PrivateOutcome {
     pub(crate) own_workload: Option<(&'static str, u64)>,
     /// See [`Monitor::describe_blocked_work`](crate::monitor::Monitor::describe_blocked_work).
     pub(crate) blocked_work: Option<String>,
+    /// Only the twin of a run has these figures.
+    pub(super) baseline: Option<Box<Baseline>>,
 }
 
 impl Deref for PrivateOutcome {

@@ -1,5 +1,6 @@
 //! Records the history and the faults of a run, and passes its events to the watcher.
 
+use std::cell::RefCell;
 use std::fmt;
 
 use super::details::{DetailReporter, RunDetail, describe_message};
@@ -159,17 +160,29 @@ impl<'w> RunLog<'w> {
     /// Returns the log of the run, and leaves one for the extra time. The extra time has no observer
     /// type of its own, because the compiler would then generate the whole engine twice for each
     /// protocol.
-    pub(super) fn take(&mut self, unwatched: &'w mut ()) -> Self {
-        let empty = RunLog::for_extra_time(self.liveness.clone(), unwatched);
+    pub(super) fn take(&mut self, buffer: &'w mut dyn Watcher) -> Self {
+        let empty = RunLog {
+            role_starts: self.role_starts,
+            event: self.event,
+            ..RunLog::for_extra_time(self.liveness.clone(), buffer)
+        };
         std::mem::replace(self, empty)
     }
 
-    fn for_extra_time(liveness: LivenessChecker, unwatched: &'w mut ()) -> Self {
+    /// Lets the log of the extra time write trace lines.
+    pub(super) fn start_trace(&mut self) {
+        self.traces = true;
+        self.forwards_lines = true;
+        self.forwards_observations = true;
+        self.needs_frequent_events = true;
+    }
+
+    fn for_extra_time(liveness: LivenessChecker, buffer: &'w mut dyn Watcher) -> Self {
         RunLog {
             recorder: Recorder::default(),
             faults: FaultRecorder::default(),
             fault_ends: FaultEnds::default(),
-            watcher: unwatched,
+            watcher: buffer,
             unreported_events: Vec::new(),
             events_per_call: 1,
             traces: false,
@@ -290,15 +303,16 @@ impl<'w> RunLog<'w> {
 
     #[inline]
     pub(super) fn record_operation(&mut self, event: history::Event) {
+        if self.traces {
+            self.forward_operation(&event);
+        }
+
         if let Some(operations) = &mut self.extra_operations {
             cold_path();
             operations.push(event);
             return;
         }
 
-        if self.traces {
-            self.forward_operation(&event);
-        }
         if self.online.is_some() {
             self.check_operation(&event);
         }
@@ -413,5 +427,14 @@ impl<'w> RunLog<'w> {
                 text,
             });
         }
+    }
+}
+
+/// Keeps the trace lines of the extra time, because the judge holds the watcher of the run.
+pub(super) struct LineBuffer<'a>(pub(super) &'a RefCell<Vec<TraceLine>>);
+
+impl Watcher for LineBuffer<'_> {
+    fn on_line(&mut self, line: TraceLine) {
+        self.0.borrow_mut().push(line);
     }
 }

@@ -17,6 +17,7 @@ pub(super) struct RunSetup {
     /// The time that a client without retries may need to find a node that answers.
     pub(super) search_time: SimDuration,
     pub(super) allows_extra_time: bool,
+    pub(super) has_durable_writes: bool,
     pub(super) max_damaged_disks: Option<u32>,
     /// The nodes that do not use `node.service_time`, each with its own time.
     pub(super) service_times: Vec<(NodeId, SimDuration)>,
@@ -38,6 +39,7 @@ impl RunSetup {
             recovery_time: SimDuration::from_secs(10),
             search_time: SimDuration::ZERO,
             allows_extra_time: true,
+            has_durable_writes: false,
             max_damaged_disks: None,
             service_times: Vec::new(),
             sharding: None,

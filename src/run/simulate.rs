@@ -2,6 +2,7 @@
 //!
 //! This code is compiled once for each protocol. `judge.rs` has all that follows the last event.
 
+use std::cell::RefCell;
 use std::fmt;
 use std::ops::Range;
 
@@ -15,12 +16,13 @@ use super::observer::RunObserver;
 use super::outcome::Outcome;
 use super::panics::catch_panic_in_sweep;
 use super::program::ProgramReport;
-use super::run_log::RunLog;
+use super::run_log::{LineBuffer, RunLog};
 use super::setup::RunSetup;
 use super::trace::Watcher;
 use crate::base::keys::Settings;
 use crate::base::{NodeId, Seed, SimDuration, SimTime};
 use crate::check::{Model, ModelName, SelectedModel};
+use crate::clocks::{self, TimerSettings};
 use crate::engine::{EnvironmentConfig, NodeConfig, World};
 use crate::monitor::Monitor;
 use crate::process::{Client, FinalState, Lineage, NoClient, Process};
@@ -226,6 +228,15 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         self
     }
 
+    /// Declares whether an acknowledged write survives a crash of all nodes at once. If it does, the
+    /// check `durable-state` looks for each such write among the
+    /// [surviving writes](Self::with_surviving_writes) of the synced records.
+    #[must_use]
+    pub fn with_durable_writes(mut self, are_durable: bool) -> Self {
+        self.setup.has_durable_writes = are_durable;
+        self
+    }
+
     /// Measures outages for each shard. `name` is the protocol's word for a shard, such as
     /// `partition`. At the end of the run, `find` returns the shard of a key.
     #[must_use]
@@ -297,7 +308,8 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         let mut world = cluster.create_world(scenario, seed, &setup, clients);
 
         let scenario = for_estimates.as_ref();
-        let unwatched = &mut ();
+        let extra_lines = &RefCell::default();
+        let buffer = &mut LineBuffer(extra_lines);
         let log = RunLog::new(
             scenario,
             seed,
@@ -311,11 +323,12 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         let ending =
             catch_panic_in_sweep(|| execute_run(scenario, seed, quorum, &mut world, &mut observer));
 
-        let log = observer.log.take(unwatched);
+        let log = observer.log.take(buffer);
         let mut execution = TypedExecution {
             world: &mut world,
             observer: &mut observer,
             find_survivors: find_survivors.as_deref(),
+            extra_lines,
         };
         judge_run(scenario, seed, &setup, ending, log, &mut execution)
     }
@@ -346,6 +359,17 @@ impl<P: Process> ClusterSetup<P> {
         let probe_chance = ProbeSettings::from_settings(&workload).probe_chance;
         if !probe_chance.is_zero() {
             world.share_answers_of_clients(probe_chance);
+        }
+
+        let clock = scenario.section_settings(&clocks::SECTION);
+        if let Some(max) = TimerSettings::from_settings(&clock)
+            .jitter
+            .filter(|max| !max.is_zero())
+        {
+            world.delay_timers(max);
+        }
+        if !scenario.list_health_checks().is_empty() {
+            world.measure_compactions();
         }
 
         for &(node, time) in &setup.service_times {

@@ -62,7 +62,7 @@ fn draw_random_settings(scenario: &Scenario, swarm: &Swarm, seed: Seed) -> Scena
         applied.filter(|one| one.find_setting_conflict().is_none())
     };
 
-    let forks = scenario.forks_of_seed(seed);
+    let forks = scenario.list_changes_of_seed(seed);
     let early_end = find_early_end_of_faults(scenario, swarm, seed);
     let mut faults_end = None;
 
@@ -148,7 +148,7 @@ fn end_faults_early(scenario: &mut Scenario, at: SimTime) {
 /// Returns the scenario of a single run, with the seed and all random faults and settings.
 pub fn create_scenario_for_seed(scenario: &Scenario, seed: Seed) -> Scenario {
     let mut of_run = unfold(scenario, seed).into_owned();
-    let seed = ForkedSeed::new(seed, scenario.forks_of_seed(seed));
+    let seed = ForkedSeed::new(seed, scenario.list_changes_of_seed(seed));
     let top = of_run
         .tables
         .iter_mut()
@@ -194,6 +194,15 @@ fn apply_random_settings(
             .find(|table| table.header == header);
         if let Some(table) = table {
             add_missing_settings(&mut table.settings, drawn);
+
+            // `swarm.timeouts` has already decided that the seed may replace this key.
+            if header == "[clients]"
+                && let Some(timeout) = drawn.duration("timeout")
+            {
+                table
+                    .settings
+                    .insert_setting("timeout", SettingValue::Duration(timeout));
+            }
         }
     }
 

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::execution::Execution;
 use super::losses::{LossAccount, find_survivors};
 use crate::base::{HashTable, SimDuration, SimTime};
+use crate::engine::Power;
 use crate::history::{Completion, Event, Function, History, HistoryOperation, Value};
 use crate::process::Lineage;
 use crate::workload::{is_abort, is_read_only, list_accounts, list_recorded_steps};
@@ -109,6 +110,7 @@ fn classify(f: &Function, value: &Value) -> Function {
 pub(super) fn count_lost_steps(
     execution: &dyn Execution,
     transactions: &[HistoryOperation],
+    power: Power,
 ) -> Option<LossAccount> {
     if !execution.reports_survivors() {
         return None;
@@ -116,7 +118,7 @@ pub(super) fn count_lost_steps(
 
     let writes = TransactionWrites::of(transactions)?;
     let keys: Vec<u32> = writes.keys.iter().copied().collect();
-    let survivors = find_survivors(execution, &keys)?;
+    let survivors = find_survivors(execution, &keys, power)?;
     Some(writes.count_losses(&survivors, transactions))
 }
 

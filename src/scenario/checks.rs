@@ -1,15 +1,16 @@
 //! Declares and decodes the sections `[check]` and `[liveness]`.
 
-use super::NodeSettings;
 use super::decode::{DecodedTable, Decoder};
 use super::document::DecodedNetwork;
 use super::sections::{EXPECT, SWARM, YEAR};
+use super::{NodeSettings, Scenario};
 use crate::base::keys::{
     KeyKind, KeyProblem, ScenarioItem, Section, SettingValue, format_exact_duration, settings,
 };
 use crate::base::{Probability, SimDuration, SimTime};
 use crate::check::{ConsistencyPromise, Level, Measure};
 use crate::faults::{Healing, ScheduledFault};
+use crate::monitor::HEALTH_CHECKS;
 
 #[doc(hidden)]
 pub const CHECK: Section = Section {
@@ -50,6 +51,17 @@ settings! {
         /// copy must recover the entries, promises, registers and durable variables that the node has
         /// reported. The digest of the run stays the same.
         pub restarts_nodes as restart: bool = const { false };
+        /// If true, a calm phase follows the run: all nodes return, and the cluster must become
+        /// healthy. It has the checks of the next four keys. The digest of the run stays the same.
+        pub checks_health as health: bool = const { false };
+        /// Turns the check `completion-after-heal` on or off. The default is `health`.
+        pub completion: Option<bool> = None;
+        /// Turns the check `stability-after-heal` on or off. The default is `health`.
+        pub stability: Option<bool> = None;
+        /// Turns the check `cost-after-heal` on or off. The default is `health`.
+        pub cost: Option<bool> = None;
+        /// Turns the check `retention-after-heal` on or off. The default is `health`.
+        pub retention: Option<bool> = None;
         /// Maximum number of steps of a search for an order of operations, for an order of the
         /// versions in transactions, or for the sum of a program's counter. If a search needs more,
         /// the verdict is unknown. The default is 400,000,000 for an order of operations, and grows
@@ -57,6 +69,21 @@ settings! {
         pub search_steps: Option<u64> = None, KeyKind::count(1..=1_000_000_000_000, "steps");
     }
     pub fn from_settings(settings: &Settings) -> Self;
+}
+
+impl Scenario {
+    /// Names the checks of the calm phase. Without any, the run has no such phase.
+    pub(crate) fn list_health_checks(&self) -> Vec<&'static str> {
+        let own = CheckSettings::from_settings(&self.section_settings(&CHECK));
+        let switches = [own.completion, own.stability, own.cost, own.retention];
+
+        HEALTH_CHECKS
+            .iter()
+            .zip(switches)
+            .filter(|(_, is_on)| is_on.unwrap_or(own.checks_health))
+            .map(|(check, _)| check.name)
+            .collect()
+    }
 }
 
 #[doc(hidden)]
@@ -124,7 +151,8 @@ impl Decoder<'_> {
         node_settings: &[NodeSettings],
         until: Option<SimDuration>,
     ) -> (Vec<ConsistencyPromise>, bool, Vec<Measure>) {
-        let table = self.decode_section(&CHECK, &[]);
+        let mut table = self.decode_section(&CHECK, &[]);
+        self.add_checks_of_version(&mut table);
         self.add_nonempty_section_settings("[check]", &table.settings);
         let CheckSettings {
             levels: written,

@@ -27,7 +27,7 @@ use crate::check::transactions::IsolationLevel;
 use crate::check::{ConsistencyPromise, Level, Measure};
 use crate::faults::list_schedulable_fault_kinds;
 use crate::faults::swarm::list_random_fault_kinds;
-use crate::monitor::{DURABLE_STATE, EXCLUSIVE_LEASES};
+use crate::monitor::{DURABLE_STATE, EXCLUSIVE_LEASES, HEALTH_CHECKS};
 use crate::network::topology::Topology;
 
 pub(super) type Value<'a> = Spanned<DeValue<'a>>;
@@ -1003,8 +1003,12 @@ pub fn list_protocol_checks(protocol: &ProtocolSpec) -> impl Iterator<Item = Che
     let linearizability = ConsistencyPromise::Level(Level::Linearizable).find_check_name();
     let own = protocol.checks.iter().copied();
 
-    // A program cannot report a lease or durable state.
-    let of_nodes = (!protocol.runs_program()).then_some([EXCLUSIVE_LEASES, DURABLE_STATE]);
+    // A program cannot report a lease or durable state, and its run has no extra time.
+    let of_nodes = (!protocol.runs_program()).then(|| {
+        [EXCLUSIVE_LEASES, DURABLE_STATE]
+            .into_iter()
+            .chain(HEALTH_CHECKS)
+    });
 
     own.filter(move |check| !has_transactions || check.name != linearizability)
         .chain(of_levels)

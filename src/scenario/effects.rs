@@ -109,7 +109,7 @@ impl<'a> Effects<'a> {
     /// `settings` have an effect only if a node crashes or starts again.
     pub fn require_crash(&mut self, settings: impl IntoIterator<Item = impl Into<&'static str>>) {
         self.require(
-            self.may_restart(),
+            self.may_crash(),
             "no node crashes: add a fault such as `crash`",
             settings,
         );

@@ -427,7 +427,8 @@ impl Decoder<'_> {
         own: Option<&Settings>,
         node_settings: &[NodeSettings],
     ) -> Option<Swarm> {
-        let table = self.decode_section(&sections::SWARM, &[]);
+        let mut table = self.decode_section(&sections::SWARM, &[]);
+        self.protect_client_timeout(&mut table);
         self.add_nonempty_section_settings("[swarm]", &table.settings);
 
         let protocol = self.protocol?;
@@ -440,6 +441,11 @@ impl Decoder<'_> {
             };
             let problem = KeyProblem::new("min_nodes", message).conflicting_with("max_nodes");
             self.report_conflict(&problem, &[&table]);
+        }
+
+        if table.is_valid && settings.plain_seeds > Some(settings.version) {
+            let problem = KeyProblem::new("plain_seeds", "`plain_seeds` must not exceed `version`");
+            self.report_conflict(&problem.conflicting_with("version"), &[&table]);
         }
 
         let selected = &settings.kinds;

@@ -18,6 +18,7 @@
 // 4. `document` decodes all sections.
 // 5. `warnings` finds the settings that cannot have an effect.
 // 6. `variants` repeats the last two steps for each `[[variant]]` table and cluster size.
+// 7. `versions` repeats the last three steps for the earlier versions of the search.
 
 mod checks;
 mod contestants;
@@ -50,6 +51,7 @@ pub(crate) mod toml_strings;
 mod topology;
 mod transactions;
 mod variants;
+mod versions;
 mod warnings;
 mod workload;
 
@@ -231,7 +233,7 @@ impl Scenario {
     /// Returns a scenario in which the run with the seed `seed.seed` has the forks of `seed`. If
     /// the scenario has variants, the result has the settings of this run's variant.
     pub fn with_forks(&self, seed: &ForkedSeed) -> Cow<'_, Scenario> {
-        let variant = self.select_variant(seed.seed);
+        let variant = self.select_variant_of_version(seed.seed, seed.version());
         if self.forks_of_seed(seed.seed) == seed.forks {
             return variant;
         }
@@ -246,6 +248,11 @@ impl Scenario {
     /// Returns the forks of the run with `seed`. Only [`Scenario::seed`] can have forks.
     pub fn forks_of_seed(&self, seed: Seed) -> &[Fork] {
         if seed == self.seed { &self.forks } else { &[] }
+    }
+
+    /// Returns the forks of the run with `seed`, without the version of the search.
+    pub(crate) fn list_changes_of_seed(&self, seed: Seed) -> &[Fork] {
+        Fork::split_version(self.forks_of_seed(seed)).1
     }
 
     /// Returns the seed of the scenario together with its forks.
@@ -274,10 +281,19 @@ impl Scenario {
         self.hash_settings(self.network.topology.as_deref())
     }
 
-    /// Returns the current fingerprint and, if different, the fingerprint of early versions. Early
-    /// versions hashed the text of a latency matrix.
+    /// Returns each fingerprint that a stored run of this scenario can have, the current one first.
     #[doc(hidden)]
     pub fn list_fingerprints(&self) -> Vec<String> {
+        [
+            &self.list_fingerprints_of_sweeps()[..],
+            &self.variants.earlier_fingerprints,
+        ]
+        .concat()
+    }
+
+    /// Returns the current fingerprint and, if different, the fingerprint of early versions. Early
+    /// versions hashed the text of a latency matrix.
+    pub(crate) fn list_fingerprints_of_sweeps(&self) -> Vec<String> {
         let mut fingerprints = vec![
             self.fingerprint().to_string(),
             self.hash_settings(None).to_string(),

@@ -7,7 +7,8 @@ use toml::de::DeTable;
 use super::decode::Decoder;
 use super::sources::{EXTENDS, ScenarioFiles, SourceFile};
 use super::syntax::{SyntaxErrors, merge_tables};
-use super::variants::{add_variants, take_variant_tables};
+use super::variants::{add_earlier_version, add_variants, take_variant_tables};
+use super::versions::{list_earlier_versions, return_to_version};
 use super::warnings::Warnings;
 use super::{
     Diagnostic, Diagnostics, ProtocolSpec, Scenario, contestants, overrides, presets, sections,
@@ -168,18 +169,32 @@ impl<'a> Reader<'a> {
             self.decode(decoder, name)
         };
 
-        let mut decoded = decode(&root, problems);
-        if decoded.is_valid() {
-            decoded = add_variants(decoded, &root, variants, |mut variant| {
-                // `--set` values also override the values of a variant.
-                for file in set_values {
-                    let _ = overrides::apply_override(file, &mut variant, files_end);
-                }
+        let apply_overrides = |mut variant| {
+            // `--set` values also override the values of a variant.
+            for file in set_values {
+                let _ = overrides::apply_override(file, &mut variant, files_end);
+            }
+            variant.remove(contestants::KEY);
+            variant.remove(sections::VARIANT.name);
+            variant
+        };
 
-                variant.remove(contestants::KEY);
-                variant.remove(sections::VARIANT.name);
-                decode(&variant, Vec::new())
-            });
+        let mut decoded = decode(&root, problems);
+        decoded = add_variants(decoded, &root, &variants, &|variant| {
+            decode(&apply_overrides(variant), Vec::new())
+        });
+
+        for version in list_earlier_versions(&root).rev() {
+            let decode_earlier = |table| {
+                decode(
+                    &return_to_version(apply_overrides(table), version),
+                    Vec::new(),
+                )
+            };
+            let root = return_to_version(root.clone(), version);
+            let earlier =
+                add_variants(decode(&root, Vec::new()), &root, &variants, &decode_earlier);
+            decoded = add_earlier_version(decoded, earlier, version);
         }
 
         // If a base file is unreadable, the missing keys may be in that file.

@@ -205,6 +205,7 @@ fn declare_effects_of_swarm(effects: &mut Effects<'_>, protocol: &ProtocolSpec) 
         "swarm.max_nodes",
         "swarm.settings",
         "swarm.clients",
+        "swarm.timeouts",
     ];
     effects.require(has_swarm, is_off, keys);
 

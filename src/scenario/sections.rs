@@ -169,6 +169,10 @@ pub(crate) const VARIANT: Section = Section {
         name = None, KeyKind::Text;
         /// Share of the seeds that run this variant, relative to the weights of the other variants.
         weight = 1, KeyKind::count(1..=MAX_VARIANT_WEIGHT, "shares");
+        /// First `swarm.version` that has this variant. The seeds of earlier versions keep their runs.
+        since = 1, crate::faults::swarm::VERSION;
+        /// Last `swarm.version` that has this variant. By default, all later versions have it.
+        until = None, crate::faults::swarm::VERSION;
     },
 };
 

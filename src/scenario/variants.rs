@@ -4,6 +4,7 @@
 //! validates each variant in each size as a scenario of its own, and a seed only selects one.
 
 use std::borrow::Cow;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use toml::Spanned;
@@ -14,8 +15,9 @@ use super::diagnostics::quote_input;
 use super::reader::Decoded;
 use super::syntax::merge_tables;
 use super::table_lists::{reject_shared_keys, take_table_list};
+use super::versions::{PLAIN_SEEDS, VERSION, read_key, read_version};
 use super::{Diagnostic, Scenario, sections};
-use crate::base::{Digest, Draw, RandomStream, RandomStreamId, Seed};
+use crate::base::{Digest, Draw, Fork, NEWEST_SEARCH, RandomStream, RandomStreamId, Seed};
 use crate::faults::swarm::VARIANT_STREAM;
 
 const KEY: &str = sections::VARIANT.name;
@@ -28,25 +30,32 @@ const MAX_VARIANTS: usize = 100;
 #[derive(Clone, PartialEq, Default, Debug)]
 pub struct Variants {
     /// Each entry is one variant in all its sizes. The list is empty if all seeds run the same
-    /// cluster.
+    /// cluster. The variants of the newest version come first.
     all: Arc<[Variant]>,
     /// The index of the variant and of the size whose settings the scenario has.
     selected: Option<(usize, usize)>,
     /// The hash of all variants. Each run reports it, so it is calculated only once.
     pub(super) fingerprint: Option<Digest>,
+    /// The fingerprints that the file had with its earlier versions.
+    pub(super) earlier_fingerprints: Arc<[String]>,
 }
 
 #[derive(Clone, PartialEq, Debug)]
 struct Variant {
     name: Option<String>,
     weight: u64,
+    /// The version of the search.
+    version: u64,
     sizes: Vec<Scenario>,
 }
 
 /// A `[[variant]]` table.
+#[derive(Clone)]
 pub(super) struct VariantTable<'a> {
     name: Option<String>,
     weight: u64,
+    /// The keys `since` and `until`.
+    versions: RangeInclusive<u64>,
     settings: DeTable<'a>,
 }
 
@@ -64,6 +73,7 @@ impl Variants {
             all: all.into(),
             selected: None,
             fingerprint: Some(digest),
+            earlier_fingerprints: Arc::default(),
         }
     }
 
@@ -81,9 +91,15 @@ impl Variants {
         self.all.iter().flat_map(|variant| &variant.sizes)
     }
 
-    fn choose(&self, seed: Seed) -> (usize, usize) {
+    /// Returns the version of plain seeds, and the newest version.
+    pub(super) fn find_versions(&self) -> Option<(u64, u64)> {
+        Some((self.all.last()?.version, self.all.first()?.version))
+    }
+
+    fn choose(&self, seed: Seed, version: u64) -> (usize, usize) {
         let mut draws = RandomStream::new(seed, RandomStreamId::Swarm(VARIANT_STREAM));
-        let weights: Vec<u64> = self.all.iter().map(|variant| variant.weight).collect();
+        let weigh = |variant: &Variant| variant.weight * u64::from(variant.version == version);
+        let weights: Vec<u64> = self.all.iter().map(weigh).collect();
         let variant = choose_by_weight(&weights, &mut draws);
 
         let sizes = self.all[variant].sizes.iter();
@@ -124,11 +140,21 @@ impl Scenario {
 
     /// Returns the scenario with the `[[variant]]` and the cluster size that `seed` selects.
     pub fn select_variant(&self, seed: Seed) -> Cow<'_, Scenario> {
-        if self.variants.all.is_empty() {
-            return Cow::Borrowed(self);
-        }
+        let (version, _) = Fork::split_version(self.forks_of_seed(seed));
+        self.select_variant_of_version(seed, version)
+    }
 
-        let (variant, size) = self.variants.choose(seed);
+    pub(super) fn select_variant_of_version(
+        &self,
+        seed: Seed,
+        version: Option<u64>,
+    ) -> Cow<'_, Scenario> {
+        let Some((plain, newest)) = self.variants.find_versions() else {
+            return Cow::Borrowed(self);
+        };
+
+        let version = version.unwrap_or(plain).clamp(plain, newest);
+        let (variant, size) = self.variants.choose(seed, version);
         let selected = Some((variant, size));
         if self.variants.selected == selected {
             return Cow::Borrowed(self);
@@ -172,6 +198,22 @@ pub(super) fn take_variant_tables<'a>(
         let span = entry.span();
         let table = VariantTable::read(entry.into_inner(), problems);
 
+        let since = *table.versions.start();
+        let mut reject = |label| {
+            problems.push(Diagnostic::new(
+                span.clone(),
+                "no seed has this variant",
+                label,
+            ))
+        };
+        if table.versions.is_empty() {
+            reject(format!("expected an `until` of at least {since}"));
+        } else if since > 1 && read_key(root, VERSION).is_none() {
+            reject(format!(
+                "expected `swarm.version = {since}` for this `since`"
+            ));
+        }
+
         // A report names the variant of its seed.
         if let Some(name) = &table.name
             && tables.iter().any(|other| other.name == table.name)
@@ -202,6 +244,11 @@ pub(super) fn remove_section_of_variants(root: &mut DeTable<'_>, name: &str) {
 impl<'a> VariantTable<'a> {
     fn read(mut settings: DeTable<'a>, problems: &mut Vec<Diagnostic>) -> Self {
         reject_shared_keys(&mut settings, KEY, &sections::SHARED_BY_VARIANTS, problems);
+        if let Some(DeValue::Table(swarm)) =
+            settings.get_mut(sections::SWARM.name).map(Spanned::get_mut)
+        {
+            reject_shared_keys(swarm, KEY, &[VERSION, PLAIN_SEEDS], problems);
+        }
 
         let mut reject = |key: &str, value: &Spanned<DeValue<'_>>, expected: &str| {
             let title = format!("invalid value for `{key}`");
@@ -220,32 +267,85 @@ impl<'a> VariantTable<'a> {
             }
         }
 
-        let mut weight = 1;
-        if let Some(value) = settings.remove("weight") {
-            let max = sections::MAX_VARIANT_WEIGHT;
-            let written = value.get_ref().as_integer();
-            match written.and_then(super::decode::integer_to_u64) {
-                Some(number) if (1..=max).contains(&number) => weight = number,
-                _ => reject("weight", &value, &format!("a whole number from 1 to {max}")),
+        let mut take_number = |key: &str, max: u64| {
+            let value = settings.remove(key)?;
+            let written = value
+                .get_ref()
+                .as_integer()
+                .and_then(super::decode::integer_to_u64);
+            let valid = written.filter(|number| (1..=max).contains(number));
+
+            if valid.is_none() {
+                reject(key, &value, &format!("a whole number from 1 to {max}"));
             }
-        }
+            valid
+        };
 
         VariantTable {
             name,
-            weight,
+            weight: take_number("weight", sections::MAX_VARIANT_WEIGHT).unwrap_or(1),
+            versions: take_number("since", NEWEST_SEARCH).unwrap_or(1)
+                ..=take_number("until", NEWEST_SEARCH).unwrap_or(NEWEST_SEARCH),
             settings,
         }
     }
 }
 
-/// `base` is the valid result of `decode` for `root`, which has no `[[variant]]` tables. Returns
-/// `base` with its variants, or the errors of the first invalid variant.
+/// `earlier` is the same file with `version`, the one before the oldest version of `decoded`.
+pub(super) fn add_earlier_version(mut decoded: Decoded, earlier: Decoded, version: u64) -> Decoded {
+    if decoded.is_valid() && !earlier.is_valid() {
+        return earlier;
+    }
+
+    if let (Some(new), Some(old)) = (&mut decoded.scenario, &earlier.scenario) {
+        new.variants = Variants {
+            all: [list_variants(new, version + 1), list_variants(old, version)]
+                .into_iter()
+                .flatten()
+                .collect(),
+            selected: None,
+            fingerprint: Some(new.fingerprint()),
+            earlier_fingerprints: [
+                &new.variants.earlier_fingerprints[..],
+                &old.list_fingerprints(),
+            ]
+            .concat()
+            .into(),
+        };
+    }
+    decoded
+}
+
+/// A scenario without variants is its own only variant, of `version`.
+fn list_variants(scenario: &Scenario, version: u64) -> Vec<Variant> {
+    if !scenario.variants.is_empty() {
+        return scenario.variants.all.to_vec();
+    }
+
+    vec![Variant {
+        name: None,
+        weight: 1,
+        version,
+        sizes: vec![scenario.clone()],
+    }]
+}
+
+/// `base` is the result of `decode` for `root`, which has no `[[variant]]` tables. Returns `base`
+/// with its variants, or the errors of the first invalid variant.
 pub(super) fn add_variants<'a>(
     mut base: Decoded,
     root: &DeTable<'a>,
-    mut tables: Vec<VariantTable<'a>>,
-    decode: impl Fn(DeTable<'a>) -> Decoded,
+    tables: &[VariantTable<'a>],
+    decode: &dyn Fn(DeTable<'a>) -> Decoded,
 ) -> Decoded {
+    if !base.is_valid() {
+        return base;
+    }
+
+    let version = read_version(root);
+    let mut tables = tables.to_vec();
+    tables.retain(|table| table.versions.contains(&version));
+
     if tables.is_empty() {
         if list_sizes(&base, root).is_empty() {
             return base;
@@ -254,6 +354,7 @@ pub(super) fn add_variants<'a>(
         tables.push(VariantTable {
             name: None,
             weight: 1,
+            versions: version..=version,
             settings: DeTable::new(),
         });
     }
@@ -267,8 +368,10 @@ pub(super) fn add_variants<'a>(
         }
 
         // A size can conflict with other settings, such as a fault of the node with the highest id.
-        let decode_size = |nodes| decode(set_node_count(merged.clone(), nodes));
-        let mut sizes: Vec<Decoded> = list_sizes(&decoded, &merged).map(decode_size).collect();
+        let mut sizes: Vec<Decoded> = list_sizes(&decoded, &merged)
+            .into_iter()
+            .map(decode)
+            .collect();
         sizes.retain(Decoded::is_valid);
 
         let mut scenarios = Vec::new();
@@ -285,6 +388,7 @@ pub(super) fn add_variants<'a>(
         all.push(Variant {
             name: table.name,
             weight: table.weight,
+            version,
             sizes: scenarios,
         });
     }
@@ -295,25 +399,72 @@ pub(super) fn add_variants<'a>(
     base
 }
 
-/// The range is empty if the file sets the size, or if the roles of the protocol determine it.
-fn list_sizes(decoded: &Decoded, root: &DeTable<'_>) -> std::ops::Range<u32> {
-    let is_free =
-        |scenario: &&Scenario| scenario.role_keys.is_empty() && !root.contains_key("nodes");
-    let swarm = decoded
-        .scenario
-        .as_ref()
-        .filter(is_free)
-        .and_then(|scenario| scenario.swarm.as_ref());
+/// Returns `root` in each size of the cluster, or nothing if all seeds have the same size.
+fn list_sizes<'a>(decoded: &Decoded, root: &DeTable<'a>) -> Vec<DeTable<'a>> {
+    let Some(
+        scenario @ Scenario {
+            swarm: Some(swarm), ..
+        },
+    ) = &decoded.scenario
+    else {
+        return Vec::new();
+    };
 
-    swarm.map_or(0..0, |swarm| swarm.settings.list_cluster_sizes())
+    let sizes = swarm.settings.list_cluster_sizes();
+    if sizes.is_empty() || root.contains_key("nodes") {
+        return Vec::new();
+    }
+
+    let with_nodes = |nodes| {
+        let mut root = root.clone();
+        set_count(&mut root, "nodes", nodes);
+        root
+    };
+
+    match (&scenario.role_keys[..], swarm.settings.version) {
+        ([], _) => sizes.map(with_nodes).collect(),
+        (_, 1) => Vec::new(),
+        _ => list_sizes_of_roles(scenario, root),
+    }
 }
 
-fn set_node_count(mut root: DeTable<'_>, nodes: u32) -> DeTable<'_> {
-    const NUMBERS: [&str; 17] = [
+/// Each role whose size the file leaves open gets one node less, and one more.
+fn list_sizes_of_roles<'a>(scenario: &Scenario, root: &DeTable<'a>) -> Vec<DeTable<'a>> {
+    let mut all = vec![root.clone()];
+
+    for (index, &key) in scenario.role_keys.iter().enumerate() {
+        let end = scenario
+            .role_starts
+            .get(index + 1)
+            .map_or(scenario.nodes, |next| next.0);
+        let usual = end - scenario.role_starts[index].0;
+
+        for count in [usual - 1, usual + 1] {
+            if !(1..=MAX_COUNT).contains(&count)
+                || scenario.protocol_settings.is_set_by_scenario(key)
+            {
+                continue;
+            }
+
+            let mut section = DeTable::new();
+            set_count(&mut section, key, count);
+
+            let mut change = DeTable::new();
+            let name = Spanned::new(0..0, scenario.protocol.clone().into());
+            change.insert(name, Spanned::new(0..0, DeValue::Table(section)));
+            all.push(merge_tables(change, root.clone()));
+        }
+    }
+    all
+}
+
+const MAX_COUNT: u32 = 16;
+
+pub(super) fn set_count(table: &mut DeTable<'_>, key: &'static str, count: u32) {
+    const NUMBERS: [&str; MAX_COUNT as usize + 1] = [
         "0", "1", "2", "3", "4", "5", "6", "7", "8", "9", "10", "11", "12", "13", "14", "15", "16",
     ];
 
-    let number = DeValue::parse(NUMBERS[nodes as usize]).expect("a number is valid TOML");
-    root.insert(Spanned::new(0..0, "nodes".into()), number);
-    root
+    let number = DeValue::parse(NUMBERS[count as usize]).expect("a number is valid TOML");
+    table.insert(Spanned::new(0..0, key.into()), number);
 }

@@ -504,7 +504,13 @@ fn list_varied_settings(scenario: &Scenario) -> Vec<Settings> {
     let common = &scenario.protocol_settings;
     let mut all = vec![common.clone()];
 
-    for variation in scenario.swarm.iter().flat_map(|swarm| swarm.variations) {
+    let variations = scenario.swarm.iter().flat_map(|swarm| {
+        swarm
+            .variations
+            .iter()
+            .filter(|one| swarm.has_variation(one))
+    });
+    for variation in variations {
         for value in variation.values {
             let mut drawn = Settings::default();
             value.store_value_in_settings(variation.key, &mut drawn);

@@ -7,8 +7,8 @@
 //! 2020).
 
 use crate::base::{
-    Damaged, DiskError, Draw, FaultHits, Fifo, JournalId, Latency, PushInPlace, SimDuration,
-    SimTime, Ticket, cold_path,
+    Damaged, DiskError, Draw, FaultHits, Fifo, JournalId, Journals, Latency, PushInPlace,
+    SimDuration, SimTime, Ticket, cold_path,
 };
 use crate::storage::DiskConfig;
 
@@ -18,9 +18,6 @@ pub(crate) struct Disk<R> {
     pub(crate) faults: ActiveDiskFaults,
     is_spare: bool,
 }
-
-/// The records of each journal, as a starting node reads them.
-pub(crate) type Journals<R> = Vec<(JournalId, Vec<Result<R, Damaged>>)>;
 
 #[derive(Clone, Debug)]
 struct Journal<R> {
@@ -323,6 +320,13 @@ impl<R: Clone> Disk<R> {
                 .retain(|record| !matches!(record, Err(Damaged::Torn)));
         }
         read
+    }
+
+    /// Lists the durable records of each journal.
+    pub(crate) fn list_journals(&self) -> impl Iterator<Item = (JournalId, &[Result<R, Damaged>])> {
+        self.journals
+            .iter()
+            .map(|journal| (journal.id, &journal.durable[..]))
     }
 
     pub(crate) fn read_durable_records(&self) -> Journals<R> {

@@ -7,7 +7,7 @@ mod disk;
 mod tests;
 
 pub use disk::DiskFault;
-pub(crate) use disk::{Disk, Journals, LostWriteCounts, SyncResult, Write, WriteSlot};
+pub(crate) use disk::{Disk, LostWriteCounts, SyncResult, Write, WriteSlot};
 
 use crate::base::keys::{KeyKind, Section, Settings, settings};
 use crate::base::{Latency, Probability};

@@ -135,7 +135,7 @@ impl KnownStates {
             ..
         } = *reached;
         let states = &mut self.by_view[view];
-        let can_fork = run.forks.len() < ForkedSeed::MAX_FORKS;
+        let can_fork = run.changes().len() < ForkedSeed::MAX_FORKS;
 
         let Some(&index) = self.indices.get(&signature) else {
             if can_fork {
@@ -249,7 +249,7 @@ impl StateCoverage {
         }
 
         self.runs += 1;
-        self.forked_runs += u64::from(!run.forks.is_empty());
+        self.forked_runs += u64::from(!run.changes().is_empty());
 
         if self.runs == 10u64.pow(self.runs.ilog10()) {
             self.growth.push((self.runs, self.count_states()));

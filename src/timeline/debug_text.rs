@@ -6,6 +6,8 @@ use crate::monitor::HashNames;
 /// Numbers with this many digits are almost always hashes.
 const MIN_HASH_DIGITS: usize = 17;
 const KEPT_HASH_DIGITS: usize = 6;
+/// A hash that is a sum can differ from another one in its last digits alone.
+const KEPT_LAST_DIGITS: usize = 4;
 /// A shorter number can be an index or a term that equals a hash by chance.
 const MIN_NAMED_DIGITS: usize = 8;
 
@@ -24,8 +26,8 @@ pub(super) fn shorten_to_first_word(text: &str) -> Option<&str> {
     }
 }
 
-/// Keeps only the first digits of hashes, which are enough to compare them and to find them in the
-/// trace.
+/// Keeps only the first and last digits of hashes, which are enough to compare them and to find them
+/// in the trace.
 pub(super) fn shorten_debug_text(text: &str) -> String {
     let mut short = String::with_capacity(text.len().min(MAX_LINE_CHARACTERS));
     let mut rest = text;
@@ -36,6 +38,7 @@ pub(super) fn shorten_debug_text(text: &str) -> String {
         if digits >= MIN_HASH_DIGITS {
             short += &rest[..start + KEPT_HASH_DIGITS];
             short += "…";
+            short += &rest[start + digits - KEPT_LAST_DIGITS..start + digits];
         } else {
             short += &rest[..start + digits];
         }
@@ -93,7 +96,7 @@ mod tests {
     fn hashes_and_long_texts_are_shortened() {
         assert_eq!(
             shorten_debug_text("{ a: 14889767256693589562, b: 1234567890 }"),
-            "{ a: 148897…, b: 1234567890 }"
+            "{ a: 148897…9562, b: 1234567890 }"
         );
         assert_eq!(shorten_debug_text(&"é".repeat(601)), "é".repeat(600) + "…");
 

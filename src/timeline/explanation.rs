@@ -11,13 +11,17 @@ use crate::base::long_text::{fit_debug_text, shorten_message};
 use crate::base::{NodeId, SimDuration, SimTime, SortIndirectly};
 use crate::check::ConsistencyPromise;
 use crate::history::{Completion, Value};
-use crate::monitor::{CONVERGENCE, DURABLE_STATE, EXCLUSIVE_LEASES, ObservationMeaning, Role};
+use crate::monitor::{
+    CONVERGENCE, DURABLE_STATE, EXCLUSIVE_LEASES, HEALTH_CHECKS, ObservationMeaning, Role,
+};
 use crate::run::{CheckResult, LIVENESS, Outcome, PANIC};
 
 const MAX_OPERATIONS: usize = 6;
 const MAX_REQUESTS: usize = 3;
 const MAX_FAULTS: usize = 8;
 const MAX_NODES: usize = 9;
+/// The messages of this period show what a sick cluster does.
+const FINAL_PERIOD: SimDuration = SimDuration::from_ms(250);
 const MAX_QUOTED_CHARACTERS: usize = 200;
 
 pub(super) struct Explanation<'a> {
@@ -119,7 +123,9 @@ impl<'a> Explanation<'a> {
                     let nodes = outcome.cause().map_or(&[][..], |cause| &cause.nodes);
                     explanation.explain_leases(check, nodes);
                 }
-                None if check.name == DURABLE_STATE.name => explanation.add_claim(check),
+                None if check.name == DURABLE_STATE.name || is_of_calm_phase(check) => {
+                    explanation.add_claim(check);
+                }
                 None => explanation.explain_final_state(check),
             }
         }
@@ -156,6 +162,9 @@ impl<'a> Explanation<'a> {
             explanation.explain_provenance(topic, reporter);
         }
 
+        if is_of_calm_phase(check) {
+            explanation.list_final_messages();
+        }
         explanation.list_faults();
         if !has_start {
             let start = format_time(recording.period.start);
@@ -186,6 +195,8 @@ impl<'a> Explanation<'a> {
             self.explain_stall(&outcome.history, check.at.unwrap_or(outcome.ended))
         } else if convergence.contains(&check.name) {
             self.explain_divergence(outcome.cause()?)
+        } else if is_of_calm_phase(check) {
+            self.explain_sickness(outcome.cause()?)
         } else {
             None
         }
@@ -282,7 +293,7 @@ impl<'a> Explanation<'a> {
     fn add_claim(&mut self, check: &CheckResult) {
         let detail = shorten_message(remove_time_prefix(check));
         let mut claim = detail.as_str();
-        if check.name == LIVENESS {
+        if check.name == LIVENESS || is_of_calm_phase(check) {
             // Further lines describe each node, as the explanation does.
             claim = claim
                 .lines()
@@ -677,6 +688,8 @@ impl<'a> Explanation<'a> {
             );
             self.explain_chain(observation.origin.created_in);
         }
+
+        self.explain_unequal_states();
     }
 
     /// Nodes report no leases, so no observation violates the check. The last step of one of the two
@@ -841,12 +854,23 @@ impl<'a> Explanation<'a> {
         }
 
         if !has_crashed {
-            self.explain_sent_messages(lane, since, at);
+            self.explain_sent_messages(2, lane, since, at);
+        }
+    }
+
+    fn list_final_messages(&mut self) {
+        let period = &self.recording.period;
+        let since = SimTime::from_ns(period.end.as_ns().saturating_sub(FINAL_PERIOD.as_ns()))
+            .max(period.start);
+
+        self.add(0, "Messages at the end of the run:".to_owned(), None);
+        for lane in 0..self.recording.nodes.min(MAX_NODES) {
+            self.explain_sent_messages(1, lane, since, period.end);
         }
     }
 
     /// Counts the messages that a node sent to other nodes from `since` to `at`, and quotes the last.
-    fn explain_sent_messages(&mut self, lane: usize, since: SimTime, at: SimTime) {
+    fn explain_sent_messages(&mut self, depth: usize, lane: usize, since: SimTime, at: SimTime) {
         let recording = self.recording;
         let node = recording.label_lane(lane);
 
@@ -880,7 +904,7 @@ impl<'a> Explanation<'a> {
             "Since {}, {node} has sent {counts} to other nodes.{quoted}",
             format_time(since)
         );
-        self.add(2, text, last.map(Subject::Message));
+        self.add(depth, text, last.map(Subject::Message));
     }
 
     /// Prefers faults that are active at the failure, and then the latest ones.
@@ -914,6 +938,10 @@ impl<'a> Explanation<'a> {
             self.add(1, format!("{period}: {text}."), Some(Subject::Fault(index)));
         }
     }
+}
+
+fn is_of_calm_phase(check: &CheckResult) -> bool {
+    HEALTH_CHECKS.iter().any(|own| own.name == check.name)
 }
 
 fn describe_local_step(recording: &Recording, step: usize) -> String {

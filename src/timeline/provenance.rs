@@ -31,6 +31,8 @@ pub(super) enum Rank {
     /// A value is dropped, overwritten or applied again. The explanation quotes the message and names
     /// the faults.
     Damage,
+    /// The deed of a node contradicts its report or its response. The explanation begins with it.
+    Cause,
 }
 
 struct Finding {
@@ -48,6 +50,8 @@ pub(super) struct Provenance<'a> {
     pub(super) involved: BTreeSet<usize>,
     findings: BTreeMap<usize, Finding>,
     damaging_steps: BTreeSet<usize>,
+    /// The first step with [`Rank::Cause`], and its effect.
+    cause: Option<(usize, String)>,
 }
 
 impl Explanation<'_> {
@@ -70,15 +74,18 @@ impl Explanation<'_> {
             involved: lanes.collect(),
             findings: BTreeMap::new(),
             damaging_steps: BTreeSet::new(),
+            cause: None,
         };
 
-        if let Some(Topic::Stall(_)) = topic {
+        if let Some(Topic::Stall(_) | Topic::Recovery(_) | Topic::Election(_)) = topic {
             provenance.involved.extend(0..recording.nodes);
         }
 
         let first_step = self.steps.first().copied().unwrap_or(0);
-        let has_restarts = !matches!(topic, Some(Topic::LostPart(..)))
-            && provenance.follow_restarts(topic.as_ref(), first_step);
+        let has_restarts = !matches!(
+            topic,
+            Some(Topic::LostPart(..) | Topic::Recovery(_) | Topic::Journal(_) | Topic::Election(_))
+        ) && provenance.follow_restarts(topic.as_ref(), first_step);
         if topic.is_none() && !has_restarts {
             topic = reporter.map(Topic::Node);
         }
@@ -94,8 +101,32 @@ impl Explanation<'_> {
             Some(Topic::Subject(subject)) => provenance.follow_subject(subject),
             Some(Topic::LostPart(lane, part)) => provenance.follow_final_loss(*lane, *part),
             Some(Topic::Node(lane)) => provenance.follow_node(*lane),
-            Some(Topic::Stall(since)) => provenance.follow_stall(*since),
+            Some(Topic::Election(step)) => provenance.follow_needless_election(*step),
+            Some(Topic::Journal(lane)) => provenance.follow_last_compaction(*lane),
+            Some(Topic::Stall(since) | Topic::Recovery(since)) => provenance.follow_stall(*since),
             None => {}
+        }
+
+        if recording.unequal_states.is_some() {
+            provenance.follow_changes_by_timers();
+        }
+
+        if let Some((step, effect)) = &provenance.cause {
+            let text = format!("Likely cause: at {}", self.describe_finding(*step, effect));
+            self.add(0, text, Some(Subject::Step(*step)));
+
+            // The cause follows the claim, whose details keep their place.
+            let place = self
+                .sentences
+                .iter()
+                .skip(1)
+                .take_while(|sentence| sentence.depth > 0 && sentence.number.is_none())
+                .count();
+            self.sentences[1 + place..].rotate_right(1);
+
+            provenance
+                .findings
+                .retain(|_, finding| finding.rank > Rank::Copy);
         }
 
         let heading = match (
@@ -119,16 +150,13 @@ impl Explanation<'_> {
         findings.sort_indirectly_by_key(|(step, _)| *step);
 
         for (step, finding) in findings {
-            let time = format_time(self.recording.steps[step].time);
-            let effects = finding.effects.join(", and ");
-            let node = self.recording.label_lane(self.recording.steps[step].lane);
-            let text = match self.describe_trigger(step) {
-                Some(trigger) => format!("At {time}, {node} {trigger}, and {effects}."),
-                None => format!("At {time}, {node} {effects}."),
-            };
+            let text = format!(
+                "At {}",
+                self.describe_finding(step, &finding.effects.join(", and "))
+            );
             self.add(1, text, Some(Subject::Step(step)));
 
-            if finding.rank == Rank::Damage {
+            if finding.rank >= Rank::Damage {
                 self.quote_message_of_step(step);
                 self.list_faults_of_step(step);
             }
@@ -142,6 +170,16 @@ impl Explanation<'_> {
                 format!("{omitted} less important steps are omitted."),
                 None,
             ),
+        }
+    }
+
+    fn describe_finding(&self, step: usize, effects: &str) -> String {
+        let time = format_time(self.recording.steps[step].time);
+        let node = self.recording.label_lane(self.recording.steps[step].lane);
+
+        match self.describe_trigger(step) {
+            Some(trigger) => format!("{time}, {node} {trigger}, and {effects}."),
+            None => format!("{time}, {node} {effects}."),
         }
     }
 
@@ -227,6 +265,10 @@ impl Explanation<'_> {
 
 impl<'a> Provenance<'a> {
     pub(super) fn add(&mut self, step: usize, rank: Rank, effect: String) {
+        if rank == Rank::Cause && self.cause.as_ref().is_none_or(|(first, _)| step < *first) {
+            self.cause = Some((step, effect.clone()));
+        }
+
         let finding = self.findings.entry(step).or_insert(Finding {
             rank,
             effects: Vec::new(),
@@ -239,6 +281,12 @@ impl<'a> Provenance<'a> {
     }
 
     pub(super) fn add_change(&mut self, change: &Change, rank: Rank) {
+        if rank > Rank::Copy
+            && let Some(effect) = self.recording.describe_false_report(change)
+        {
+            return self.add(change.step, Rank::Cause, effect);
+        }
+
         let name = change.part.format_name();
         let old = self.recording.states.find_old_value(change).map(quote);
         let new = change.value.as_deref().map(quote);

@@ -96,11 +96,12 @@ impl<'a> RunRecorder<'a> {
         may_continue: &'a dyn Fn() -> bool,
     ) -> Result<Recording, OutOfMemory> {
         let has_check = |name| outcome.checks.iter().any(|check| check.name == name);
+        let states = outcome.cause().and_then(|cause| cause.states);
         let mut recorder = RunRecorder {
             recording: Recording::default(),
             faults: FaultPeriodRecorder::default(),
             samples: StateSampler::default(),
-            hash_names: HashNames::collect(),
+            hash_names: HashNames::collect(states),
             nodes: Vec::new(),
             in_transit: BTreeMap::new(),
             dropped: None,
@@ -167,6 +168,8 @@ impl<'a> RunRecorder<'a> {
         }
 
         name_hashes_by_requests(&mut recording, &hash_names);
+        recording.unequal_states =
+            states.map(|hashes| hashes.map(|hash| hash_names.list_parts_of_state(hash)));
         recording.faults = faults.finish();
         recording.states = samples.finish(&recording, &hash_names);
         Ok(recording)
@@ -487,7 +490,8 @@ impl<'a> RunRecorder<'a> {
         let is_recording = self.is_recording();
         let node = &mut self.nodes[lane];
         let new_writes = writes.saturating_sub(node.writes);
-        node.writes = writes;
+        // A crashed node reports no writes, but its count goes on after the restart.
+        node.writes += new_writes;
 
         if is_recording {
             node.unsynced_writes

@@ -42,6 +42,8 @@ pub(super) struct Recording {
     pub(super) violations: Vec<(&'static str, usize)>,
     /// The indices of the earlier observations that clash with the violation of the run.
     pub(super) clashes: Vec<usize>,
+    /// The names and values of the parts of two states that should be equal.
+    pub(super) unequal_states: Option<[Vec<(String, String)>; 2]>,
     /// For each event of the history, the step in which a client recorded it.
     pub(super) history_steps: Vec<Option<u32>>,
     pub(super) setup: Option<(Scenario, SelectedModel)>,

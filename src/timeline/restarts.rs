@@ -156,7 +156,15 @@ impl<'a> Provenance<'a> {
                 self.add_change(record, Rank::Origin);
             }
             Some(_) => {}
-            None => self.add(origin.step, Rank::Origin, "wrote no record".to_owned()),
+            None if recording.describe_false_report(origin).is_some() => {}
+            None => {
+                let effect = format!("wrote no record of its {}", origin.part.format_name());
+                self.add(origin.step, Rank::Cause, effect);
+            }
+        }
+
+        if recording.has_written(origin.step) {
+            self.follow_early_response(origin.step);
         }
 
         self.follow_disk(origin.lane, origin.step, restart);

@@ -31,6 +31,12 @@ pub(super) enum Topic {
     LostPart(usize, Part),
     /// The cluster, from the time of its last progress on.
     Stall(SimTime),
+    /// The cluster, from the start of its last fault on.
+    Recovery(SimTime),
+    /// The journal that the node of this lane no longer compacts.
+    Journal(usize),
+    /// The last of the endless elections, whose candidate appeared in this step.
+    Election(usize),
 }
 
 pub(super) struct FollowedKey {
@@ -159,6 +165,9 @@ impl Topic {
                 format!("{} on {}", part.format_name(), recording.label_lane(*lane))
             }
             Topic::Stall(_) => "the stall".to_owned(),
+            Topic::Election(_) => "the last election".to_owned(),
+            Topic::Recovery(_) => "the recovery".to_owned(),
+            Topic::Journal(lane) => format!("the journal of {}", recording.label_lane(*lane)),
         }
     }
 

@@ -178,12 +178,6 @@ fn hunt_fails_on_a_false_alarm() {
     assert_bug_is_found(&scenario, scenario.seed.0, 1);
 }
 
-/// Only their scenarios in `bugs/` find these bugs.
-const MISSED_BY_DEEP_SEARCH: [&str; 2] = [
-    "multi-paxos/accept-ends-lease",
-    "raft/floods-snapshot-chunks",
-];
-
 /// `benches/deep.py` measures the time, which this test does not limit.
 #[test]
 #[ignore = "takes five minutes"]
@@ -191,7 +185,6 @@ fn deep_search_finds_every_bug() {
     let bugs: Vec<BugSwitch> = registry::specs()
         .iter()
         .flat_map(|spec| spec.bugs)
-        .filter(|bug| !MISSED_BY_DEEP_SEARCH.contains(&bug.name))
         .copied()
         .collect();
     parallel::map(&bugs, &|bug| {

@@ -13,8 +13,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::time::Instant;
 
-use atropos::base::Seed;
 use atropos::base::keys::BugSwitch;
+use atropos::base::{ForkedSeed, Seed};
 use atropos::protocols::{
     abd, multi_paxos, paxos, primary_secondary, raft, sharded, two_phase_commit, zookeeper,
 };
@@ -118,7 +118,7 @@ pub(crate) const SPECIAL_SCENARIOS: [(&str, &str); 20] = [
 ];
 
 /// The hunts miss these bugs. `results/reference/deep.csv` has the deep searches for them.
-pub(crate) const NOT_HUNTED: [&str; 10] = [
+pub(crate) const NOT_HUNTED: [&str; 14] = [
     "abd/counts-replaced-disks",
     "multi-paxos/accept-ends-lease",
     "multi-paxos/forgets-granted-lease",
@@ -127,8 +127,12 @@ pub(crate) const NOT_HUNTED: [&str; 10] = [
     "primary-secondary/reads-during-handover",
     "raft/floods-snapshot-chunks",
     "raft/forgets-granted-lease",
+    "raft/ignores-heartbeats",
+    "raft/polls-after-conflict",
     "raft/restarts-read-ids",
     "raft/snapshot-drops-vote",
+    "raft/stays-joint",
+    "raft/stops-compacting",
 ];
 
 const HEADER: &str = "bug,hunts,found,median_seeds,most_seeds,median_wall_seconds,caught_by,\
@@ -207,6 +211,9 @@ pub(crate) fn scenario_with_bug(name: &str, bug: &str) -> Scenario {
 
 /// Runs a seed. A panic of the protocol is a violation of the check `panic`.
 pub(crate) fn run(scenario: &Scenario, seed: Seed) -> Outcome {
+    let forked = ForkedSeed::new(seed, scenario.forks_of_seed(seed));
+    let scenario = &scenario.with_forks(&forked.with_version(scenario.version_of_new_seeds()));
+
     run_guarded(
         registry::run,
         scenario,

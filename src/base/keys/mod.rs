@@ -164,7 +164,40 @@ impl Variation {
             excluded_faults: &[],
         }
     }
+
+    /// Lets some seeds of `swarm.version = 2` write about 250 new keys a second, on links of 50 to
+    /// 100 kB/s. Only these seeds have one of `values`, with which a replica must be able to catch
+    /// up. At the end of a protocol's list, the variation overrides the others.
+    pub const fn for_large_data(key: &'static str, values: &'static [VariedValue]) -> Self {
+        Variation {
+            requiring_faults: &[LARGE_DATA],
+            ..Variation::since_version_2(key, values)
+        }
+    }
+
+    pub(crate) fn is_for_large_data(&self) -> bool {
+        self.requiring_faults == [LARGE_DATA]
+    }
+
+    /// Varies `key` only from `swarm.version = 2` on. At the end of a protocol's list, such a
+    /// variation changes no run of version 1.
+    pub const fn since_version_2(key: &'static str, values: &'static [VariedValue]) -> Self {
+        Variation {
+            excluded_faults: &[FIRST_SEARCH],
+            ..Variation::new(key, values)
+        }
+    }
 }
+
+/// The entry of [`Variation::excluded_faults`] for all seeds of version 1 of the search.
+pub(crate) const FIRST_SEARCH: &str = "version-1";
+
+/// The entry of [`Variation::unless`] for a value that makes a transfer take many round trips. From
+/// version 2 on, only seeds with the usual latencies, bandwidth and timeout have it.
+pub(crate) const SLOW_TRANSFERS: &str = "slow-transfers";
+
+/// The entry of [`Variation::requiring_faults`] for [`Variation::for_large_data`].
+const LARGE_DATA: &str = "large-data";
 
 /// The entry of [`Variation::unless`] for links that can reorder messages.
 pub const REORDERED_MESSAGES: &str = "overtaking";

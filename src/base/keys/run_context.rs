@@ -4,6 +4,7 @@
 //! the registry and the simulation. Its public signature has no place for a context, and neither do
 //! those of [`Settings`](super::Settings) and of `Scenario::has_bug`.
 
+use std::any::Any;
 use std::cell::RefCell;
 
 use super::used_names::UsedName;
@@ -18,6 +19,8 @@ pub(crate) struct RunContext {
     pub(crate) admin_commands: &'static [AdminCommand],
     /// Has each pair of a use and a name once. `None` if the run records no names.
     pub(crate) used_names: Option<Vec<UsedName>>,
+    /// Lets the run start its twin without faults. `run/health/twin.rs` has the type.
+    pub(crate) twin: Option<Box<dyn Any>>,
 }
 
 thread_local! {

@@ -479,12 +479,14 @@ fn run_all_seeds(
         }
 
         let task = SweepTask::from_index(index, plan, first);
+        let scenario = &plan.scenarios[task.subject].scenario;
         let seed = match task.regression {
             Some(regression) => regression.forked_seed(),
-            None => guides.choose_run(task.subject, task.seed),
+            None => guides
+                .choose_run(task.subject, task.seed)
+                .with_version(scenario.version_of_new_seeds()),
         };
 
-        let scenario = &plan.scenarios[task.subject].scenario;
         let is_first = task.seed == plan.seeds.seed(0);
         let verification = Verification::select(scenario, plan.options.check_determinism, is_first);
         let known = (scenario, fingerprints[task.subject]);

@@ -248,7 +248,7 @@ impl<'a> ScenarioSweep<'a> {
         let lost = record.figures.get(FigureGroup::Losses, FigureField::Lost);
         self.has_loss_without_violation |= lost > Some(0) && record.verdict != Verdict::Invalid;
         if lost > Some(0) {
-            let variant = self.subject.scenario.select_variant(record.seed);
+            let variant = self.subject.scenario.with_forks(&record.forked_seed());
             let has_reads = record.figures.reports(OptionalFigure::Reads);
             let levels = variant
                 .promises

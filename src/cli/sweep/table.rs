@@ -228,7 +228,7 @@ impl ShardHeader {
             scenario: subject.scenario.name.clone(),
             named: subject.named.clone(),
             set: plan.options.set.clone(),
-            settings: subject.scenario.list_fingerprints(),
+            settings: subject.scenario.list_fingerprints_of_sweeps(),
             expectations: ShardHeader::hash_expectations(&subject.scenario),
             check_determinism: plan.options.check_determinism,
             is_guided: plan.is_guided,

@@ -150,6 +150,10 @@ impl<P: Process, C> World<P, C> {
         self.observed_by(observer).erase().end_faults(end);
     }
 
+    pub(crate) fn bring_back_all_nodes<O: Observer<P>>(&mut self, end: SimTime, observer: &mut O) {
+        self.observed_by(observer).erase().bring_back_all_nodes(end);
+    }
+
     fn observed_by<'a, O>(&'a mut self, observer: &'a mut O) -> ObservedWorld<'a, P, C, O> {
         ObservedWorld {
             world: self,

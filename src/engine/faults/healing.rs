@@ -96,6 +96,23 @@ impl dyn FaultedWorld + '_ {
         }
     }
 
+    /// Ends even the crashes and partitions that the scenario never ends.
+    pub(super) fn bring_back_all_nodes(&mut self, end: SimTime) {
+        self.end_faults(end);
+        self.env_mut().schedule.stay_crashed.clear();
+        self.env_mut().network.partitions.heal_all_partitions();
+        self.env_mut().update_link_fault_flags();
+
+        let all = self.view().list_all_nodes();
+        self.report(FaultReport::Settled { core: &all });
+
+        for node in all {
+            if !self.is_up(node) {
+                self.recover_node(node);
+            }
+        }
+    }
+
     /// Lists the faults that would occur again if the run went on.
     fn list_future_actions(&self) -> Vec<FaultAction> {
         if self.env().schedule.is_over {

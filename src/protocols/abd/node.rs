@@ -14,7 +14,7 @@ use crate::base::{
 };
 use crate::monitor::{Incarnation, RegisterEvent, Tag};
 use crate::process::{
-    AbstractState, Boot, BootKind, Context, OnCorruption, Payload, Process, RequestId,
+    AbstractState, Boot, BootKind, Context, OnCorruption, OpenWork, Payload, Process, RequestId,
 };
 use crate::replication::{NodeSet, Pacer};
 
@@ -341,6 +341,16 @@ impl Process for Abd {
 
     fn takes_part(&self) -> bool {
         self.status == NodeStatus::Available
+    }
+
+    fn list_open_work(&self, work: &mut OpenWork) {
+        if let NodeStatus::Recovering { .. } = self.status {
+            work.add("recovery of", "a lost disk");
+        }
+
+        for id in self.operations.keys() {
+            work.add("operation", format_args!("{id:?}"));
+        }
     }
 
     fn waits_for(&self) -> Option<String> {

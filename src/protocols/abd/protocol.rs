@@ -119,6 +119,7 @@ fn complete_simulation<C, M>(
 
     simulation
         .with_monitor(monitors)
+        .with_durable_writes(true)
         .with_surviving_writes(move |state| list_surviving_writes(state, &write_log))
         .with_model_name(ModelName::Register)
         .with_max_damaged_disks(config.max_damaged_disks())

@@ -392,6 +392,11 @@ pub(super) const VARIATIONS: &[Variation] = &[
         ],
     ),
     Variation::new("delete_one_in", &[VariedValue::Count(4)]),
+    Variation::since_version_2("tend_interval", &[ms(100)]),
+    Variation::since_version_2(
+        "max_retries",
+        &[VariedValue::Count(0), VariedValue::Count(5)],
+    ),
 ];
 
 planted_bugs! {

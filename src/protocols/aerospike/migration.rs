@@ -19,6 +19,7 @@ use super::monitor::Event;
 use super::node::{Aerospike, Ctx, Timer};
 use super::record::Record;
 use crate::base::{NodeId, SimDuration};
+use crate::process::OpenWork;
 
 /// A delta migration compares the digest, the generation and the update time of each record.
 const FINGERPRINT_BYTES: u64 = 30;
@@ -158,6 +159,24 @@ impl Aerospike {
         }
 
         self.start_migrations(ctx);
+    }
+
+    /// Transfers, and the wait for a busy receiver, can rightly take hours. All other steps count.
+    pub(super) fn list_open_migrations(&self, work: &mut OpenWork) {
+        let senders = (self.config.nodes as usize - 1) * self.config.migrate_threads;
+        let may_be_refused = senders > self.config.migrate_max_incoming;
+
+        for running in self.migrations.running.iter().flatten() {
+            let may_wait = may_be_refused && matches!(running.message, MigrationMessage::Start);
+
+            if running.sent_at_tick.is_some() && !may_wait {
+                let Task { index, to, .. } = running.task;
+                work.add(
+                    "migration of partition",
+                    format_args!("{:?} to {to}", self.layout.partitions[index]),
+                );
+            }
+        }
     }
 
     fn send_emigration(&mut self, thread: usize, ctx: &mut Ctx) {

@@ -21,7 +21,7 @@ use super::storage::{DiskRecord, Storage};
 use super::survivors::Lineages;
 use super::transaction::{Transaction, reject};
 use crate::base::{ClientId, Draw, HashTable, NodeId, SimDuration, pluralize};
-use crate::process::{Boot, BootKind, Context, Process, Quorum, RequestId};
+use crate::process::{Boot, BootKind, Context, OpenWork, Process, Quorum, RequestId};
 use crate::replication::Pacer;
 
 /// The incarnation of a process is that of its host times this number, plus the number of `start`
@@ -217,6 +217,20 @@ impl Process for Aerospike {
 
     fn quorums(available: &[(NodeId, &Self)]) -> Option<Vec<Quorum>> {
         list_quorums(available)
+    }
+
+    fn list_open_work(&self, work: &mut OpenWork) {
+        if !self.is_running {
+            return;
+        }
+
+        if self.clustering.cluster == Cluster::ORPHAN {
+            work.add("search for", "a cluster");
+        }
+        if self.exchange.is_running() {
+            work.add("exchange of", "partition versions");
+        }
+        self.list_open_migrations(work);
     }
 
     fn waits_for(&self) -> Option<String> {

@@ -188,6 +188,10 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
     let read_config =
         |settings: &Settings| Config::from_settings(settings, scenario.nodes, &scenario.bugs);
     let config = read_config(&scenario.protocol_settings);
+    let is_durable = config.is_consistent()
+        && config.commit_to_device
+        && config.restore_at.is_none()
+        && scenario.node_settings.is_empty();
     assert_eq!(config.problems(), [], "a validated scenario");
 
     let layout = Rc::new(create_layout(&config, scenario));
@@ -228,6 +232,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .with_quorum(1)
         .with_shards("partition", |key| PartitionId::of_key(key).0.into())
         .with_tool_processes(FIRST_TOOL_PROCESS)
+        .with_durable_writes(is_durable)
         .with_surviving_writes(list_surviving_writes)
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher);

@@ -436,6 +436,22 @@ impl Monitor<Event> for ClusterMonitor {
             .unwrap_or(0)
     }
 
+    fn count_disruptions(&self) -> Vec<(&'static str, u64)> {
+        vec![
+            ("new leaders of shards", self.leader_terms()),
+            (
+                "new leaders of the Agency",
+                self.read_counter("agency_leaders"),
+            ),
+            ("failed servers", self.read_counter("servers_failed")),
+            ("dropped followers", self.read_counter("followers_dropped")),
+            (
+                "synchronisations of shards",
+                self.read_counter("shard_syncs"),
+            ),
+        ]
+    }
+
     fn protocol_counters(&self) -> Vec<(&'static str, u64)> {
         COUNTERS
             .iter()

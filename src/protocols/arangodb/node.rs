@@ -11,12 +11,14 @@ use super::monitor::Event;
 use super::storage::{Record, ShardData};
 use super::store::{AgencyState, AgencyStore, Mode};
 use super::task::{ClusterConfig, Ctx, Task, TaskState, Timer};
-use crate::base::{ClientId, DiskError, NodeId, SimDuration, SortIndirectly, Ticket};
+use crate::base::{
+    ClientId, DiskError, NodeId, SimDuration, SortIndirectly, Ticket, name_nodes_of_role,
+};
 use crate::history::Value;
 use crate::monitor::LogEvent;
 use crate::process::{
-    Boot, Context, Either, OutputWrapper, Process, Quorum, RequestId, ResponseDestination,
-    describe_in_cluster,
+    Boot, Context, Either, OpenWork, OutputWrapper, Process, Quorum, RequestId,
+    ResponseDestination, describe_in_cluster,
 };
 use crate::protocols::raft::{self, Raft, RaftBugs, RaftConfig};
 use crate::replication::{GroupMember, GroupReads, GroupSettings, LogRequest};
@@ -310,6 +312,18 @@ impl Process for Node {
 
     fn stores_key(&self, key: u32) -> bool {
         matches!(&self.task.state, TaskState::DbServer(server) if server.stores_key(key))
+    }
+
+    fn list_open_work(&self, work: &mut OpenWork) {
+        let (TaskState::Agent(agent), Some(consensus)) = (&self.task.state, &self.consensus) else {
+            return;
+        };
+
+        let first_agent = self.task.cluster.config.coordinators;
+        name_nodes_of_role(first_agent, || consensus.list_open_work(work));
+        if consensus.leads().is_some() {
+            agent.state.list_open_work(work);
+        }
     }
 
     fn waits_for(&self) -> Option<String> {

@@ -244,6 +244,10 @@ fn declare_scopes_of_keys(config: &Config, effects: &mut Effects<'_>) {
 
 fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
     let config = Config::from_settings(&scenario.protocol_settings, &scenario.bugs);
+    let is_durable = config.wait_for_sync
+        && config.secondaries == 0
+        && !config.allow_restore
+        && scenario.node_settings.is_empty();
     let hosts = Hosts::new(scenario.nodes, scenario.network.topology.as_deref());
     let read_config = |settings: &Settings| ClusterConfig {
         config: config.with_timers_of(&Config::from_settings(settings, &scenario.bugs)),
@@ -264,6 +268,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .with_max_damaged_disks(config.max_damaged_disks())
         .with_service_times(config.list_service_times())
         .with_shards("shard", move |key| config.shard_of(key) as u32)
+        .with_durable_writes(is_durable)
         .with_surviving_writes(list_surviving_writes)
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher);

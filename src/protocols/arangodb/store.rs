@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use super::config::{Config, Role};
 use super::ids::{ServerId, ServerSet, ShardId};
+use crate::process::OpenWork;
 use crate::process::Payload;
 use crate::replication::{LogResponse, StateMachine};
 
@@ -434,6 +435,20 @@ impl AgencyState {
 
     pub(super) fn size(&self) -> u32 {
         (32 + 96 * self.plans.len() + 32 * self.servers.len()) as u32
+    }
+
+    pub(super) fn list_open_work(&self, work: &mut OpenWork) {
+        for (shard, (plan, current)) in self.plans.iter().zip(&self.currents).enumerate() {
+            let is_in_sync = |server| server == current.leader || current.in_sync.contains(server);
+
+            if plan.job.is_some() {
+                work.add("move of shard", shard);
+            } else if plan.is_resigning || plan.leader != current.leader {
+                work.add("change of the leader of shard", shard);
+            } else if !plan.servers.iter().all(is_in_sync) {
+                work.add("resynchronisation of shard", shard);
+            }
+        }
     }
 }
 

@@ -7,7 +7,9 @@ use crate::base::keys::{
 };
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
-use crate::protocols::extremes::{NONE_OR_ONE, ONE_TO_THREE, vary_window};
+use crate::protocols::extremes::{
+    EXTREME_SESSIONS, NONE_OR_ONE, ONE_TO_THREE, SMALL_CHUNKS, TINY_CHUNKS, vary_window,
+};
 use crate::protocols::planted_bugs::planted_bugs;
 use crate::protocols::{moments, ms, setting_problems};
 use crate::replication::{NodeSet, PaxosPhase, QuorumSystem};
@@ -227,11 +229,26 @@ pub const VARIATIONS: &[Variation] = &[
     },
     Variation::new("snapshot_after", &[Count(20), Count(100), Count(500)]),
     Variation::new("snapshot_keep", &[Count(0), Count(10)]),
-    Variation::new("snapshot_chunk", &[Count(100), Count(2_000)]),
+    SMALL_CHUNKS,
     Variation::new("max_sessions", &[Count(20)]),
     Variation::new("snapshot_after", ONE_TO_THREE),
     Variation::new("snapshot_keep", NONE_OR_ONE),
     vary_window("alpha"),
+    Variation::since_version_2("max_sessions", EXTREME_SESSIONS),
+    TINY_CHUNKS,
+    Variation::since_version_2("max_in_flight_messages", &[Count(4), Count(16)]),
+    // The log must outlast the transfer of a snapshot, or the replica needs the next one.
+    Variation::for_large_data(
+        "snapshot_keep",
+        &[With(
+            &Count(300),
+            &[
+                ("snapshot_after", Count(100)),
+                ("snapshot_chunk", Count(2_000)),
+                ("max_commands", Count(64)),
+            ],
+        )],
+    ),
 ];
 
 /// A lease matters only if the leader loses its followers without noticing.

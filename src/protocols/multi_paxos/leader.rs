@@ -19,6 +19,9 @@ use crate::protocols::kv_log::RequestOrigin;
 use crate::protocols::moments;
 use crate::replication::{Ballot, CommandBatch, LogResponse, NodeSet, PaxosPhase, StateMachine};
 
+/// Until then, the commands of clients may fill the slots of an inherited membership change.
+const HEARTBEATS_BEFORE_NOOPS: u64 = 40;
+
 #[derive(Clone, Debug)]
 pub(super) struct CandidateState<C> {
     /// The ballot of the campaign. It equals the node's `promised`, because a higher promise ends
@@ -283,6 +286,9 @@ impl<M: StateMachine> MultiPaxos<M> {
         self.emit_role_event(monitor::Role::Leader, ctx);
         ctx.cancel_timer(Timer::Election);
         ctx.cancel_timer(Timer::Fetch);
+
+        // Without its timer, a source that stayed would keep the node from ever fetching again.
+        self.catch_up.source = None;
 
         self.propose_pending_commands(ctx);
         self.send_heartbeats(ctx);
@@ -629,6 +635,25 @@ impl<M: StateMachine> MultiPaxos<M> {
             self.send_heartbeat(peer, ctx);
         }
         ctx.set_timer(Timer::Heartbeat, self.config.heartbeat_interval);
+
+        self.complete_inherited_change(ctx);
+    }
+
+    /// The no-ops after a membership change are lost with the leader that has proposed it.
+    fn complete_inherited_change(&mut self, ctx: &mut Context<Self>) {
+        let (Role::Leader(leader), [_, .., (first, _)]) =
+            (&mut self.role, &self.membership.history[..])
+        else {
+            return;
+        };
+
+        let is_idle = leader.proposals.is_empty() && leader.backlog.is_empty();
+        if is_idle && leader.heartbeats >= HEARTBEATS_BEFORE_NOOPS {
+            for _ in self.applied.0..first.0 {
+                leader.backlog.push_back((Command::Noop, None));
+            }
+            self.propose_pending_commands(ctx);
+        }
     }
 
     /// The leader sends no heartbeats to itself or to future members, so these nodes count as

@@ -13,7 +13,8 @@ use crate::base::{
 use crate::history::Value;
 use crate::monitor::{self, SlotEvent};
 use crate::process::{
-    AbstractState, Boot, BootKind, Context, OnCorruption, Process, Quorum, RequestId,
+    AbstractState, Boot, BootKind, Context, OnCorruption, OpenWork, Process, Quorum, RequestId,
+    StateDescription,
 };
 use crate::protocols::kv_log::Read;
 use crate::protocols::moments;
@@ -247,6 +248,10 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
             .with_positions([self.log.last_slot().0, self.applied.0])
     }
 
+    fn describe_state(&self, state: &mut StateDescription) {
+        state.add_state_machine(self.machine.digest());
+    }
+
     fn takes_part(&self) -> bool {
         !matches!(self.role, Role::Stopped)
     }
@@ -301,6 +306,21 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
 
     fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
         self.machine.list_values(keys)
+    }
+
+    fn list_open_work(&self, work: &mut OpenWork) {
+        let Role::Leader(leader) = &self.role else {
+            return;
+        };
+
+        if !leader.proposals.is_empty() {
+            work.add("proposal for slot", self.applied.next().0);
+        }
+        if let Some((from, _)) = self.membership.history.last()
+            && *from > self.applied.next()
+        {
+            work.add("change of members at slot", from.0);
+        }
     }
 
     fn waits_for(&self) -> Option<String> {

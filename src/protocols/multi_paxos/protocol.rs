@@ -175,6 +175,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .with_admin_commands(MultiPaxosAdmin::parse)
         .with_max_damaged_disks(max_failures as u32)
         .with_quorum(nodes as usize - max_failures)
+        .with_durable_writes(true)
         .with_surviving_writes(list_surviving_writes)
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher)

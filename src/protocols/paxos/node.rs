@@ -14,8 +14,8 @@ use crate::base::{
 };
 use crate::monitor::{Role, SlotEvent};
 use crate::process::{
-    AbstractState, Boot, BootKind, Context, FinalState, Lineage, OnCorruption, Process, Quorum,
-    RequestId,
+    AbstractState, Boot, BootKind, Context, FinalState, Lineage, OnCorruption, OpenWork, Process,
+    Quorum, RequestId,
 };
 use crate::protocols::kv_log::RequestOrigin;
 use crate::protocols::moments;
@@ -316,6 +316,12 @@ impl Process for Paxos {
                 needed: 1,
             },
         ])
+    }
+
+    fn list_open_work(&self, work: &mut OpenWork) {
+        for instance in self.proposals.keys() {
+            work.add("proposal for instance", instance);
+        }
     }
 
     fn waits_for(&self) -> Option<String> {

@@ -109,6 +109,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .with_model_name(ModelName::Consensus)
         .with_max_damaged_disks(config.max_damaged_disks())
         .with_quorum(config.min_nodes_for_quorums())
+        .with_durable_writes(true)
         .with_surviving_writes(list_surviving_writes)
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher)

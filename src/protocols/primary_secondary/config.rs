@@ -10,7 +10,9 @@ use crate::base::keys::{
 use crate::base::{NodeId, SimDuration, pluralize};
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
-use crate::protocols::extremes::{NONE_OR_ONE, ONE_TO_THREE, vary_window};
+use crate::protocols::extremes::{
+    EXTREME_SESSIONS, NONE_OR_ONE, ONE_TO_THREE, SMALL_CHUNKS, TINY_CHUNKS, vary_window,
+};
 use crate::protocols::ms;
 use crate::protocols::planted_bugs::planted_bugs;
 use crate::protocols::setting_problems::{check_heartbeat_interval, check_run_duration};
@@ -685,7 +687,7 @@ pub const VARIATIONS: &[Variation] = &[
     },
     Variation::new("snapshot_after", &[Count(20), Count(100), Count(500)]),
     Variation::new("log_keep", &[Count(0), Count(10)]),
-    Variation::new("snapshot_chunk", &[Count(100), Count(2_000)]),
+    SMALL_CHUNKS,
     Variation::new("max_sessions", &[Count(20)]),
     Variation::new("push_interval", &[ms(30), ms(200)]),
     Variation::new("max_in_flight", &[Count(16), Count(64)]),
@@ -699,6 +701,20 @@ pub const VARIATIONS: &[Variation] = &[
     Variation::new("log_keep", NONE_OR_ONE),
     vary_window("max_in_flight"),
     vary_window("max_entries"),
+    Variation::since_version_2("max_sessions", EXTREME_SESSIONS),
+    TINY_CHUNKS,
+    // The log must outlast the transfer of a snapshot, or the replica needs the next one.
+    Variation::for_large_data(
+        "log_keep",
+        &[With(
+            &Count(300),
+            &[
+                ("snapshot_after", Count(100)),
+                ("snapshot_chunk", Count(2_000)),
+                ("max_entries", Count(64)),
+            ],
+        )],
+    ),
 ];
 
 const FORMS: &[VariedValue] = &[

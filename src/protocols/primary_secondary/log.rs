@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::{Bug, DiskRecord, Epoch, RecordOf, Replica, Role, moments};
 use crate::base::{Digest, JournalId};
-use crate::monitor::{LogEvent, PrimarySecondaryEvent, name_hash};
+use crate::monitor::{LogEvent, PrimarySecondaryEvent, name_hash, name_state};
 use crate::process::{Boot, Context, OnCorruption, Payload};
 use crate::protocols::kv_log::count_extra_bytes;
 use crate::protocols::surviving_state::ReplicatedLog;
@@ -282,7 +282,7 @@ impl<M: StateMachine> Replica<M> {
             if ctx.has_monitors() {
                 let index = self.commit;
                 let term = entry.epoch.0;
-                let state = self.machine.digest();
+                let state = name_state(self.machine.digest(), || self.machine.list_parts());
                 let digest = name_hash(Digest::of(&entry.command), || {
                     format!("{:?}", entry.command)
                 });
@@ -400,7 +400,7 @@ impl<M: StateMachine> Replica<M> {
             epoch: Epoch(term),
             index,
         } = snapshot.covers.last;
-        let state = self.machine.digest();
+        let state = name_state(self.machine.digest(), || self.machine.list_parts());
         ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Restored {
             index,
             term,

@@ -10,11 +10,11 @@ use super::{
     Admin, Assignment, Config, Message, MessageOf, RecordOf, Replica, ReplicationMode, Supervisor,
     Timer, WITH_DATA,
 };
-use crate::base::{ClientId, DiskError, NodeId, SimTime, Ticket};
+use crate::base::{ClientId, DiskError, NodeId, SimTime, Ticket, name_nodes_of_role};
 use crate::history::Value;
 use crate::monitor::PrimarySecondaryEvent;
 use crate::process::{
-    AbstractState, Boot, Context, Either, OutputWrapper, Process, Quorum, RequestId,
+    AbstractState, Boot, Context, Either, OpenWork, OutputWrapper, Process, Quorum, RequestId,
     ResponseDestination, describe_in_cluster,
 };
 use crate::protocols::surviving_state::ReplicatedLog;
@@ -353,6 +353,15 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
 
     fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
         self.as_replica()?.replica_values(keys)
+    }
+
+    fn list_open_work(&self, work: &mut OpenWork) {
+        match &self.role {
+            NodeRole::Replica(replica) => replica.list_open_work(work),
+            NodeRole::Supervisor { group, .. } => {
+                name_nodes_of_role(self.config.replicas, || group.list_open_work(work));
+            }
+        }
     }
 
     fn waits_for(&self) -> Option<String> {

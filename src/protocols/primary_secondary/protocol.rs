@@ -222,6 +222,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
 
     let cluster = read_config(&scenario.protocol_settings);
     let config = cluster.replicas;
+    let is_durable = !config.can_lose_writes() && scenario.node_settings.is_empty();
     assert_eq!(config.problems(), [], "a validated scenario");
 
     let service = KvService {
@@ -257,6 +258,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .with_admin_commands(Admin::parse)
         .with_max_damaged_disks(config.max_damaged_disks())
         .with_quorum(config.min_available_nodes())
+        .with_durable_writes(is_durable)
         .with_surviving_writes(list_surviving_writes)
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher)

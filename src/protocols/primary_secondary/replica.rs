@@ -12,7 +12,9 @@ use super::{
 use crate::base::{ClientId, DiskError, NodeId, SimDuration, SimTime, Ticket, pluralize};
 use crate::history::Value;
 use crate::monitor::{self, LogEvent, PrimarySecondaryEvent};
-use crate::process::{AbstractState, Boot, BootKind, Context, Process, Quorum, RequestId};
+use crate::process::{
+    AbstractState, Boot, BootKind, Context, OpenWork, Process, Quorum, RequestId,
+};
 use crate::protocols::kv_log::Read;
 use crate::replication::{
     KvMachine, LogRequest, LogResponse, NodeSet, ReorderBuffer, SnapshotTransfer, StateMachine,
@@ -432,6 +434,30 @@ impl<M: StateMachine> Process for Replica<M> {
 
     fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
         self.machine.list_values(keys)
+    }
+
+    fn list_open_work(&self, work: &mut OpenWork) {
+        if !self.knows_assignment && self.takes_part() {
+            work.add("request for", "the assignment");
+        }
+
+        let Role::Primary(primary) = &self.role else {
+            return;
+        };
+
+        if primary.handover.is_some() {
+            work.add("handover of epoch", self.epoch.0);
+        }
+        if self.register_client.change.is_some() {
+            work.add("change of the assignment in epoch", self.epoch.0);
+        }
+        if self.config.form == ReplicationMode::InSync {
+            for replica in (0..self.config.replicas).map(NodeId) {
+                if replica != self.id && !self.assignment.in_sync.contains(replica) {
+                    work.add("resynchronisation of", replica);
+                }
+            }
+        }
     }
 
     fn waits_for(&self) -> Option<String> {

@@ -10,7 +10,9 @@ use crate::base::keys::{
 };
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
-use crate::protocols::extremes::{NONE_OR_ONE, ONE_TO_THREE, vary_window};
+use crate::protocols::extremes::{
+    EXTREME_SESSIONS, NONE_OR_ONE, ONE_TO_THREE, SMALL_CHUNKS, TINY_CHUNKS, vary_window,
+};
 use crate::protocols::planted_bugs::planted_bugs;
 use crate::protocols::{ms, setting_problems};
 use crate::replication::NodeSet;
@@ -236,7 +238,7 @@ pub const VARIATIONS: &[Variation] = &[
     },
     Variation::new("snapshot_after", &[Count(20), Count(100), Count(500)]),
     Variation::new("snapshot_keep", &[Count(0), Count(10)]),
-    Variation::new("snapshot_chunk", &[Count(100), Count(2_000)]),
+    SMALL_CHUNKS,
     Variation::new("max_sessions", &[Count(20)]),
     Variation::new("parallel_vote", &[Flag(true)]),
     Variation::new("max_in_flight", &[Count(16), Count(64)]),
@@ -249,6 +251,20 @@ pub const VARIATIONS: &[Variation] = &[
     Variation::new("snapshot_keep", NONE_OR_ONE),
     vary_window("max_in_flight"),
     vary_window("max_entries"),
+    Variation::since_version_2("max_sessions", EXTREME_SESSIONS),
+    TINY_CHUNKS,
+    // The log must outlast the transfer of a snapshot, or the replica needs the next one.
+    Variation::for_large_data(
+        "snapshot_keep",
+        &[With(
+            &Count(300),
+            &[
+                ("snapshot_after", Count(100)),
+                ("snapshot_chunk", Count(2_000)),
+                ("max_entries", Count(64)),
+            ],
+        )],
+    ),
 ];
 
 /// A lease matters only if the leader loses its followers without noticing, or transfers its
@@ -395,6 +411,18 @@ planted_bugs! {
         /// A leader repeats the current chunk of a snapshot with each heartbeat and each round of
         /// reads. On a slow link, the copies delay all later messages to the follower.
         FloodsSnapshotChunks = "raft/floods-snapshot-chunks",
+        /// A new leader does not end the joint configuration of its predecessor. Clients notice
+        /// nothing, but the members can never change again.
+        StaysJoint = "raft/stays-joint",
+        /// Only new entries restart the election timer of a follower. With few writes, the cluster
+        /// elects one leader after another.
+        IgnoresHeartbeats = "raft/ignores-heartbeats",
+        /// After a conflict, a leader answers each response of the follower with another
+        /// `AppendEntries`, even when the follower has caught up.
+        PollsAfterConflict = "raft/polls-after-conflict",
+        /// A follower that installs a snapshot misses the end of that disk write, and never takes a
+        /// snapshot of its own again.
+        StopsCompacting = "raft/stops-compacting",
     }
 }
 

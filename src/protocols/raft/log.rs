@@ -6,7 +6,7 @@ use super::config::PrivateBug;
 use super::{
     AppendResult, Bug, DiskRecord, LogIndex, Membership, Message, MessageOf, Raft, Role, moments,
 };
-use crate::base::{NodeId, PushInPlace, debug_as_number};
+use crate::base::{NodeId, PushInPlace, Ticket, debug_as_number};
 use crate::monitor::LogEvent;
 use crate::process::Context;
 use crate::protocols::kv_log::{self, state_digest};
@@ -384,6 +384,10 @@ impl<M: StateMachine> Raft<M> {
         self.restore_snapshot(snapshot);
         self.rewrite_journal(ctx);
         self.emit_restored_event(ctx);
+
+        if self.has_private_bug(PrivateBug::StopsCompacting) {
+            self.journal_rewrite = Some(Ticket(u64::MAX));
+        }
 
         // Some reads may wait for an entry that the snapshot covers.
         self.answer_forwarded_reads(ctx);

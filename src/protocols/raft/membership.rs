@@ -15,6 +15,7 @@
 
 use std::mem;
 
+use super::config::PrivateBug;
 use super::{
     AppendResult, Bug, Candidate, Command, Entry, FollowerProgress, LogIndex, MembershipActivation,
     MembershipChangeMethod, Message, MessageOf, Raft, RaftAdmin, Role, Term, moments,
@@ -426,7 +427,9 @@ impl<M: StateMachine> Raft<M> {
             let Role::Leader(leader) = &self.role else {
                 return;
             };
-            if self.commit_index >= leader.noop_index {
+            let stays_joint =
+                at < leader.noop_index && self.has_private_bug(PrivateBug::StaysJoint);
+            if self.commit_index >= leader.noop_index && !stays_joint {
                 self.propose_configuration(committed.without_old_voters(), ctx);
             }
         } else if latest.is_voter(self.id) {

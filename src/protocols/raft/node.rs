@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
+use super::config::PrivateBug;
 use super::message::count_entry_bytes;
 use super::{
     AppendResult, Bug, Candidate, Command, DiskRecord, ForwardedReads, LeaderState, Log, LogIndex,
@@ -15,14 +16,14 @@ use crate::base::{
 use crate::history::Value;
 use crate::monitor::{self, LogEvent};
 use crate::process::{
-    AbstractState, Boot, BootKind, Context, OnCorruption, Process, Quorum, RequestId,
+    AbstractState, Boot, BootKind, Context, OnCorruption, OpenWork, Process, Quorum, RequestId,
     StateDescription,
 };
 use crate::protocols::kv_log::Read;
 use crate::replication::quorum::majority_size;
 use crate::replication::{
-    Configuration, KvMachine, LogRequest, LogResponse, NodeSet, ReorderBuffer, SnapshotTransfer,
-    StateMachine,
+    Configuration, KvMachine, LogRequest, LogResponse, LogTransferMode, NodeSet, ReorderBuffer,
+    SnapshotTransfer, StateMachine,
 };
 
 /// A Raft node, which replicates the state machine `M`. [`RaftConfig`] contains its settings, and
@@ -369,6 +370,7 @@ impl<M: StateMachine> Process for Raft<M> {
         state.add_durable("term", self.term.0);
         state.add_durable("vote", self.voted_for);
         state.add_volatile("commit index", self.commit_index.0);
+        state.add_state_machine(self.machine.digest());
     }
 
     fn takes_part(&self) -> bool {
@@ -421,6 +423,31 @@ impl<M: StateMachine> Process for Raft<M> {
 
     fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
         self.machine.list_values(keys)
+    }
+
+    fn list_open_work(&self, work: &mut OpenWork) {
+        let Role::Leader(leader) = &self.role else {
+            return;
+        };
+
+        let (LogIndex(index), members) = self.membership.latest_configuration();
+        if members.is_joint() || leader.change.goal.is_some() || !members.is_voter(self.id) {
+            work.add("change of members after entry", index);
+        }
+        if let Some(successor) = leader.successor {
+            work.add("transfer of leadership to", successor);
+        }
+
+        for peer in self.peers() {
+            let progress = &leader.progress[peer.index()];
+            let next = progress.match_index.next();
+
+            if !matches!(progress.mode, LogTransferMode::Stream) {
+                work.add("catch-up of", peer);
+            } else if next <= self.log.last_index() {
+                work.add("replication of", format_args!("entry {} to {peer}", next.0));
+            }
+        }
     }
 
     fn waits_for(&self) -> Option<String> {
@@ -551,6 +578,11 @@ impl<M: StateMachine> Raft<M> {
     #[inline]
     pub(super) fn has_bug(&self, bug: Bug) -> bool {
         self.config.bugs.has_bug(bug)
+    }
+
+    #[inline]
+    pub(super) fn has_private_bug(&self, bug: PrivateBug) -> bool {
+        self.config.bugs.has_private_bug(bug)
     }
 
     #[cold]

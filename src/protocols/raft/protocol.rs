@@ -1,6 +1,6 @@
 //! Connects Raft to scenarios and the simulator.
 
-use super::config::{Bug, MembershipChangeMethod};
+use super::config::{Bug, MembershipChangeMethod, PrivateBug};
 use super::{Message, Raft, RaftAdmin, RaftConfig, ReadMode, VOTE_BYTES, config};
 use crate::base::Seed;
 use crate::base::keys::{KeyProblem, Settings};
@@ -133,6 +133,12 @@ fn declare_effects(config: &RaftConfig, effects: &mut Effects<'_>) {
 
     let is_joint = config.change == MembershipChangeMethod::Joint;
     effects.require(is_joint, "it needs `membership = \"joint\"`", joint_bugs);
+    effects.require(
+        is_joint,
+        "it needs `membership = \"joint\"`",
+        [PrivateBug::StaysJoint],
+    );
+    effects.require_member_change(RaftAdmin::COMMANDS, [PrivateBug::StaysJoint]);
 
     let has_random_timeouts = config.election_timeout_min < config.election_timeout_max;
     effects.require(
@@ -198,6 +204,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .with_clients(clients)
         .with_monitor(LogMonitors::new(scenario.nodes))
         .with_admin_commands(RaftAdmin::parse)
+        .with_durable_writes(true)
         .with_surviving_writes(list_surviving_writes)
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher)

@@ -15,6 +15,7 @@
 
 use std::collections::VecDeque;
 
+use super::config::PrivateBug;
 use super::message::count_entry_bytes;
 use super::{
     AppendResult, Bug, Command, DiskRecord, Entries, Entry, LogIndex, MembershipChange, Message,
@@ -98,6 +99,9 @@ pub(super) struct FollowerProgress<M> {
     /// The number of consecutive heartbeat intervals that ended without a response. Only a
     /// heartbeat updates it. The leader uses it to decide whether the node is responsive.
     pub(super) missed_heartbeats: u32,
+
+    /// Only the planted bug [`PrivateBug::PollsAfterConflict`] sets it.
+    is_polled: bool,
 }
 
 impl<M> FollowerProgress<M> {
@@ -110,6 +114,7 @@ impl<M> FollowerProgress<M> {
             round: 0,
             has_responded: true,
             missed_heartbeats: 0,
+            is_polled: false,
         }
     }
 
@@ -310,7 +315,9 @@ impl<M: StateMachine> Raft<M> {
         if self.config.check_quorum || self.config.pre_vote {
             self.leader_contact = Some(ctx.now());
         }
-        self.arm_election_timer(ctx);
+        if !self.has_private_bug(PrivateBug::IgnoresHeartbeats) {
+            self.arm_election_timer(ctx);
+        }
     }
 
     #[inline(always)]
@@ -398,6 +405,10 @@ impl<M: StateMachine> Raft<M> {
         };
         self.unsynced_write = Some(ctx.persist(record));
         self.emit_appended_events(first, known_commit, ctx);
+
+        if self.has_private_bug(PrivateBug::IgnoresHeartbeats) {
+            self.arm_election_timer(ctx);
+        }
 
         ctx.report_moment(moment, self.leader);
         if self.membership.latest_configuration().0 >= first {
@@ -492,6 +503,8 @@ impl<M: StateMachine> Raft<M> {
             && catch_up.node == from
         {
             self.on_catch_up_progress(ctx);
+        } else if leader.progress[from.index()].is_polled {
+            self.send_append_entries(from, ctx);
         }
     }
 
@@ -514,6 +527,10 @@ impl<M: StateMachine> Raft<M> {
 
         progress.next_index = next.min(prev).max(progress.match_index.next());
         progress.mode = LogTransferMode::Probe;
+        progress.is_polled = self
+            .config
+            .bugs
+            .has_private_bug(PrivateBug::PollsAfterConflict);
         progress.window = self.config.window_growth();
         self.send_append_entries(from, ctx);
     }

@@ -364,6 +364,8 @@ pub(super) const VARIATIONS: &[Variation] = &[
         ],
     ),
     Variation::new("snapshot_after", ONE_TO_THREE),
+    Variation::since_version_2("max_moves", &[Count(1), Count(2)]),
+    Variation::since_version_2("groups", &[Count(2)]),
 ];
 
 pub(super) const FROZEN: Moment = Moment {

@@ -280,6 +280,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .with_admin_commands(Admin::parse)
         .with_max_damaged_disks((min_replicas - 1) / 2)
         .with_shards("shard from key", find_shard)
+        .with_durable_writes(true)
         .with_surviving_writes(list_surviving_writes)
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher)

@@ -256,6 +256,16 @@ pub(super) const VARIATIONS: &[Variation] = &[
     Variation::new("remembered_outcomes", &[Count(0), Count(2)]),
     Variation::new("snapshot_after", &[Count(5), Count(20), Count(100)]),
     Variation::new("snapshot_after", ONE_TO_THREE),
+    Variation::since_version_2("transaction_timeout", &[ms(200), ms(1_000)]),
+    Variation::since_version_2("max_steps", &[Count(2), Count(8)]),
+    Variation::since_version_2(
+        "workload",
+        &[
+            Word("list-append"),
+            Word("list-append"),
+            Word("rw-register"),
+        ],
+    ),
 ];
 
 pub(super) const EXECUTED: Moment = Moment {

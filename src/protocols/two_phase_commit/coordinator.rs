@@ -15,6 +15,7 @@ use super::ledger::Record;
 use super::message::{AbortReason, Event, Message, Request, Response, Timer};
 use super::server::Server;
 use crate::base::{ClientId, NodeId, pluralize};
+use crate::process::OpenWork;
 use crate::process::RequestId;
 use crate::workload::{Step, StoredValue, Transaction, TransactionId, TransactionReply};
 
@@ -205,6 +206,11 @@ impl Coordinator {
         let Some(undecided) = self.undecided.get(&txn) else {
             return;
         };
+
+        // Only a retry reaches a new leader, and such a short timeout leaves no time for one.
+        if server.config.transaction_timeout <= server.config.retry_interval {
+            server.forget_leaders();
+        }
 
         if undecided.is_voting && server.config.has_bug(Bug::CommitsWithoutAllVotes) {
             self.commit(txn, server);
@@ -510,6 +516,12 @@ impl Coordinator {
         server.confirm_leadership();
         server.report(Event::Announced(txn, presumed));
         server.send_to_node(from, Message::from_decision(txn, presumed, false));
+    }
+
+    pub(super) fn list_open_work(&self, work: &mut OpenWork) {
+        for txn in self.undecided.keys().chain(self.finishing.keys()) {
+            work.add("transaction", format_args!("{txn:?}"));
+        }
     }
 }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::config::Isolation;
 use super::ids::{Timestamp, TxnId};
+use crate::process::OpenWork;
 use crate::workload::Step;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -84,5 +85,11 @@ impl LockTable {
 
     fn list_holders(&self, key: u32) -> &[Holder] {
         self.holders.get(&key).map_or(&[], Vec::as_slice)
+    }
+
+    pub(super) fn list_open_work(&self, work: &mut OpenWork) {
+        for Holder { txn, .. } in self.holders.values().flatten() {
+            work.add("transaction", format_args!("{txn:?}"));
+        }
     }
 }

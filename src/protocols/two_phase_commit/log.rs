@@ -14,7 +14,7 @@ use crate::base::keys::Moment;
 use crate::base::{ClientId, JournalId, NodeId, Ticket, name_nodes_of_role};
 use crate::monitor::{LogEvent, SlotEvent};
 use crate::process::{
-    Boot, Context, Either, OnCorruption, OutputWrapper, Payload, Process, RequestId,
+    Boot, Context, Either, OnCorruption, OpenWork, OutputWrapper, Payload, Process, RequestId,
     ResponseDestination,
 };
 use crate::protocols::moments;
@@ -201,6 +201,14 @@ impl Log {
 
         RaftLog::find_surviving_machine(&raft).or_else(|| PaxosLog::find_surviving_machine(&paxos))
     }
+
+    pub(super) fn list_open_work(&self, work: &mut OpenWork) {
+        match self {
+            Log::Single(_) => {}
+            Log::Raft(member) => member.list_open_work(work),
+            Log::MultiPaxos(member) => member.list_open_work(work),
+        }
+    }
 }
 
 /// The log of a single server.
@@ -331,6 +339,10 @@ impl<G: GroupMember<Ledger>> Member<G> {
 
     fn on_durable(&mut self, write: Ticket, ctx: &mut Context<Node>) {
         self.run(ctx, |process, ctx| process.on_durable(write, Ok(()), ctx));
+    }
+
+    fn list_open_work(&self, work: &mut OpenWork) {
+        name_nodes_of_role(self.scope.first_node, || self.process.list_open_work(work));
     }
 
     fn waits_for(&self) -> Option<String> {

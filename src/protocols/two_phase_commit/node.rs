@@ -15,7 +15,9 @@ use super::participant::Participant;
 use super::server::{Output, Server};
 use crate::base::{ClientId, DiskError, NodeId, SimTime, Ticket};
 use crate::monitor::{LogEvent, SlotEvent};
-use crate::process::{AbstractState, Boot, Context, Either, Payload, Process, Quorum, RequestId};
+use crate::process::{
+    AbstractState, Boot, Context, Either, OpenWork, Payload, Process, Quorum, RequestId,
+};
 use crate::workload::{StoredValue, TransactionReply};
 
 #[derive(Clone, Debug)]
@@ -222,6 +224,29 @@ impl Process for Node {
         let leads = self.leads().is_some();
 
         AbstractState::new((is_coordinator, leads, self.takes_part())).with_flags(phases)
+    }
+
+    fn list_open_work(&self, work: &mut OpenWork) {
+        if let Some(log) = &self.log {
+            log.list_open_work(work);
+        }
+
+        let Some((server, role)) = self.serving.as_deref() else {
+            return;
+        };
+
+        for txn in server
+            .ledger
+            .open
+            .keys()
+            .chain(server.ledger.prepared.keys())
+        {
+            work.add("transaction", format_args!("{txn:?}"));
+        }
+        match role {
+            Role::Coordinator(own) => own.list_open_work(work),
+            Role::Participant(own) => own.list_open_work(work),
+        }
     }
 
     fn waits_for(&self) -> Option<String> {

@@ -22,6 +22,7 @@ use super::locks::{LockSet, LockTable, list_needed_locks};
 use super::message::{AbortReason, Event, Message, Timer};
 use super::server::Server;
 use crate::base::{NodeId, pluralize};
+use crate::process::OpenWork;
 use crate::workload::{Step, StoredValue};
 
 /// A participant forces one record for all snapshots of the next second.
@@ -502,6 +503,13 @@ impl Participant {
 
         server.report(Event::Announced(txn, decision));
         server.send_to_node(from, Message::from_decision(txn, decision, false));
+    }
+
+    pub(super) fn list_open_work(&self, work: &mut OpenWork) {
+        for txn in self.unvoted.keys().chain(&self.queue) {
+            work.add("transaction", format_args!("{txn:?}"));
+        }
+        self.locks.list_open_work(work);
     }
 }
 

@@ -269,6 +269,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .with_monitor(CommitMonitor::new(&config))
         .with_max_damaged_disks((layout.replicas - 1) / 2)
         .with_shards("participant", move |key| layout.find_participant(key))
+        .with_durable_writes(config.isolation != Isolation::ReadCommitted)
         .with_surviving_writes(move |state| list_surviving_writes(state, config.variant))
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher)

@@ -160,6 +160,10 @@ impl Server {
         self.leaders[self.layout.find_position(site)] = Some(from);
     }
 
+    pub(super) fn forget_leaders(&mut self) {
+        self.leaders.fill(None);
+    }
+
     /// Returns the node that probably leads `site`.
     pub(super) fn find_node(&self, site: Site) -> NodeId {
         let leader = self.leaders[self.layout.find_position(site)];

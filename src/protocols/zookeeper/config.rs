@@ -267,6 +267,12 @@ impl Config {
         self.workers > 0 && self.recipe != Recipe::Watches
     }
 
+    /// Each overflow of a narrow counter causes an election. A new leader renews all sessions, so
+    /// that of a dead client may then never expire.
+    pub(super) fn has_regular_elections(&self) -> bool {
+        self.counter_bits < 32
+    }
+
     /// The node of the last worker also runs the resource that the lock protects.
     pub(super) fn resource_node(&self) -> NodeId {
         NodeId(self.servers() + self.workers - 1)
@@ -319,6 +325,7 @@ pub(super) const VARIATIONS: &[Variation] = &[
     Variation::new("recipe", &[Word("election"), Word("watches")]),
     // A server waits for at least half of `snap_count` transactions.
     Variation::new("snap_count", &[Extreme(&Count(2)), Extreme(&Count(3))]),
+    Variation::since_version_2("snapshot_time_per_znode", &[ms(1), ms(10)]),
 ];
 
 const TIMERS: &[VariedValue] = &[

@@ -121,6 +121,11 @@ impl Election {
         }
     }
 
+    pub(super) fn knows_leader_below(&self, epoch: u32) -> bool {
+        let mut decided = self.decided.iter().flatten();
+        decided.any(|other| other.state == PeerState::Leading && other.vote.epoch < epoch)
+    }
+
     fn is_looking(&self) -> bool {
         self.own.state == PeerState::Looking
     }
@@ -201,12 +206,13 @@ impl Election {
         has_ended.then(|| self.end(notification, ctx))
     }
 
+    /// The members of an epoch may have joined it in different rounds (`Vote.equals`).
     fn has_quorum(&self, votes: &[Option<Notification>], wanted: &Notification) -> bool {
         let agrees = |other: &&Notification| {
             let has_looking = [other.state, wanted.state].contains(&PeerState::Looking);
-            (other.round, other.vote.leader) == (wanted.round, wanted.vote.leader)
-                && other.vote.epoch == wanted.vote.epoch
-                && (!has_looking || other.vote.zxid == wanted.vote.zxid)
+            (other.vote.leader, other.vote.epoch) == (wanted.vote.leader, wanted.vote.epoch)
+                && (!has_looking
+                    || (other.round, other.vote.zxid) == (wanted.round, wanted.vote.zxid))
         };
         self.config
             .is_quorum(votes.iter().flatten().filter(agrees).count())

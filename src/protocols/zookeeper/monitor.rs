@@ -17,8 +17,9 @@ use crate::base::{NodeId, SimTime};
 use crate::concat_slices;
 use crate::monitor::{
     Election, Evidence, LogEvent, LogMonitors, Monitor, ObservationId, ObservationSummary,
-    Observations, ProtocolEvents, Role, Violations,
+    Observations, ProtocolEvents, Role, Violations, add_own_workload,
 };
+use crate::process::OpenWork;
 
 const PRIMARY_ORDER: CheckSpec = CheckSpec {
     name: "primary-order",
@@ -346,6 +347,24 @@ impl Monitor<Event> for ZooKeeperMonitor {
             conflicts: count(SyncMode::Trunc),
             snapshots_installed: count(SyncMode::Snap),
             ..self.logs.protocol_events()
+        }
+    }
+
+    fn count_disruptions(&self) -> Vec<(&'static str, u64)> {
+        if self.config.has_regular_elections() {
+            return Vec::new();
+        }
+
+        vec![
+            ("new leaders", self.leader_terms()),
+            ("synchronisations", self.synchronisations.iter().sum()),
+            ("expired sessions", self.history.expired_sessions),
+        ]
+    }
+
+    fn list_open_work(&self, work: &mut OpenWork) {
+        if !self.config.has_regular_elections() {
+            add_own_workload(self.own_workload(), work);
         }
     }
 

@@ -9,7 +9,7 @@ use crate::base::{ClientId, DiskError, NodeId, SimTime, Ticket};
 use crate::history::Value;
 use crate::monitor::{LogEvent, Role};
 use crate::process::{
-    AbstractState, Boot, FinalState, Lineage, Process, Quorum, RequestId, Segment,
+    AbstractState, Boot, FinalState, Lineage, OpenWork, Process, Quorum, RequestId, Segment,
 };
 
 /// A node of a ZooKeeper cluster.
@@ -180,6 +180,16 @@ impl Process for ZooKeeper {
     fn abstract_state(&self, _: SimTime) -> AbstractState {
         self.server()
             .map_or(AbstractState::new(()), Server::abstract_state)
+    }
+
+    fn list_open_work(&self, work: &mut OpenWork) {
+        match &self.program {
+            Program::Server(server) if server.must_still_join() => {
+                work.add("search for", "a leader");
+            }
+            Program::Worker(worker) => worker.list_open_work(work),
+            Program::Server(_) | Program::Unreadable => {}
+        }
     }
 
     fn waits_for(&self) -> Option<String> {

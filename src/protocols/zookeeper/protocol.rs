@@ -203,6 +203,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .with_monitor(ZooKeeperMonitor::new(&config))
         .with_quorum(config.voters as usize / 2 + 1)
         .with_max_damaged_disks((config.voters - 1) / 2)
+        .with_durable_writes(true)
         .with_surviving_writes(ZooKeeper::list_surviving_writes)
         .with_recovery_time(recovery)
         .with_cluster_ids()

@@ -3,8 +3,10 @@
 use super::client_port::ClientPort;
 use super::database::Database;
 use super::election::Election;
+use super::tree::Tree;
 use super::{Body, Change, Config, Ctx, Event, Message, Packet, Transaction};
 use crate::base::NodeId;
+use crate::monitor::name_state;
 use crate::process::{Connection, Segment};
 
 #[derive(Clone, Debug)]
@@ -51,7 +53,7 @@ impl Replica {
             let tree = &self.database.tree;
             ctx.observe(Event::Serving {
                 last: tree.last,
-                state: tree.digest(),
+                state: hash_tree(tree),
             });
             self.report_ephemerals(ctx);
         }
@@ -64,7 +66,7 @@ impl Replica {
         if ctx.has_monitors() {
             ctx.observe(Event::Applied {
                 transaction: transaction.clone(),
-                state: self.database.tree.digest(),
+                state: hash_tree(&self.database.tree),
             });
             if concerns_ephemerals(&transaction) {
                 self.report_ephemerals(ctx);
@@ -92,4 +94,10 @@ fn concerns_ephemerals(transaction: &Transaction) -> bool {
 
 pub(super) fn emit_to(peer: NodeId, ctx: &mut Ctx) -> impl FnMut(Segment<Packet>) {
     move |segment| ctx.send(peer, Message::Quorum(segment))
+}
+
+fn hash_tree(tree: &Tree) -> u64 {
+    name_state(tree.digest(), || {
+        vec![("the tree".to_owned(), format!("{tree:?}"))]
+    })
 }

@@ -113,6 +113,17 @@ impl Server {
         }
     }
 
+    /// As in ZooKeeper, a server that has accepted a later epoch than that of the leader stays out
+    /// until the next election. `zookeeper/server-stays-out` shows that.
+    pub(super) fn must_still_join(&self) -> bool {
+        let Replica {
+            election, database, ..
+        } = &self.replica;
+        let stays_out = election.knows_leader_below(database.accepted_epoch);
+
+        !self.has_exited() && self.served_tree().is_none() && !stays_out
+    }
+
     pub(super) fn on_election_segment(
         &mut self,
         from: NodeId,

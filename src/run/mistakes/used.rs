@@ -7,6 +7,7 @@ use crate::base::keys::used_names::{NameUse, UsedName, record_used_name};
 use crate::base::keys::{RunContext, ScenarioItem};
 use crate::check::Verdict;
 use crate::process::DEFAULT_MESSAGE_KIND;
+use crate::run::allow_twins;
 use crate::run::panics::resume_panic_with_mistakes;
 use crate::run::{CheckResult, Outcome, Protocol, catch_panic};
 use crate::scenario::list_valid_names;
@@ -24,6 +25,7 @@ pub(crate) fn run_and_find_mistakes(
         checks: protocol.spec.checks,
         admin_commands: protocol.spec.admin_commands,
         used_names: Some(Vec::new()),
+        twin: Some(allow_twins(protocol.run)),
     };
     let result = context.enter(|| catch_unwind(AssertUnwindSafe(run)));
     let used = context.used_names.unwrap_or_default();

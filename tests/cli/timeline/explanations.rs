@@ -77,6 +77,7 @@ fn check_explanations(folder: &str, bugs_per_protocol: usize) -> usize {
             }
             "liveness" => &[" 1. ", "At the end, n0 ", "is "],
             "convergence-after-heal" => &["At the end, n0 ", "is "],
+            check if check.ends_with("-after-heal") => &["History of ", "Messages at the end"],
             // The nodes report their groups when they start, so there is no earlier cause.
             "zone-spread" => &[" 1. n", " 2. n", "violates the invariant."],
             _ => &[
@@ -314,4 +315,50 @@ fn link_fault_that_held_a_message_is_named_with_its_true_end() {
     let clog = "clog [n1] -> [n2]";
     let period = format!("From 0.100328s to 0.281418s: {clog}");
     assert_contains_in_order(&text, &["Faults at this step", clog, &period]);
+}
+
+#[test]
+fn acknowledgement_before_its_sync_comes_first() {
+    let text = explain(&Folder::new("early"), "bugs/abd/acknowledges-before-sync");
+    let cause = text.lines().nth(1).unwrap();
+    assert_contains_in_order(
+        cause,
+        &[
+            "Likely cause: ",
+            "n1 received `Store`",
+            "to n3 before the sync",
+        ],
+    );
+}
+
+#[test]
+fn unequal_states_show_the_missing_sessions() {
+    let text = explain(&Folder::new("parts"), "bugs/raft/snapshot-without-sessions");
+    assert_contains_in_order(
+        &text,
+        &["differ in ", "session 1: `command ", "and missing in 2."],
+    );
+}
+
+#[test]
+fn acknowledgement_after_its_sync_is_no_cause() {
+    let folder = Folder::new("synced");
+    for bug in [
+        "raft/amnesia",
+        "raft/snapshot-drops-vote",
+        "multi-paxos/ignores-damage",
+        "paxos/ignores-failed-sync",
+    ] {
+        let text = explain(&folder, &format!("bugs/{bug}"));
+        assert!(!text.contains("before the sync"), "{text}");
+    }
+}
+
+#[test]
+fn needless_election_shows_its_timer() {
+    let text = explain(&Folder::new("needless"), "bugs/raft/ignores-heartbeats");
+    assert_contains_in_order(
+        &text,
+        &["last contact with the leader", "timer", "began an election"],
+    );
 }

@@ -194,7 +194,7 @@ fn hash_without_a_name_shows_the_request() {
     let (text, _) = explain::<REPORTS_EVENTS>("unnamed");
     assert!(text.contains("n0 restarted, and had lost entry "), "{text}");
     assert!(
-        text.contains("`184467… for Write { key: 0, value: "),
+        text.contains("`184467…16") && text.contains(" for Write { key: 0, value: "),
         "{text}"
     );
 }

@@ -258,6 +258,10 @@ impl Monitor<Event> for AerospikeMonitor {
         }
     }
 
+    fn count_disruptions(&self) -> Vec<(&'static str, u64)> {
+        vec![("rebalances", self.clusters.len() as u64)]
+    }
+
     fn protocol_counters(&self) -> Vec<(&'static str, u64)> {
         let mut counters = vec![
             ("partitions_simulated", self.layout.partitions.len() as u64),

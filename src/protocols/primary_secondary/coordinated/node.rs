@@ -5,12 +5,12 @@ use std::convert::Infallible;
 use super::agent::Agent;
 use super::config::ClusterConfig;
 use super::lock_client::find_stored_assignment;
-use crate::base::{ClientId, DiskError, NodeId, SimDuration, SimTime, Ticket};
+use crate::base::{ClientId, DiskError, NodeId, SimDuration, SimTime, Ticket, name_nodes_of_role};
 use crate::history::Value;
 use crate::monitor::PrimarySecondaryEvent;
 use crate::process::{
-    AbstractState, Boot, Call, Context, Either, OutputWrapper, Process, Quorum, RequestId,
-    ResponseDestination, Segment, describe_in_cluster,
+    AbstractState, Boot, Call, Context, Either, OpenWork, OutputWrapper, Process, Quorum,
+    RequestId, ResponseDestination, Segment, describe_in_cluster,
 };
 use crate::protocols::primary_secondary::{
     self, Assignment, Config, Message, RecordOf, Replica, ReplicationMode, WITH_DATA,
@@ -205,6 +205,15 @@ impl Process for Node {
 
     fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
         self.as_replica()?.replica_values(keys)
+    }
+
+    fn list_open_work(&self, work: &mut OpenWork) {
+        match &self.role {
+            Either::First(agent) => agent.replica.list_open_work(work),
+            Either::Second(server) => {
+                name_nodes_of_role(self.config.replicas, || server.list_open_work(work));
+            }
+        }
     }
 
     fn waits_for(&self) -> Option<String> {

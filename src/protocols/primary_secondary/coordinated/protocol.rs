@@ -216,6 +216,10 @@ impl Monitor<zookeeper::Event> for ServiceMonitor {
         self.0.summarize(event)
     }
 
+    fn count_disruptions(&self) -> Vec<(&'static str, u64)> {
+        self.0.count_disruptions()
+    }
+
     fn protocol_counters(&self) -> Vec<(&'static str, u64)> {
         self.0.protocol_counters()
     }

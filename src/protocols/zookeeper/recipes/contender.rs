@@ -9,6 +9,7 @@
 
 use std::sync::Arc;
 
+use crate::process::OpenWork;
 use crate::protocols::zookeeper::{
     Bug, Bugs, Call, CreateMode, Error, Outcome, Path, Query, Session, SessionEvent, SessionHost,
     Update, Zxid,
@@ -304,6 +305,12 @@ impl<T: Clone + PartialEq> Contender<T> {
 
     fn own_path(&self) -> &Path {
         self.znode().expect("the step follows the creation")
+    }
+
+    pub(super) fn list_open_work(&self, work: &mut OpenWork) {
+        if !matches!(self.step, Step::Idle | Step::Holding) {
+            work.add("request for the lock, number", self.attempt);
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 use super::worker::{Host, Tag, report};
 use super::{Access, Contender, ContenderEvent, LOCK, WorkerEvent};
 use crate::base::{Draw, NodeId};
+use crate::process::OpenWork;
 use crate::protocols::zookeeper::{
     Bug, Call, Config, Ctx, Message, Path, Recipe, Session, SessionEvent,
 };
@@ -113,5 +114,9 @@ impl Holder {
             tenure.is_suspended = false;
             report(WorkerEvent::Holds(tenure.access.znode.clone()), ctx);
         }
+    }
+
+    pub(super) fn list_open_work(&self, work: &mut OpenWork) {
+        self.contender.list_open_work(work);
     }
 }

@@ -6,7 +6,7 @@ use super::holder::Holder;
 use super::random_calls::RandomCalls;
 use super::resource::Resource;
 use crate::base::{DiskError, Draw, NodeId, SimDuration, SimTime, Ticket};
-use crate::process::{Boot, Segment};
+use crate::process::{Boot, OpenWork, Segment};
 use crate::protocols::zookeeper::{
     Call, Config, Ctx, Event, Message, Path, Query, Recipe, Record, Request, Response, Session,
     SessionEvent, SessionHost, Timer,
@@ -134,6 +134,14 @@ impl Worker {
     fn schedule_step(&self, ctx: &mut Ctx) {
         let pause = ctx.random().between(1, self.config.step_time.as_ns() * 2);
         ctx.set_timer(Timer::Step, SimDuration::from_ns(pause));
+    }
+
+    pub(crate) fn list_open_work(&self, work: &mut OpenWork) {
+        if !self.config.has_regular_elections()
+            && let Some(holder) = &self.holder
+        {
+            holder.list_open_work(work);
+        }
     }
 }
 

@@ -1,0 +1,160 @@
+//! Checks that a cluster becomes healthy after its faults, and does not merely answer.
+//!
+//! ```text
+//!        run        | calm phase: all nodes are back, and only verdicts count
+//! x   x    x   x    | work completes ... | window | window | ...
+//!                   |  completion          stability, cost, retention
+//! ```
+//!
+//! A healthy cluster passes after about a second. A check fails only if its symptom lasts for
+//! several liveness bounds, so a slow recovery is no violation.
+//!
+//! * `calm_phase` executes the events, and takes samples.
+//! * `completion`, `stability`, `cost` and `retention` each have one check.
+//! * `twin` runs the same settings without faults, if a check has a suspicion.
+//! * `overload` withdraws a violation if clients send too much.
+
+mod calm_phase;
+mod completion;
+mod cost;
+mod overload;
+mod retention;
+mod stability;
+mod twin;
+
+pub(super) use calm_phase::CalmPhase;
+pub(super) use overload::excuse_overload;
+pub(crate) use twin::allow_twins;
+pub(super) use twin::{Baseline, find_length_of_twin};
+
+use calm_phase::{Interruption, Window};
+use twin::Twin;
+
+use super::extra_time::add_violations;
+use super::outcome::{CheckResult, Outcome};
+use super::panics::catch_panic_in_sweep;
+use super::recovery::create_passed_check;
+use crate::check::Verdict;
+use crate::monitor::{COMPLETION, COST, Cause, RETENTION, STABILITY};
+
+/// The cost and the journals of a healthy cluster stay below this multiple of those of its twin.
+/// Operators may have doubled the members, and a window has few operations.
+const MAX_RATIO: u64 = 4;
+
+enum Health {
+    Healthy,
+    Sick(String, Box<Cause>),
+    NotJudged(String),
+}
+
+type Findings = Vec<(&'static str, Health)>;
+
+/// Adds the results of `checks` to `outcome`, which must have all figures of the run.
+pub(super) fn check_health(
+    mut phase: CalmPhase<'_>,
+    checks: &[&'static str],
+    outcome: &mut Outcome,
+) {
+    let mut twin = Twin::new(phase.scenario, outcome.seed);
+    let mut findings = Findings::new();
+    let result = catch_panic_in_sweep(|| examine(&mut phase, &mut twin, checks, &mut findings));
+    phase.forward_lines();
+
+    outcome.private_mut().log.events_of_extra_time = phase.count_events() + twin.events;
+
+    let why = match result {
+        Ok(Ok(())) => "the cluster has not finished the work of `check.completion`".to_owned(),
+        Ok(Err(Interruption::NoVerdict(why))) => why,
+        violation => {
+            let note =
+                "this happened in the calm phase after the run, which `atropos replay` prints";
+            add_violations(phase.execution, violation.err(), note, outcome);
+            "a violation ended the calm phase".to_owned()
+        }
+    };
+
+    for &name in checks {
+        let found = findings.extract_if(.., |(own, _)| *own == name).next();
+        let mut health = found.map_or_else(|| Health::NotJudged(why.clone()), |(_, health)| health);
+
+        if let Health::Sick(..) = health
+            && let Some(excuse) = phase.find_excuse()
+        {
+            health = Health::NotJudged(excuse);
+        }
+        report(name, health, outcome);
+    }
+}
+
+fn examine(
+    phase: &mut CalmPhase<'_>,
+    twin: &mut Twin<'_>,
+    checks: &[&'static str],
+    findings: &mut Findings,
+) -> Result<(), Interruption> {
+    phase.begin();
+
+    let (health, mut start) = completion::await_completion(phase)?;
+    let is_stuck = matches!(health, Health::Sick(..));
+    findings.push((COMPLETION.name, health));
+    if is_stuck {
+        return Ok(());
+    }
+
+    let deadline = phase.now + phase.timeout;
+    let mut stability = stability::Stability::default();
+    let mut open = checks.to_vec();
+    open.retain(|name| *name != COMPLETION.name);
+
+    loop {
+        let window = Window {
+            start,
+            end: phase.take_sample(),
+        };
+        let is_overdue = phase.now >= deadline;
+        let availability = phase
+            .execution
+            .world()
+            .view()
+            .check_availability_of_all_nodes();
+
+        open.retain(|&name| {
+            let health = match &availability {
+                _ if name == STABILITY.name => stability.judge(phase, &window, twin, is_overdue),
+                Err(why) => Some(Health::NotJudged(format!("it needs {why}"))),
+                Ok(()) if name == COST.name => cost::judge(phase, &window, twin, is_overdue),
+                Ok(()) => {
+                    assert_eq!(name, RETENTION.name);
+                    retention::judge(phase, twin, is_overdue)
+                }
+            };
+
+            let stays_open = health.is_none();
+            findings.extend(health.map(|health| (name, health)));
+            stays_open
+        });
+
+        if open.is_empty() {
+            return Ok(());
+        }
+
+        start = window.end;
+        phase.run_for(phase.window)?;
+    }
+}
+
+fn report(name: &'static str, health: Health, outcome: &mut Outcome) {
+    match health {
+        Health::Healthy => outcome.checks.push(create_passed_check(name)),
+        Health::NotJudged(why) => outcome.not_judged.push(CheckResult::not_judged(name, &why)),
+        Health::Sick(detail, cause) => {
+            outcome.causes.push(*cause);
+            outcome.checks.push(CheckResult {
+                name,
+                verdict: Verdict::Invalid,
+                detail: Some(detail),
+                at: None,
+            });
+        }
+    }
+}

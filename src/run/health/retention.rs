@@ -1,0 +1,130 @@
+//! The check `retention-after-heal`: nodes still compact their journals.
+
+use super::calm_phase::CalmPhase;
+use super::twin::Twin;
+use super::{Health, MAX_RATIO};
+use crate::base::SimTime;
+use crate::engine::{JournalSize, MeasuredJournal};
+use crate::monitor::{Cause, RETENTION};
+
+/// Faults rightly leave some more, such as votes and the sessions of clients that gave up.
+const ALLOWANCE: JournalSize = JournalSize {
+    records: 32,
+    bytes: 4_096,
+};
+
+/// A journal raises a suspicion at this multiple of its size at its first compaction.
+const SUSPICIOUS_RATIO: u64 = 2;
+
+/// Returns `None` if the verdict needs another window.
+pub(super) fn judge(
+    phase: &CalmPhase<'_>,
+    twin: &mut Twin<'_>,
+    is_overdue: bool,
+) -> Option<Health> {
+    let all = phase.execution.world().measure_journals();
+    if all.iter().all(|journal| journal.compactions.is_none()) {
+        return Some(Health::NotJudged(
+            "no node has compacted a journal".to_owned(),
+        ));
+    }
+
+    // A removed node gets no entries, so it has no occasion to compact.
+    let view = phase.execution.world().view();
+    let members = view.list_available_members(view.leader());
+    let mut suspects = all.clone();
+    suspects.retain(|journal| members.contains(&journal.node) && is_suspicious(journal, &all));
+    if suspects.is_empty() {
+        return Some(Health::Healthy);
+    }
+
+    // Snapshots grow with the data, so only a twin of the same age proves a violation.
+    let length = if is_overdue {
+        phase.age()
+    } else {
+        phase.start.since(SimTime::ZERO)
+    };
+    let baseline = match twin.measure(length) {
+        Ok(baseline) => baseline,
+        Err(why) => return Some(Health::NotJudged(why)),
+    };
+
+    let mut health = Health::Healthy;
+    for journal in suspects {
+        match find_largest_size(&journal, &baseline.journals) {
+            (usual, _) if !exceeds(journal.size, MAX_RATIO, usual) => {
+                if has_piled_up(&journal) && baseline.journals[1].iter().any(has_piled_up) {
+                    health = withhold_verdict(&journal);
+                }
+            }
+            (usual, true) => return is_overdue.then(|| report(phase, &journal, usual)),
+            (_, false) => health = withhold_verdict(&journal),
+        }
+    }
+
+    Some(health)
+}
+
+fn withhold_verdict(journal: &MeasuredJournal) -> Health {
+    let node = journal.node;
+    Health::NotJudged(format!(
+        "a journal of {node} reaches no steady size without faults either"
+    ))
+}
+
+/// A twin in which records pile up too is no evidence of health.
+fn has_piled_up(journal: &MeasuredJournal) -> bool {
+    journal.compactions.is_some_and(|known| {
+        let records = journal.size.records.max(known.largest.records);
+        records > MAX_RATIO * known.first.records + ALLOWANCE.records
+    })
+}
+
+fn is_suspicious(journal: &MeasuredJournal, all: &[MeasuredJournal]) -> bool {
+    let mut peers = all.iter().filter(|other| other.id == journal.id);
+    let compactions = journal
+        .compactions
+        .or_else(|| peers.find_map(|other| other.compactions));
+
+    compactions.is_some_and(|known| exceeds(journal.size, SUSPICIOUS_RATIO, known.first))
+}
+
+/// Faults move roles and shards, so the size is that of any node. The flag is true if the twin still
+/// compacts this journal, and the size no longer grows. Otherwise the settings may allow much more,
+/// such as a long tail of the log.
+fn find_largest_size(
+    journal: &MeasuredJournal,
+    of_twin: &[Vec<MeasuredJournal>; 2],
+) -> (JournalSize, bool) {
+    let compactions = of_twin.each_ref().map(|all| {
+        all.iter()
+            .find(|other| (other.node, other.id) == (journal.node, journal.id))?
+            .compactions
+    });
+    let is_steady = matches!(compactions, [Some(old), Some(new)]
+        if new.count > old.count && 10 * new.largest.bytes <= 11 * old.largest.bytes);
+
+    let sizes = of_twin[1]
+        .iter()
+        .filter_map(|other| Some(other.compactions?.largest.max(other.size)));
+    (
+        sizes.fold(JournalSize::default(), JournalSize::max),
+        is_steady,
+    )
+}
+
+fn exceeds(size: JournalSize, factor: u64, usual: JournalSize) -> bool {
+    size.records > factor * usual.records + ALLOWANCE.records
+        || size.bytes > factor * usual.bytes + ALLOWANCE.bytes
+}
+
+fn report(phase: &CalmPhase<'_>, journal: &MeasuredJournal, usual: JournalSize) -> Health {
+    let MeasuredJournal { node, size, .. } = journal;
+    let symptom = format!(
+        "a journal of {node} keeps {} records with {} bytes, but at most {} with {} in a run that never had faults",
+        size.records, size.bytes, usual.records, usual.bytes
+    );
+
+    let cause = Cause::new(RETENTION.name, "large-journal").with_nodes(vec![*node]);
+    Health::Sick(phase.describe(&symptom), Box::new(cause))
+}
