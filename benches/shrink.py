@@ -59,7 +59,7 @@ def count_cpu_seconds():
 
 def measure(bug, program, folder):
     protocol = bug.split("/")[0]
-    scenario = [f"deep/{protocol}", "--set", f'bugs=["{bug}"]']
+    scenario = [f"deep/{protocol}", "--set", "swarm.version=1", "--set", f'bugs=["{bug}"]']
     failure = call([program, "sweep", *scenario, "--seeds", SEEDS, "--max-failures", 1, "--threads", 1], folder, 1)
     kind = find_failure_kind(folder)
     before = count_cpu_seconds()
