@@ -97,6 +97,8 @@ struct Replica {
     view: u64,
     /// The latest view in which the status was `Normal`. `log` derives from this view's primary.
     last_normal: u64,
+    /// The number of views that the replica has entered since it last executed a request.
+    fruitless_views: u64,
     log: Log,
     /// The number of executed requests.
     commit: usize,
@@ -131,6 +133,7 @@ impl Process for Replica {
             status: Status::Recovering,
             view: views.records.into_iter().max().unwrap_or(0),
             last_normal: 0,
+            fruitless_views: 0,
             log: Log::new(),
             commit: 0,
             registers: Registers::default(),
@@ -299,6 +302,7 @@ impl Replica {
             ctx.persist(view);
         }
 
+        self.fruitless_views += u64::from(view > self.view);
         self.status = status;
         self.view = view;
         if status == Status::Normal {
@@ -313,7 +317,10 @@ impl Replica {
 
     /// Each failed view change lengthens the timeout, so that one can finish in a slow network.
     fn restart_view_timeout(&self, ctx: &mut Context<Self>) {
-        let factor = (self.view - self.last_normal).clamp(1, 4);
+        // A view can also start, but end before its log has crossed a narrow link.
+        let factor = (self.view - self.last_normal)
+            .max(self.fruitless_views / 4)
+            .clamp(1, 4);
         ctx.set_timer(Timer::ViewTimeout, self.config.view_timeout * factor);
     }
 
@@ -387,6 +394,7 @@ impl Replica {
             let request = self.log[self.commit];
             let answer = self.registers.execute(request);
             self.commit += 1;
+            self.fruitless_views = 0;
 
             let op = self.commit;
             ctx.observe(Executed { op, request });
