@@ -90,9 +90,6 @@ pub(crate) struct ShrunkScenario {
     pub(crate) description: String,
     pub(crate) original_size: RunSize,
     pub(crate) size: RunSize,
-    /// True if a longer search may find a much simpler way to the failure. Naming the nodes of
-    /// commands removes faults, but keeps the way.
-    is_complex: bool,
     /// Counts the tables of `[[faults]]`, and the probabilities that caused a fault.
     pub(crate) fault_sources: usize,
     /// Describes the pinned deliveries and draws.
@@ -115,7 +112,7 @@ pub(crate) fn shrink_persistently(
     environment: &Environment<'_>,
 ) -> Option<ShrunkScenario> {
     let first = shrink(scenario, outcome, environment)?;
-    if !first.is_complex || environment.interrupt.is_interrupted() {
+    if first.size.faults <= MAX_FAULTS_OF_SIMPLE_RUN || environment.interrupt.is_interrupted() {
         return Some(first);
     }
 
@@ -187,7 +184,6 @@ pub(crate) fn shrink(
         description,
         original_size: RunSize::new(&draft, scenario, outcome),
         size: best.size,
-        is_complex: best.size.faults.max(search.faults_before_naming) > MAX_FAULTS_OF_SIMPLE_RUN,
         fault_sources: best.draft.list_faults().count() + best.random_faults.len(),
         pins: describe::describe_pins(&best.draft),
         has_explicit_faults: has_explicit_faults(&best.draft) && best.random_faults.is_empty(),
@@ -310,7 +306,6 @@ fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Case {
     if let Some(mut named) = name_nodes_of_commands(search, &best, max_work) {
         shrink_run(search, &mut named, max_work);
         if named.size.faults <= best.size.faults {
-            search.faults_before_naming = best.size.faults;
             best = named;
         }
     }

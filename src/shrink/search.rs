@@ -210,8 +210,6 @@ pub(super) struct Search<'a> {
     pub(super) gain_limit: Option<GainLimit>,
     /// False for the few runs without which the search has no result.
     pub(super) ends_runs_at_time_limit: bool,
-    /// The faults that were left before the search named the nodes of commands.
-    pub(super) faults_before_naming: u64,
 }
 
 /// The search expects a clear gain over `cost` before its work reaches `max_work`.
@@ -263,7 +261,6 @@ impl<'a> Search<'a> {
             latencies: find_usual_latencies(scenario),
             gain_limit: None,
             ends_runs_at_time_limit: false,
-            faults_before_naming: 0,
         };
 
         let seed = outcome.forked_seed();
