@@ -204,7 +204,7 @@ pub(super) fn take_variant_tables<'a>(
                 span.clone(),
                 "no seed has this variant",
                 label,
-            ))
+            ));
         };
         if table.versions.is_empty() {
             reject(format!("expected an `until` of at least {since}"));
