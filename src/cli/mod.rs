@@ -143,7 +143,7 @@ pub fn run(registry: &Registry) -> ExitCode {
             .then(|| console::Term::stdout().size().1.into()),
         quiet: args.appearance.quiet,
         verbose: args.appearance.verbose && !args.appearance.quiet,
-        interrupt: Interrupt::create_interrupt_for_signals(),
+        interrupt: Interrupt::create_interrupt_for_signals().with_watchdog(warnings::print_message),
     };
 
     let result = warnings::fail_at_invalid_defaults(registry.mistakes())

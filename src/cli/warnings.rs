@@ -60,6 +60,15 @@ pub(super) fn print_warning(warning: &LocatedError) {
     }
 }
 
+/// Prints a warning that has no place in a file.
+pub(super) fn print_message(message: &str) {
+    let _ = writeln!(
+        anstream::stderr(),
+        "{} {message}",
+        style_text(WARNING, "warning:")
+    );
+}
+
 pub(super) fn format_warning(warning: &LocatedError) -> String {
     let LocatedError {
         path,

@@ -3,11 +3,13 @@
 //! A run that panics gets the verdict `invalid` and the failed check `panic`.
 
 use std::fmt;
+use std::sync::Arc;
 
 use super::determinism::TraceWatcher;
 use super::memory::{EVENTS_PER_CLOCK_READING, MemoryGuard};
+use super::watchdog::WatchedRun;
 use super::{Interrupt, Interrupted};
-use crate::base::{Digest, Seed, SimTime, pluralize};
+use crate::base::{Digest, ForkedSeed, Seed, SimTime, pluralize};
 use crate::check::Verdict;
 use crate::engine::Counters;
 use crate::run::{
@@ -49,7 +51,17 @@ fn run_with_guard(
     // After an interrupt, the user would wait for a whole batch of slow events.
     let cost = scenario.workload().cost;
     let is_batched = watcher.events_per_call() >= EVENTS_PER_CLOCK_READING && !cost.is_slow();
+
+    // Programs have a timeout of their own, and a trace can wait for its reader.
+    let watchdog = interrupt
+        .watchdog
+        .as_ref()
+        .filter(|_| !cost.is_slow() && !watcher.traces());
+    let watched = watchdog
+        .map(|watchdog| watchdog.watch(ForkedSeed::new(seed, scenario.forks_of_seed(seed))));
+
     let mut progress = RunInterrupter {
+        watched,
         events_per_call: if is_batched {
             EVENTS_PER_CLOCK_READING
         } else {
@@ -67,6 +79,7 @@ fn run_with_guard(
     };
 
     let result = catch_panic_with_mistakes(|| run(scenario, seed, &mut progress));
+    progress.watched = None;
 
     let RunInterrupter {
         is_interrupted,
@@ -196,6 +209,7 @@ pub fn has_panicked(outcome: &Outcome) -> bool {
 struct RunInterrupter<'w> {
     watcher: &'w mut dyn Watcher,
     interrupt: &'w Interrupt,
+    watched: Option<Arc<WatchedRun>>,
     memory: MemoryGuard,
     events_per_call: usize,
     /// An interrupted run has an incomplete outcome, which must not count as a result.
@@ -211,6 +225,10 @@ struct RunInterrupter<'w> {
 impl RunInterrupter<'_> {
     #[inline]
     fn look_for_interrupt(&mut self, work: u64) {
+        if let Some(run) = &self.watched {
+            run.report_progress();
+        }
+
         self.is_interrupted |= self.interrupt.is_interrupted();
 
         self.work_left = self.work_left.saturating_sub(work);

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use super::Stopwatch;
+use super::watchdog::Watchdog;
 
 /// The exit code after Ctrl-C is 128 + SIGINT, as in a shell.
 #[doc(hidden)]
@@ -27,6 +28,7 @@ pub struct Interrupt {
     set_by_signals: bool,
     /// A start, and the seconds after it.
     deadline: Option<(Stopwatch, f64)>,
+    pub(super) watchdog: Option<Arc<Watchdog>>,
 }
 
 /// The error of a run that an [`Interrupt`] has ended before it had an outcome.
@@ -128,6 +130,14 @@ impl Interrupt {
     #[cfg(not(unix))]
     #[doc(hidden)]
     pub fn end_process_by_signal(&self) {}
+
+    /// Another thread calls `warn` if a run stops looking for this interrupt.
+    pub(crate) fn with_watchdog(self, warn: fn(&str)) -> Self {
+        Interrupt {
+            watchdog: Some(Arc::new(Watchdog::new(warn))),
+            ..self
+        }
+    }
 
     /// Returns a clone that also ends long runs when `watch` reaches `seconds`.
     pub(crate) fn with_deadline(&self, watch: Stopwatch, seconds: Option<f64>) -> Self {

@@ -27,6 +27,7 @@ mod statistics;
 mod summary;
 #[cfg(test)]
 mod tests;
+mod watchdog;
 
 pub(crate) use allocator::{fit_arenas_into_address_space, keep_memory_between_runs};
 pub(crate) use check::check_consistency_within;
