@@ -11,6 +11,8 @@ use super::states::{Change, Part};
 use super::topic::Topic;
 use crate::base::SortIndirectly;
 
+const MAX_RECORDS_OF_STEP: usize = 3;
+
 const MAX_RESTARTS: usize = 2;
 const MAX_LOSSES_OF_RESTART: usize = 2;
 
@@ -148,18 +150,18 @@ impl<'a> Provenance<'a> {
         }
 
         let changes = states.list_changes_of_step(origin.step);
-        let mut records = changes
+        let records: Vec<&Change> = changes
             .iter()
-            .filter(|change| matches!(change.part, Part::Record(..)) && change.value.is_some());
-        match records.next() {
-            Some(record) if !matches!(origin.part, Part::Record(..)) => {
+            .filter(|change| matches!(change.part, Part::Record(..)) && change.value.is_some())
+            .collect();
+
+        if records.is_empty() && recording.describe_false_report(origin).is_none() {
+            let effect = format!("wrote no record of its {}", origin.part.format_name());
+            self.add(origin.step, Rank::Cause, effect);
+        } else if !matches!(origin.part, Part::Record(..)) {
+            // Nothing says which of the records has the value.
+            for record in records.into_iter().take(MAX_RECORDS_OF_STEP) {
                 self.add_change(record, Rank::Origin);
-            }
-            Some(_) => {}
-            None if recording.describe_false_report(origin).is_some() => {}
-            None => {
-                let effect = format!("wrote no record of its {}", origin.part.format_name());
-                self.add(origin.step, Rank::Cause, effect);
             }
         }
 

@@ -272,8 +272,7 @@ fn read_of_a_failed_write_is_shown_with_that_write() {
 
 #[test]
 fn lost_vote_is_shown_with_the_step_that_set_it() {
-    let arguments =
-        "raft/leader-partition --set check.restart=true --set bugs=['raft/vote-not-persisted']";
+    let arguments = "raft/leader-partition --set duration=12s --set check.restart=true --set bugs=['raft/vote-not-persisted']";
     let text = explain(&Folder::new("lost-vote"), arguments);
     assert_contains_in_order(
         &text,
@@ -281,6 +280,18 @@ fn lost_vote_is_shown_with_the_step_that_set_it() {
             "n0 loses its vote",
             "History of",
             "n0 received `RequestVote` from n2",
+        ],
+    );
+}
+
+#[test]
+fn step_with_two_records_shows_the_one_with_the_lost_vote() {
+    let text = explain(&Folder::new("two-records"), "bugs/raft/snapshot-drops-vote");
+    assert_contains_in_order(
+        &text,
+        &[
+            "wrote the record `Vote { term: 2, voted_for: Some(n1) }`",
+            "replaced its records",
         ],
     );
 }
