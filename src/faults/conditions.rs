@@ -29,6 +29,12 @@ enum Strain {
     LargeData,
 }
 
+impl ScenarioSettings<'_> {
+    pub(super) fn is_fast(&self) -> bool {
+        self.latency.percentile_99_9() + self.sync.percentile_99_9() <= MAX_USUAL_LATENCY
+    }
+}
+
 impl Conditions {
     /// A condition needs a protocol that tolerates the fault with the same effect.
     pub(super) fn choose(draws: &mut impl Draw, swarm: &Swarm) -> Self {
@@ -77,9 +83,8 @@ impl Conditions {
             draw.set_random_duration("jitter", 0.1, 5.0);
         }
 
-        let is_fast = baseline.latency.percentile_99_9() + baseline.sync.percentile_99_9()
-            <= MAX_USUAL_LATENCY;
-        let has_capacity = is_fast && baseline.think && !excluded.contains(&SLOW_ROUND_TRIPS);
+        let has_capacity =
+            baseline.is_fast() && baseline.think && !excluded.contains(&SLOW_ROUND_TRIPS);
         let Some(strain) = self.strain.filter(|_| has_capacity) else {
             return;
         };

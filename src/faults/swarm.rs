@@ -11,8 +11,9 @@ use super::conditions::Conditions;
 use super::themes::{Theme, choose_item};
 use super::{FaultKind, KINDS, disks, is_clock_fault, links, messages, moments, nodes};
 use crate::base::keys::{
-    AdminCommand, FIRST_SEARCH, KeyKind, REORDERED_MESSAGES, SLOW_ROUND_TRIPS, SLOW_TRANSFERS,
-    ScenarioItem, Section, SettingValue, Settings, Target, Variation, VariedValue, settings,
+    AdminCommand, FIRST_SEARCH, KeyKind, REORDERED_MESSAGES, SLOW_NETWORK, SLOW_ROUND_TRIPS,
+    SLOW_TRANSFERS, ScenarioItem, Section, SettingValue, Settings, Target, Variation, VariedValue,
+    settings,
 };
 use crate::base::{
     Draw, Fork, Latency, NEWEST_SEARCH, NodeId, Probability, RandomStream, RandomStreamId, Seed,
@@ -549,9 +550,12 @@ impl Swarm {
         let conditions = self.select_conditions(seed);
         let has_slow_transfers = self.settings.version > 1
             && (drawn.network.has_key("latency") || conditions.has_strain());
+        let has_slow_network = self.settings.version > 1 && !baseline.is_fast();
 
         for &(variation, value) in &selection.settings {
-            if has_slow_transfers && variation.unless.contains(&SLOW_TRANSFERS) {
+            if (has_slow_transfers && variation.unless.contains(&SLOW_TRANSFERS))
+                || (has_slow_network && variation.unless.contains(&SLOW_NETWORK))
+            {
                 continue;
             }
 

@@ -196,6 +196,10 @@ pub(crate) const FIRST_SEARCH: &str = "version-1";
 /// version 2 on, only seeds with the usual latencies, bandwidth and timeout have it.
 pub(crate) const SLOW_TRANSFERS: &str = "slow-transfers";
 
+/// The entry of [`Variation::unless`] for a timeout that suits only a local network. From version 2
+/// on, a scenario with a higher latency never draws it.
+pub(crate) const SLOW_NETWORK: &str = "slow-network";
+
 /// The entry of [`Variation::requiring_faults`] for [`Variation::for_large_data`].
 const LARGE_DATA: &str = "large-data";
 

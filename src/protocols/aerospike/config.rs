@@ -4,7 +4,8 @@ use super::moments;
 use super::node_set::NodeSet;
 use crate::base::SimDuration;
 use crate::base::keys::{
-    Key, KeyKind, KeyProblem, Section, Settings, Variation, VariedValue, choices, settings,
+    Key, KeyKind, KeyProblem, SLOW_NETWORK, Section, Settings, Variation, VariedValue, choices,
+    settings,
 };
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
@@ -367,7 +368,11 @@ pub(super) const VARIATIONS: &[Variation] = &[
         ],
     ),
     Variation::new("racks", &[VariedValue::Count(2), VariedValue::Count(3)]),
-    Variation::new("heartbeat_interval", &[ms(20), ms(50)]),
+    // The timeout of a Paxos round follows from this interval, and must allow two round trips.
+    Variation {
+        unless: &[SLOW_NETWORK],
+        ..Variation::new("heartbeat_interval", &[ms(20), ms(50)])
+    },
     Variation::new("migrate_threads", &[VariedValue::Count(4)]),
     Variation::new("migrate_max_incoming", &[VariedValue::Count(1)]),
     Variation::new("migrate_fill_delay", &[ms(500)]),

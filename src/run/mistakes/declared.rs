@@ -2,8 +2,8 @@
 
 use super::{MistakeKind, ProtocolMistake, explain_how_to_declare, quote_names, suggest_name_or};
 use crate::base::keys::{
-    FIRST_SEARCH, Key, KeyKind, REORDERED_MESSAGES, SLOW_ROUND_TRIPS, SLOW_TRANSFERS, ScenarioItem,
-    SettingValue, Variation, VariedValue, format_exact_duration,
+    FIRST_SEARCH, Key, KeyKind, REORDERED_MESSAGES, SLOW_NETWORK, SLOW_ROUND_TRIPS, SLOW_TRANSFERS,
+    ScenarioItem, SettingValue, Variation, VariedValue, format_exact_duration,
 };
 use crate::faults::KINDS as FAULT_KINDS;
 use crate::run::{CHECKS, Protocol};
@@ -153,8 +153,15 @@ impl DeclarationChecker<'_> {
 
         let place = format!("the variation of `{key}`");
         let mut unless = variation.unless.to_vec();
-        unless
-            .retain(|name| ![REORDERED_MESSAGES, SLOW_ROUND_TRIPS, SLOW_TRANSFERS].contains(name));
+        unless.retain(|name| {
+            ![
+                REORDERED_MESSAGES,
+                SLOW_NETWORK,
+                SLOW_ROUND_TRIPS,
+                SLOW_TRANSFERS,
+            ]
+            .contains(name)
+        });
         let mut excluded = variation.excluded_faults.to_vec();
         excluded.retain(|name| *name != FIRST_SEARCH);
 
