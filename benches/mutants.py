@@ -42,7 +42,7 @@ REPORTING_FUNCTIONS = re.compile(
 )
 REPORTING_CALLS = re.compile(
     r"Bug::|Event::|has_monitors|_moment\(|moments::|emit_|(refuse|abandon)_command"
-    r"|(await|report)_commit\(|lineage|last_leader|\.reserve\("
+    r"|report_command_timeout|(await|report)_commit\(|lineage|last_leader|\.reserve\("
 )
 PLANTED_BRANCH = re.compile(r"[\w.]+has_(private_)?bug\([\w:]+\)")
 

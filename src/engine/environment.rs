@@ -290,7 +290,8 @@ impl Environment {
     pub(super) fn take_injections(&mut self) -> InjectionLog {
         let pinner = self.pinner.take();
 
-        let mut effects = std::mem::take(&mut self.effects);
+        // The calm phase still follows the commands of the run.
+        let mut effects = self.effects.clone();
         effects.hits.merge(&self.held.hits);
         effects.hits.merge(&self.network.hits);
 

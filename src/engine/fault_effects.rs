@@ -21,6 +21,16 @@ pub(crate) struct FaultEffects {
     dormant: Vec<(u32, NodeId, SimTime)>,
     /// The command whose handler runs.
     pub(super) current_command: CommandId,
+    /// The latest timeout of each fault's command.
+    pub(super) timeouts: Vec<CommandTimeout>,
+}
+
+/// A node has accepted the admin command of `fault`, and could not finish it in time.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct CommandTimeout {
+    pub(crate) fault: u32,
+    pub(crate) node: NodeId,
+    pub(crate) reason: &'static str,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -167,6 +177,22 @@ impl FaultEffects {
         }
     }
 
+    pub(super) fn report_command_timeout(&mut self, command: CommandId, reason: &'static str) {
+        self.refuse_command(command, reason);
+
+        if let Some(&CommandRecord { fault, node, .. }) = command
+            .0
+            .and_then(|index| self.commands.get(index as usize))
+        {
+            self.timeouts.retain(|timeout| timeout.fault != fault);
+            self.timeouts.push(CommandTimeout {
+                fault,
+                node,
+                reason,
+            });
+        }
+    }
+
     pub(super) fn await_commit(&mut self, command: CommandId, entry: u64) {
         if command != CommandId::default() {
             self.refuse_command(command, "its log entry was never committed");
@@ -175,7 +201,6 @@ impl FaultEffects {
     }
 
     pub(super) fn report_commit(&mut self, entry: u64) {
-        // In extra time the records are gone, but a node may still hold the id of a command.
         if let Some(CommandId(Some(index))) = self.uncommitted.remove(&entry)
             && let Some(command) = self.commands.get_mut(index as usize)
         {

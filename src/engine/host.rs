@@ -292,6 +292,13 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
         self.core.env.effects.refuse_command(command, reason);
     }
 
+    fn report_command_timeout(&mut self, command: CommandId, reason: &'static str) {
+        self.core
+            .env
+            .effects
+            .report_command_timeout(command, reason);
+    }
+
     fn await_commit(&mut self, command: CommandId, entry: u64) {
         self.core.env.effects.await_commit(command, entry);
     }

@@ -42,7 +42,7 @@ pub(crate) use availability::ClusterView;
 pub(crate) use config::EnvironmentConfig;
 pub use config::WorldConfig;
 pub use counters::{COUNTERS, CounterSpec, Counters};
-pub(crate) use fault_effects::MissingEffect;
+pub(crate) use fault_effects::{CommandTimeout, MissingEffect};
 pub(crate) use faults::ExceededMaxDown;
 pub(crate) use final_state::Power;
 pub use injections::InjectionLog;

@@ -81,6 +81,12 @@ pub trait ProcessHost<P: Process> {
         let _ = (command, reason);
     }
 
+    /// Abandons a valid command that has taken too long. `check.completion` repeats such a command
+    /// after the faults, and fails if it keeps timing out.
+    fn report_command_timeout(&mut self, command: CommandId, reason: &'static str) {
+        self.abandon_command(command, reason);
+    }
+
     /// Reports that an admin command has an effect only if its log entry commits. `entry` is any
     /// number that identifies the entry on all nodes.
     fn await_commit(&mut self, command: CommandId, entry: u64) {

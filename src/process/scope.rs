@@ -143,6 +143,10 @@ impl<P: Process, Q: Process, S: OutputWrapper<P, Q>> ProcessHost<Q>
         self.outer.abandon_command(command, reason);
     }
 
+    fn report_command_timeout(&mut self, command: CommandId, reason: &'static str) {
+        self.outer.report_command_timeout(command, reason);
+    }
+
     fn await_commit(&mut self, command: CommandId, entry: u64) {
         self.outer.await_commit(command, entry);
     }

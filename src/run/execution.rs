@@ -10,7 +10,7 @@ use super::observer::RunObserver;
 use super::outcome::Outcome;
 use super::trace::TraceLine;
 use crate::base::{NodeId, SimTime};
-use crate::engine::{Power, World};
+use crate::engine::{CommandTimeout, Power, World};
 use crate::history::Event;
 use crate::monitor::{DurableState, Monitor};
 use crate::process::{Client, FinalState, Lineage, Process, StateDescription};
@@ -42,6 +42,11 @@ pub(super) trait Execution {
 
     /// Brings back all nodes at `end`, and lets the clients continue.
     fn start_calm_phase(&mut self, end: SimTime, traces: bool);
+
+    /// Returns the admin commands that have timed out since the last call.
+    fn take_command_timeouts(&mut self) -> Vec<CommandTimeout>;
+
+    fn repeat_command(&mut self, timeout: CommandTimeout);
 
     /// Removes and returns the trace of the calm phase so far.
     fn take_extra_lines(&mut self) -> Vec<TraceLine>;
@@ -146,6 +151,14 @@ impl<P: Process, C: Client<P>, M: Monitor<P::Observation>> Execution
 
         self.world.bring_back_all_nodes(end, self.observer);
         self.world.start_extra_time_of_clients(self.observer);
+    }
+
+    fn take_command_timeouts(&mut self) -> Vec<CommandTimeout> {
+        self.world.take_command_timeouts()
+    }
+
+    fn repeat_command(&mut self, timeout: CommandTimeout) {
+        self.world.repeat_command(timeout, self.observer);
     }
 
     fn take_extra_lines(&mut self) -> Vec<TraceLine> {

@@ -80,7 +80,7 @@ impl<'a> ExtraTime<'a> {
             quorum,
             liveness: continued,
             service: ServiceProgress::new(scenario, outcome, liveness, from),
-            limits: ExtraLimits::new(scenario, outcome),
+            limits: ExtraLimits::new("extra time", scenario, outcome),
             backlog: None,
             last_available: from,
             last_write: liveness.describe_last_write(outcome.ended),
@@ -125,7 +125,7 @@ impl<'a> ExtraTime<'a> {
         has_recovered: bool,
         watcher: &mut dyn Watcher,
     ) -> Option<LivenessVerdict> {
-        if let Some(why) = explain_interruption(watcher) {
+        if let Some(why) = self.limits.explain_interruption(watcher) {
             return Some(LivenessVerdict::Inconclusive(why));
         }
 
@@ -297,14 +297,17 @@ impl<'a> ExtraTime<'a> {
 
 /// Ends the events after a run, however long a verdict would take.
 pub(super) struct ExtraLimits {
+    /// Messages call the time after the run by this name.
+    phase: &'static str,
     limits: RunLimitChecker,
     /// The total number of events at which the extra time ends.
     max_events: u64,
 }
 
 impl ExtraLimits {
-    pub(super) fn new(scenario: &Scenario, outcome: &Outcome) -> Self {
+    pub(super) fn new(phase: &'static str, scenario: &Scenario, outcome: &Outcome) -> Self {
         ExtraLimits {
+            phase,
             limits: RunLimitChecker::new(scenario.limits),
             max_events: outcome.counters.events * (1 + EVENTS_PER_EVENT) + MIN_EVENTS,
         }
@@ -321,33 +324,35 @@ impl ExtraLimits {
         let events = execution.world().count_events();
         if events >= self.max_events {
             return Some(format!(
-                "the extra time after the run reached its maximum number of events at {next}"
+                "the {} after the run reached its maximum number of events at {next}",
+                self.phase
             ));
         }
 
         if let Some(limit) = execution.find_reached_limit(&mut self.limits, next, operations) {
-            return Some(format!("in the extra time after its end, {limit}"));
+            return Some(format!("in the {} after its end, {limit}", self.phase));
         }
 
         if events.is_multiple_of(EVENTS_PER_WATCHER_CALL) {
-            explain_interruption(watcher)
+            self.explain_interruption(watcher)
         } else {
             None
         }
     }
-}
 
-pub(super) fn explain_interruption(watcher: &mut dyn Watcher) -> Option<String> {
-    if watcher.on_check_step() {
-        return None;
+    pub(super) fn explain_interruption(&self, watcher: &mut dyn Watcher) -> Option<String> {
+        if watcher.on_check_step() {
+            return None;
+        }
+
+        let limit = watcher
+            .describe_reached_limit()
+            .map_or(String::new(), |limit| format!(": {limit}"));
+        Some(format!(
+            "the {} after the run was interrupted{limit}",
+            self.phase
+        ))
     }
-
-    let limit = watcher
-        .describe_reached_limit()
-        .map_or(String::new(), |limit| format!(": {limit}"));
-    Some(format!(
-        "the extra time after the run was interrupted{limit}"
-    ))
 }
 
 /// Replaces the checks of `outcome` that failed after the run. Their messages end with `note`.

@@ -19,6 +19,7 @@ fn run(name: &str, set: &[&str]) -> Outcome {
 fn only_its_own_check_finds_each_planted_bug() {
     for (bug, key, kind) in [
         ("stays-joint", "completion", "unfinished-work"),
+        ("misses-catch-up", "completion", "failing-command"),
         ("ignores-heartbeats", "stability", "endless-disruptions"),
         ("polls-after-conflict", "cost", "too-many-messages"),
         ("stops-compacting", "retention", "large-journal"),
@@ -73,6 +74,26 @@ fn crashed_node_returns_in_the_calm_phase() {
     let fault = "faults=[{ kind = 'crash', target = 1, at = '1s' }]";
     let outcome = run("bugs/raft/stops-compacting", &[fault]);
     assert_eq!(outcome.cause().unwrap().kind, "large-journal");
+}
+
+#[test]
+fn command_that_timed_out_in_a_fault_succeeds_in_the_calm_phase() {
+    let folder = Folder::new("repeat");
+    folder.write(
+        "transfer.toml",
+        "protocol = 'raft'\nduration = '2s'\ncheck.health = true\nfaults = [
+            { kind = 'admin', command = 'campaign', target = 0, at = '10ms' },
+            { kind = 'crash', target = 1, at = '500ms' },
+            { kind = 'admin', command = 'transfer 1', target = 0, at = '1s' },
+        ]",
+    );
+
+    let out = folder.atropos("replay transfer.toml --from 1s").with(0).out;
+    let (run, calm) = out.split_once("its calm phase begins").unwrap();
+    assert_eq!(
+        [run, calm].map(|trace| trace.contains("TimeoutNow")),
+        [false, true]
+    );
 }
 
 #[test]
@@ -211,4 +232,13 @@ fn removed_candidate_and_snapshots_by_settings_are_no_violation() {
     for seed in ["seed='0x1a14aebdd+v2'", "seed='0x1a15a3e57+v2'"] {
         assert_eq!(run("deep/raft", &[seed]).verdict, Verdict::Valid, "{seed}");
     }
+}
+
+#[test]
+fn search_draws_no_heartbeats_that_are_too_fast_for_the_network() {
+    let text = "protocol = 'aerospike'\npreset = 'deep'\nseed = 13\nswarm.version = 2\nnetwork.latency = '40ms'";
+    let scenario = shipped::read_as("test", text, &[]).remove(0).scenario;
+
+    let outcome = registry::run(&scenario, scenario.seed, &mut ());
+    assert_eq!(outcome.status_of("stability-after-heal"), VALID);
 }

@@ -118,7 +118,7 @@ pub(crate) const SPECIAL_SCENARIOS: [(&str, &str); 20] = [
 ];
 
 /// The hunts miss these bugs. `results/reference/deep.csv` has the deep searches for them.
-pub(crate) const NOT_HUNTED: [&str; 14] = [
+pub(crate) const NOT_HUNTED: [&str; 15] = [
     "abd/counts-replaced-disks",
     "multi-paxos/accept-ends-lease",
     "multi-paxos/forgets-granted-lease",
@@ -128,6 +128,7 @@ pub(crate) const NOT_HUNTED: [&str; 14] = [
     "raft/floods-snapshot-chunks",
     "raft/forgets-granted-lease",
     "raft/ignores-heartbeats",
+    "raft/misses-catch-up",
     "raft/polls-after-conflict",
     "raft/restarts-read-ids",
     "raft/snapshot-drops-vote",

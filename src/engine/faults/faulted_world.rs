@@ -2,6 +2,7 @@
 //! code is compiled once.
 
 use crate::base::{NodeId, SimDuration, SimTime};
+use crate::engine::CommandTimeout;
 use crate::engine::availability::ClusterView;
 use crate::engine::environment::Environment;
 use crate::engine::event::{CorruptedMessage, Event, FaultEvent};
@@ -152,6 +153,18 @@ impl<P: Process, C> World<P, C> {
 
     pub(crate) fn bring_back_all_nodes<O: Observer<P>>(&mut self, end: SimTime, observer: &mut O) {
         self.observed_by(observer).erase().bring_back_all_nodes(end);
+    }
+
+    pub(crate) fn take_command_timeouts(&mut self) -> Vec<CommandTimeout> {
+        std::mem::take(&mut self.core.env.effects.timeouts)
+    }
+
+    pub(crate) fn repeat_command<O: Observer<P>>(
+        &mut self,
+        timeout: CommandTimeout,
+        observer: &mut O,
+    ) {
+        self.observed_by(observer).erase().repeat_command(timeout);
     }
 
     fn observed_by<'a, O>(&'a mut self, observer: &'a mut O) -> ObservedWorld<'a, P, C, O> {

@@ -6,6 +6,7 @@ use super::choose_random_nodes;
 use super::faulted_world::{FaultReport, FaultedWorld};
 use crate::base::keys::Target;
 use crate::base::{Draw, NodeId, Probability, RandomStreamId, SimTime};
+use crate::engine::CommandTimeout;
 use crate::faults::FaultAction;
 use crate::network::Shape;
 
@@ -110,6 +111,19 @@ impl dyn FaultedWorld + '_ {
             if !self.is_up(node) {
                 self.recover_node(node);
             }
+        }
+    }
+
+    /// The target is chosen anew, because another node may lead now.
+    pub(super) fn repeat_command(&mut self, CommandTimeout { fault, node, .. }: CommandTimeout) {
+        let action = self.env().schedule.faults[fault as usize].action.clone();
+        let receivers = match action.target() {
+            None | Some(Target::Itself | Target::Peer) => vec![node],
+            Some(target) => self.select_fault_targets(target, fault),
+        };
+
+        for receiver in receivers {
+            self.inject_node_fault(fault, receiver, &action, None);
         }
     }
 

@@ -178,7 +178,7 @@ impl<M: StateMachine> Replica<M> {
         };
 
         if has_failed {
-            ctx.abandon_command(handover.command, "the handover did not complete");
+            ctx.report_command_timeout(handover.command, "the handover did not complete");
             primary.handover = None;
             self.confirm_reads(ctx);
         } else if is_ready && !is_changing {

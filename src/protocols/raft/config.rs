@@ -423,6 +423,9 @@ planted_bugs! {
         /// A follower that installs a snapshot misses the end of that disk write, and never takes a
         /// snapshot of its own again.
         StopsCompacting = "raft/stops-compacting",
+        /// A leader does not notice that a new voter has caught up, so each command that adds a
+        /// voter times out.
+        MissesCatchUp = "raft/misses-catch-up",
     }
 }
 

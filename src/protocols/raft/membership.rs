@@ -371,6 +371,10 @@ impl<M: StateMachine> Raft<M> {
     /// A new voter has caught up if a catch-up round took less than the minimum election timeout
     /// (§4.2.1).
     pub(super) fn on_catch_up_progress(&mut self, ctx: &mut Context<Self>) {
+        if self.has_private_bug(PrivateBug::MissesCatchUp) {
+            return;
+        }
+
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
@@ -388,7 +392,7 @@ impl<M: StateMachine> Raft<M> {
             change.catching_up = None;
             self.propose_next_configuration(ctx);
         } else if catch_up.round == MAX_ROUNDS {
-            ctx.abandon_command(change.command, TOO_SLOW);
+            ctx.report_command_timeout(change.command, TOO_SLOW);
             *change = MembershipChange::default();
         } else {
             catch_up.round += 1;
@@ -411,7 +415,7 @@ impl<M: StateMachine> Raft<M> {
 
         // If a catch-up round starts in the future, the leader's clock was set back.
         if now < started_at || now.since(started_at) > timeout {
-            ctx.abandon_command(leader.change.command, TOO_SLOW);
+            ctx.report_command_timeout(leader.change.command, TOO_SLOW);
             leader.change = MembershipChange::default();
         }
     }

@@ -246,7 +246,7 @@ impl<M: StateMachine> Process for Raft<M> {
                     return;
                 };
                 leader.successor = None;
-                ctx.abandon_command(
+                ctx.report_command_timeout(
                     leader.transfer_command,
                     "the successor did not take over in time",
                 );

@@ -138,7 +138,10 @@ fn declare_effects(config: &RaftConfig, effects: &mut Effects<'_>) {
         "it needs `membership = \"joint\"`",
         [PrivateBug::StaysJoint],
     );
-    effects.require_member_change(RaftAdmin::COMMANDS, [PrivateBug::StaysJoint]);
+    effects.require_member_change(
+        RaftAdmin::COMMANDS,
+        [PrivateBug::StaysJoint, PrivateBug::MissesCatchUp],
+    );
 
     let has_random_timeouts = config.election_timeout_min < config.election_timeout_max;
     effects.require(

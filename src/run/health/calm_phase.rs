@@ -1,15 +1,16 @@
 //! Executes the events of the calm phase, and samples the counters of the cluster.
 
 use crate::base::{NodeId, SimDuration, SimTime};
+use crate::clocks::{self, TimerSettings};
 use crate::faults::FaultAction;
 use crate::history::{Event, Kind};
 use crate::monitor::ELECTIONS;
 use crate::run::execution::Execution;
-use crate::run::extra_time::{ExtraLimits, INSPECTION_INTERVAL, explain_interruption};
+use crate::run::extra_time::{ExtraLimits, INSPECTION_INTERVAL};
 use crate::run::liveness::LivenessChecker;
 use crate::run::recovery::Cluster;
 use crate::run::setup::RunSetup;
-use crate::run::{Outcome, Watcher};
+use crate::run::{Outcome, TraceLine, Watcher};
 use crate::scenario::Scenario;
 
 /// A cluster that leaves more of the operations unanswered does not keep up with its clients.
@@ -21,6 +22,9 @@ const MIN_TIMEOUT: SimDuration = SimDuration::from_secs(30);
 const BOUNDS_PER_TIMEOUT: u64 = 3;
 /// If the settings allow a longer recovery, a symptom is no violation.
 const MAX_TIMEOUT: SimDuration = SimDuration::from_secs(3_600);
+
+/// A slower round trip can make a timeout of a correct cluster expire.
+const MAX_HARMLESS_ROUND_TRIP: SimDuration = SimDuration::from_ms(10);
 
 pub(in crate::run) struct CalmPhase<'a> {
     pub(super) scenario: &'a Scenario,
@@ -91,7 +95,7 @@ impl<'a> CalmPhase<'a> {
             execution,
             setup,
             watcher,
-            limits: ExtraLimits::new(scenario, outcome),
+            limits: ExtraLimits::new("calm phase", scenario, outcome),
             events_of_run: outcome.counters.events,
             start,
             now: start,
@@ -106,6 +110,16 @@ impl<'a> CalmPhase<'a> {
     }
 
     pub(super) fn begin(&mut self) {
+        if self.watcher.traces() {
+            self.watcher.on_line(TraceLine {
+                event: self.execution.world().count_events(),
+                time: self.start,
+                kind: "settle",
+                place: String::new(),
+                text: "the run has ended, and its calm phase begins".to_owned(),
+            });
+        }
+
         self.execution
             .start_calm_phase(self.start, self.watcher.traces());
     }
@@ -134,7 +148,7 @@ impl<'a> CalmPhase<'a> {
 
     /// Returns the invocations and completions on the way.
     pub(super) fn run_to_next_inspection(&mut self) -> Result<Vec<Event>, Interruption> {
-        if let Some(why) = explain_interruption(self.watcher) {
+        if let Some(why) = self.limits.explain_interruption(self.watcher) {
             return Err(Interruption::NoVerdict(why));
         }
 
@@ -227,6 +241,21 @@ impl<'a> CalmPhase<'a> {
         // A short timeout or a full inbox explains nothing while clients get their responses.
         let reason = self.cluster().inspect().inconclusive_reason;
         reason.filter(|_| self.lacks_responses())
+    }
+
+    pub(super) fn has_long_delays(&self) -> bool {
+        let network = &self.scenario.network;
+        let clock = self.scenario.section_settings(&clocks::SECTION);
+        let jitter = TimerSettings::from_settings(&clock)
+            .jitter
+            .unwrap_or(SimDuration::ZERO);
+
+        self.scenario.estimate_slow_round_trip().max(jitter) > MAX_HARMLESS_ROUND_TRIP
+            || network.links.bandwidth.is_some()
+            || network
+                .overrides
+                .iter()
+                .any(|link| link.bandwidth.is_some())
     }
 
     pub(super) fn lacks_responses(&self) -> bool {

@@ -11,10 +11,12 @@
 //!
 //! * `calm_phase` executes the events, and takes samples.
 //! * `completion`, `stability`, `cost` and `retention` each have one check.
+//! * `commands` is the last part of the check of completion.
 //! * `twin` runs the same settings without faults, if a check has a suspicion.
 //! * `overload` withdraws a violation if clients send too much.
 
 mod calm_phase;
+mod commands;
 mod completion;
 mod cost;
 mod overload;
@@ -27,7 +29,7 @@ pub(super) use overload::excuse_overload;
 pub(crate) use twin::allow_twins;
 pub(super) use twin::{Baseline, find_length_of_twin};
 
-use calm_phase::{Interruption, Window};
+use calm_phase::{Interruption, Sample, Window};
 use twin::Twin;
 
 use super::extra_time::add_violations;
@@ -94,13 +96,39 @@ fn examine(
 ) -> Result<(), Interruption> {
     phase.begin();
 
-    let (health, mut start) = completion::await_completion(phase)?;
+    let (health, start) = completion::await_completion(phase)?;
     let is_stuck = matches!(health, Health::Sick(..));
     findings.push((COMPLETION.name, health));
     if is_stuck {
         return Ok(());
     }
 
+    judge_windows(phase, start, twin, checks, findings)?;
+
+    // Commands come last, because they cause elections and transfers.
+    if checks.contains(&COMPLETION.name)
+        && !findings
+            .iter()
+            .any(|(_, health)| matches!(health, Health::Sick(..)))
+    {
+        let (name, of_work) = findings.remove(0);
+        let health = match commands::repeat_commands(phase)? {
+            Health::Healthy => of_work,
+            of_commands => of_commands,
+        };
+        findings.push((name, health));
+    }
+
+    Ok(())
+}
+
+fn judge_windows(
+    phase: &mut CalmPhase<'_>,
+    mut start: Sample,
+    twin: &mut Twin<'_>,
+    checks: &[&'static str],
+    findings: &mut Findings,
+) -> Result<(), Interruption> {
     let deadline = phase.now + phase.timeout;
     let mut stability = stability::Stability::default();
     let mut open = checks.to_vec();

@@ -3,19 +3,13 @@
 use super::calm_phase::{CalmPhase, Sample, Window};
 use super::twin::Twin;
 use super::{Health, MAX_RATIO};
-use crate::base::SimDuration;
-use crate::clocks::{self, TimerSettings};
 use crate::monitor::{Cause, INSTALLED_SNAPSHOTS, STABILITY};
-use crate::scenario::Scenario;
 
 /// After repeated disruptions, the cluster must be quiet for this many windows in a row.
 const MAX_QUIET_WINDOWS: u32 = 5;
 
 /// If the twin is disrupted too, the check ends early, after this many disrupted windows.
 const WINDOWS_UNTIL_COMPARISON: u32 = 6;
-
-/// A slower round trip can make a timeout of a correct cluster expire.
-const MAX_HARMLESS_ROUND_TRIP: SimDuration = SimDuration::from_ms(10);
 
 #[derive(Default)]
 pub(super) struct Stability {
@@ -68,7 +62,7 @@ fn report(phase: &CalmPhase<'_>, whole: &Window, twin: &mut Twin<'_>) -> Health 
 
     // Without a tail of the log, even two reordered messages cause a snapshot.
     let has_only_snapshots = matches!(disruptions[..], [(INSTALLED_SNAPSHOTS, _)]);
-    if has_only_snapshots || has_long_delays(phase.scenario) {
+    if has_only_snapshots || phase.has_long_delays() {
         let count = |window: &Window| {
             window
                 .list_disruptions()
@@ -95,21 +89,6 @@ fn report(phase: &CalmPhase<'_>, whole: &Window, twin: &mut Twin<'_>) -> Health 
         phase.describe(&symptom),
         Box::new(Cause::new(STABILITY.name, "endless-disruptions")),
     )
-}
-
-fn has_long_delays(scenario: &Scenario) -> bool {
-    let network = &scenario.network;
-    let clock = scenario.section_settings(&clocks::SECTION);
-    let jitter = TimerSettings::from_settings(&clock)
-        .jitter
-        .unwrap_or(SimDuration::ZERO);
-
-    scenario.estimate_slow_round_trip().max(jitter) > MAX_HARMLESS_ROUND_TRIP
-        || network.links.bandwidth.is_some()
-        || network
-            .overrides
-            .iter()
-            .any(|link| link.bandwidth.is_some())
 }
 
 impl Window {
