@@ -1,0 +1,81 @@
+"""The scenario files that describe the experiments to atropos.
+
+They contain the set-up and nothing that was measured. All timers come from the profiles.
+"""
+
+from layout import MEMBERS, PAIRS, Layout
+from workload import (
+    FAULT_OF_SIGNAL,
+    FIRST_LEADER,
+    LONG_DEADLINE_SECONDS,
+    OUTAGE_SECONDS_MAX,
+    THINK_MS_MAX,
+    THINK_MS_MIN,
+    Series,
+)
+
+# The cluster has started by then. Latencies count from this time, and the leader gets its signal.
+STARTED_SECONDS = 10
+
+SERIES_SECONDS = 60
+
+# Real ZooKeeper clients wait as long as the library does, and etcd clients retry without an end.
+CLIENT_TIMEOUT = f'timeout = "{OUTAGE_SECONDS_MAX}s"'
+
+
+def describe_series(system: str, layout: Layout, series: Series) -> str:
+    lines = describe_cluster(system, layout, series, STARTED_SECONDS + SERIES_SECONDS)
+
+    if system == "etcd":
+        lines += [f'retry = "{LONG_DEADLINE_SECONDS}s"']
+
+    return "\n".join(lines) + "\n"
+
+
+def describe_trial(system: str, layout: Layout, signal_name: str) -> str:
+    seconds = STARTED_SECONDS + OUTAGE_SECONDS_MAX
+    lines = describe_cluster(system, layout, Series("write", "write"), seconds)
+
+    if system == "etcd":
+        lines += [f'retry = "{layout.retry_ms()}ms"']
+
+    lines += ["", "[[faults]]", f'kind = "{FAULT_OF_SIGNAL[signal_name]}"', 'target = "leader"']
+    lines += [f'at = "{STARTED_SECONDS}s"', f'for = "{OUTAGE_SECONDS_MAX}s"']
+
+    return "\n".join(lines) + "\n"
+
+
+def describe_cluster(system: str, layout: Layout, series: Series, seconds: int) -> list[str]:
+    """Ends within `[clients]`, so the caller can add keys there."""
+    lines = [f'extends = "profile/{system}"', f"nodes = {len(MEMBERS)}", f'duration = "{seconds}s"']
+
+    lines += ["", "[raft]" if system == "etcd" else "[zookeeper]"]
+    lines += [f"first_leader = {FIRST_LEADER[system]}"]
+    if system == "etcd":
+        lines += ["single_endpoint = true"]
+    else:
+        lines += ['reads = "sync"' if series.operation == "sync-read" else 'reads = "local"']
+
+    # Routes would take a shorter way through the third member, which the proxy does not.
+    lines += ["", "[network]", "link = ["]
+    for one, other in PAIRS:
+        ends = f"from = [{one}, {other}], to = [{one}, {other}]"
+        lines += [f'    {{ {ends}, latency = "{layout.delay_ms(one, other):g}ms" }},']
+    lines += ["]"]
+
+    # The places only make one member the nearest of each client. No client is behind the proxy.
+    lines += ["", "[topology]", f"nodes = {list_places(MEMBERS)}"]
+    lines += [f"clients = {list_places(series.members)}", 'same_region = "0.1ms"', "route = ["]
+    for pair in PAIRS:
+        lines += [f'    {{ between = {list_places(pair)}, latency = "0.2ms" }},']
+    lines += ["]"]
+
+    writes = int(series.operation == "write")
+    lines += ["", "[clients]", f"count = {len(series.members)}", 'ask = "nearest"']
+    lines += [f'think = {{ uniform = ["{THINK_MS_MIN}ms", "{THINK_MS_MAX}ms"] }}']
+    lines += ["keys = 1", f"writes = {writes}", f"reads = {1 - writes}", "cas = 0"]
+    return [*lines, CLIENT_TIMEOUT]
+
+
+def list_places(members: tuple[int, ...]) -> str:
+    return "[" + ", ".join(f'"site-{member}"' for member in members) + "]"
