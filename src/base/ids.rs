@@ -88,6 +88,12 @@ impl Address {
             None
         }
     }
+
+    pub(crate) fn as_client(self) -> Option<ClientId> {
+        self.as_node()
+            .is_none()
+            .then_some(ClientId(self.0 & !Self::CLIENT))
+    }
 }
 
 impl From<NodeId> for Address {

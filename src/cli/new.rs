@@ -17,7 +17,7 @@ use crate::scenario::{ProtocolSpec, sections};
 /// Write a new scenario file, or a package for a protocol of your own
 #[derive(Debug, Args)]
 pub(super) struct NewArguments {
-    /// Protocol of the new scenario, such as raft
+    /// Protocol or profile of the new scenario, such as raft or etcd
     #[arg(value_name = "PROTOCOL", required_unless_present_any = ["from", "new_protocol"])]
     protocol: Option<String>,
     /// Write every key, with its documentation and default
@@ -66,7 +66,7 @@ pub(super) fn create_scenario_or_package(
     } else {
         let protocol = args.protocol.as_deref().unwrap_or_default();
         (
-            output(protocol),
+            output(protocol.rsplit('/').next().unwrap_or(protocol)),
             format_scenario(session.protocols, protocol, args.full, &program)?,
         )
     };
@@ -112,12 +112,19 @@ fn format_scenario(
     let text = match reference.protocol(name) {
         Some(protocol) if full => reference.format_scenario_with_all_keys(protocol),
         Some(protocol) => reference.format_starter_scenario(protocol),
-        None => {
-            let names: Vec<&str> = protocols.iter().map(|protocol| protocol.name).collect();
-            return Err(CommandError::create_unknown_argument_error(
-                "protocol", name, &names,
-            ));
-        }
+        None => match reference.format_scenario_of_profile(name) {
+            Some(_) if full => {
+                return Err(format!("`--full` needs a protocol, and `{name}` is a profile").into());
+            }
+            Some(text) => text,
+            None => {
+                let mut names: Vec<&str> = protocols.iter().map(|protocol| protocol.name).collect();
+                names.extend(reference.list_profile_names());
+                return Err(CommandError::create_unknown_argument_error(
+                    "protocol", name, &names,
+                ));
+            }
+        },
     };
 
     Ok(text.replace("`atropos ", &format!("`{program} ")))

@@ -238,7 +238,7 @@ pub(super) fn rewrite_relative_paths(
     let references = RefCell::new(Vec::new());
     let open = |base: &str, from: &str| {
         let opened = open_referenced_file(base, from)?;
-        if from == shown {
+        if from == shown && find_named_base(base, from).is_none() {
             references
                 .borrow_mut()
                 .push((base.to_owned(), opened.path.clone()));
@@ -401,8 +401,7 @@ pub(super) fn find_scenarios_folder(argument: &str) -> Option<PathBuf> {
 }
 
 pub(super) fn open_referenced_file(base: &str, from: &str) -> Result<Opened, String> {
-    let folder = Path::new(from).parent().unwrap_or(Path::new(""));
-    let path = normalize_path(&folder.join(base));
+    let path = find_named_base(base, from).unwrap_or_else(|| join_to_folder(base, from));
 
     // A read from a pipe could block forever.
     if fs::metadata(&path).is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir()) {
@@ -416,6 +415,7 @@ pub(super) fn open_referenced_file(base: &str, from: &str) -> Result<Opened, Str
         _ => read_scenario_file(&path, || {
             let similar = find_similar_file(&path, Some(Path::new(from)));
             let guess = similar.map(|name| Path::new(base).with_file_name(name));
+            let guess = guess.or_else(|| find_similar_shipped_name(base).map(PathBuf::from));
             format_missing_file_error(guess.as_deref())
         })?,
     };
@@ -424,6 +424,29 @@ pub(super) fn open_referenced_file(base: &str, from: &str) -> Result<Opened, Str
         text,
         path: path.to_string_lossy().into_owned(),
     })
+}
+
+fn join_to_folder(base: &str, from: &str) -> PathBuf {
+    let folder = Path::new(from).parent().unwrap_or(Path::new(""));
+    normalize_path(&folder.join(base))
+}
+
+/// Returns the path of a shipped scenario such as `profile/etcd`, unless a file has that name.
+fn find_named_base(base: &str, from: &str) -> Option<PathBuf> {
+    let file = format!("{base}.toml");
+    let is_name = SHIPPED_FILES.contains_key(&file) && !join_to_folder(base, from).is_file();
+    is_name.then(|| Path::new(SCENARIOS_FOLDER).join(file))
+}
+
+/// For `etcd`, `profiles/etcd` and `profile/etcd.toml`, returns `profile/etcd`.
+fn find_similar_shipped_name(base: &str) -> Option<&'static str> {
+    let stem = base.strip_suffix(".toml").unwrap_or(base);
+    let names: Vec<&str> = list_shipped_scenarios("").collect();
+
+    let profile = format!("profile/{stem}");
+    let same = names.iter().find(|name| [stem, &profile].contains(name));
+    same.copied()
+        .or_else(|| find_name_within_two_edits(stem, &names))
 }
 
 fn normalize_path(path: &Path) -> PathBuf {

@@ -15,6 +15,9 @@ pub(crate) trait ClusterView {
 
     fn partitions(&self) -> &Partitions;
 
+    /// Returns the only node that `client` asks, if it knows no other.
+    fn single_endpoint(&self, client: ClientId) -> Option<NodeId>;
+
     /// Returns a text such as `has crashed`, or `None` if the node is available.
     fn explain_node_unavailability(&self, node: NodeId) -> Option<&'static str>;
 
@@ -110,6 +113,13 @@ impl dyn ClusterView + '_ {
         let is_reachable = |node: &NodeId| self.are_nodes_connected(*node, client);
         let mut reachable = self.list_available_nodes();
         reachable.retain(is_reachable);
+
+        if let Some(endpoint) = self.single_endpoint(client) {
+            let followers = self.find_nodes_connected_to_leader();
+            return reachable.contains(&endpoint)
+                && (followers.is_empty() || followers.contains(&endpoint));
+        }
+
         self.list_all_nodes().iter().all(is_reachable)
             || self.has_connected_quorums(&reachable, quorum)
     }

@@ -228,7 +228,7 @@ impl<P: Process> EngineState<P> {
     }
 
     #[inline(always)]
-    fn number_message_of_node(
+    pub(super) fn number_message_of_node(
         &mut self,
         from: NodeId,
         to: impl Into<Address>,
@@ -587,7 +587,7 @@ fn find_arrival_on_uniform_link(
 /// The function has no type parameters, so the compiler generates its code once, not for each
 /// protocol.
 #[inline(never)]
-fn decide_message_delivery(
+pub(super) fn decide_message_delivery(
     network: &mut Network,
     decisions: &RandomDraws,
     &sent: &SentMessage,

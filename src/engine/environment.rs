@@ -7,7 +7,7 @@ use super::config::EnvironmentConfig;
 use super::counters::{Counters, increase_counter};
 use super::event::CriticalMomentNodes;
 use super::fault_effects::FaultEffects;
-use super::faults::{ActiveMessageFault, FaultSchedule};
+use super::faults::{ActiveMessageFault, Exits, FaultSchedule};
 use super::held_messages::HeldMessages;
 use super::injections::InjectionLog;
 use super::journal_sizes::CompactionsByJournal;
@@ -39,6 +39,8 @@ pub(super) struct Environment {
     /// True while all messages between nodes had the default size. `None` before the first message.
     pub(super) has_default_message_size: Option<bool>,
     pub(super) clients: Vec<ClientState>,
+    /// The only node that each client asks. Empty if the clients know several nodes.
+    pub(super) single_endpoints: Vec<NodeId>,
     /// The path of messages between nodes.
     pub(super) send_path: SendPath,
     /// The path of requests and responses, which most faults of links do not affect.
@@ -81,6 +83,7 @@ pub(super) struct Environment {
     pub(super) service_times: Vec<SimDuration>,
     pub(super) injections: Option<Box<InjectionLog>>,
     pub(super) schedule: FaultSchedule,
+    pub(super) exits: Exits,
     pub(super) effects: FaultEffects,
     pub(super) pinner: Option<Box<Pinner>>,
     /// True if the run compares the kinds of message and the moments with the declared ones.
@@ -147,6 +150,7 @@ impl Environment {
                     timers: Timers::for_client(),
                 })
                 .collect(),
+            single_endpoints: Vec::new(),
             send_path: SendPath::Slow,
             client_send_path: SendPath::Slow,
             all_node_links_open: false,
@@ -155,6 +159,7 @@ impl Environment {
             held: HeldMessages::default(),
             schedule: FaultSchedule::new(config.nodes, config.faults, config.healing),
             effects: FaultEffects::default(),
+            exits: Exits::default(),
             reports_sends: false,
             inspects_sends: false,
             reports_lost_contents: false,

@@ -3,7 +3,7 @@
 use std::hash::Hash;
 
 use super::observer::{Happening, Observer};
-use crate::base::{ClientId, Digest, JournalId, LinkId, NodeId, SimTime};
+use crate::base::{Address, ClientId, Digest, JournalId, LinkId, NodeId, SimTime};
 use crate::network::{LinkFaultId, Loss, PartitionId};
 use crate::process::{Payload, Process, RequestId};
 
@@ -98,6 +98,15 @@ pub(super) enum FaultEvent {
     // The receiver detects and drops the corrupted message.
     Corrupted(Box<CorruptedMessage>),
     ClearAll,
+    Exit {
+        node: NodeId,
+        incarnation: u64,
+    },
+    // The notice arrives that the process of `from` has ended.
+    Closed {
+        from: NodeId,
+        to: Address,
+    },
 }
 
 /// The node that reached a critical moment, and its peer, such as the candidate that received a
@@ -150,6 +159,8 @@ impl FaultEvent {
             FaultEvent::EndClockFault { node, number } => (18, u64::from(node.0) << 32 | number),
             FaultEvent::EndHold { occurrence } => (22, *occurrence),
             FaultEvent::ClearAll => (19, 0),
+            FaultEvent::Exit { node, .. } => (23, u64::from(node.0)),
+            FaultEvent::Closed { from, to } => (24, LinkId::new(*from, *to).as_packed_integer()),
             FaultEvent::NextStep { sequence } => (20, u64::from(*sequence)),
             FaultEvent::AtMoment { fault, nodes } => {
                 (21, u64::from(nodes.node.0) << 32 | u64::from(*fault))

@@ -284,6 +284,10 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
             .cancel_timer(timer);
     }
 
+    fn exit(&mut self) {
+        self.core.schedule_exit(self.node);
+    }
+
     fn command_id(&self) -> CommandId {
         self.core.env.effects.current_command
     }

@@ -166,6 +166,10 @@ impl<P: Process, C> ClusterView for World<P, C> {
         &self.core.env.network.partitions
     }
 
+    fn single_endpoint(&self, client: ClientId) -> Option<NodeId> {
+        self.core.env.single_endpoints.get(client.index()).copied()
+    }
+
     fn explain_node_unavailability(&self, node: NodeId) -> Option<&'static str> {
         match self.process(node) {
             None => Some("has crashed"),

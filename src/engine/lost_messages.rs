@@ -135,7 +135,11 @@ fn convert_inbox_item<P: Process>(to: NodeId, item: InboxItem<P>) -> Option<Even
             id,
             request,
         }),
-        InboxItem::Timer { .. } | InboxItem::Durable { .. } | InboxItem::Admin { .. } => None,
+        InboxItem::Timer { .. }
+        | InboxItem::Durable { .. }
+        | InboxItem::Admin { .. }
+        | InboxItem::Closed { .. }
+        | InboxItem::Shutdown => None,
     }
 }
 

@@ -56,7 +56,7 @@ pub use pins::Pins;
 pub(crate) use pins::{DrawPurpose, ModelRun, Pin, PinSubject, PinnedOperation};
 pub(crate) use queue::EventQueue;
 pub use world::World;
-pub(crate) use world::{LAST_TIME, NodeConfig, Step};
+pub(crate) use world::{AddedSettings, LAST_TIME, NodeConfig, Step};
 
 #[allow(deprecated)]
 pub use crate::deprecated::DiskTrouble;

@@ -35,8 +35,8 @@ pub(super) struct NodeFlags {
     pub(super) has_completed_writes: bool,
     /// If `writes_need_sync` is false, each write is durable at once.
     pub(super) writes_need_sync: bool,
-    /// A fault waits for a change of the node's role.
-    pub(super) is_role_watched: bool,
+    /// A fault waits for a change of the node's role, or for the end of its handover.
+    pub(super) is_watched: bool,
 }
 
 impl<P: Process> NodeState<P> {
@@ -125,6 +125,10 @@ pub(super) enum InboxItem<P: Process> {
     Admin {
         command: P::Admin,
     },
+    Closed {
+        peer: NodeId,
+    },
+    Shutdown,
 }
 
 impl<P: Process> NodeInbox<P> {

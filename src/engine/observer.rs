@@ -69,6 +69,14 @@ pub trait Observer<P: Process> {
         }
     }
 
+    /// Called before a node handles the signal of a `shutdown`.
+    #[doc(hidden)]
+    fn on_shutdown(&mut self, at: SimTime, node: NodeId) {}
+
+    /// Called before the receiver of `link` handles the end of its connections with the sender.
+    #[doc(hidden)]
+    fn on_connection_closed(&mut self, at: SimTime, link: LinkId) {}
+
     /// In a run with a trace, called with each message, request or response that is lost.
     #[doc(hidden)]
     fn on_lost_message(&mut self, at: SimTime, message: &Happening<P>, cause: LossCause) {}

@@ -1,12 +1,13 @@
 //! Executes the events of a simulated cluster.
 
+use std::fmt;
 use std::hash::Hash;
 use std::sync::Arc;
 
 use super::config::{EnvironmentConfig, WorldConfig, check_config};
 use super::core::EngineState;
 use super::counters::{Counters, increase_counter};
-use super::event::Event;
+use super::event::{Event, FaultEvent};
 use super::host::{ClientOutputHandler, NodeOutputHandler};
 use super::injections::InjectionLog;
 use super::node::{DiskWrites, InboxItem, NodeState};
@@ -14,9 +15,9 @@ use super::observer::{Happening, Observer};
 use super::pins::Pins;
 use super::queue::Entry;
 use super::timers::PoppedTimer;
-use crate::base::keys::Moment;
+use crate::base::keys::{Moment, Settings};
 use crate::base::{
-    ClientId, Digest, Draw, Fork, JournalId, LinkId, NodeId, Probability, RandomStreamId,
+    Address, ClientId, Digest, Draw, Fork, JournalId, LinkId, NodeId, Probability, RandomStreamId,
     SimDuration, SimTime, cold_path, prefetch_memory,
 };
 use crate::network::Loss;
@@ -51,6 +52,19 @@ pub(crate) struct NodeConfig<C> {
     pub(crate) config: C,
 }
 
+/// Applies keys that the configuration of a process cannot hold, because it is an exhaustive public
+/// type. `apply` runs directly after each start.
+pub(crate) struct AddedSettings<P: Process> {
+    pub(crate) settings: Settings,
+    pub(crate) apply: fn(&mut P, &Settings, BootKind, &mut Context<P>),
+}
+
+impl<P: Process> fmt::Debug for AddedSettings<P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.settings.fmt(f)
+    }
+}
+
 /// Returns the configuration of `node` if it starts at the time `now`.
 pub(super) fn select_config<'a, C>(
     default: &'a C,
@@ -70,6 +84,7 @@ pub struct World<P: Process, C = NoClient> {
     pub(super) config: Arc<P::Config>,
     /// The last matching entry replaces `config`.
     pub(crate) node_configs: Arc<[NodeConfig<P::Config>]>,
+    pub(crate) added_settings: Option<Arc<AddedSettings<P>>>,
     pub(super) core: EngineState<P>,
     pub(super) processes: Vec<Option<P>>,
     clients: Vec<C>,
@@ -82,6 +97,7 @@ impl<P: Process + Clone, C: Clone> Clone for World<P, C> {
         World {
             config: Arc::clone(&self.config),
             node_configs: Arc::clone(&self.node_configs),
+            added_settings: self.added_settings.clone(),
             core: self.core.clone(),
             processes: self.processes.clone(),
             clients: self.clients.clone(),
@@ -111,6 +127,8 @@ impl<P: Process, C: Client<P>> World<P, C> {
         check_config(&config, &|command| parse_command(command).is_some());
 
         let mut core = EngineState::new(config, clients.len());
+        core.env.single_endpoints = clients.iter().map_while(C::single_endpoint).collect();
+
         for node in (0..nodes).map(NodeId) {
             core.schedule_event(SimTime::ZERO, Event::Start { node });
         }
@@ -125,13 +143,14 @@ impl<P: Process, C: Client<P>> World<P, C> {
 
         if core.env.has_fault_at_new_role() {
             for node in &mut core.nodes {
-                node.flags.is_role_watched = true;
+                node.flags.is_watched = true;
             }
         }
 
         World {
             config: Arc::new(protocol),
             node_configs: Arc::new([]),
+            added_settings: None,
             core,
             processes: (0..nodes).map(|_| None).collect(),
             clients,
@@ -543,11 +562,13 @@ impl<P: Process, C: Client<P>> World<P, C> {
                 return self.core.stalled_messages.push(event);
             }
 
-            if link
-                .to
-                .as_node()
-                .is_some_and(|node| !self.core.nodes[node.index()].is_up())
+            if let Some(node) = link.to.as_node()
+                && !self.core.nodes[node.index()].is_up()
             {
+                if self.core.env.exits.has_exited(node) {
+                    self.core.send_notice_of_exit(node, link.from);
+                }
+
                 return self
                     .core
                     .report_lost_message(link, &event, Loss::Down, observer);
@@ -605,10 +626,39 @@ impl<P: Process, C: Client<P>> World<P, C> {
                 };
                 self.clients[client.index()].start(&mut host);
             }
+            Event::Fault(FaultEvent::Closed { from, to }) => {
+                self.deliver_notice_of_exit(from, to, observer);
+            }
             Event::Fault(event) => self.execute_fault_event(event, observer),
             Event::Timer { .. } | Event::ClientTimer { .. } | Event::SyncEnd { .. } => {
                 unreachable!("timers and syncs have no slow path")
             }
+        }
+    }
+
+    #[cold]
+    fn deliver_notice_of_exit<O: Observer<P>>(
+        &mut self,
+        from: NodeId,
+        to: Address,
+        observer: &mut O,
+    ) {
+        let link = LinkId::new(from, to);
+        if !self.core.env.network.is_link_open(link) {
+            return;
+        }
+
+        if let Some(node) = to.as_node() {
+            self.deliver_through_inbox(node, InboxItem::Closed { peer: from }, observer);
+        } else if let Some(client) = to.as_client() {
+            observer.on_connection_closed(self.core.env.now, link);
+
+            let mut host = ClientOutputHandler {
+                core: &mut self.core,
+                observer,
+                client,
+            };
+            self.clients[client.index()].on_connection_closed(from, &mut host);
         }
     }
 
@@ -696,7 +746,11 @@ impl<P: Process, C> World<P, C> {
             observer,
             node,
         };
-        self.processes[node.index()] = Some(P::start(config, boot, &mut host));
+        let process = self.processes[node.index()].insert(P::start(config, boot, &mut host));
+        if let Some(added) = &self.added_settings {
+            (added.apply)(process, &added.settings, kind, &mut host);
+        }
+
         self.finish_node_event(node, observer);
     }
 
@@ -711,7 +765,7 @@ impl<P: Process, C> World<P, C> {
 
     /// Puts the event into the inbox, unless the node can handle the event at once.
     #[inline(never)]
-    fn deliver_through_inbox<O: Observer<P>>(
+    pub(super) fn deliver_through_inbox<O: Observer<P>>(
         &mut self,
         node: NodeId,
         item: InboxItem<P>,
@@ -816,6 +870,17 @@ impl<P: Process, C> World<P, C> {
                 });
                 self.core.env.effects.current_command = CommandId::default();
             }
+            InboxItem::Closed { peer } => {
+                observer.on_connection_closed(self.core.env.now, LinkId::new(peer, node));
+                self.run_handler(node, observer, |process, ctx| {
+                    process.on_connection_closed(peer, ctx);
+                });
+            }
+            InboxItem::Shutdown => {
+                observer.on_shutdown(self.core.env.now, node);
+                self.begin_handover(node);
+                self.run_handler(node, observer, P::on_shutdown);
+            }
         }
     }
 
@@ -898,7 +963,7 @@ impl<P: Process, C> World<P, C> {
         self.finish_node_event(node, observer);
     }
 
-    /// Starts to sync the new writes of the node, and tells faults about a new role.
+    /// Starts to sync the new writes of the node, and tells faults about its new state.
     #[inline(always)]
     fn finish_node_event<O: Observer<P>>(&mut self, node: NodeId, observer: &mut O) {
         let flags = self.core.nodes[node.index()].flags;
@@ -908,9 +973,9 @@ impl<P: Process, C> World<P, C> {
             self.deliver_disk_write_results(node, u64::MAX, observer);
         }
 
-        if flags.is_role_watched {
+        if flags.is_watched {
             cold_path();
-            self.notice_new_role(node, observer);
+            self.inspect_watched_node(node, observer);
         }
     }
 

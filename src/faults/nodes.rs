@@ -1,6 +1,6 @@
-//! Faults of whole nodes: crashes, restarts, pauses, lost disks, slow nodes, and admin commands.
+//! Faults of whole nodes: crashes, exits, restarts, pauses, lost disks, slow nodes, and admin commands.
 
-use super::swarm::{ClusterRequirement, FaultGenerator};
+use super::swarm::{ClusterRequirement, FaultGenerator, SettingsSampler};
 use super::{
     COMMON, FOR, FaultAction, FaultKind, MAX_DOWN, OPTIONAL_FOR, PERIOD, TARGET, TIME, parse_target,
 };
@@ -10,7 +10,9 @@ use crate::base::keys::{Key, KeyKind, ScenarioItem, SettingValue, Settings, Targ
 pub(super) const KINDS: &[FaultKind] = &[
     FaultKind {
         name: "crash",
-        doc: "Crashes a node. The node loses its memory and a random part of its unsynced writes.",
+        doc: "Crashes the host of a node, as a loss of power does. The node loses its memory and a \
+              random part of its unsynced writes. No connection closes, so other nodes wait for \
+              their timeouts. For the death of a process, see `kill`.",
         keys: &[TARGET, OPTIONAL_FOR, MAX_DOWN],
         forms: &[&["target"]],
         matches: |action| matches!(action, FaultAction::Crash(_)),
@@ -48,6 +50,44 @@ pub(super) const KINDS: &[FaultKind] = &[
                 draw.set_random_fault_duration(1.0, 1_000.0);
             }),
         ],
+        ..COMMON
+    },
+    FaultKind {
+        name: "kill",
+        doc: "Kills the process of a node, as `kill -9` does. The host keeps running: it closes the \
+              connections, refuses new ones, and keeps the unsynced writes. Swarm testing injects \
+              this fault only if `kinds` names it.",
+        keys: &[TARGET, OPTIONAL_FOR, MAX_DOWN],
+        forms: &[&["target"]],
+        matches: |action| matches!(action, FaultAction::Kill(_)),
+        parse: Some(|table| Ok(FaultAction::Kill(parse_target(table)))),
+        has_public_action: false,
+        counter: Some("crashes"),
+        is_opt_in: true,
+        generators: &[FaultGenerator::new(
+            35,
+            ClusterRequirement::Nodes(1),
+            draw_exits,
+        )],
+        ..COMMON
+    },
+    FaultKind {
+        name: "shutdown",
+        doc: "Stops the process of a node in order, as SIGTERM does. A leader may hand over first. \
+              The process then ends as with `kill`. Swarm testing injects this fault only if \
+              `kinds` names it.",
+        keys: &[TARGET, RESTARTED_AFTER, MAX_DOWN],
+        forms: &[&["target"]],
+        matches: |action| matches!(action, FaultAction::Shutdown(_)),
+        parse: Some(|table| Ok(FaultAction::Shutdown(parse_target(table)))),
+        has_public_action: false,
+        counter: Some("crashes"),
+        is_opt_in: true,
+        generators: &[FaultGenerator::new(
+            36,
+            ClusterRequirement::Nodes(1),
+            draw_exits,
+        )],
         ..COMMON
     },
     FaultKind {
@@ -243,6 +283,12 @@ const REPLACED_AFTER: Key = Key::new(
     PERIOD,
     "Time until the node starts with the empty disk. By default, the node starts immediately.",
 );
+const RESTARTED_AFTER: Key = Key::new(
+    "for",
+    PERIOD,
+    "Time from the signal to the restart. A process that still runs at that time is killed. \
+     Without the key `for`, the node stays down.",
+);
 const SERVICE_TIME: Key = Key::new(
     "service_time",
     TIME,
@@ -253,6 +299,18 @@ const COMMAND: Key = Key::new(
     KeyKind::Name(ScenarioItem::Command),
     "Name of the admin command, followed by node ids if the command needs them.",
 );
+
+fn draw_exits(draw: &mut SettingsSampler<'_>) {
+    draw.add_repeated_fault(100.0, 5_000.0);
+
+    // Only a leader has something to hand over.
+    match draw.random_below(2) {
+        0 => draw.set_random_target("target"),
+        _ => draw.set_target("target", Target::Leader),
+    };
+    draw.set_random_fault_duration(1.0, 3_000.0)
+        .limit_unavailable_nodes();
+}
 
 fn parse_uptime(table: &Settings) -> SimDuration {
     table.duration("up").unwrap_or(SimDuration::from_secs(1))

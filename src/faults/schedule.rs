@@ -91,6 +91,10 @@ pub enum FaultAction {
         command: String,
         target: Target,
     },
+    /// The process ends, and its host keeps running.
+    Kill(Target),
+    /// The process may hand over, and then ends.
+    Shutdown(Target),
 }
 
 impl ScheduledFault {
@@ -339,6 +343,8 @@ impl FaultAction {
     pub(crate) fn target(&self) -> Option<&Target> {
         match self {
             FaultAction::Crash(target)
+            | FaultAction::Kill(target)
+            | FaultAction::Shutdown(target)
             | FaultAction::Restart(target)
             | FaultAction::Pause(target)
             | FaultAction::Replace(target)
@@ -417,6 +423,8 @@ impl FaultAction {
         matches!(
             self,
             FaultAction::Crash(_)
+                | FaultAction::Kill(_)
+                | FaultAction::Shutdown(_)
                 | FaultAction::Replace(_)
                 | FaultAction::CrashLoop { .. }
                 | FaultAction::RollingRestart { .. }

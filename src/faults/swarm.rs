@@ -1164,7 +1164,7 @@ mod tests {
         let kinds = [&list_random_fault_kinds()[..], &[&new]].concat();
         assert_eq!(
             Swarm::list_opt_in_faults(&kinds).collect::<Vec<_>>(),
-            ["new"]
+            ["kill", "shutdown", "new"]
         );
     }
 

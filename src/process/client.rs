@@ -66,10 +66,23 @@ pub trait Client<P: Process> {
     /// Called when `timer` fires.
     fn on_timer(&mut self, timer: ClientTimer, ctx: &mut ClientContext<P>);
 
+    /// Called when the process of `node` has ended, and again for each request that its host
+    /// refuses. An earlier request may still have taken effect.
+    /// [`Process::on_connection_closed`] has the details.
+    fn on_connection_closed(&mut self, node: NodeId, ctx: &mut ClientContext<P>) {
+        let _ = (node, ctx);
+    }
+
     /// Called if the run goes on past its end for the check `liveness`. A client that has stopped
     /// should start operations again. They are not part of the history.
     fn on_extra_time(&mut self, ctx: &mut ClientContext<P>) {
         let _ = ctx;
+    }
+
+    /// The only node that the client asks. While it is down, `liveness` does not judge the client.
+    #[doc(hidden)]
+    fn single_endpoint(&self) -> Option<NodeId> {
+        None
     }
 
     /// The longest time that one operation has waited because of nodes that never serve clients.

@@ -69,6 +69,9 @@ pub trait ProcessHost<P: Process> {
         LinkLoad::default()
     }
 
+    /// Ends the process after this handler, as the fault `kill` does.
+    fn exit(&mut self) {}
+
     /// In [`Process::on_admin`], identifies the command for a later call of
     /// [`abandon_command`](Self::abandon_command).
     fn command_id(&self) -> CommandId {

@@ -129,6 +129,25 @@ pub trait Process: Sized {
         let _ = (write, result, ctx);
     }
 
+    /// Called when the process of `peer` has ended and its host has closed the connections, and
+    /// again for each message that the host refuses. The notice crosses the network, so it can be
+    /// lost, and `peer` may have restarted meanwhile. A crashed host sends no notice.
+    fn on_connection_closed(&mut self, peer: NodeId, ctx: &mut Context<Self>) {
+        let _ = (peer, ctx);
+    }
+
+    /// Called when the fault `shutdown` asks the process to stop. The process keeps running while
+    /// [`is_handing_over`](Self::is_handing_over) returns true. It ends once it has sent the
+    /// messages that wait for a write.
+    fn on_shutdown(&mut self, ctx: &mut Context<Self>) {
+        let _ = ctx;
+    }
+
+    /// After [`on_shutdown`](Self::on_shutdown), returns true until the process may end.
+    fn is_handing_over(&self) -> bool {
+        false
+    }
+
     /// Says whether this node leads, serves, waits or recovers. By default, [`leads`](Self::leads),
     /// [`takes_part`](Self::takes_part) and [`waits_for`](Self::waits_for) follow from this method.
     fn process_status(&self) -> ProcessStatus {

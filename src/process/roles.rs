@@ -500,6 +500,26 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Proces
         self.run_back_end_handler(ctx, |process, ctx| process.on_durable(write, result, ctx));
     }
 
+    /// Each role has its own node ids, so a node learns only of the nodes of its own role.
+    fn on_connection_closed(&mut self, peer: NodeId, ctx: &mut Context<Self>) {
+        match peer.0.checked_sub(self.nodes.counts[0]).map(NodeId) {
+            None => self.run_front_end_handler(ctx, |own, ctx| own.on_connection_closed(peer, ctx)),
+            Some(peer) => {
+                self.run_back_end_handler(ctx, |own, ctx| own.on_connection_closed(peer, ctx));
+            }
+        }
+    }
+
+    fn on_shutdown(&mut self, ctx: &mut Context<Self>) {
+        self.run_front_end_handler(ctx, A::on_shutdown);
+        self.run_back_end_handler(ctx, B::on_shutdown);
+    }
+
+    fn is_handing_over(&self) -> bool {
+        self.process
+            .map_either(A::is_handing_over, B::is_handing_over)
+    }
+
     fn leads(&self) -> Option<u64> {
         self.process.map_either(A::leads, B::leads)
     }
@@ -639,6 +659,11 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload, C: Cli
 
     fn on_timer(&mut self, timer: ClientTimer, ctx: &mut ClientContext<TwoRoles<A, B>>) {
         self.0.on_timer(timer, &mut ClientContextAdapter(ctx));
+    }
+
+    fn on_connection_closed(&mut self, node: NodeId, ctx: &mut ClientContext<TwoRoles<A, B>>) {
+        self.0
+            .on_connection_closed(node, &mut ClientContextAdapter(ctx));
     }
 
     fn on_extra_time(&mut self, ctx: &mut ClientContext<TwoRoles<A, B>>) {

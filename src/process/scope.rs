@@ -135,6 +135,10 @@ impl<P: Process, Q: Process, S: OutputWrapper<P, Q>> ProcessHost<Q>
         self.outer.cancel_timer(self.scope.wrap_timer(timer));
     }
 
+    fn exit(&mut self) {
+        self.outer.exit();
+    }
+
     fn command_id(&self) -> CommandId {
         self.outer.command_id()
     }

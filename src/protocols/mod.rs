@@ -13,6 +13,7 @@ pub mod aerospike;
 pub mod arangodb;
 mod client_routing;
 mod extremes;
+mod first_leader;
 pub mod kv_log;
 pub mod kv_service;
 mod member_commands;

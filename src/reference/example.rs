@@ -26,6 +26,9 @@ fn find_example_value(key: &str) -> Option<&'static str> {
         "faults.at" | "faults.every" | "liveness.within" => "\"10s\"",
         "faults.until" => "\"50s\"",
         "faults.to" => "1",
+        "first_leader" => "0",
+        // A client of one endpoint needs a node that forwards its requests.
+        "raft.single_endpoint" => "false",
         "network.link.to" | "faults.one_way_to" => "[2]",
         "faults.clog.to" | "faults.slow_link.to" | "faults.degrade.to" => "[2]",
         "clients.rate" => "1000",
@@ -243,7 +246,9 @@ impl Reference {
             }
             Topic::Moment(moment) => crash_when("itself", moment.name) + "for = \"1s\"\n",
             Topic::Observation(seen) => format!("[[expect]]\nsometimes = \"{}\"\n", seen.name),
-            Topic::Model(_) | Topic::OutputNames(_) | Topic::Counter(_) => return None,
+            Topic::Model(_) | Topic::OutputNames(_) | Topic::Counter(_) | Topic::Profile(_) => {
+                return None;
+            }
             Topic::TransactionModel(_) | Topic::WorkloadModel(_) | Topic::Anomaly(_) => {
                 return None;
             }

@@ -183,6 +183,7 @@ impl Reference {
                 (*syntax).to_owned(),
             ),
             Topic::Preset(preset) => plain("a preset", preset.doc),
+            Topic::Profile(profile) => ("a profile", profile.describe()),
             Topic::Counter(counter) => plain("a counter of each run", counter.doc),
             Topic::OutputNames(row) => plain(
                 "part of the output",

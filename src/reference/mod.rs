@@ -8,6 +8,7 @@ mod example;
 mod explain;
 mod guide;
 mod output_names;
+mod profiles;
 mod schema;
 mod starter;
 
@@ -16,6 +17,8 @@ use std::collections::BTreeSet;
 
 pub use columns::align_columns;
 use output_names::{OUTPUT_ROWS, OutputRow};
+#[doc(hidden)]
+pub use profiles::Profile;
 
 use crate::base::keys::{
     AdminCommand, BugSwitch, CheckSpec, Key, KeyKind, Moment, ScenarioItem, Target,
@@ -218,6 +221,8 @@ impl Reference {
     fn list_all_topics(&self) -> Vec<Topic<'_>> {
         let mut topics = self.list_topics();
 
+        topics.extend(self.list_profiles().map(Topic::Profile));
+
         // `list_topics` already contains the counters of faults, as observations for `[[expect]]`.
         for counter in COUNTERS.iter() {
             if !counter.is_fault {
@@ -376,6 +381,7 @@ pub enum Topic<'r> {
     /// A table row in `docs/` that explains names in the output, such as JSON fields.
     OutputNames(&'static str),
     Counter(&'static CounterSpec),
+    Profile(&'static Profile),
 }
 
 /// Returns Maelstrom's name for the model with this name.
@@ -406,6 +412,7 @@ impl Topic<'_> {
             Topic::WorkloadModel(model) => model.name(),
             Topic::Anomaly(anomaly) => anomaly.name(),
             Topic::Preset(preset) => preset.name,
+            Topic::Profile(profile) => profile.name,
             Topic::Message(_, name) | Topic::Level(name, _) => name,
             Topic::Target(target, _) => target.split(':').next().unwrap_or_default(),
             Topic::Distribution(name, ..) => name,
@@ -446,6 +453,7 @@ impl Topic<'_> {
             }
             // The explanation of the key `preset` includes all presets.
             Topic::Preset(_) => names.push("preset".to_owned()),
+            Topic::Profile(profile) => names.extend(profile.list_search_terms()),
             _ => {}
         }
 

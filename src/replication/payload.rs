@@ -6,9 +6,13 @@
 /// The kind of a value is the name of its variant. With `Record, Record::Stop => "End": …`, the
 /// kind of `Record::Stop` is `End` instead. A generic enum is written
 /// `impl[T: Payload] Record<T> as Record: …`.
+///
+/// Swarm testing draws from the list of kinds, so a new kind would change the runs of old seeds.
+/// A variant after a semicolon, as in `; Halt as Stop => 9`, shares the kind of another one.
 macro_rules! payload_sizes {
     (impl[$($generics:tt)*] $Type:ty as $Enum:ident $(, $exception:pat => $kind:literal)?:
-        $($($Variant:ident $(($first:ident))? $({ $($field:ident),+ })?)|+ => $size:expr),+ $(,)?) => {
+        $($($Variant:ident $(($first:ident))? $({ $($field:ident),+ })?)|+ => $size:expr),+ $(,)?
+        $(; $($Later:ident $({ $later_field:ident })? as $Shared:ident => $later_size:expr),+ $(,)?)?) => {
         impl<$($generics)*> $crate::process::Payload for $Type {
             const KINDS: &'static [&'static str] = &[$($kind,)? $($(stringify!($Variant),)+)+];
 
@@ -16,6 +20,7 @@ macro_rules! payload_sizes {
             fn size(&self) -> u32 {
                 match self {
                     $($($Enum::$Variant { $(0: $first,)? $($($field,)+)? .. })|+ => $size,)+
+                    $($($Enum::$Later { $($later_field,)? .. } => $later_size,)+)?
                 }
             }
 
@@ -23,6 +28,7 @@ macro_rules! payload_sizes {
                 match self {
                     $($exception => $kind,)?
                     $($($Enum::$Variant { .. } => stringify!($Variant),)+)+
+                    $($($Enum::$Later { .. } => stringify!($Shared),)+)?
                 }
             }
         }

@@ -174,7 +174,10 @@ fn describe_missing_effect(
         },
         MissingEffect::NoTarget => explain_missing_target(action),
         MissingEffect::Skipped => match action {
-            FaultAction::Crash(_) | FaultAction::Pause(_) => "its target was already down",
+            FaultAction::Crash(_)
+            | FaultAction::Kill(_)
+            | FaultAction::Shutdown(_)
+            | FaultAction::Pause(_) => "its target was already down",
             FaultAction::Restart(_) => "its target was not down",
             _ if action.needs_running_node() => "its target was down",
             FaultAction::Disk { .. } => "the disk had no record",

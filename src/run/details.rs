@@ -217,6 +217,8 @@ impl DetailReporter {
             Timer { node, .. } => handle(node.into(), "timer"),
             ClientTimer { client, .. } => handle(client.into(), "timer"),
             Admin { node, .. } => handle(node.into(), "admin"),
+            Shutdown { node } => handle(node.into(), "shutdown"),
+            Closed { link } => handle(link.to, "closed"),
             Disk { node, .. } => handle(node.into(), "disk"),
             Durable { node, writes } => {
                 handle(node.into(), "durable");

@@ -5,7 +5,7 @@ use std::fmt;
 use std::marker::PhantomData;
 
 use super::details::ProcessDetail;
-use crate::base::{ClientId, Digest, NodeId, SimDuration, SimTime};
+use crate::base::{ClientId, Digest, LinkId, NodeId, SimDuration, SimTime};
 use crate::engine::{ClusterView, Counters, DiskFaultEffect, Happening, MeasuredJournal, World};
 use crate::faults::FaultAction;
 use crate::monitor::{Cause, Monitor, Subject, Violation, find_cause};
@@ -21,6 +21,8 @@ macro_rules! erased_happenings {
             Timer { node: NodeId, timer: &'a dyn fmt::Debug },
             Fault { action: &'a FaultAction, targets: &'a [NodeId], lasts: Option<SimDuration> },
             Over { action: &'a FaultAction, targets: &'a [NodeId] },
+            Shutdown { node: NodeId },
+            Closed { link: LinkId },
         }
 
         impl<'a> ErasedHappening<'a> {

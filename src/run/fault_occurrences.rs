@@ -31,8 +31,8 @@ impl FaultOccurrence {
 
         for fault in &mut faults {
             // A crash ends with its restart. The nodes outside the core can stay partitioned.
-            let may_stay =
-                fault.kind == "crash" || (fault.kind == "partition" && !healing.core.is_zero());
+            let may_stay = ["crash", "kill", "shutdown"].contains(&fault.kind)
+                || (fault.kind == "partition" && !healing.core.is_zero());
             if !may_stay && fault.at <= healing.at {
                 fault.until = fault.until.min(healing.at);
             }
@@ -62,17 +62,31 @@ pub(super) struct FaultRecorder {
     /// Maps each crashed or paused node to the position of its fault in `recorded`.
     affected: Vec<(NodeId, usize)>,
     restarted: Option<SimTime>,
+    /// The nodes whose process is about to end, with the kind of the fault.
+    exiting: Vec<(NodeId, &'static str)>,
 }
 
 impl FaultRecorder {
     pub(super) fn record_fault(&mut self, at: SimTime, happening: &ErasedHappening<'_>) {
         match happening {
-            ErasedHappening::Fault { action, lasts, .. } => {
+            ErasedHappening::Fault {
+                action,
+                targets,
+                lasts,
+            } => {
                 use FaultAction::*;
                 let end = lasts.map(|lasts| at + lasts);
                 let until = match action {
                     // If a fault crashes or pauses several nodes, each node gets its own record.
-                    Crash(_) | Pause(_) | CrashLoop { .. } | RollingRestart { .. } => return,
+                    Crash(_) | Pause(_) | CrashLoop { .. } | RollingRestart { .. } => {
+                        return;
+                    }
+                    Kill(_) | Shutdown(_) => {
+                        let kind = action.kind();
+                        return self
+                            .exiting
+                            .extend(targets.iter().map(|node| (*node, kind)));
+                    }
                     Restart(_) => {
                         self.restarted = Some(at);
                         return;
@@ -99,7 +113,10 @@ impl FaultRecorder {
                     leads: *leads,
                 });
                 self.end_faults_of_node(*node, at);
-                self.push(Some(*node), "crash", at, SimTime::MAX);
+
+                let exit = self.exiting.iter().rfind(|(other, _)| other == node);
+                let kind = exit.map_or("crash", |(_, kind)| kind);
+                self.push(Some(*node), kind, at, SimTime::MAX);
             }
             ErasedHappening::Paused { node, leads, lasts } => {
                 self.node_faults.insert(NodeFault {
@@ -110,6 +127,7 @@ impl FaultRecorder {
                 self.push(Some(*node), "pause", at, at + *lasts);
             }
             ErasedHappening::Started { node, .. } => {
+                self.exiting.retain(|(other, _)| other != node);
                 self.end_faults_of_node(*node, at);
                 if self.restarted == Some(at) {
                     self.push(None, "restart", at, at);

@@ -10,6 +10,7 @@ use super::erased::TypedMonitor;
 use super::event_loop::RunEnd;
 use super::execution::Execution;
 use super::extra_time::ExtraTime;
+use super::fault_occurrences::FaultOccurrence;
 use super::final_restart::check_durable_state;
 use super::health::{self, CalmPhase};
 use super::invariants::check_invariants;
@@ -22,6 +23,7 @@ use super::run_log::RunLog;
 use super::setup::RunSetup;
 use crate::base::{Seed, SimTime, pluralize};
 use crate::check::{CheckInput, ConsistencyPromise, Verdict};
+use crate::faults::{FaultAction, ScheduledFault};
 use crate::monitor::LeaderTracker;
 use crate::scenario::Scenario;
 
@@ -160,7 +162,7 @@ impl Judge<'_, '_> {
             program,
             history: &outcome.history,
             operations: &operations,
-            first_fault: outcome.strikes.first().map(|fault| fault.at),
+            first_fault: find_first_harmful_fault(self.scenario, outcome),
             ended: outcome.ended,
         };
 
@@ -395,6 +397,20 @@ fn precedes_history(scenario: &Scenario, check: &CheckResult) -> bool {
     !has_scheduled_faults(scenario)
         && scenario.liveness.within.is_none()
         && check.verdict != Verdict::Invalid
+}
+
+/// The command `campaign` only places a leader, so it does not explain a wait for the first one.
+fn find_first_harmful_fault(scenario: &Scenario, outcome: &Outcome) -> Option<SimTime> {
+    let is_harmful_command = |fault: &ScheduledFault| matches!(&fault.action, FaultAction::Admin { command, .. } if command != "campaign");
+    let is_harmful = |fault: &&FaultOccurrence| {
+        fault.kind != "admin" || scenario.list_faults().iter().any(is_harmful_command)
+    };
+
+    outcome
+        .strikes
+        .iter()
+        .find(is_harmful)
+        .map(|fault| fault.at)
 }
 
 /// Beyond its fault model, even a correct protocol can fail a check, or lose its quorum for good.

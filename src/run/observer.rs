@@ -192,6 +192,16 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
             .record_happening(at, &ErasedHappening::Over { action, targets });
     }
 
+    fn on_shutdown(&mut self, at: SimTime, node: NodeId) {
+        self.log
+            .record_handler(at, node.into(), &ErasedHappening::Shutdown { node });
+    }
+
+    fn on_connection_closed(&mut self, at: SimTime, link: LinkId) {
+        self.log
+            .record_handler(at, link.to, &ErasedHappening::Closed { link });
+    }
+
     fn on_send(&mut self, at: SimTime, message: &Happening<P>, arrival: Option<SimTime>) {
         self.log
             .forward_send(at, &ErasedHappening::new(message), arrival);

@@ -235,6 +235,19 @@ impl<'w> RunLog<'w> {
         self.events_in_liveness = events.len();
     }
 
+    /// `place` is about to run a handler that has no public `Happening`.
+    pub(super) fn record_handler(
+        &mut self,
+        at: SimTime,
+        place: crate::base::Address,
+        happening: &ErasedHappening<'_>,
+    ) {
+        if self.leaders.is_some() {
+            self.active_nodes.extend(place.as_node());
+        }
+        self.record_happening(at, happening);
+    }
+
     pub(super) fn record_happening(&mut self, at: SimTime, happening: &ErasedHappening<'_>) {
         self.faults.record_fault(at, happening);
         if let Some(states) = &mut self.states {

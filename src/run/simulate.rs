@@ -19,13 +19,13 @@ use super::program::ProgramReport;
 use super::run_log::{LineBuffer, RunLog};
 use super::setup::RunSetup;
 use super::trace::Watcher;
-use crate::base::keys::Settings;
+use crate::base::keys::{Key, Settings};
 use crate::base::{NodeId, Seed, SimDuration, SimTime};
 use crate::check::{Model, ModelName, SelectedModel};
 use crate::clocks::{self, TimerSettings};
-use crate::engine::{EnvironmentConfig, NodeConfig, World};
+use crate::engine::{AddedSettings, EnvironmentConfig, NodeConfig, World};
 use crate::monitor::Monitor;
-use crate::process::{Client, FinalState, Lineage, NoClient, Process};
+use crate::process::{BootKind, Client, Context, FinalState, Lineage, NoClient, Process};
 use crate::scenario::{NodeSettings, Scenario};
 use crate::workload::{
     CalmWorkload, ProbeSettings, SECTION as CLIENTS, TransactionClient, TransactionService,
@@ -59,6 +59,7 @@ pub struct Simulation<P: Process, C, M> {
 struct ClusterSetup<P: Process> {
     config: P::Config,
     node_configs: Vec<NodeConfig<P::Config>>,
+    added_settings: Option<AddedSettings<P>>,
     admin: fn(&str) -> Option<P::Admin>,
     find_survivors: Option<Box<SurvivorFinder<P>>>,
 }
@@ -76,6 +77,7 @@ impl<P: Process> Simulation<P, NoClient, ()> {
             cluster: ClusterSetup {
                 config,
                 node_configs: Vec::new(),
+                added_settings: None,
                 admin: |_| None,
                 find_survivors: None,
             },
@@ -275,6 +277,23 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         self
     }
 
+    /// If the scenario sets one of `keys`, which `P::Config` cannot hold, `apply` gives the
+    /// settings of the protocol to each process after its start.
+    #[allow(dead_code, reason = "some built-in protocols use it")]
+    pub(crate) fn with_added_keys(
+        mut self,
+        scenario: &Scenario,
+        keys: &[Key],
+        apply: fn(&mut P, &Settings, BootKind, &mut Context<P>),
+    ) -> Self {
+        let settings = &scenario.protocol_settings;
+        if keys.iter().any(|key| settings.is_set_by_scenario(key.name)) {
+            let settings = settings.clone();
+            self.cluster.added_settings = Some(AddedSettings { settings, apply });
+        }
+        self
+    }
+
     /// The clients of a program do not continue in extra time.
     pub(crate) fn with_program_report(
         mut self,
@@ -351,6 +370,7 @@ impl<P: Process> ClusterSetup<P> {
         let environment = configure_environment(scenario, seed, setup);
         let mut world = World::in_environment(environment, self.admin, self.config, clients);
         world.node_configs = self.node_configs.into();
+        world.added_settings = self.added_settings.map(Into::into);
         world.set_max_down(scenario.max_down);
 
         let workload = scenario.section_settings(&CLIENTS);

@@ -128,7 +128,12 @@ impl TraceLine {
             "a node reports its state, such as a new role or an applied entry",
         ),
         ("start", "a node starts"),
-        ("crash", "a node crashes"),
+        ("crash", "a node crashes, or its process ends"),
+        ("shutdown", "a node is asked to stop"),
+        (
+            "closed",
+            "a node or client learns that the process of a node has ended",
+        ),
         ("pause", "a node is paused"),
         ("disk", "a disk fault takes effect"),
         ("fault", "a fault begins"),
@@ -224,6 +229,12 @@ impl TraceLine {
                     "{} lost",
                     pluralize(writes_lost, "unsynced write", "unsynced writes")
                 ),
+            ),
+            Shutdown { node } => ("shutdown", node.to_string(), "signal to stop".to_owned()),
+            Closed { link } => (
+                "closed",
+                link.to.to_string(),
+                format!("the process of {} has ended", link.from),
             ),
             Paused { node, lasts, .. } => ("pause", node.to_string(), format!("for {lasts}")),
             Disk { node, trouble } => ("disk", node.to_string(), describe_disk_fault(*trouble)),

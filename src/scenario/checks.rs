@@ -43,6 +43,9 @@ settings! {
         /// completed. If a limit ends a run early, the run is not measured. By default, nothing is
         /// measured.
         pub measures as measure: Option<Vec<String>> = None, KeyKind::Names(ScenarioItem::Measure);
+        /// Shortest wait that counts as an outage. By default, it is five slow round trips with a
+        /// disk sync, but at least 100 ms and at most `clients.timeout`.
+        pub min_outage: Option<SimDuration> = None, KeyKind::TIMEOUT;
         /// If true, the check `exclusive-leases` ends the run as soon as two nodes could both answer
         /// reads under a lease, even if no client reads. The key has no effect if no node gets a
         /// lease, as in Raft and Multi-Paxos without `reads = "lease"`.

@@ -7,8 +7,10 @@ use crate::base::keys::{AdminCommand, KeyProblem};
 use crate::faults::FaultAction;
 
 /// The faults after which a node starts again.
-pub(super) const CRASHES: [&str; 5] = [
+pub(super) const CRASHES: [&str; 7] = [
     "crash",
+    "kill",
+    "shutdown",
     "crash_loop",
     "rolling_restart",
     "replace",
@@ -242,14 +244,11 @@ impl<'a> Effects<'a> {
 
     /// Returns true if some seed can have a fault of one of the `kinds`.
     pub fn may_inject(&self, kinds: &[&str]) -> bool {
-        let Scenario {
-            faults,
-            swarm,
-            disk,
-            ..
-        } = self.scenario();
+        let Scenario { swarm, disk, .. } = self.scenario();
 
-        let is_scheduled = faults
+        let is_scheduled = self
+            .scenario()
+            .list_faults()
             .iter()
             .any(|fault| kinds.contains(&fault.action.kind()));
         let is_in_swarm = swarm

@@ -137,8 +137,7 @@ impl Decoder<'_> {
         ["swarm", "liveness"]
             .iter()
             .any(|section| self.root.contains_key(*section))
-            || kinds
-                .any(|kind| ["crash", "crash_loop", "rolling_restart", "replace"].contains(&kind))
+            || kinds.any(|kind| kind != "restart" && super::effects::CRASHES.contains(&kind))
     }
 
     /// Returns only the keys that the table sets.

@@ -24,9 +24,10 @@ pub const TOP: Section = Section {
     keys: keys! {
         /// One or two sentences that describe what the scenario shows.
         description = None, KeyKind::Text;
-        /// Path of the base scenario, relative to the folder of this file. Keys in this file
-        /// override the same keys of the base scenario. Lists and `[expect]` in this file replace
-        /// those of the base scenario completely.
+        /// Path of the base scenario, relative to the folder of this file, or the name of a shipped
+        /// scenario, such as "profile/etcd". Keys in this file override the same keys of the base
+        /// scenario. Lists and `[expect]` in this file replace those of the base scenario
+        /// completely.
         extends = None, KeyKind::Text;
         /// Predefined settings that the scenario can override. Some presets have a network and
         /// disks without faults, and other presets inject random faults.

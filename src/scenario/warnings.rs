@@ -468,6 +468,7 @@ fn list_nodes_crashed_at(
     at: SimTime,
 ) -> BTreeSet<NodeId> {
     let (FaultAction::Crash(target)
+    | FaultAction::Kill(target)
     | FaultAction::Replace(target)
     | FaultAction::CrashLoop { target, .. }) = &fault.action
     else {
@@ -480,7 +481,7 @@ fn list_nodes_crashed_at(
     let is_active = fault.when.first.is_some_and(|first| match &fault.lasts {
         _ if first >= at || has_restarts => first == at,
         Some(lasts) => at < first + lasts.min_sample(),
-        None => matches!(fault.action, FaultAction::Crash(_)),
+        None => matches!(fault.action, FaultAction::Crash(_) | FaultAction::Kill(_)),
     });
 
     // The fault's own `max_down` can skip any target.

@@ -151,7 +151,7 @@ fn describe_subject(fault: &Settings) -> String {
             text += &format_phrase(fault, "to", "one_way_to");
             text
         }
-        "crash" | "restart" | "pause" => format!("the {kind}{target}"),
+        "crash" | "kill" | "shutdown" | "restart" | "pause" => format!("the {kind}{target}"),
         _ => format!("the `{kind}`{target}{ends}"),
     }
 }

@@ -59,12 +59,14 @@ fn find_end(fault: &Settings) -> Option<SimDuration> {
 fn end_fault(fault: &Settings, later: &Settings) -> Option<Settings> {
     let is_ended = match (&*fault.text("kind")?, &*later.text("kind")?) {
         ("partition", "heal") => true,
-        ("crash", "restart") => match (fault.target("target")?, later.target("target")?) {
-            (Target::Nodes(crashed), Target::Nodes(restarted)) => {
-                crashed.iter().any(|node| restarted.contains(node))
+        ("crash" | "kill" | "shutdown", "restart") => {
+            match (fault.target("target")?, later.target("target")?) {
+                (Target::Nodes(crashed), Target::Nodes(restarted)) => {
+                    crashed.iter().any(|node| restarted.contains(node))
+                }
+                _ => false,
             }
-            _ => false,
-        },
+        }
         _ => false,
     };
 

@@ -261,6 +261,16 @@ impl<R: Clone> Disk<R> {
         }
     }
 
+    /// Makes the unsynced writes of a process that has ended durable.
+    pub(crate) fn write_back_page_cache(&mut self) {
+        for journal in &mut self.journals {
+            journal.false_reports = 0;
+            for (_, write) in journal.pending.split_off(0) {
+                make_write_durable(&mut journal.durable, write);
+            }
+        }
+    }
+
     /// Loses a random suffix of the unsynced writes.
     pub(crate) fn simulate_crash(
         &mut self,

@@ -171,8 +171,10 @@ impl FeatureUse {
         kind: &str,
         scenario: &Scenario,
     ) -> Option<UnusedFeature> {
-        const NEED_A_NODE_DOWN: [&str; 7] = [
+        const NEED_A_NODE_DOWN: [&str; 9] = [
             "crash",
+            "kill",
+            "shutdown",
             "crash_loop",
             "rolling_restart",
             "replace",

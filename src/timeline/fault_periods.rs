@@ -18,6 +18,8 @@ pub(super) struct FaultPeriodRecorder {
     unreachable: Vec<Vec<NodeId>>,
     /// The texts of the periods name nodes with these roles.
     pub(super) roles: NodeRoles,
+    /// The nodes whose process a `kill` or a `shutdown` is about to end.
+    exiting: Vec<NodeId>,
 }
 
 impl FaultPeriodRecorder {
@@ -35,15 +37,15 @@ impl FaultPeriodRecorder {
                 };
 
                 let name = self.roles.name_by_id_and_role(node);
-                self.begin(
-                    "crash",
-                    now,
-                    None,
-                    &[node],
-                    format!("crash of {name}{lost}"),
-                );
+                let text = if self.exiting.contains(&node) && writes_lost == 0 {
+                    format!("end of the process of {name}")
+                } else {
+                    format!("crash of {name}{lost}")
+                };
+                self.begin("crash", now, None, &[node], text);
             }
             RunDetail::Started { node } => {
+                self.exiting.retain(|other| *other != node);
                 self.end(now, |fault| {
                     fault.kind == "crash" && fault.lanes == [node.index()]
                 });
@@ -125,6 +127,7 @@ impl FaultPeriodRecorder {
             | TargetedMessages(_)
             | Hold(_)
             | Heal => return,
+            Kill(_) | Shutdown(_) => return self.exiting.extend(targets),
             Clock {
                 change: ClockChange::Ahead(_) | ClockChange::Back(_),
                 ..

@@ -53,6 +53,8 @@ struct ClientSetup<S> {
     nodes: u32,
     /// The nodes from this id on never serve an operation.
     serving_nodes: u32,
+    /// If true, the client follows no redirect, and repeats a request at the same node.
+    knows_one_node: bool,
 }
 
 /// The timer `NEXT` starts an operation. Each concurrent operation has its own timers `RETRY` and
@@ -97,21 +99,33 @@ impl<P: Process, S: Service<P>> Client<P> for ServiceClient<S> {
             }
             // The client ignores late redirects from nodes that it asked earlier.
             Reply::Elsewhere(_) if from != lane.route.node => {}
-            Reply::Elsewhere(Some(leader)) if leader != from && lane.redirects < MAX_REDIRECTS => {
+            Reply::Elsewhere(Some(leader)) if leader != from && lane.may_move_on(&self.setup) => {
                 lane.redirects += 1;
                 lane.route.node = leader;
                 lane.send(&self.setup, ctx);
             }
             Reply::Elsewhere(_) => {
-                // The client waits before the next attempt, because an election may take some time.
-                lane.choose_next_node(self.setup.nodes);
-                lane.has_sent = false;
-                let retry = self.setup.config.retry.as_ns();
-                let wait = ctx.random().between(retry / 8, retry / 4).max(1);
-                let wait = SimDuration::from_ns(wait);
-                ctx.set_timer(lane.calculate_timer_id(RETRY), wait);
+                let detour = lane.back_off(&self.setup, ctx);
+                self.longest_detour = self.longest_detour.max(detour);
+            }
+        }
+    }
 
-                let detour = lane.count_wait(from, wait, &self.setup);
+    /// The client does not wait for `retry`, because no response can come.
+    fn on_connection_closed(&mut self, node: NodeId, ctx: &mut ClientContext<P>) {
+        for lane in &mut self.lanes {
+            if lane.operation.is_none() || !lane.has_sent || lane.route.node != node {
+                continue;
+            }
+
+            self.router.end_balanced_request(lane, ctx.now());
+            if lane.may_move_on(&self.setup) {
+                let redirects = lane.redirects + 1;
+                lane.choose_next_node(&self.setup);
+                lane.redirects = redirects;
+                lane.send(&self.setup, ctx);
+            } else {
+                let detour = lane.back_off(&self.setup, ctx);
                 self.longest_detour = self.longest_detour.max(detour);
             }
         }
@@ -145,9 +159,13 @@ impl<P: Process, S: Service<P>> Client<P> for ServiceClient<S> {
         if lane.has_sent {
             let detour = lane.count_wait(lane.route.node, self.setup.config.retry, &self.setup);
             self.longest_detour = self.longest_detour.max(detour);
-            lane.choose_next_node(self.setup.nodes);
+            lane.choose_next_node(&self.setup);
         }
         lane.send(&self.setup, ctx);
+    }
+
+    fn single_endpoint(&self) -> Option<NodeId> {
+        self.setup.knows_one_node.then_some(self.router.preferred)
     }
 
     fn longest_detour(&self) -> SimDuration {
@@ -178,6 +196,7 @@ impl<S> ServiceClient<S> {
             config: config.clone(),
             nodes,
             serving_nodes: nodes,
+            knows_one_node: false,
         };
 
         let client = |(client, generator): (u32, Generator)| ServiceClient {
@@ -206,6 +225,10 @@ impl<S> ServiceClient<S> {
     /// Declares that only the nodes with ids below `nodes` ever serve an operation.
     pub(crate) fn set_serving_nodes(&mut self, nodes: u32) {
         self.setup.serving_nodes = nodes;
+    }
+
+    pub(crate) fn stay_with_first_node(&mut self) {
+        self.setup.knows_one_node = true;
     }
 
     /// Replaces [`Client::start`] for a client that first waits for its service. An open loop
@@ -523,7 +546,9 @@ impl Lane {
         self.request = RequestId::from_lane_and_number(self.index, request_number);
         self.route = router.start(setup.service.can_any_node_serve(operation), ctx.now());
 
-        if let Some(node) = self.probed {
+        if setup.knows_one_node {
+            self.route.set_target_node(self.route.first);
+        } else if let Some(node) = self.probed {
             self.route.begin_at(node);
         } else if let Some((balancer, nodes)) = router.balancer.as_deref_mut()
             && self.route.any_node
@@ -580,9 +605,33 @@ impl Lane {
         self.detour.min(setup.config.timeout)
     }
 
-    fn choose_next_node(&mut self, nodes: u32) {
-        self.route
-            .set_target_node(NodeId((self.route.last_chosen.0 + 1) % nodes));
+    /// Returns true if the operation may try another node without a pause.
+    fn may_move_on<S>(&self, setup: &ClientSetup<S>) -> bool {
+        self.redirects < MAX_REDIRECTS && !setup.knows_one_node
+    }
+
+    /// Waits before the next attempt, because an election may take some time. Returns the detour.
+    fn back_off<P: Process, S>(
+        &mut self,
+        setup: &ClientSetup<S>,
+        ctx: &mut ClientContext<P>,
+    ) -> SimDuration {
+        let asked = self.route.node;
+        self.choose_next_node(setup);
+        self.has_sent = false;
+
+        let retry = setup.config.retry.as_ns();
+        let wait = SimDuration::from_ns(ctx.random().between(retry / 8, retry / 4).max(1));
+        ctx.set_timer(self.calculate_timer_id(RETRY), wait);
+
+        self.count_wait(asked, wait, setup)
+    }
+
+    fn choose_next_node<S>(&mut self, setup: &ClientSetup<S>) {
+        if !setup.knows_one_node {
+            let next = (self.route.last_chosen.0 + 1) % setup.nodes;
+            self.route.set_target_node(NodeId(next));
+        }
         self.redirects = 0;
     }
 }

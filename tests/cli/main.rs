@@ -18,6 +18,7 @@ mod levels;
 mod limits;
 mod list;
 mod measures;
+mod profiles;
 mod programs;
 mod reference;
 mod regressions;

@@ -389,8 +389,10 @@ fn full_scenario_is_valid_with_and_without_comments() {
 
         let uncommented = uncommented(&starter);
         let whole = read(protocol, &uncommented);
+        let without_public_action = ["kill", "shutdown"].len();
         assert!(
-            whole.faults.len() >= list_schedulable_fault_kinds().count() - 1,
+            whole.faults.len() + without_public_action
+                >= list_schedulable_fault_kinds().count() - 1,
             "{uncommented}"
         );
 

@@ -291,3 +291,17 @@ fn list_folder(folder: &str) -> Vec<String> {
 
     names.into_iter().collect()
 }
+
+#[test]
+fn profiles_list_their_options() {
+    let reference = Reference::new(registry::specs());
+
+    for name in ["etcd", "zookeeper"] {
+        golden::check_block(
+            "docs/profiles.md",
+            &format!("<!-- generated from src/reference/profiles.rs: {name} -->"),
+            &format!("<!-- end of {name} -->"),
+            &format!("\n{}\n", reference.format_options_of_profile(name).unwrap()),
+        );
+    }
+}

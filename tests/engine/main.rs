@@ -11,6 +11,7 @@ mod clients;
 mod clocks;
 mod determinism;
 mod example_protocols;
+mod exits;
 mod fault_independence;
 mod fault_traces;
 mod guarantees;

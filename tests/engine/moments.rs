@@ -272,3 +272,23 @@ fn protocols_reach_all_their_moments() {
         assert_eq!(reached, declared, "{name}");
     }
 }
+
+#[test]
+fn only_new_role_outlasts_a_restart() {
+    let count_moments = |moment: &str| {
+        let text = format!(
+            "protocol = \"raft\"\nnodes = 3\nduration = \"6s\"\nfaults = [\n\
+             {{ kind = \"crash\", target = \"all\", at = \"1s\", for = \"100ms\" }},\n\
+             {{ kind = \"partition\", isolate = \"leader\", at = \"3s\", for = \"1s\" }},\n\
+             {{ kind = \"pause\", target = \"itself\", for = \"1ms\", \
+                when = \"{moment}\" }},\n]"
+        );
+        let lines = trace(&text, 1);
+        let is_late = |line: &&TraceLine| line.time > SimTime::ZERO + MS(2_500);
+        let late = lines.iter().filter(is_late);
+        late.filter(|line| line.text.starts_with(moment)).count()
+    };
+
+    assert_eq!(count_moments("role-changed"), 0);
+    assert!(count_moments("new-role") >= 2);
+}

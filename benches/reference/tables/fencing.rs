@@ -65,8 +65,8 @@ fn measure_row(contestant: &Contestant) -> String {
     let max = outages_s[outages_s.len() - 1];
     let mean = outages_s.iter().sum::<f64>() / SEEDS as f64;
 
-    // A partitioned primary serves its clients until it is replaced.
-    let derived = if fault == "partition" {
+    // A partitioned primary serves its clients until it is replaced. A shutdown ends the session.
+    let derived = if matches!(fault, "partition" | "shutdown") {
         "none".to_owned()
     } else {
         let (first, last) = derive_expiry_s(timeout_s).into_inner();

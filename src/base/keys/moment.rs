@@ -31,7 +31,13 @@ impl Moment {
     /// Every protocol has this moment.
     pub const ROLE_CHANGED: Moment = Moment {
         name: "role-changed",
-        doc: "The role or the current term in the abstract state of a node has changed. By default, these are the leadership of a node, its term as a leader, and whether it takes part.",
+        doc: "The moment `new-role`, but a node reports it only until its first crash, so that stored seeds keep their runs.",
+    };
+
+    /// Every protocol has this moment.
+    pub const NEW_ROLE: Moment = Moment {
+        name: "new-role",
+        doc: "The role or the current term in the abstract state of a node has changed, also by a restart or after one. By default, these are the leadership of a node, its term as a leader, and whether it takes part.",
     };
 
     /// Every protocol has this moment.
@@ -46,6 +52,7 @@ impl Moment {
         Moment::ROLE_CHANGED,
         Moment::PREVIOUS_FAULT,
         Moment::FORK,
+        Moment::NEW_ROLE,
     ];
 }
 

@@ -9,7 +9,7 @@ use crate::scenario::ProtocolSpec;
 const MAX_WIDTH: usize = 100;
 
 /// The shipped folders that do not belong to one protocol.
-const FOLDERS: [(&str, &str); 9] = [
+const FOLDERS: [(&str, &str); 10] = [
     ("bugs", "one planted bug, with the faults that reveal it"),
     ("canary", "a bug or an intolerable fault; a check must fail"),
     ("compare", "protocols or settings for `atropos compare`"),
@@ -18,6 +18,7 @@ const FOLDERS: [(&str, &str); 9] = [
     ("hunt", "random faults at critical moments"),
     ("losses", "primary/secondary replication under one fault"),
     ("papers", "published measurements, with their sources"),
+    ("profile", "the defaults of a real server, for `extends`"),
     ("swarm", "random faults and settings"),
 ];
 

@@ -143,6 +143,12 @@ impl<P: Process, C> World<P, C> {
                 self.core.report_lost_message(link, &event, why, observer);
             }
             FaultEvent::ClearAll => self.observed_by(observer).erase().clear_all_faults(),
+            FaultEvent::Exit { node, incarnation } => {
+                if self.core.nodes[node.index()].is_incarnation_running(incarnation) {
+                    self.kill_node(node, None, observer);
+                }
+            }
+            FaultEvent::Closed { .. } => unreachable!("a notice arrives as a message does"),
         }
     }
 

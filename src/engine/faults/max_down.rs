@@ -1,8 +1,8 @@
 //! Limits the number of nodes that are down at the same time: the key `max_down` of a protocol or
 //! of `[swarm]`.
 //!
-//! A node is *down* if it has crashed, if it runs but does not take part, or if a disk error is
-//! about to reach it. Paused and partitioned nodes keep their state, so they are not down.
+//! A node is *down* if it has crashed, if it runs but does not take part, or if a disk error or
+//! its exit is about to stop it. Paused and partitioned nodes keep their state, so they are not down.
 //!
 //! The limit does not cover nodes that an admin command or the protocol itself stops. They count as
 //! down, but the simulator cannot foresee them.
@@ -126,7 +126,9 @@ impl<P: Process, C> World<P, C> {
 
     pub(super) fn list_down_nodes(&self) -> Vec<NodeId> {
         self.view().filter_nodes(&|node| {
-            !self.process(node).is_some_and(P::takes_part) || self.awaits_disk_error(node)
+            !self.process(node).is_some_and(P::takes_part)
+                || self.awaits_disk_error(node)
+                || self.core.env.exits.is_stopping(node)
         })
     }
 

@@ -1,5 +1,6 @@
 //! Injects the faults of the schedule.
 
+mod exits;
 mod faulted_world;
 mod healing;
 mod links;
@@ -11,6 +12,7 @@ use std::borrow::Cow;
 use std::hash::Hash;
 use std::sync::Arc;
 
+pub(super) use exits::Exits;
 pub(super) use links::{ActiveMessageFault, is_selected_by_message_fault};
 pub(crate) use max_down::ExceededMaxDown;
 
@@ -100,6 +102,7 @@ impl Environment {
 
         self.schedule.faults.iter().any(awaits_role)
             || self.has_fault_at_moment(Moment::ROLE_CHANGED.name)
+            || self.has_fault_at_moment(Moment::NEW_ROLE.name)
     }
 }
 

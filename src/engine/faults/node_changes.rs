@@ -92,22 +92,35 @@ impl<P: Process, C> World<P, C> {
             self.release_held_messages(node, NodeChange::NewDisk, observer);
         }
 
+        // A crash ends the watch. Stored seeds rely on this, so only `new-role` resumes it.
+        if self.core.env.has_fault_at_moment(Moment::NEW_ROLE.name) {
+            self.core.nodes[node.index()].flags.is_watched = true;
+        }
+
         self.report_builtin_moment(&Moment::NODE_STARTED, node, observer);
     }
 
-    /// Call this function after the node has handled an event.
+    /// Call this function after a watched node has handled an event.
     #[inline(never)]
-    pub(in crate::engine) fn notice_new_role(
+    pub(in crate::engine) fn inspect_watched_node(
         &mut self,
         node: NodeId,
         observer: &mut impl Observer<P>,
     ) {
+        self.notice_new_role(node, observer);
+        self.exit_after_handover(node);
+    }
+
+    fn notice_new_role(&mut self, node: NodeId, observer: &mut impl Observer<P>) {
         let role = self.abstract_state(node).map(|state| state.role_and_term());
         let previous = std::mem::replace(&mut self.core.env.schedule.roles[node.index()], role);
 
         if previous.is_some() && previous != role {
             self.release_held_messages(node, NodeChange::Role, observer);
-            self.report_builtin_moment(&Moment::ROLE_CHANGED, node, observer);
+            self.report_builtin_moment(&Moment::NEW_ROLE, node, observer);
+            if self.core.nodes[node.index()].incarnation == 1 {
+                self.report_builtin_moment(&Moment::ROLE_CHANGED, node, observer);
+            }
         }
     }
 

@@ -25,6 +25,8 @@ impl<P: Process, C> World<P, C> {
         let duration = lasts.unwrap_or_default();
         match action {
             FaultAction::Crash(_) => self.crash_node(node, lasts, observer),
+            FaultAction::Kill(_) => self.kill_node(node, lasts, observer),
+            FaultAction::Shutdown(_) => self.signal_shutdown(node, lasts, observer),
             FaultAction::Restart(_) => {
                 let before = self.core.env.counters.restarts;
                 self.restart_node(node, observer);
@@ -85,8 +87,12 @@ impl<P: Process, C> World<P, C> {
         observer: &mut impl Observer<P>,
     ) {
         let leads = self.view().is_leader(node);
+
+        // The host of a process that has ended can still crash. It then refuses no connection.
+        let has_exited = self.core.env.exits.has_exited(node);
+        self.core.env.exits.forget(node);
         if !self.core.nodes[node.index()].is_up() {
-            self.core.env.counters.misses += 1;
+            self.core.env.counters.misses += u64::from(!has_exited);
             return;
         }
 
@@ -160,11 +166,13 @@ impl<P: Process, C> World<P, C> {
     }
 
     pub(super) fn restart_node<O: Observer<P>>(&mut self, node: NodeId, observer: &mut O) {
+        self.cut_shutdown_short(node, observer);
         if self.core.nodes[node.index()].is_up() {
             self.core.env.counters.misses += 1;
             return;
         }
 
+        self.core.env.exits.forget(node);
         self.core.env.counters.restarts += 1;
         self.core.env.effects.on_restart(node, self.core.env.now);
 
@@ -180,6 +188,8 @@ impl<P: Process, C> World<P, C> {
 
     /// The recovery does not restore lost or corrupted records.
     pub(super) fn recover_node<O: Observer<P>>(&mut self, node: NodeId, observer: &mut O) {
+        self.cut_shutdown_short(node, observer);
+
         let now = self.core.env.now;
         let state = &mut self.core.nodes[node.index()];
         let incarnation = state.incarnation;
@@ -249,7 +259,7 @@ impl<P: Process, C> World<P, C> {
         observer: &mut O,
     ) {
         let was_up = self.core.nodes[node.index()].is_up();
-        if was_up {
+        if was_up || self.core.env.exits.has_exited(node) {
             self.crash_node(node, lasts, observer);
         }
 

@@ -23,6 +23,7 @@ use loss_detector::LossDetector;
 ///   peer may never learn of it. To repeat lost messages in all cases, act whenever `receive` makes
 ///   [`is_established`](Self::is_established) true.
 /// - A crashed or partitioned peer is silent. Detect that with a timeout of your protocol.
+/// - The host of a killed peer closes the connection: call [`on_closed`](Self::on_closed).
 ///
 /// Each method passes the segments that it creates to `emit`, which must send them to the peer.
 /// Call [`tick`](Self::tick) at a fixed interval. With 100 ms, the first retransmission occurs
@@ -268,6 +269,20 @@ impl<Out: Clone, In> Connection<Out, In> {
             self.forget_connection();
             emit(self.create_segment(Content::Reset));
         }
+    }
+
+    /// Call this function in [`on_connection_closed`](super::Process::on_connection_closed).
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Broken`] if a connection or a handshake was under way.
+    pub fn on_closed(&mut self) -> Result<(), Broken> {
+        if !self.is_established && self.unacknowledged.is_empty() {
+            return Ok(());
+        }
+
+        self.forget_connection();
+        Err(Broken)
     }
 
     #[cold]

@@ -144,6 +144,14 @@ impl Client<Aerospike> for AerospikeClient {
         }
     }
 
+    fn on_connection_closed(&mut self, node: NodeId, ctx: &mut ClientCtx) {
+        for id in self.router.list_requests_at(node) {
+            if let Some(completion) = self.router.on_connection_reset(node, id, ctx) {
+                self.on_completion(completion, ctx);
+            }
+        }
+    }
+
     fn on_extra_time(&mut self, ctx: &mut ClientCtx) {
         // The figures of the backup and the rollbacks are shared with the caller, and end with the
         // run.

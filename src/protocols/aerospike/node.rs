@@ -197,6 +197,11 @@ impl Process for Aerospike {
         }
     }
 
+    fn on_shutdown(&mut self, ctx: &mut Ctx) {
+        // After the command `stop` or `kill`, there is nothing to flush.
+        let _ = self.execute_admin_command(Admin::Stop, ctx);
+    }
+
     fn leads(&self) -> Option<u64> {
         let is_principal = self.is_running && self.clustering.is_principal();
         is_principal.then(|| self.storage.regime().into())

@@ -232,12 +232,13 @@ impl Router {
             }
             Response::ConnectionReset => {
                 ctx.send(from, RequestId::default(), Request::Tend { known: None });
+                return self.on_connection_reset(from, id, ctx);
             }
             _ => {}
         }
 
         let current = *self.attempts.get(&id.lane())?;
-        let receiver = current.pending_at.filter(|_| current.id == id)?;
+        current.pending_at.filter(|_| current.id == id)?;
 
         match response {
             Response::Rejected { attempt, .. } if attempt != current.number => None,
@@ -245,17 +246,36 @@ impl Router {
                 reason: Rejection::ConnectionRefused,
                 ..
             } => self.retry_or_complete(current, response, ctx),
-            Response::ConnectionReset if from != receiver => None,
-            // A read has no effect, so the caller may repeat it.
-            Response::ConnectionReset if !current.command.is_write() => {
-                let rejection = Response::Rejected {
-                    attempt: current.number,
-                    reason: Rejection::ConnectionRefused,
-                };
-                self.retry_or_complete(current, rejection, ctx)
-            }
             _ => Some(self.complete(current, response)),
         }
+    }
+
+    pub(super) fn list_requests_at(&self, node: NodeId) -> Vec<RequestId> {
+        let attempts = self.attempts.values();
+        let pending = attempts.filter(|attempt| attempt.pending_at == Some(node));
+        pending.map(|attempt| attempt.id).collect()
+    }
+
+    pub(super) fn on_connection_reset(
+        &mut self,
+        node: NodeId,
+        id: RequestId,
+        ctx: &mut ClientCtx,
+    ) -> Option<Completion> {
+        let current = *self.attempts.get(&id.lane())?;
+        if current.id != id || current.pending_at != Some(node) {
+            return None;
+        }
+        if current.command.is_write() {
+            return Some(self.complete(current, Response::ConnectionReset));
+        }
+
+        // A read has no effect, so the caller may repeat it.
+        let rejection = Response::Rejected {
+            attempt: current.number,
+            reason: Rejection::ConnectionRefused,
+        };
+        self.retry_or_complete(current, rejection, ctx)
     }
 
     pub(super) fn on_socket_timeout(

@@ -105,6 +105,10 @@ impl Client<Node> for DocumentClient {
         }
     }
 
+    fn on_connection_closed(&mut self, node: NodeId, ctx: &mut ClientContext<Node>) {
+        self.workload.on_connection_closed(node, ctx);
+    }
+
     fn longest_detour(&self) -> SimDuration {
         Client::<Node>::longest_detour(&self.workload)
     }

@@ -10,6 +10,7 @@ use crate::faults::ToleratedFaults;
 use crate::protocols::extremes::{
     EXTREME_SESSIONS, NONE_OR_ONE, ONE_TO_THREE, SMALL_CHUNKS, TINY_CHUNKS, vary_window,
 };
+use crate::protocols::first_leader;
 use crate::protocols::planted_bugs::planted_bugs;
 use crate::protocols::{moments, ms, setting_problems};
 use crate::replication::{NodeSet, PaxosPhase, QuorumSystem};
@@ -18,7 +19,10 @@ use crate::replication::{NodeSet, PaxosPhase, QuorumSystem};
 pub const SECTION: Section = Section {
     name: "multi-paxos",
     doc: "Settings of Multi-Paxos.",
-    keys: concat_slices![MultiPaxosConfig::KEYS, &[Key::moments(MOMENTS)]],
+    keys: concat_slices![
+        MultiPaxosConfig::KEYS,
+        &[first_leader::KEY, Key::moments(MOMENTS)]
+    ],
 };
 
 const MOMENTS: &[Moment] = &[

@@ -6,6 +6,7 @@ use super::{
     Bug, CandidateState, CatchUpState, Command, DiskRecord, LeaderState, Membership, Message,
     MessageOf, MultiPaxosAdmin, MultiPaxosConfig, ReadMode, RecordOf, Slot, SlotLog, Snapshot,
 };
+use crate::base::keys::Settings;
 use crate::base::{
     ClientId, DiskError, Draw, JournalId, NodeId, SimDuration, SimTime, SortIndirectly, Ticket,
     pluralize,
@@ -16,6 +17,7 @@ use crate::process::{
     AbstractState, Boot, BootKind, Context, OnCorruption, OpenWork, Process, Quorum, RequestId,
     StateDescription,
 };
+use crate::protocols::first_leader;
 use crate::protocols::kv_log::Read;
 use crate::protocols::moments;
 use crate::replication::{
@@ -370,6 +372,17 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
 }
 
 impl<M: StateMachine> MultiPaxos<M> {
+    pub(super) fn campaign_if_first_leader(
+        &mut self,
+        settings: &Settings,
+        boot: BootKind,
+        ctx: &mut Context<Self>,
+    ) {
+        if boot == BootKind::First && first_leader::read(settings) == Some(self.id) {
+            self.start_campaign(ctx);
+        }
+    }
+
     /// Starts a node. `machine` is the state before the first log entry, and must be equal on all
     /// nodes.
     pub fn start_with_machine(

@@ -9,6 +9,7 @@ use crate::base::keys::{KeyProblem, Settings};
 use crate::check::ConsistencyPromise;
 use crate::concat_slices;
 use crate::monitor::SlotMonitors;
+use crate::protocols::first_leader;
 use crate::protocols::kv_service::KvService;
 use crate::protocols::setting_problems::{
     check_election_timeout, check_quorum_grid, check_run_duration,
@@ -45,6 +46,9 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
     let config = MultiPaxosConfig::from_settings(settings, around.nodes.unwrap_or(1), &[]);
     let mut problems = config.problems();
     problems.extend(check_quorum_grid(settings, config.quorums, config.members));
+    problems.extend(
+        first_leader::find_problem(settings, config.members).filter(|_| around.nodes.is_some()),
+    );
 
     let needs_promises = config
         .quorums
@@ -80,6 +84,8 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
 }
 
 fn declare_effects(config: &MultiPaxosConfig, effects: &mut Effects<'_>) {
+    effects.apply_to_cluster([first_leader::KEY.name]);
+
     effects.require_reads([Bug::ReadsUnconfirmed]);
 
     let has_leases = config.reads == ReadMode::Lease;
@@ -170,6 +176,11 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
 
     Simulation::<MultiPaxos, _, _>::new(config)
         .with_node_settings(scenario, read_config)
+        .with_added_keys(
+            scenario,
+            &[first_leader::KEY],
+            MultiPaxos::campaign_if_first_leader,
+        )
         .with_clients(clients)
         .with_monitor(SlotMonitors::new(scenario.nodes))
         .with_admin_commands(MultiPaxosAdmin::parse)

@@ -1,6 +1,7 @@
 //! The scenario keys of primary/secondary replication, their validation, and the planted bugs.
 
 use super::Assignment;
+use super::connected::MinConnected;
 use super::moments;
 use crate::base::keys::VariedValue::{Count, With, Word};
 use crate::base::keys::{
@@ -24,7 +25,11 @@ pub const SECTION: Section = Section {
     name: "primary-secondary",
     doc: "Settings of primary/secondary replication: when a write is acknowledged, and how a failed primary \
           is replaced.",
-    keys: concat_slices![Config::KEYS, &[Key::moments(moments::ALL)]],
+    keys: concat_slices![
+        Config::KEYS,
+        MinConnected::KEYS,
+        &[Key::moments(moments::ALL)]
+    ],
 };
 
 const ENTRIES: KeyKind = KeyKind::count(1..=1_000_000, "entries");

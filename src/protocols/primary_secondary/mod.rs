@@ -15,6 +15,7 @@
 
 pub mod admin;
 pub mod config;
+mod connected;
 #[cfg(feature = "zookeeper-failover")]
 pub mod coordinated;
 mod group;

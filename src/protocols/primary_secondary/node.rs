@@ -6,13 +6,16 @@
 
 use std::cell::RefCell;
 
+use super::connected::MinConnected;
 use super::{
     Admin, Assignment, Config, Message, MessageOf, RecordOf, Replica, ReplicationMode, Supervisor,
     Timer, WITH_DATA,
 };
+use crate::base::keys::Settings;
 use crate::base::{ClientId, DiskError, NodeId, SimTime, Ticket, name_nodes_of_role};
 use crate::history::Value;
 use crate::monitor::PrimarySecondaryEvent;
+use crate::process::BootKind;
 use crate::process::{
     AbstractState, Boot, Context, Either, OpenWork, OutputWrapper, Process, Quorum, RequestId,
     ResponseDestination, describe_in_cluster,
@@ -272,6 +275,23 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
         self.run_group(ctx, |group, ctx| group.on_durable(write, result, ctx));
     }
 
+    /// Supervisors rely on heartbeats alone, as those of ArangoDB do.
+    fn on_connection_closed(&mut self, peer: NodeId, ctx: &mut Context<Self>) {
+        self.run_replica(ctx, |replica, ctx| replica.on_connection_closed(peer, ctx));
+    }
+
+    fn on_shutdown(&mut self, ctx: &mut Context<Self>) {
+        self.run_replica(ctx, R::on_shutdown);
+        self.run_group(ctx, G::on_shutdown);
+    }
+
+    fn is_handing_over(&self) -> bool {
+        match &self.role {
+            NodeRole::Replica(replica) => replica.is_handing_over(),
+            NodeRole::Supervisor { group, .. } => group.is_handing_over(),
+        }
+    }
+
     fn leads(&self) -> Option<u64> {
         self.as_replica()?.leads()
     }
@@ -370,6 +390,19 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
             NodeRole::Supervisor { group, .. } => {
                 describe_in_cluster(self.config.replicas, || group.waits_for())
             }
+        }
+    }
+}
+
+impl<G: SupervisorProtocol> PrimarySecondary<Replica, G> {
+    pub(super) fn apply_min_connected(
+        &mut self,
+        settings: &Settings,
+        _: BootKind,
+        _: &mut Context<Self>,
+    ) {
+        if let NodeRole::Replica(replica) = &mut self.role {
+            replica.min_connected = MinConnected::from_settings(settings);
         }
     }
 }

@@ -17,7 +17,7 @@ use super::{
     MessageOf, PendingReads, Position, Replica, ReplicationMode, Role, SnapshotMetadata, Timer,
     moments,
 };
-use crate::base::{NodeId, SimTime};
+use crate::base::{NodeId, SimDuration, SimTime};
 use crate::monitor::{self, LogEvent, PrimarySecondaryEvent};
 use crate::process::Context;
 use crate::protocols::kv_log::RequestOrigin;
@@ -175,7 +175,8 @@ impl<M: StateMachine> Replica<M> {
         ctx: &mut Context<Self>,
     ) {
         let rejects_writes = self.has_too_few_in_sync_replicas()
-            || self.has_ack_timed_out(AckTimeoutFallback::Refuse, ctx.now());
+            || self.has_ack_timed_out(AckTimeoutFallback::Refuse, ctx.now())
+            || self.has_too_few_connected(ctx.now());
         let Role::Primary(primary) = &mut self.role else {
             return;
         };
@@ -458,6 +459,16 @@ impl<M: StateMachine> Replica<M> {
         self.send_append_message(from, ctx);
     }
 
+    /// `node` can also be a supervisor.
+    pub(super) fn on_exit_of_peer(&mut self, node: NodeId) {
+        if let Role::Primary(primary) = &mut self.role
+            && let Some(progress) = primary.progress.get_mut(node.index())
+        {
+            progress.heard_at = None;
+            progress.has_exited = true;
+        }
+    }
+
     pub(super) fn on_append_response(
         &mut self,
         from: NodeId,
@@ -500,6 +511,7 @@ impl<M: StateMachine> Replica<M> {
         }
 
         progress.has_responded = true;
+        progress.has_exited = false;
         progress.has_all_data |= has_all_data;
         progress.round = progress.round.max(round);
 
@@ -524,6 +536,7 @@ impl<M: StateMachine> Replica<M> {
             self.send_new_entries(from, ctx);
         }
 
+        self.note_message_of_secondary(from, ctx);
         self.readmit_to_in_sync_set(from, ctx);
 
         let have_caught_up = self.acknowledged_index() >= self.commit;
@@ -718,7 +731,9 @@ impl<M: StateMachine> Replica<M> {
             // The old primary has already missed heartbeats, so the new primary waits for it only
             // briefly.
             let was_replaced = self.previous_primary == Some(*node) && progress.incarnation == 0;
-            let timeout = if was_replaced {
+            let timeout = if progress.has_exited {
+                SimDuration::ZERO
+            } else if was_replaced {
                 timeout.min(heartbeat_interval)
             } else {
                 timeout
@@ -914,6 +929,10 @@ pub(super) struct SecondaryProgress<M> {
     /// The earliest start of the next rejoin. The pause after an expired attempt lets writes
     /// proceed.
     retry_rejoin_at: SimTime,
+    /// With `min_connected`, the time of the secondary's last message, unless its process has ended.
+    pub(super) heard_at: Option<SimTime>,
+    /// True from a closed connection until the next response. No timeout needs to pass then.
+    has_exited: bool,
 }
 
 impl<M> SecondaryProgress<M> {
@@ -929,6 +948,8 @@ impl<M> SecondaryProgress<M> {
             sending: LogTransferMode::Probe,
             round: 0,
             retry_rejoin_at: SimTime::ZERO,
+            heard_at: None,
+            has_exited: false,
         }
     }
 

@@ -1,6 +1,7 @@
 //! Adds primary/secondary replication to the list of protocols.
 
 use super::config::{self, Bug, Config, ReadMode, ReplicationMode};
+use super::connected::MinConnected;
 use super::{Admin, ClusterConfig, PrimarySecondary, Replica, SupervisorProtocol};
 use crate::base::keys::{KeyProblem, Settings};
 use crate::base::{Seed, SimDuration};
@@ -54,7 +55,9 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
     // Without a valid number of nodes, the validation assumes three replicas.
     let supervisors = Config::from_settings(settings, 0, &[]).supervisors;
     let config = Config::from_settings(settings, around.nodes.unwrap_or(supervisors + 3), &[]);
+    let connected = MinConnected::from_settings(settings);
     let mut problems = config.problems();
+    problems.extend(connected.find_problem(&config));
     if problems.is_empty() {
         problems = config.find_keys_without_effect(settings);
     }
@@ -73,7 +76,13 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
 
     problems.extend(around.check_recovery_time(config.usual_recovery_time()));
     problems.extend(config.check_run_length(settings, around.duration));
-    problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
+    problems.extend(around.declare_effects(|effects| {
+        declare_effects(&config, effects);
+
+        let has_minimum = connected.min_connected > 0;
+        effects.require(has_minimum, "it needs `min_connected`", ["max_silence"]);
+        effects.apply_to_cluster(["min_connected", "max_silence"]);
+    }));
     problems
 }
 
@@ -253,6 +262,11 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .with_role_name("replica", 0..config.replicas)
         .with_role_name("supervisor", config.replicas..scenario.nodes)
         .with_node_settings(scenario, read_config)
+        .with_added_keys(
+            scenario,
+            MinConnected::KEYS,
+            PrimarySecondary::apply_min_connected,
+        )
         .with_clients(clients)
         .with_monitor(monitors)
         .with_admin_commands(Admin::parse)

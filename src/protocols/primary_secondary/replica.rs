@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use super::connected::MinConnected;
 use super::message::count_entry_bytes;
 use super::{
     AckTimeoutFallback, Admin, AppendResult, Assignment, Bug, Config, Epoch, ForcedFailover, Log,
@@ -29,6 +30,8 @@ pub(super) const WITH_DATA: &str = "replicas that hold their data";
 pub struct Replica<M: StateMachine = KvMachine> {
     /// The settings, which do not change during an incarnation.
     pub(super) config: Config,
+    /// Only a cluster of the protocol `primary-secondary` has a minimum.
+    pub(super) min_connected: MinConnected,
     /// The ID of this node. Invariant: `id < config.replicas`.
     pub(super) id: NodeId,
     /// Says how the replica becomes the primary, and whether it compares epochs.
@@ -194,6 +197,7 @@ impl<M: StateMachine> Process for Replica<M> {
                 if epoch > self.epoch {
                     self.enter_epoch(epoch, None, ctx);
                 }
+                self.note_message_of_secondary(from, ctx);
                 self.on_fetch_request(from, after, ctx);
             }
             Message::Deposed { epoch, primary } => self.on_deposed(from, epoch, primary, ctx),
@@ -293,6 +297,18 @@ impl<M: StateMachine> Process for Replica<M> {
         self.advance_commit_index(ctx);
     }
 
+    fn on_connection_closed(&mut self, peer: NodeId, _: &mut Context<Self>) {
+        self.on_exit_of_peer(peer);
+    }
+
+    fn on_shutdown(&mut self, ctx: &mut Context<Self>) {
+        self.start_handover(None, ctx);
+    }
+
+    fn is_handing_over(&self) -> bool {
+        matches!(&self.role, Role::Primary(primary) if primary.handover.is_some())
+    }
+
     fn leads(&self) -> Option<u64> {
         matches!(self.role, Role::Primary(_)).then_some(self.epoch.0)
     }
@@ -368,7 +384,8 @@ impl<M: StateMachine> Process for Replica<M> {
         let needed = match config.form {
             ReplicationMode::InSync => config.min_in_sync as usize,
             ReplicationMode::SemiSynchronous if can_refuse => config.acks as usize + 1,
-            ReplicationMode::SemiSynchronous | ReplicationMode::Asynchronous => 1,
+            ReplicationMode::SemiSynchronous => 1,
+            ReplicationMode::Asynchronous => latest.min_connected.min_connected as usize + 1,
         };
 
         // A replica that lost its disk follows no primary until the supervisors have sent it the
@@ -590,6 +607,7 @@ impl<M: StateMachine> Replica<M> {
         let request_timeout = config.heartbeat_interval.min(SimDuration::from_ms(500));
         Replica {
             config: *config,
+            min_connected: MinConnected::default(),
             id: ctx.id(),
             appointment,
             epoch: Epoch(0),

@@ -3,26 +3,40 @@
 use std::sync::LazyLock;
 
 use super::moments;
-use crate::base::SimDuration;
 use crate::base::keys::VariedValue::{self, Count, Flag, With, WithFaults, Word};
 use crate::base::keys::{
     Key, KeyKind, KeyProblem, REORDERED_MESSAGES, Section, Settings, Variation, choices, settings,
 };
+use crate::base::{NodeId, SimDuration};
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
 use crate::protocols::extremes::{
     EXTREME_SESSIONS, NONE_OR_ONE, ONE_TO_THREE, SMALL_CHUNKS, TINY_CHUNKS, vary_window,
 };
 use crate::protocols::planted_bugs::planted_bugs;
-use crate::protocols::{ms, setting_problems};
+use crate::protocols::{first_leader, ms, setting_problems};
 use crate::replication::NodeSet;
 
 #[doc(hidden)]
 pub const SECTION: Section = Section {
     name: "raft",
     doc: "Settings of Raft.",
-    keys: concat_slices![RaftConfig::KEYS, &[Key::moments(moments::ALL)]],
+    keys: concat_slices![
+        RaftConfig::KEYS,
+        ServerSettings::KEYS,
+        &[TIMEOUT_RATIO, Key::moments(moments::ALL)]
+    ],
 };
+
+pub(super) const TIMEOUT_RATIO: Key = Key::new(
+    "election_timeout_ratio",
+    KeyKind::Float {
+        min: 1.0,
+        max: 100.0,
+    },
+    "Replaces `election_timeout_max` by this multiple of `election_timeout_min`, so that one key \
+     sets the timeouts. etcd has the ratio 2.",
+);
 
 settings! {
     /// The parameters of a cluster, which are equal on all nodes.
@@ -90,6 +104,56 @@ settings! {
     fn read_settings(settings: &Settings, nodes: u32, bugs: &[String]) -> Self;
 }
 
+settings! {
+    /// How a server offers Raft to its clients. [`RaftConfig`] cannot grow, so it lacks these keys.
+    #[derive(Clone, Copy, Default, Debug)]
+    pub(super) struct ServerSettings {
+        /// The node that starts an election at its first start.
+        pub(super) first_leader: Option<NodeId> => first_leader::read(settings), &[first_leader::KEY];
+        /// If true, a follower passes a write to the leader, and responds when it has applied the
+        /// entry, as in etcd. A write waits while the follower knows no leader, and the leader
+        /// announces each commit at once. If false, which is the default, a follower redirects the
+        /// client to the leader.
+        pub(super) forward_writes: bool = const { false };
+        /// If true, a follower has one ReadIndex request under way, and later reads wait for the
+        /// next request, as in etcd. If false, which is the default, a follower asks once for each
+        /// read. The key applies only with `reads = "follower"`.
+        pub(super) batch_reads: bool = const { false };
+        /// If true, each client knows only the node that `clients.ask` selects, and repeats its
+        /// requests there, even if the node is down. The key needs `forward_writes`. The default is
+        /// false.
+        pub(super) single_endpoint: bool = const { false };
+    }
+    pub(super) fn from_settings(settings: &Settings) -> Self;
+}
+
+impl ServerSettings {
+    pub(super) fn can_any_node_read(&self, reads: ReadMode) -> bool {
+        match reads {
+            ReadMode::Follower | ReadMode::Stale => true,
+            ReadMode::Log => self.forward_writes,
+            ReadMode::ReadIndex | ReadMode::Lease => false,
+        }
+    }
+
+    pub(super) fn find_problem(&self, config: &RaftConfig) -> Option<KeyProblem> {
+        let (remedy, key) = if !self.single_endpoint {
+            return None;
+        } else if !self.forward_writes {
+            ("`forward_writes = true`", "forward_writes")
+        } else if !self.can_any_node_read(config.reads) {
+            ("`reads` to `follower`, `log` or `stale`", "reads")
+        } else if config.voters < config.nodes {
+            ("no spare nodes", "voters")
+        } else {
+            return None;
+        };
+
+        let message = format!("a client with one endpoint cannot follow a redirect: set {remedy}");
+        Some(KeyProblem::new("single_endpoint", message).conflicting_with(key))
+    }
+}
+
 choices! {
     /// How members change (dissertation, chapter 4).
     pub enum MembershipChangeMethod {
@@ -151,6 +215,12 @@ impl RaftConfig {
     pub fn from_settings(settings: &Settings, nodes: u32, bugs: &[String]) -> Self {
         let mut config = RaftConfig::read_settings(settings, nodes, bugs);
         config.check_quorum |= config.reads == ReadMode::Lease;
+
+        if let Some(ratio) = settings.float(TIMEOUT_RATIO.name) {
+            let thousandths = (ratio * 1e3).round() as u64;
+            let max = config.election_timeout_min.as_ns() * thousandths / 1_000;
+            config.election_timeout_max = SimDuration::from_ns(max);
+        }
         config
     }
 

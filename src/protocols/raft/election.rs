@@ -271,6 +271,7 @@ impl<M: StateMachine> Raft<M> {
         for peer in self.peers() {
             self.send_append_entries(peer, ctx);
         }
+        self.release_held_writes(ctx);
 
         ctx.report_moment(&moments::ELECTED, self.last_leader);
         self.last_leader = Some(self.id);
@@ -306,6 +307,7 @@ impl<M: StateMachine> Raft<M> {
         }
 
         self.redirect_forwarded_reads(ctx);
+        self.release_held_writes(ctx);
         ctx.observe(LogEvent::Role {
             role: monitor::Role::Follower,
             term: self.term.0,

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use super::{Command, Entries, LogIndex, Snapshot, Term};
-use crate::base::NodeId;
+use crate::base::{ClientId, NodeId};
 use crate::concat_slices;
-use crate::process::Payload;
+use crate::process::{Payload, RequestId};
 use crate::protocols::kv_service::KvService;
 use crate::replication::{KvCommand, StateMachine, payload_sizes};
 
@@ -69,6 +69,18 @@ pub enum Message<C = KvCommand, S = Snapshot> {
     },
     /// A removed node reports its last committed entry to the members.
     Committed { index: LogIndex, term: Term },
+    /// The node `via` passes a request of its client to the leader. It is valid in any term.
+    Forward {
+        via: NodeId,
+        origin: (ClientId, RequestId),
+        command: Command<C>,
+    },
+    /// The leader names the entry of a forwarded request.
+    Forwarded {
+        origin: (ClientId, RequestId),
+        index: LogIndex,
+        term: Term,
+    },
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -163,7 +175,9 @@ impl<C, S> Message<C, S> {
                 granted: true,
                 ..
             }
-            | Message::Committed { .. } => Term(0),
+            | Message::Committed { .. }
+            | Message::Forward { .. }
+            | Message::Forwarded { .. } => Term(0),
             Message::RequestVote { term, .. }
             | Message::Vote { term, .. }
             | Message::AppendEntries { term, .. }
@@ -202,7 +216,9 @@ payload_sizes! { impl[M: StateMachine] MessageOf<M> as Message, Message::Request
     InstallSnapshot { length } => 33u32.saturating_add(*length),
     SnapshotReceived | ReadIndexIs => 25,
     TimeoutNow => 9,
-    ReadIndex | Committed => 17,
+    ReadIndex | Committed => 17;
+    Forward { command } as Propose => 17 + ENTRY_BYTES + command.count_extra_bytes(),
+    Forwarded as Appended => 29,
 }
 
 payload_sizes! { impl[M: StateMachine] RecordOf<M> as DiskRecord:

@@ -11,6 +11,7 @@
 pub mod admin;
 pub mod config;
 mod election;
+mod forwarding;
 mod group;
 pub mod log;
 mod membership;
@@ -34,6 +35,8 @@ pub use message::{AppendResult, DiskRecord, Message, MessageOf, RecordOf, VOTE_B
 pub use node::{Raft, Timer};
 pub(super) use protocol::PROTOCOL;
 
+use config::ServerSettings;
+use forwarding::ForwardedWrites;
 use membership::{Membership, MembershipChange};
 use message::Candidate;
 

@@ -6,10 +6,11 @@ use std::sync::Arc;
 use super::config::PrivateBug;
 use super::message::count_entry_bytes;
 use super::{
-    AppendResult, Bug, Candidate, Command, DiskRecord, ForwardedReads, LeaderState, Log, LogIndex,
-    Membership, Message, MessageOf, RaftAdmin, RaftConfig, ReadMode, ReadRequester, RecordOf,
-    Snapshot, Term, VoteKind,
+    AppendResult, Bug, Candidate, Command, DiskRecord, ForwardedReads, ForwardedWrites,
+    LeaderState, Log, LogIndex, Membership, Message, MessageOf, RaftAdmin, RaftConfig, ReadMode,
+    RecordOf, ServerSettings, Snapshot, Term, VoteKind,
 };
+use crate::base::keys::Settings;
 use crate::base::{
     ClientId, DiskError, JournalId, NodeId, SimTime, SortIndirectly, Ticket, pluralize,
 };
@@ -32,6 +33,8 @@ use crate::replication::{
 pub struct Raft<M: StateMachine = KvMachine> {
     /// The settings with which the node started.
     pub(super) config: RaftConfig,
+    /// Only a cluster of the protocol `raft` has other values than the defaults.
+    pub(super) server: ServerSettings,
     /// This node's id within the Raft group.
     pub(super) id: NodeId,
 
@@ -83,6 +86,8 @@ pub struct Raft<M: StateMachine = KvMachine> {
     early: ReorderBuffer<MessageOf<M>>,
     /// The reads that the node serves as a follower, with `reads = "follower"`.
     pub(super) forwarded_reads: ForwardedReads,
+    /// The writes that the node serves as a follower, with `forward_writes`.
+    pub(super) forwarded_writes: ForwardedWrites<M::Command>,
     /// Only the planted bug [`Bug::SessionsByClock`] uses the time at which the latest session
     /// expired.
     pub(super) session_expired_at: SimTime,
@@ -219,11 +224,7 @@ impl<M: StateMachine> Process for Raft<M> {
                 self.start_election(VoteKind::Transfer, ctx);
             }
             Message::ReadIndex { question, .. } if in_term => {
-                let reader = ReadRequester::Follower {
-                    node: from,
-                    question,
-                };
-                self.queue_read(reader, ctx);
+                self.on_read_index_request(from, question, ctx);
             }
             Message::ReadIndexIs {
                 question, index, ..
@@ -232,6 +233,16 @@ impl<M: StateMachine> Process for Raft<M> {
                 self.on_reported_commit_index(index, term, ctx);
                 self.inform_new_voter(from, index, ctx);
             }
+            Message::Forward {
+                via,
+                origin,
+                command,
+            } => self.on_forward(via, origin, command, ctx),
+            Message::Forwarded {
+                origin,
+                index,
+                term,
+            } => self.on_forwarded(origin, index, term),
             _ => {}
         }
     }
@@ -274,6 +285,7 @@ impl<M: StateMachine> Process for Raft<M> {
                 ctx.reply(client, id, LogResponse::NotLeader { leader: None });
             }
             Role::Leader(_) => self.propose(command, Some((client, id)), ctx),
+            _ if self.forwards_writes() => self.forward_write((client, id), command, ctx),
             _ => {
                 let leader = self.leader;
                 ctx.reply(client, id, LogResponse::NotLeader { leader });
@@ -322,6 +334,15 @@ impl<M: StateMachine> Process for Raft<M> {
         }
 
         self.on_entries_durable(write, ctx);
+    }
+
+    /// As in etcd, a leader transfers its leadership before it stops.
+    fn on_shutdown(&mut self, ctx: &mut Context<Self>) {
+        self.start_leadership_transfer(None, ctx);
+    }
+
+    fn is_handing_over(&self) -> bool {
+        matches!(&self.role, Role::Leader(leader) if leader.successor.is_some())
     }
 
     fn leads(&self) -> Option<u64> {
@@ -500,6 +521,7 @@ impl<M: StateMachine> Raft<M> {
         let voters = Configuration::with_voters(NodeSet::from_node_count(config.voters));
         let mut node = Raft {
             config: *config,
+            server: ServerSettings::default(),
             id: ctx.id(),
             term: Term(0),
             voted_for: None,
@@ -518,6 +540,7 @@ impl<M: StateMachine> Raft<M> {
             incoming: None,
             early: ReorderBuffer::new(config.heartbeat_interval * 2),
             forwarded_reads: ForwardedReads::default(),
+            forwarded_writes: ForwardedWrites::new(),
             session_expired_at: SimTime::ZERO,
         };
 
@@ -553,6 +576,19 @@ impl<M: StateMachine> Raft<M> {
         node.commit_entries_up_to(commit_index, ctx);
         node.arm_election_timer(ctx);
         node
+    }
+
+    pub(super) fn apply_server_settings(
+        &mut self,
+        settings: &Settings,
+        boot: BootKind,
+        ctx: &mut Context<Self>,
+    ) {
+        self.server = ServerSettings::from_settings(settings);
+
+        if boot == BootKind::First && self.server.first_leader == Some(self.id) {
+            self.start_election(VoteKind::Vote, ctx);
+        }
     }
 
     /// The state after all applied log entries.

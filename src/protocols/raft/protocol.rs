@@ -1,12 +1,14 @@
 //! Connects Raft to scenarios and the simulator.
 
 use super::config::{Bug, MembershipChangeMethod, PrivateBug};
-use super::{Message, Raft, RaftAdmin, RaftConfig, ReadMode, VOTE_BYTES, config};
+use super::forwarding::ForwardingService;
+use super::{Message, Raft, RaftAdmin, RaftConfig, ReadMode, ServerSettings, VOTE_BYTES, config};
 use crate::base::Seed;
 use crate::base::keys::{KeyProblem, Settings};
 use crate::check::ConsistencyPromise;
 use crate::concat_slices;
 use crate::monitor::LogMonitors;
+use crate::protocols::first_leader;
 use crate::protocols::kv_service::KvService;
 use crate::protocols::setting_problems::{check_election_timeout, check_run_duration};
 use crate::protocols::surviving_state::list_surviving_writes;
@@ -39,6 +41,12 @@ fn list_consistency_levels(settings: &Settings) -> &'static [ConsistencyPromise]
 fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
     let config = RaftConfig::from_settings(settings, around.nodes.unwrap_or(1), &[]);
     let mut problems = config.problems();
+    let server = ServerSettings::from_settings(settings);
+    problems.extend(server.find_problem(&config));
+    problems.extend(
+        first_leader::find_problem(settings, config.voters).filter(|_| around.nodes.is_some()),
+    );
+
     let has_peers = config.nodes > 1;
     let checks_votes = has_peers && problems.is_empty();
     if around.loses_all_messages() && has_peers {
@@ -58,12 +66,23 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
         timeout,
         "no leader can be elected",
     ));
-    problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
+    problems.extend(around.declare_effects(|effects| {
+        declare_effects(&config, &server, effects);
+
+        let written = settings.duration("election_timeout_max");
+        effects.require(
+            written.is_none_or(|max| max == config.election_timeout_max),
+            "`election_timeout_ratio` replaces it",
+            ["election_timeout_max"],
+        );
+    }));
 
     problems
 }
 
-fn declare_effects(config: &RaftConfig, effects: &mut Effects<'_>) {
+fn declare_effects(config: &RaftConfig, server: &ServerSettings, effects: &mut Effects<'_>) {
+    effects.apply_to_cluster(ServerSettings::KEYS.iter().map(|key| key.name));
+
     let has_leases = config.reads == ReadMode::Lease;
     let lease_bugs = [
         Bug::LeaseIgnoresDrift,
@@ -105,10 +124,20 @@ fn declare_effects(config: &RaftConfig, effects: &mut Effects<'_>) {
         "it needs `reads = \"follower\"`",
         [Bug::ReusesQuestions, Bug::RestartsReadIds],
     );
+    effects.require(
+        config.reads == ReadMode::Follower,
+        "it needs `reads = \"follower\"`",
+        server.batch_reads.then_some("batch_reads"),
+    );
+    effects.require(
+        !server.batch_reads,
+        "`batch_reads` numbers each request",
+        [Bug::ReusesQuestions],
+    );
 
-    let any_node_reads = matches!(config.reads, ReadMode::Follower | ReadMode::Stale);
+    effects.require_choice_of_node(!server.single_endpoint, "each client has a single endpoint");
     effects.require_choice_of_node(
-        any_node_reads,
+        server.forward_writes || server.can_any_node_read(config.reads),
         "only the leader serves requests: change `reads`",
     );
 
@@ -182,8 +211,12 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
     let config = read_config(&scenario.protocol_settings);
     assert_eq!(config.problems(), [], "a validated scenario");
 
-    let service = KvService {
-        any_node_reads: matches!(config.reads, ReadMode::Follower | ReadMode::Stale),
+    let server = ServerSettings::from_settings(&scenario.protocol_settings);
+    let service = ForwardingService {
+        inner: KvService {
+            any_node_reads: server.can_any_node_read(config.reads),
+        },
+        any_node_writes: server.forward_writes,
     };
     let recovery = scenario.find_longest_time(|settings| {
         let config = read_config(settings);
@@ -200,10 +233,17 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
     } else {
         config.voters
     };
-    let clients = run::create_clients_of_serving_nodes(scenario, service, serving, scenario.nodes);
+    let mut clients =
+        run::create_clients_of_serving_nodes(scenario, service, serving, scenario.nodes);
+    if server.single_endpoint {
+        for client in &mut clients {
+            client.stay_with_first_node();
+        }
+    }
 
     Simulation::<Raft, _, _>::new(config)
         .with_node_settings(scenario, read_config)
+        .with_added_keys(scenario, ServerSettings::KEYS, Raft::apply_server_settings)
         .with_clients(clients)
         .with_monitor(LogMonitors::new(scenario.nodes))
         .with_admin_commands(RaftAdmin::parse)

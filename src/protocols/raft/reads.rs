@@ -20,6 +20,10 @@
 //!    responses that commit it restart the timeouts of a quorum.
 //! 4. Only a transfer bypasses step 2, and the leader gives up its lease before `TimeoutNow`.
 //!
+//! **Batches.** With `batch_reads`, a follower asks for all its waiting reads at once, and asks
+//! again only after it has answered them (`linearizableReadLoop` in etcd). A read never joins a
+//! request that is under way, because the leader's answer may be older than the read.
+//!
 //! **Stale reads** are not linearizable. In etcd, a stale read is called serializable.
 
 use std::collections::VecDeque;
@@ -49,6 +53,8 @@ pub(super) struct PendingReads {
     ///
     /// Invariant: `read_index <= last_applied`.
     read_index: LogIndex,
+    /// With `batch_reads`, each request of a follower has a round of its own. Oldest first.
+    batches: VecDeque<BatchRound>,
     /// For leases: number and start time of each round that no majority has confirmed, oldest
     /// first.
     unconfirmed_rounds: VecDeque<(u64, SimTime)>,
@@ -58,6 +64,18 @@ pub(super) struct PendingReads {
     /// A leadership transfer ends the lease for the rest of the term.
     pub(super) is_lease_revoked: bool,
 }
+
+#[derive(Clone, Copy, Debug)]
+struct BatchRound {
+    round: u64,
+    /// The commit index at the start of the round.
+    index: LogIndex,
+    follower: NodeId,
+    question: u64,
+}
+
+/// A follower repeats a request after this many heartbeat intervals: 500 ms in etcd.
+const BATCH_RETRY_HEARTBEATS: u64 = 5;
 
 /// The reads for which a follower asks the leader for its commit index.
 #[derive(Clone, Debug, Default)]
@@ -69,6 +87,11 @@ pub(super) struct ForwardedReads {
     requested_reads: Vec<(u64, Read)>,
     /// Reads that the node answers after it has applied the entry at the given index.
     confirmed_reads: Vec<(LogIndex, Read)>,
+    /// With `batch_reads`, the reads that wait for the next request. It is empty while the other
+    /// two lists are.
+    next_batch: Vec<Read>,
+    /// With `batch_reads`, the time at which the node last sent its request.
+    asked_at: SimTime,
 }
 
 impl<M: StateMachine> Raft<M> {
@@ -121,7 +144,30 @@ impl<M: StateMachine> Raft<M> {
         Some(reads.confirmed_at? + duration)
     }
 
-    pub(super) fn queue_read(&mut self, reader: ReadRequester, ctx: &mut Context<Self>) {
+    /// The follower has already waited for its previous batch, so it waits for no other round.
+    pub(super) fn on_read_index_request(
+        &mut self,
+        node: NodeId,
+        question: u64,
+        ctx: &mut Context<Self>,
+    ) {
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
+        if !self.server.batch_reads || self.commit_index < leader.noop_index {
+            return self.queue_read(ReadRequester::Follower { node, question }, ctx);
+        }
+
+        leader.reads.batches.push_back(BatchRound {
+            round: leader.reads.latest_round + 1,
+            index: self.commit_index,
+            follower: node,
+            question,
+        });
+        self.broadcast_confirmation_round(ctx);
+    }
+
+    fn queue_read(&mut self, reader: ReadRequester, ctx: &mut Context<Self>) {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
@@ -150,6 +196,11 @@ impl<M: StateMachine> Raft<M> {
 
         reads.queue.start_round(reads.latest_round + 1);
         reads.read_index = self.commit_index;
+        self.broadcast_confirmation_round(ctx);
+    }
+
+    #[inline]
+    fn broadcast_confirmation_round(&mut self, ctx: &mut Context<Self>) {
         self.start_confirmation_round(ctx);
 
         for peer in self.peers() {
@@ -184,7 +235,10 @@ impl<M: StateMachine> Raft<M> {
             scratch,
             ..
         } = &mut **leader;
-        if reads.unconfirmed_rounds.is_empty() && reads.queue.reads_in_round().is_empty() {
+        if reads.queue.reads_in_round().is_empty()
+            && reads.unconfirmed_rounds.is_empty()
+            && reads.batches.is_empty()
+        {
             return self.confirm_queued_reads(ctx);
         }
 
@@ -197,6 +251,18 @@ impl<M: StateMachine> Raft<M> {
         {
             reads.unconfirmed_rounds.pop_front();
             reads.confirmed_at = Some(started_at);
+        }
+
+        while let Some(&batch) = reads.batches.front()
+            && batch.round <= confirmed
+        {
+            reads.batches.pop_front();
+            let response = Message::ReadIndexIs {
+                term: self.term,
+                question: batch.question,
+                index: batch.index,
+            };
+            ctx.send(batch.follower, response);
         }
 
         if reads.queue.round() <= confirmed {
@@ -229,6 +295,9 @@ impl<M: StateMachine> Raft<M> {
         let Some(leader) = self.leader else {
             return redirect_read(read, None, ctx);
         };
+        if self.server.batch_reads {
+            return self.add_read_to_batch(read, leader, ctx);
+        }
 
         let question = if self.has_bug(Bug::ReusesQuestions) {
             u64::from(read.client.0)
@@ -247,6 +316,58 @@ impl<M: StateMachine> Raft<M> {
         ctx.send(leader, Message::ReadIndex { term, question });
     }
 
+    #[cold]
+    fn add_read_to_batch(&mut self, read: Read, leader: NodeId, ctx: &mut Context<Self>) {
+        let reads = &mut self.forwarded_reads;
+        let lane = |read: &Read| (read.client, read.id.lane());
+        reads
+            .next_batch
+            .retain(|earlier| lane(earlier) != lane(&read));
+        reads.next_batch.push(read);
+
+        // Each read of the request has arrived before its first copy, so any response is valid.
+        let patience = self.config.heartbeat_interval * BATCH_RETRY_HEARTBEATS;
+        let is_overdue = ctx.now() < reads.asked_at || ctx.now() >= reads.asked_at + patience;
+        if !reads.requested_reads.is_empty() && is_overdue {
+            self.send_request_of_batch(leader, ctx);
+        }
+
+        self.start_next_batch(ctx);
+    }
+
+    fn start_next_batch(&mut self, ctx: &mut Context<Self>) {
+        let reads = &mut self.forwarded_reads;
+        let is_busy = !reads.requested_reads.is_empty() || !reads.confirmed_reads.is_empty();
+        if is_busy || reads.next_batch.is_empty() {
+            return;
+        }
+
+        let batch = std::mem::take(&mut reads.next_batch);
+        let Some(leader) = self.leader.filter(|leader| *leader != self.id) else {
+            for read in batch {
+                self.on_read_request(read, ctx);
+            }
+            return;
+        };
+
+        reads.last_id += 1;
+        let question = reads.last_id;
+        reads
+            .requested_reads
+            .extend(batch.into_iter().map(|read| (question, read)));
+        self.send_request_of_batch(leader, ctx);
+    }
+
+    fn send_request_of_batch(&mut self, leader: NodeId, ctx: &mut Context<Self>) {
+        self.forwarded_reads.asked_at = ctx.now();
+
+        let request = Message::ReadIndex {
+            term: self.term,
+            question: self.forwarded_reads.last_id,
+        };
+        ctx.send_now(leader, request);
+    }
+
     pub(super) fn on_read_index_response(
         &mut self,
         question: u64,
@@ -257,8 +378,14 @@ impl<M: StateMachine> Raft<M> {
         let Some(position) = requested.iter().position(|(id, _)| *id == question) else {
             return;
         };
-        let (_, read) = requested.swap_remove(position);
-        self.forwarded_reads.confirmed_reads.push((index, read));
+
+        let confirmed = &mut self.forwarded_reads.confirmed_reads;
+        if self.server.batch_reads {
+            confirmed.extend(requested.drain(..).map(|(_, read)| (index, read)));
+        } else {
+            let (_, read) = requested.swap_remove(position);
+            confirmed.push((index, read));
+        }
         self.answer_forwarded_reads(ctx);
     }
 
@@ -274,6 +401,7 @@ impl<M: StateMachine> Raft<M> {
         for (_, read) in confirmed.extract_if(.., is_ready) {
             read.send_value(&self.machine, ctx);
         }
+        self.start_next_batch(ctx);
     }
 
     /// An unavailable old leader would never answer the forwarded reads.
@@ -281,6 +409,7 @@ impl<M: StateMachine> Raft<M> {
         for (_, read) in self.forwarded_reads.requested_reads.drain(..) {
             redirect_read(read, self.leader, ctx);
         }
+        self.start_next_batch(ctx);
     }
 }
 

@@ -152,6 +152,10 @@ impl<M: StateMachine> LeaderState<M> {
         self.successor.is_some() || self.resign_round.is_some()
     }
 
+    pub(super) fn streams_to(&self, peer: NodeId) -> bool {
+        matches!(self.progress[peer.index()].mode, LogTransferMode::Stream)
+    }
+
     pub(super) fn redirect_clients(self, leader: Option<NodeId>, ctx: &mut Context<Raft<M>>) {
         let writes = self.proposals.into_iter().map(|(_, requester)| requester);
         let readers = self.reads.queue.into_reads();
@@ -585,6 +589,9 @@ impl<M: StateMachine> Raft<M> {
             term: self.term.0,
         });
         self.commit_entries_up_to(index, ctx);
+        if self.server.forward_writes {
+            self.announce_commit(ctx);
+        }
         self.continue_membership_change(ctx);
         self.confirm_queued_reads(ctx);
         ctx.report_moment(moment, None);
@@ -598,6 +605,9 @@ impl<M: StateMachine> Raft<M> {
             && self.log.entry(self.last_applied.next()).is_some()
         {
             let response = self.apply_next_entry(ctx);
+            if self.forwarded_writes.awaits_entries() {
+                self.answer_forwarded_write(response.as_ref(), ctx);
+            }
 
             if let Role::Leader(leader) = &mut self.role
                 && let Some(&(proposed, (client, id))) = leader.proposals.front()

@@ -93,6 +93,13 @@ impl<P: Process<Request = Request, Response = Response>> Client<P> for ShardedCl
         self.run_client(ctx, |client, ctx| client.on_timer(timer, ctx));
     }
 
+    /// A router waits for the retry of the client.
+    fn on_connection_closed(&mut self, node: NodeId, ctx: &mut ClientContext<P>) {
+        if self.router.is_none() {
+            self.client.on_connection_closed(node, ctx);
+        }
+    }
+
     fn on_extra_time(&mut self, ctx: &mut ClientContext<P>) {
         self.run_client(ctx, Client::on_extra_time);
     }

@@ -150,6 +150,17 @@ impl<P: Process<Request = Request, Response = Response>> Client<P> for CommitCli
         self.run_client(ctx, |client, ctx| client.on_timer(timer, ctx));
     }
 
+    fn on_connection_closed(&mut self, node: NodeId, ctx: &mut ClientContext<P>) {
+        let layout = &self.router.layout;
+        let member = NodeId(node.0 % layout.replicas);
+
+        for (&lane, routed) in &self.router.requests {
+            if layout.find_site(node) == Site::Coordinator(routed.coordinator) {
+                self.client.stop_waiting_for_node(lane, member, ctx);
+            }
+        }
+    }
+
     fn on_extra_time(&mut self, ctx: &mut ClientContext<P>) {
         self.run_client(ctx, Client::on_extra_time);
     }

@@ -173,6 +173,14 @@ impl ClientPort {
         self.respond(origin, response, tree, ctx);
     }
 
+    pub(super) fn on_connection_closed(&mut self, caller: Caller) {
+        if let Some(link) = self.links.get_mut(&caller)
+            && link.connection.on_closed() == Err(Broken)
+        {
+            link.forget_session(caller, &mut self.watches);
+        }
+    }
+
     pub(super) fn close_all(&mut self, ctx: &mut Ctx) {
         for (caller, link) in &mut self.links {
             link.close(*caller, &mut self.watches, ctx);

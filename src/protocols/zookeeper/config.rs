@@ -10,7 +10,7 @@ use crate::base::{NodeId, SimDuration};
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
 use crate::network::NetworkConfig;
-use crate::protocols::ms;
+use crate::protocols::{first_leader, ms};
 use crate::replication::NodeSet;
 use crate::storage::DiskConfig;
 
@@ -31,7 +31,14 @@ const TIMER: KeyKind = KeyKind::Duration {
     min: SimDuration::from_ms(1),
     max: SimDuration::from_secs(3_600),
 };
+const DELAY: KeyKind = KeyKind::Duration {
+    min: SimDuration::ZERO,
+    max: SimDuration::from_secs(3_600),
+};
 const TICKS: KeyKind = KeyKind::count(1..=10_000, "ticks");
+
+/// A Java program with a thread in `accept` takes this time to exit, whatever else it does.
+const JVM_EXIT: SimDuration = SimDuration::from_ms(300);
 
 /// A server limits the timeout of a session to this range of ticks.
 const SESSION_TICKS: std::ops::RangeInclusive<u64> = 2..=20;
@@ -49,6 +56,25 @@ settings! {
         pub workers: u32 = 0, KeyKind::NodesOfOptionalRole;
         /// Number of voters.
         pub voters: u32 => nodes.saturating_sub(observers + workers);
+        /// The voter that all servers vote for in their first election.
+        pub first_leader: Option<NodeId> => first_leader::read(settings), &[first_leader::KEY];
+        /// Release of the servers and of the Java client that the model follows in detail: a server
+        /// that exits refuses connections, a client pauses 100 ms longer between two servers, and
+        /// each failed attempt to connect ends its waiting calls. The key also sets the defaults of
+        /// the next three keys. By default, the model follows no release.
+        pub release: Option<Release> = None;
+        /// If true, a client gives up its session after 4/3 of `session_timeout` without a
+        /// response, as clients do since release 3.9.3. Older clients wait until a server reports
+        /// the expiry. The default is true, unless `release` is older.
+        pub client_expiry: bool = release != Some(Release::V3_8_0);
+        /// If true, each client tries the servers in a random order of its own, as the Java client
+        /// does. Only with `clients.ask = "nearest"` does a key-value client begin at a fixed server.
+        /// If false, the order is that of the ids. The default is true if `release` is set.
+        pub shuffle_servers: bool = release.is_some();
+        /// Time from a `shutdown` or a failed write until the connections of a server close. The server
+        /// does nothing meanwhile. The default is 0, and 300 ms if `release` is set: that long, an
+        /// exiting Java VM waits for threads in system calls.
+        pub exit_delay: SimDuration = release.map_or(SimDuration::ZERO, |_| JVM_EXIT), DELAY;
         /// The unit of most timeouts (`tickTime`). A leader pings twice in each tick, and checks its
         /// quorum and the sessions once.
         pub tick_time: SimDuration = "2s", TIMER;
@@ -61,9 +87,11 @@ settings! {
         /// two thirds of it. It gives each server only an equal share of it to accept a connection.
         /// The default is 5 ticks.
         pub session_timeout: SimDuration = tick_time * 5, KeyKind::TIMEOUT;
-        /// Time without a better vote after which a server ends the election (`finalizeWait`). A
-        /// server also repeats its vote after this time, and then doubles the interval.
+        /// Time without a better vote after which a server ends the election (`finalizeWait`).
         pub finalize_wait: SimDuration = "200ms", TIMER;
+        /// Time after which a server first repeats its vote (`minNotificationInterval`). The
+        /// interval then doubles. The default is `finalize_wait`.
+        pub min_notification_interval: SimDuration = finalize_wait, TIMER;
         /// Longest interval at which a server repeats its vote (`maxNotificationInterval`).
         pub max_notification_interval: SimDuration = "60s", TIMER;
         /// Longest random pause of a client before it connects to the next server. After a round
@@ -108,6 +136,17 @@ settings! {
     /// Reads the section `[zookeeper]` of a scenario with `nodes` nodes, with defaults for missing
     /// keys. `bugs` names the planted bugs to enable. [`Self::problems`] validates the result.
     pub fn from_settings(settings: &Settings, nodes: u32, bugs: &[String]) -> Self;
+}
+
+choices! {
+    /// A release of ZooKeeper.
+    #[non_exhaustive]
+    pub enum Release {
+        /// Release 3.8.0, which was measured.
+        V3_8_0 = "3.8.0",
+        /// Release 3.9.3, the first one whose client gives up a session by itself.
+        V3_9_3 = "3.9.3",
+    }
 }
 
 choices! {
@@ -194,9 +233,14 @@ impl Config {
                 .push(KeyProblem::new("session_timeout", message).conflicting_with("tick_time"));
         }
 
+        let shortest = if self.min_notification_interval == self.finalize_wait {
+            "finalize_wait"
+        } else {
+            "min_notification_interval"
+        };
         problems.extend(KeyProblem::check_min_duration(
             ("max_notification_interval", self.max_notification_interval),
-            ("finalize_wait", self.finalize_wait),
+            (shortest, self.min_notification_interval),
         ));
         problems
     }
@@ -236,7 +280,8 @@ impl Config {
     pub fn usual_recovery_time(&self) -> SimDuration {
         let peers = self.init_timeout().max(self.sync_timeout());
         let election = self.finalize_wait + self.max_notification_interval;
-        let client = self.session_timeout + self.reconnect_pause * u64::from(self.servers() + 1);
+        let client = self.session_timeout
+            + (self.reconnect_pause + self.cleanup_pause()) * u64::from(self.servers() + 1);
         peers + election + client
     }
 
@@ -245,6 +290,13 @@ impl Config {
     pub fn max_recovery_time(&self, round_trip: SimDuration) -> SimDuration {
         let messages = round_trip * 30 + self.resend_after * 4;
         self.usual_recovery_time() * 2 + self.sync_timeout() + messages
+    }
+
+    /// The time for which a client sleeps after it has closed a socket
+    /// (`ClientCnxnSocketNIO.cleanup`).
+    pub(super) fn cleanup_pause(&self) -> SimDuration {
+        self.release
+            .map_or(SimDuration::ZERO, |_| SimDuration::from_ms(100))
     }
 
     pub(super) fn has_bug(&self, bug: Bug) -> bool {
@@ -258,6 +310,7 @@ impl Config {
             fencing: cluster.fencing,
             session_timeout: cluster.session_timeout,
             reconnect_pause: cluster.reconnect_pause,
+            first_leader: cluster.first_leader,
             ..self
         }
     }

@@ -48,7 +48,7 @@ impl Election {
             in_round: vec![None; config.voters as usize],
             decided: vec![None; config.voters as usize],
             is_finalizing: false,
-            interval: config.finalize_wait,
+            interval: config.min_notification_interval,
         }
     }
 
@@ -57,14 +57,17 @@ impl Election {
     }
 
     pub(super) fn begin(&mut self, candidacy: Vote, ctx: &mut Ctx) {
-        assert_eq!(candidacy.leader, self.id, "a server first votes for itself");
+        assert!(
+            candidacy.leader == self.id || candidacy.epoch == 0,
+            "a server with a history first votes for itself"
+        );
 
         self.own.round += 1;
         self.own.state = PeerState::Looking;
         self.candidacy = candidacy;
         self.in_round.fill(None);
         self.decided.fill(None);
-        self.interval = self.config.finalize_wait;
+        self.interval = self.config.min_notification_interval;
 
         self.vote_for(candidacy, ctx);
         self.wait_for_notification(ctx);
@@ -86,7 +89,10 @@ impl Election {
         ctx: &mut Ctx,
     ) -> Option<NodeId> {
         let result = self.connections[from.index()].receive(segment, emit_to(from, ctx));
-        if result == Err(Broken) && self.is_looking() && self.config.is_voter(from) {
+
+        // A real server repeats its last vote on each new connection (`QuorumCnxManager.SendWorker`).
+        let repeats_vote = self.is_looking() || self.config.release.is_some();
+        if result == Err(Broken) && repeats_vote && self.config.is_voter(from) {
             self.notify(from, ctx);
         }
 
@@ -112,6 +118,10 @@ impl Election {
         self.vote_for(self.own.vote, ctx);
         self.wait_for_notification(ctx);
         None
+    }
+
+    pub(super) fn on_connection_closed(&mut self, peer: NodeId) {
+        let _ = self.connections[peer.index()].on_closed();
     }
 
     /// A broken connection opens again with the next notification.

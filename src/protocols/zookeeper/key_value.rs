@@ -13,12 +13,14 @@ use super::{
     Call, Config, CreateMode, Error, Outcome, Path, Query, ReadMode, Request, Response, Session,
     SessionEvent, SessionHost, Update, ZooKeeper,
 };
-use crate::base::{ClientId, HashTable, NodeId, SimDuration, SimTime};
+use crate::base::{ClientId, Draw, HashTable, NodeId, SimDuration, SimTime};
 use crate::process::{
     Boot, Client, ClientContext, ClientTimer, Context, Process, RequestId, Segment,
 };
 use crate::protocols::client_routing::{RequestRouter, RoutingContext};
-use crate::workload::{Answer, DirectService, Operation, Reply, ServiceClient, WorkloadConfig};
+use crate::workload::{
+    Answer, Ask, DirectService, Operation, Reply, ServiceClient, WorkloadConfig,
+};
 
 /// A standard client with a session. Its concurrent operations share the session.
 ///
@@ -36,6 +38,8 @@ struct Driver {
     config: Config,
     /// The time after which the workload gives up an operation.
     timeout: SimDuration,
+    /// If true, the session begins at a random server.
+    draws_first_server: bool,
     /// The first operation opens the session, at the server that the workload has chosen.
     session: Option<Session<(RequestId, Step)>>,
     /// The latest operation of each [lane](RequestId::lane).
@@ -70,6 +74,7 @@ impl KeyValueClient {
         let driver = Driver {
             config: *config,
             timeout: workload.timeout,
+            draws_first_server: config.shuffle_servers && !matches!(workload.ask, Ask::Nearest(_)),
             session: None,
             lanes: Vec::new(),
             paths: HashTable::new(),
@@ -135,6 +140,13 @@ impl Client<ZooKeeper> for KeyValueClient {
         }
     }
 
+    fn on_connection_closed(&mut self, node: NodeId, ctx: &mut ClientContext<ZooKeeper>) {
+        if let Some(session) = &mut self.driver.session {
+            session.on_connection_closed(node, &mut Host(ctx));
+            self.take_events(node, ctx);
+        }
+    }
+
     fn on_extra_time(&mut self, ctx: &mut ClientContext<ZooKeeper>) {
         self.run_workload(ctx, |workload, ctx| workload.on_extra_time(ctx));
     }
@@ -149,7 +161,13 @@ impl Driver {
         ctx: &mut ClientContext<ZooKeeper>,
     ) {
         if self.session.is_none() {
-            let session = Session::new(self.config.session(), server, 0);
+            let server = if self.draws_first_server {
+                NodeId(ctx.random().below(self.config.servers().into()) as u32)
+            } else {
+                server
+            };
+
+            let session = Session::with_config(&self.config, server, 0);
             self.session.insert(session).open(&mut Host(ctx));
         }
 

@@ -4,7 +4,9 @@
 use std::sync::Arc;
 
 use super::replica::{Replica, RoleEnd};
-use super::{Bug, Ctx, EpochAck, Event, Packet, SyncMode, Timer, Transaction, Tree, Zxid, moments};
+use super::{
+    Body, Bug, Ctx, EpochAck, Event, Packet, SyncMode, Timer, Transaction, Tree, Zxid, moments,
+};
 use crate::base::{NodeId, SimDuration, SimTime};
 use crate::monitor::{LogEvent, Role};
 
@@ -300,11 +302,11 @@ impl Learner {
                 if database.unapplied().first().map(|oldest| oldest.zxid) != Some(zxid) {
                     return Err(RoleEnd::Exit);
                 }
-                replica.commit_next(ctx);
+                commit_next(replica, ctx);
             }
             Packet::Inform(transaction) => {
                 database.append(transaction, ctx);
-                replica.commit_next(ctx);
+                commit_next(replica, ctx);
             }
             Packet::Ping => {
                 let mut sessions = std::mem::take(&mut clients.active_sessions);
@@ -320,4 +322,17 @@ impl Learner {
         }
         Ok(())
     }
+}
+
+/// Each real learner reports a new session with its next ping (`LearnerSessionTracker`).
+#[inline]
+fn commit_next(replica: &mut Replica, ctx: &mut Ctx) {
+    if replica.config.release.is_some()
+        && let Some(transaction) = replica.database.unapplied().first()
+        && matches!(transaction.body, Body::OpenSession(_))
+    {
+        replica.clients.active_sessions.push(transaction.session);
+    }
+
+    replica.commit_next(ctx);
 }

@@ -142,6 +142,8 @@ pub enum Timer {
     Session,
     /// A worker takes the next step of its program.
     Step,
+    /// A server that has been asked to stop ends its process.
+    Exit,
 }
 
 impl Payload for Notification {

@@ -50,7 +50,7 @@ pub use api::{
     WatchKind, Znode,
 };
 pub use bugs::{BUGS, Bug, Bugs};
-pub use config::{Config, ReadMode, Recipe};
+pub use config::{Config, ReadMode, Recipe, Release};
 pub use event::{Event, SyncMode};
 pub use ids::{SessionId, Zxid};
 pub use key_value::KeyValueClient;

@@ -17,6 +17,8 @@ use crate::process::{
 pub struct ZooKeeper {
     config: Config,
     program: Program,
+    /// True from a `shutdown` or a failed write until `exit_delay` has passed.
+    is_exiting: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -52,9 +54,15 @@ impl ZooKeeper {
         }
     }
 
+    fn begin_slow_exit(&mut self, ctx: &mut Ctx) {
+        if !std::mem::replace(&mut self.is_exiting, true) {
+            ctx.set_timer(Timer::Exit, self.config.exit_delay);
+        }
+    }
+
     fn running_server(&mut self) -> Option<&mut Server> {
         match &mut self.program {
-            Program::Server(server) if !server.has_exited() => Some(server),
+            Program::Server(server) if !server.has_exited() && !self.is_exiting => Some(server),
             _ => None,
         }
     }
@@ -85,6 +93,7 @@ impl Process for ZooKeeper {
         ZooKeeper {
             config: *config,
             program,
+            is_exiting: false,
         }
     }
 
@@ -112,6 +121,8 @@ impl Process for ZooKeeper {
 
         if let Some(server) = self.running_server() {
             server.on_timer(timer, ctx);
+        } else if timer == Timer::Exit {
+            ctx.exit();
         }
     }
 
@@ -133,11 +144,34 @@ impl Process for ZooKeeper {
             return worker.on_durable(write, result, ctx);
         }
 
+        let is_exit_slow = !self.config.exit_delay.is_zero();
         match (self.running_server(), result) {
             (Some(server), Ok(())) => server.on_durable(write, ctx),
+            (Some(_), Err(_)) if is_exit_slow => self.begin_slow_exit(ctx),
             (Some(server), Err(_)) => server.exit(ctx),
             (None, _) => {}
         }
+    }
+
+    fn on_connection_closed(&mut self, peer: NodeId, ctx: &mut Ctx) {
+        if let Program::Worker(worker) = &mut self.program {
+            return worker.on_connection_closed(peer, ctx);
+        }
+
+        if let Some(server) = self.running_server() {
+            server.on_connection_closed(peer, ctx);
+        }
+    }
+
+    /// ZooKeeper hands nothing over.
+    fn on_shutdown(&mut self, ctx: &mut Ctx) {
+        if self.server().is_some() && !self.config.exit_delay.is_zero() {
+            self.begin_slow_exit(ctx);
+        }
+    }
+
+    fn is_handing_over(&self) -> bool {
+        self.is_exiting
     }
 
     fn leads(&self) -> Option<u64> {

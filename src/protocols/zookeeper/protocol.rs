@@ -8,6 +8,7 @@ use crate::base::keys::{KeyProblem, Settings};
 use crate::check::{ConsistencyPromise, Level};
 use crate::concat_slices;
 use crate::process::Payload;
+use crate::protocols::first_leader;
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
 use crate::scenario::{Effects, LINEARIZABLE, Scenario, ValidationContext};
 
@@ -54,6 +55,10 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
         problems.extend(config.check_connect_timeout(around.network, around.disk));
     }
 
+    problems.extend(
+        first_leader::find_problem(settings, config.voters).filter(|_| around.nodes.is_some()),
+    );
+
     let others = config.observers + config.workers;
     if others > 0 && config.voters < 3 && !settings.is_set_by_scenario("voters") {
         let role = if config.workers > 0 {
@@ -83,7 +88,13 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
     effects.require_choice_of_node(true, has_session);
     effects.require(false, has_session, ["clients.balance", "clients.retry"]);
     effects.require_reads(["reads"]);
-    effects.apply_to_cluster(["reads", "session_timeout", "reconnect_pause"]);
+    effects.require_fault(&["shutdown", "fail_sync", "full_disk"], ["exit_delay"]);
+    effects.apply_to_cluster([
+        "reads",
+        "session_timeout",
+        "reconnect_pause",
+        "first_leader",
+    ]);
     effects.require(
         config.servers() > 1,
         "a single server has no peers",

@@ -15,7 +15,7 @@ use super::{
 };
 use crate::base::{NodeId, Ticket};
 use crate::monitor::{LogEvent, Role as ReportedRole};
-use crate::process::{AbstractState, Boot, Broken, Connection, Segment};
+use crate::process::{AbstractState, Boot, BootKind, Broken, Connection, Segment};
 
 #[derive(Clone, Debug)]
 pub(super) struct Server {
@@ -39,6 +39,7 @@ impl Server {
     pub(super) fn start(config: &Config, mut boot: Boot<Record>, ctx: &mut Ctx) -> Option<Self> {
         let id = ctx.id();
         let incarnation = boot.incarnation;
+        let first_leader = config.first_leader.filter(|_| boot.kind == BootKind::First);
         let replica = Replica {
             config: *config,
             id,
@@ -54,7 +55,7 @@ impl Server {
             forwarded: VecDeque::new(),
         };
         ctx.set_timer(Timer::Connections, config.connection_tick());
-        server.begin_election(None, ctx);
+        server.begin_election(None, first_leader, ctx);
         Some(server)
     }
 
@@ -227,11 +228,31 @@ impl Server {
         }
     }
 
+    /// The sessions of a worker outlast its connection.
+    pub(super) fn on_connection_closed(&mut self, peer: NodeId, ctx: &mut Ctx) {
+        let Some(connection) = self.replica.peers.get_mut(peer.index()) else {
+            return self
+                .replica
+                .clients
+                .on_connection_closed(Caller::Node(peer));
+        };
+
+        let result = connection.on_closed();
+        self.replica.election.on_connection_closed(peer);
+        if result == Err(Broken) {
+            self.on_broken(peer, ctx);
+        }
+    }
+
     /// Ends the process. The operating system closes its connections.
     pub(super) fn exit(&mut self, ctx: &mut Ctx) {
         self.leave_role(ctx);
         self.role = Role::Exited;
         self.report_role(ReportedRole::Stopped, ctx);
+
+        if self.replica.config.release.is_some() {
+            ctx.exit();
+        }
     }
 
     fn tick_connections(&mut self, ctx: &mut Ctx) {
@@ -292,7 +313,7 @@ impl Server {
                     _ => None,
                 };
                 self.leave_role(ctx);
-                self.begin_election(previous, ctx);
+                self.begin_election(previous, None, ctx);
             }
             RoleEnd::Exit => {
                 ctx.observe(Event::UnexpectedPacket);
@@ -323,7 +344,13 @@ impl Server {
         self.replica.database.fast_forward();
     }
 
-    fn begin_election(&mut self, previous_leader: Option<NodeId>, ctx: &mut Ctx) {
+    /// All histories are empty at the first start, so any voter can be the `preferred` one.
+    fn begin_election(
+        &mut self,
+        previous_leader: Option<NodeId>,
+        preferred: Option<NodeId>,
+        ctx: &mut Ctx,
+    ) {
         assert!(
             self.replica.database.is_at_rest(),
             "a candidate has applied its whole log"
@@ -338,7 +365,10 @@ impl Server {
             ctx.report_moment(&moments::CAMPAIGNING, previous_leader);
         }
 
-        let vote = self.create_own_vote();
+        let vote = Vote {
+            leader: preferred.unwrap_or(self.replica.id),
+            ..self.create_own_vote()
+        };
         self.replica.election.begin(vote, ctx);
     }
 

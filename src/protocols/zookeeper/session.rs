@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use super::{
-    Call, Error, Outcome, Path, Request, Response, SessionId, WatchEvent, WatchKind, Zxid,
+    Call, Config, Error, Outcome, Path, Request, Response, SessionId, WatchEvent, WatchKind, Zxid,
 };
 use crate::base::{Draw, NodeId, RandomSource, SimDuration, SimTime};
 use crate::process::{Broken, Connection, Segment};
@@ -62,6 +62,10 @@ pub enum SessionEvent<T> {
 #[derive(Clone, Debug)]
 pub struct Session<T> {
     config: SessionConfig,
+    library: Library,
+    /// With `shuffle_servers`, the order in which the client tries the servers. It is drawn when the
+    /// client first leaves a server.
+    shuffled: Vec<NodeId>,
     state: State,
     /// `None` until a server has opened the session.
     id: Option<SessionId>,
@@ -83,6 +87,16 @@ pub struct Session<T> {
     pending: VecDeque<(T, Call)>,
     watches: BTreeSet<(Path, WatchKind)>,
     events: VecDeque<SessionEvent<T>>,
+}
+
+/// What differs between releases of the client library.
+#[derive(Clone, Copy, Debug)]
+struct Library {
+    expires_sessions: bool,
+    shuffles_servers: bool,
+    /// If true, each failed attempt to connect ends the waiting calls (`ClientCnxn.cleanup`).
+    fails_waiting_calls: bool,
+    cleanup_pause: SimDuration,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -121,6 +135,13 @@ impl<T> Session<T> {
     pub fn new(config: SessionConfig, first_server: NodeId, incarnation: u64) -> Self {
         Session {
             config,
+            library: Library {
+                expires_sessions: true,
+                shuffles_servers: false,
+                fails_waiting_calls: false,
+                cleanup_pause: SimDuration::ZERO,
+            },
+            shuffled: Vec::new(),
             state: State::Closed,
             id: None,
             server: first_server,
@@ -134,6 +155,22 @@ impl<T> Session<T> {
             pending: VecDeque::new(),
             watches: BTreeSet::new(),
             events: VecDeque::new(),
+        }
+    }
+
+    /// Like [`new`](Self::new), but also follows the keys `release`, `client_expiry` and
+    /// `shuffle_servers`.
+    pub fn with_config(config: &Config, first_server: NodeId, incarnation: u64) -> Self {
+        let library = Library {
+            expires_sessions: config.client_expiry,
+            shuffles_servers: config.shuffle_servers,
+            fails_waiting_calls: config.release.is_some(),
+            cleanup_pause: config.cleanup_pause(),
+        };
+
+        Session {
+            library,
+            ..Session::new(config.session(), first_server, incarnation)
         }
     }
 
@@ -165,7 +202,7 @@ impl<T> Session<T> {
     }
 
     /// Starts a call, which ends with [`SessionEvent::Done`]. Without a connection, the call waits
-    /// for the next one.
+    /// for the next one. With the key `release`, a failed attempt to connect ends it.
     pub fn submit(&mut self, tag: T, call: Call, host: &mut dyn SessionHost) {
         if self.is_connected() {
             self.send(Request::Call(call.clone()), host);
@@ -204,6 +241,19 @@ impl<T> Session<T> {
 
         while let Some(response) = self.connections[server.index()].next_message() {
             self.on_response(response, host);
+        }
+    }
+
+    /// Handles the notice that the process of `server` has ended.
+    pub fn on_connection_closed(&mut self, server: NodeId, host: &mut dyn SessionHost) {
+        let is_in_use = matches!(self.state, State::Connecting { .. } | State::Connected);
+        if server != self.server || !is_in_use {
+            return;
+        }
+
+        if self.connections[server.index()].on_closed() == Err(Broken) {
+            self.leave_server(host);
+            self.set_timer(host);
         }
     }
 
@@ -259,6 +309,7 @@ impl<T> Session<T> {
     /// A client that reaches no server assumes after a while that its session has expired.
     fn find_own_expiry(&self) -> Option<SimTime> {
         self.id
+            .filter(|_| self.library.expires_sessions)
             .map(|_| self.last_heard + self.config.share_of_timeout(4, 3))
     }
 
@@ -345,11 +396,14 @@ impl<T> Session<T> {
 
     fn leave_server(&mut self, host: &mut dyn SessionHost) {
         self.close_connection(host);
-        self.server = NodeId((self.server.0 + 1) % self.config.servers);
+        if self.library.fails_waiting_calls {
+            self.fail_pending_calls(Error::ConnectionLoss);
+        }
+        self.server = self.choose_next_server(host);
 
         let longest = self.config.reconnect_pause;
         let random = RandomSource(|| host.draw_random_number()).below(longest.as_ns());
-        let mut until = host.now() + SimDuration::from_ns(random);
+        let mut until = host.now() + self.library.cleanup_pause + SimDuration::from_ns(random);
 
         // After a round over all servers, the client waits longer (`StaticHostProvider`).
         self.failed_servers += 1;
@@ -358,6 +412,24 @@ impl<T> Session<T> {
             until += longest;
         }
         self.state = State::Pausing { until };
+    }
+
+    fn choose_next_server(&mut self, host: &mut dyn SessionHost) -> NodeId {
+        let servers = self.config.servers;
+        if !self.library.shuffles_servers {
+            return NodeId((self.server.0 + 1) % servers);
+        }
+
+        // Fisher and Yates' shuffle.
+        for server in self.shuffled.len() as u32..servers {
+            let place = RandomSource(|| host.draw_random_number()).below(u64::from(server) + 1);
+            self.shuffled.push(NodeId(server));
+            self.shuffled.swap(place as usize, server as usize);
+        }
+
+        let place = self.shuffled.iter().position(|own| *own == self.server);
+        let next = place.expect("the list has all servers") + 1;
+        self.shuffled[next % self.shuffled.len()]
     }
 
     fn expire(&mut self, host: &mut dyn SessionHost) {

@@ -23,7 +23,8 @@ const MESSAGES: &[DeclaredRow] = rows! {
     ["AppendEntries"];
     /// The primary replicates log entries. Without entries, the message is a heartbeat.
     ["Append"];
-    /// The response to `AppendEntries` or `Append`.
+    /// The response to `AppendEntries` or `Append`. With `raft.forward_writes`, a leader also tells
+    /// a follower the entry of a forwarded write.
     ["Appended"];
     /// The leader or primary sends a part of a snapshot.
     ["InstallSnapshot"];
@@ -258,7 +259,8 @@ const MESSAGES: &[DeclaredRow] = rows! {
     ["OpenSession", "Open"];
     /// The response to `OpenSession` or `Open`.
     ["Opened"];
-    /// A client sends a write or a compare-and-set. In Paxos, a client proposes a value.
+    /// A client sends a write or a compare-and-set. In Paxos, a client proposes a value. With
+    /// `raft.forward_writes`, a follower also passes the request to the leader.
     ["Propose"];
     /// A client reads or writes a key.
     ["Read", "Write"];

@@ -190,6 +190,13 @@ impl<P: Process, S: TransactionService<P>> Client<P> for TransactionClient<S> {
         }
     }
 
+    /// No response can come, so the retry or the timeout need not take its whole time.
+    fn on_connection_closed(&mut self, node: NodeId, ctx: &mut ClientContext<P>) {
+        for lane in 0..self.lanes.len() as u32 {
+            self.stop_waiting_for_node(lane, node, ctx);
+        }
+    }
+
     fn on_extra_time(&mut self, ctx: &mut ClientContext<P>) {
         self.schedule
             .continue_after_run(ctx.now(), &mut ctx.workload());
@@ -235,6 +242,31 @@ impl<S> TransactionClient<S> {
             free_processes: Vec::new(),
         };
         (0..config.clients).map(create_client).collect()
+    }
+
+    pub(crate) fn stop_waiting_for_node<P: Process>(
+        &self,
+        lane: u32,
+        node: NodeId,
+        ctx: &mut ClientContext<P>,
+    ) where
+        S: TransactionService<P>,
+    {
+        let Some(Some(attempt)) = self.lanes.get(lane as usize) else {
+            return;
+        };
+        if attempt.route.node != node || !attempt.is_unanswered {
+            return;
+        }
+
+        let is_read_only = attempt.invocation.steps.iter().all(|step| step.is_read());
+        let may_repeat = is_read_only || self.service.is_retry_safe();
+        let timer = timer_of_lane(lane, if may_repeat { RETRY } else { TIMEOUT });
+
+        // Without a pause, the client would spin while all nodes refuse it.
+        let retry = self.config.retry.min(self.config.timeout).as_ns();
+        let pause = ctx.random().between(retry / 8, retry / 4).max(1);
+        ctx.set_timer(timer, SimDuration::from_ns(pause));
     }
 
     fn is_idle(&self) -> bool {

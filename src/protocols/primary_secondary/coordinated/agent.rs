@@ -101,6 +101,23 @@ impl Agent {
         self.act_on_session(ctx);
     }
 
+    pub(super) fn on_connection_closed(&mut self, server: NodeId, ctx: &mut Ctx) {
+        self.run_client(ctx, |client, host| {
+            client.on_connection_closed(server, host)
+        });
+        self.act_on_session(ctx);
+    }
+
+    /// The end of the session frees the lock, so the primary must stop first.
+    pub(super) fn on_shutdown(&mut self, ctx: &mut Ctx) {
+        ctx.run_process(&ReplicaScope, |ctx| self.replica.demote(ctx));
+        self.run_client(ctx, LockClient::close);
+    }
+
+    pub(super) fn is_closing_session(&self) -> bool {
+        self.replica.takes_part() && self.client.session_state() == SessionState::Busy
+    }
+
     pub(super) fn on_timer(&mut self, timer: Timer, ctx: &mut Ctx) {
         match timer {
             Timer::Replica(timer) => {

@@ -32,6 +32,8 @@ pub(super) struct LockClient {
     pending_calls: u32,
     /// True if `view` must be read again once the pending calls have ended.
     is_outdated: bool,
+    /// True once the process is about to end. The client then starts no call and no session.
+    is_closing: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -103,6 +105,7 @@ impl LockClient {
             },
             pending_calls: 0,
             is_outdated: true,
+            is_closing: false,
         }
     }
 
@@ -121,8 +124,22 @@ impl LockClient {
         self.handle_events(host);
     }
 
+    pub(super) fn on_connection_closed(&mut self, server: NodeId, host: &mut ClientHost) {
+        self.session.on_connection_closed(server, host);
+        self.handle_events(host);
+    }
+
+    /// Without a connection, the session is left to expire.
+    pub(super) fn close(&mut self, host: &mut ClientHost) {
+        self.is_closing = true;
+
+        if self.session.is_connected() {
+            self.submit(Purpose::Write, Call::Close, host);
+        }
+    }
+
     pub(super) fn session_state(&self) -> SessionState {
-        if self.session.id().is_none() {
+        if self.session.id().is_none() || self.is_closing && self.pending_calls == 0 {
             SessionState::Closed
         } else if !self.session.is_connected() {
             SessionState::Disconnected
@@ -147,12 +164,14 @@ impl LockClient {
             match event {
                 SessionEvent::Connected | SessionEvent::Watch(_) => self.is_outdated = true,
                 SessionEvent::Disconnected => {}
+                SessionEvent::Expired if self.is_closing => {}
                 SessionEvent::Expired => self.session.open(host),
                 SessionEvent::Done(purpose, result) => self.on_result(purpose, &result),
             }
         }
 
-        if self.is_outdated && self.pending_calls == 0 && self.session.is_connected() {
+        let is_idle = self.pending_calls == 0 && self.session.is_connected() && !self.is_closing;
+        if self.is_outdated && is_idle {
             self.is_outdated = false;
             self.submit(Purpose::ReadAssignment, watch(ASSIGNMENT), host);
             self.submit(Purpose::ReadLock, watch(LOCK), host);

@@ -138,6 +138,32 @@ impl Process for Node {
         }
     }
 
+    fn on_connection_closed(&mut self, peer: NodeId, ctx: &mut Ctx) {
+        // A server keeps the session of an agent until it expires.
+        let Some(peer) = peer.0.checked_sub(self.config.replicas).map(NodeId) else {
+            if let Either::First(agent) = &mut self.role {
+                agent.replica.on_exit_of_peer(peer);
+            }
+            return;
+        };
+
+        if let Either::First(agent) = &mut self.role {
+            agent.on_connection_closed(peer, ctx);
+        } else {
+            self.run_server(ctx, |server, ctx| server.on_connection_closed(peer, ctx));
+        }
+    }
+
+    fn on_shutdown(&mut self, ctx: &mut Ctx) {
+        if let Either::First(agent) = &mut self.role {
+            agent.on_shutdown(ctx);
+        }
+    }
+
+    fn is_handing_over(&self) -> bool {
+        matches!(&self.role, Either::First(agent) if agent.is_closing_session())
+    }
+
     /// The leader of the cluster is the primary, and not the leader of the service.
     fn leads(&self) -> Option<u64> {
         self.as_replica()?.leads()

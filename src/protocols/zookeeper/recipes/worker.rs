@@ -58,7 +58,7 @@ impl Worker {
         let first_server = NodeId(ctx.id().0 % config.servers());
         let mut worker = Worker {
             config: *config,
-            session: Session::new(config.session(), first_server, boot.incarnation),
+            session: Session::with_config(config, first_server, boot.incarnation),
             holder: config.has_lock().then(|| Holder::new(config, ctx.id())),
             follower: (config.recipe == Recipe::Election).then(|| Follower::new(config)),
             random_calls: (config.recipe == Recipe::Watches).then(RandomCalls::new),
@@ -84,6 +84,11 @@ impl Worker {
             (Message::Access(_), None) => {}
             (message, _) => unreachable!("only servers receive {message:?}"),
         }
+    }
+
+    pub(crate) fn on_connection_closed(&mut self, peer: NodeId, ctx: &mut Ctx) {
+        self.session.on_connection_closed(peer, &mut Host(ctx));
+        self.take_events(ctx);
     }
 
     pub(crate) fn on_timer(&mut self, timer: Timer, ctx: &mut Ctx) {

@@ -1,0 +1,102 @@
+//! Each protocol survives `kill` and `shutdown`, and some of them recover sooner than after a crash.
+
+use atropos::base::Seed;
+use atropos::check::Verdict;
+use atropos::registry;
+use atropos::run::Outcome;
+
+use crate::real_servers::{find_longest_outage, median};
+use crate::support::{parallel, shipped};
+
+pub(super) fn sweep(text: &str, seeds: u64) -> Vec<Outcome> {
+    let scenario = shipped::read_as("exits", text, &[]).remove(0).scenario;
+    parallel::map_indices(seeds, &|seed| registry::run(&scenario, Seed(seed), &mut ()))
+}
+
+#[track_caller]
+pub(super) fn assert_all_valid(name: &str, outcomes: &[Outcome]) {
+    for Outcome {
+        verdict,
+        seed,
+        checks,
+        ..
+    } in outcomes
+    {
+        assert_eq!(*verdict, Verdict::Valid, "{name} {seed}: {checks:?}");
+    }
+}
+
+#[test]
+fn each_protocol_survives_random_exits() {
+    for name in shipped::names() {
+        if !name.starts_with("deep/") {
+            continue;
+        }
+
+        let text = format!(
+            "extends = '{name}.toml'\nswarm.kinds = ['kill', 'shutdown', 'partition']\nswarm.chance = 1"
+        );
+        let outcomes = sweep(&text, 10);
+
+        assert_all_valid(&name, &outcomes);
+        assert!(
+            outcomes.iter().any(|one| one.counters.crashes > 0),
+            "{name}"
+        );
+    }
+}
+
+/// Returns the median outage in seconds, after each fault of the leader.
+fn measure_outages<const N: usize>(settings: &str, kinds: [&str; N]) -> [f64; N] {
+    kinds.map(|kind| {
+        let text = format!(
+            "{settings}\nduration = '40s'\nnetwork.latency = '1ms'\ndisk.sync = '1ms'\n\
+             clients.think = '50ms'\nfaults = [{{ kind = '{kind}', target = 'leader', at = '10s' }}]"
+        );
+        let outcomes = sweep(&text, 5);
+
+        assert_all_valid(&text, &outcomes);
+        median(outcomes.iter().map(find_longest_outage))
+    })
+}
+
+#[test]
+fn shutdown_shortens_the_outage_of_a_failover() {
+    for (settings, min_timeout) in [
+        (
+            "extends = 'profile/etcd.toml'\nclients.retry = '200ms'",
+            0.9,
+        ),
+        ("protocol = 'primary-secondary'\nnodes = 6", 14.0),
+        (
+            "protocol = 'zookeeper-failover'\nzookeeper-failover = { replicas = 3, servers = 3 }",
+            6.0,
+        ),
+    ] {
+        let [killed, stopped] = measure_outages(settings, ["kill", "shutdown"]);
+
+        assert!(killed > min_timeout, "{settings}: {killed}");
+        assert!(stopped < 0.5, "{settings}: {stopped}");
+    }
+}
+
+#[test]
+fn shutdown_of_zookeeper_is_a_kill_after_the_exit_delay() {
+    let settings = "extends = 'profile/zookeeper.toml'\nzookeeper = { exit_delay = '3s', reconnect_pause = '1ms' }";
+    let [killed, stopped] = measure_outages(settings, ["kill", "shutdown"]);
+
+    assert!(killed < 1.0, "{killed}");
+    assert!((stopped - killed - 3.0).abs() < 0.2, "{killed}, {stopped}");
+}
+
+#[test]
+fn client_leaves_a_killed_node_without_its_retry() {
+    for protocol in ["raft", "multi-paxos"] {
+        let settings =
+            format!("protocol = '{protocol}'\nclients.retry = '1.5s'\nclients.timeout = '9s'");
+        let [crashed, killed] = measure_outages(&settings, ["crash", "kill"]);
+
+        assert!(crashed >= 1.5, "{protocol}: {crashed}");
+        assert!(killed < 0.8, "{protocol}: {killed}");
+    }
+}
