@@ -13,7 +13,8 @@ use crate::check::Verdict;
 use crate::history::{History, HistoryOperation};
 use crate::report::palette::{BAD, HEADING, style_text};
 use crate::report::{
-    RunResults, format_failed_checks, summarize_panicked_run, summary, summary_line,
+    RunResults, format_failed_checks, format_latency_parts, summarize_panicked_run, summary,
+    summary_line,
 };
 use crate::run::{LIVENESS, NodeRoles, Outcome, TraceLine};
 use crate::scenario::Scenario;
@@ -301,6 +302,10 @@ impl FinishedRun {
         };
 
         if !session.quiet {
+            if let Some(parts) = &self.outcome.private().latency_parts {
+                text += &format_latency_parts(&self.outcome.history, &self.operations, parts);
+            }
+
             let new_results = if difference.keeps_results {
                 None
             } else {

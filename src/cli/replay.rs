@@ -187,6 +187,11 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
         file.and_then(|(_, draft)| results_folder::write_run_files(draft, &scenario, &run))
     };
 
+    // A replay does not measure the parts of latency, and those of other settings are outdated.
+    if !difference.keeps_results && earlier.note.is_some() {
+        saved = saved.and_then(|()| results_folder::remove_latency_parts(&folder));
+    }
+
     run.add_timeline(&scenario, session);
     if !difference.keeps_results {
         saved = saved.and_then(|()| results_folder::save_timeline(&folder, run.page.as_deref()));

@@ -26,6 +26,7 @@ pub(super) const DEFAULT: &str = "results";
 pub(super) const RESULTS: &str = "results.json";
 const HISTORY: &str = "history.jsonl";
 const OPERATIONS: &str = "ops.csv";
+const LATENCY_PARTS: &str = "latency-parts.csv";
 pub(super) const TRAIL: &str = "trail.bin";
 const SCENARIO: &str = "scenario.toml";
 pub(super) const TRACE: &str = "trace.jsonl";
@@ -253,7 +254,14 @@ pub(super) fn remove_old_failures(
         // The file `results.json` is removed last, so that the next sweep can finish an interrupted
         // removal.
         let names = [
-            HISTORY, OPERATIONS, TRAIL, SCENARIO, TRACE, TIMELINE, RESULTS,
+            HISTORY,
+            OPERATIONS,
+            LATENCY_PARTS,
+            TRAIL,
+            SCENARIO,
+            TRACE,
+            TIMELINE,
+            RESULTS,
         ];
         for name in find_log_files(&run).iter().map(String::as_str).chain(names) {
             let _ = fs::remove_file(run.join(name));
@@ -335,6 +343,9 @@ pub(super) fn save_run_results(
     if !scenario.varies_by_seed() {
         outdated.push(SCENARIO);
     }
+    if run.outcome.private().latency_parts.is_none() {
+        outdated.push(LATENCY_PARTS);
+    }
 
     report::remove_old_files(dir, &outdated, &[RESULTS, HISTORY, OPERATIONS, TRAIL])
 }
@@ -368,6 +379,12 @@ pub(super) fn write_run_files(
         write_operations_with_shards(&outcome.history, operations, &outcome.shards, file)
     })?;
 
+    if let Some(parts) = &outcome.private().latency_parts {
+        draft.write(LATENCY_PARTS, |file| {
+            report::write_latency_parts(&outcome.history, operations, parts, file)
+        })?;
+    }
+
     if scenario.varies_by_seed() {
         let text = to_toml(&create_scenario_for_seed(
             &scenario.with_forks(&outcome.forked_seed()),
@@ -383,6 +400,10 @@ pub(super) fn write_run_files(
 
     draft.write(TRAIL, |file| file.write_all(trail))?;
     draft.save_files()
+}
+
+pub(super) fn remove_latency_parts(folder: &Path) -> Result<(), FileError> {
+    report::remove_old_files(folder, &[LATENCY_PARTS], &[])
 }
 
 /// Without a `page`, removes the timeline of an earlier run.

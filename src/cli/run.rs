@@ -9,7 +9,9 @@ use super::warnings::report_warnings_of_run;
 use super::{CommandContext, Result, results_folder, scenario_file};
 use crate::base::ForkedSeed;
 use crate::check::Verdict;
+use crate::run::{Watcher, run_with_latency_parts};
 use crate::scenario::Scenario;
+use crate::sweep::RunFunction;
 
 /// Run a scenario, check the clients' histories and explain the result
 #[derive(Debug, Args)]
@@ -31,6 +33,9 @@ pub(super) struct RunArguments {
     /// Write timeline.html for a valid run, too [default: only for an invalid run]
     #[arg(long, conflicts_with = "seeds")]
     pub(super) timeline: bool,
+    /// Split each latency into network, disk, queue and timer, and write latency-parts.csv
+    #[arg(long, conflicts_with = "seeds")]
+    pub(super) latency_parts: bool,
     #[command(flatten)]
     pub(super) options: RunOptions,
 }
@@ -82,7 +87,17 @@ fn run_one_seed(
     let seed = seed.clone().unwrap_or_else(|| scenario.forked_seed());
     scenario.check_version_of_seed(&seed)?;
     let scenario = &*scenario.with_forks(&seed);
-    let runner = session.runner;
+
+    let plain = session.runner;
+    let measuring = |scenario: &Scenario, seed, watcher: &mut dyn Watcher| {
+        run_with_latency_parts(plain, scenario, seed, watcher)
+    };
+    let runner: RunFunction<'_> = if args.latency_parts {
+        &measuring
+    } else {
+        plain
+    };
+
     let interrupt = &session.interrupt;
     let mut run = FinishedRun::run_seed(
         runner,

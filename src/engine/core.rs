@@ -423,6 +423,14 @@ impl<P: Process> EngineState<P> {
         event: Event<P>,
         observer: &mut impl Observer<P>,
     ) {
+        if self.env.reports_sends {
+            let until = self
+                .env
+                .network
+                .find_end_of_transmission(link, self.env.now);
+            observer.on_transmit(self.env.now, link, until);
+        }
+
         // A fault with the key `nth` also counts the messages that the network loses.
         let effect = self.env.select_message_effect(link, event.kind());
 

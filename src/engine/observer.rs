@@ -86,6 +86,16 @@ pub trait Observer<P: Process> {
     ) {
     }
 
+    /// After [`World::report_sends`](super::World::report_sends), called when `link` takes a
+    /// message. With a limited bandwidth, the link is busy until the time `until`.
+    #[doc(hidden)]
+    fn on_transmit(&mut self, at: SimTime, link: LinkId, until: SimTime) {}
+
+    /// After [`World::report_sends`](super::World::report_sends), called when a sync ends, even if
+    /// the node is busy or paused.
+    #[doc(hidden)]
+    fn on_sync_end(&mut self, at: SimTime, node: NodeId, journal: JournalId, writes: u64) {}
+
     /// After [`World::report_sends`](super::World::report_sends), called with the records that a
     /// starting node finds on its disk.
     #[doc(hidden)]

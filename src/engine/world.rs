@@ -963,10 +963,22 @@ impl<P: Process, C> World<P, C> {
             );
         }
 
-        // A pin applies at each attempt to draw, even if no sync starts.
         let state = &mut self.core.nodes[node.index()];
         state.flags.has_unsynced_writes = false;
-        if state.writes.get_or_init().disk.needs_sync() || self.core.env.pinner.is_some() {
+        let mut starts_syncs = state.writes.get_or_init().disk.needs_sync();
+
+        // One flag covers reports and pins, so that an ordinary sync tests only this one.
+        if self.core.env.inspects_sends {
+            cold_path();
+            if self.core.env.reports_sends {
+                observer.on_sync_end(now, node, journal, writes);
+            }
+
+            // A pin applies at each attempt to draw, even if no sync starts.
+            starts_syncs |= self.core.env.pinner.is_some();
+        }
+
+        if starts_syncs {
             self.core.start_disk_syncs(node);
         }
 

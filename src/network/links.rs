@@ -13,7 +13,7 @@ use super::partitions::Partitions;
 use super::topology::Topology;
 use super::{LinkConfig, LinkOverride, NetworkConfig};
 use crate::base::{
-    Draw, FaultHits, Latency, LinkId, LinkLoad, NodeId, SimDuration, SimTime, SkipAhead,
+    Address, Draw, FaultHits, Latency, LinkId, LinkLoad, NodeId, SimDuration, SimTime, SkipAhead,
 };
 
 /// Indices into the list of random numbers that a message uses. Each network setting has its own
@@ -287,11 +287,17 @@ impl Network {
         }
     }
 
+    /// Returns `now` if the link is idle.
+    pub(crate) fn find_end_of_transmission(&mut self, link: LinkId, now: SimTime) -> SimTime {
+        let queue = self.measure_link(link.from, link.to, now);
+        queue.map_or(now, |(_, time)| now + time)
+    }
+
     /// Returns the bandwidth and the queue of a link, or `None` if it has no limit.
     fn measure_link(
         &mut self,
-        from: NodeId,
-        to: NodeId,
+        from: impl Into<Address>,
+        to: impl Into<Address>,
         now: SimTime,
     ) -> Option<(u64, SimDuration)> {
         let link = LinkId {

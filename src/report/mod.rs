@@ -19,6 +19,7 @@ mod files;
 mod histogram;
 pub mod history_check;
 pub(crate) mod isolation;
+mod latency_parts;
 mod operations;
 pub mod palette;
 mod program;
@@ -34,6 +35,7 @@ pub use files::{
     FileBatch, FileError, PartialFileWriter, lock_folder, remove_abandoned_files, remove_old_files,
 };
 pub use histogram::ValueHistogram;
+pub(crate) use latency_parts::{format_latency_parts, write_latency_parts};
 pub use operations::{Latencies, LatencySummary, write_operations, write_operations_with_shards};
 pub(crate) use results::convert_warning_to_json;
 pub use results::{Json, RequiredEventResult, RunResults, format_counter_name};

@@ -66,13 +66,24 @@ impl Latencies {
     }
 }
 
-fn calculate_operation_latency(history: &History, operation: &HistoryOperation) -> Option<u64> {
+pub(super) fn calculate_operation_latency(
+    history: &History,
+    operation: &HistoryOperation,
+) -> Option<u64> {
     let time = |index: usize| history.events[index].time;
     Some(
         time(operation.returned?)?
             .since(time(operation.invoked)?)
             .as_ns(),
     )
+}
+
+pub(super) fn name_outcome(outcome: Completion) -> &'static str {
+    match outcome {
+        Completion::Ok => "ok",
+        Completion::Fail => "fail",
+        Completion::Info => "info",
+    }
 }
 
 /// Writes `ops.csv`: a heading, and a row for each operation in `all`, which belong to `history`.
@@ -107,10 +118,9 @@ pub fn write_operations_with_shards(
 
     csv.write_record(names.into_iter().chain(shards.first().map(|_| "shard")))?;
     for (index, operation) in all.iter().enumerate() {
-        let (outcome, latency_ns) = match operation.outcome {
-            Completion::Ok => ("ok", calculate_operation_latency(history, operation)),
-            Completion::Fail => ("fail", calculate_operation_latency(history, operation)),
-            Completion::Info => ("info", None),
+        let latency_ns = match operation.outcome {
+            Completion::Ok | Completion::Fail => calculate_operation_latency(history, operation),
+            Completion::Info => None,
         };
 
         let time = |index: usize| {
@@ -133,7 +143,7 @@ pub fn write_operations_with_shards(
                 .unwrap_or_default(),
             operation.input.to_string(),
             output.unwrap_or_default(),
-            outcome.to_owned(),
+            name_outcome(operation.outcome).to_owned(),
             time(operation.invoked).unwrap_or_default(),
             operation.returned.and_then(time).unwrap_or_default(),
             latency_ms.unwrap_or_default(),

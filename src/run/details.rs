@@ -1,5 +1,5 @@
-//! Reports what a timeline needs beyond the trace, such as sent messages and the outputs that wait
-//! for a sync.
+//! Reports what timelines and the parts of latency need beyond the trace, such as sent messages and
+//! the outputs that wait for a sync.
 
 use std::fmt;
 use std::hash::Hash;
@@ -10,7 +10,7 @@ use crate::base::{Address, Damaged, Digest, JournalId, LinkId, NodeId, SimDurati
 use crate::check::SelectedModel;
 use crate::engine::LossCause;
 use crate::faults::{FaultAction, MessageEffect};
-use crate::history::Value;
+use crate::history::{self, Value};
 use crate::monitor::ObservationSummary;
 use crate::process::{Payload, Process, RequestId, StateDescription};
 use crate::scenario::Scenario;
@@ -24,6 +24,12 @@ pub enum RunDetail<'a> {
     Setup {
         scenario: &'a Scenario,
         model: &'a SelectedModel,
+    },
+    /// Precedes `Sent`, except for a duplicate or on a blocked link. With a limited bandwidth, the
+    /// link transmits this message and all earlier ones until the time `until`.
+    Transmitted {
+        link: LinkId,
+        until: SimTime,
     },
     /// If `arrival` is `None`, the next detail is `Lost`.
     Sent {
@@ -42,6 +48,12 @@ pub enum RunDetail<'a> {
         kind: &'static str,
         text: &'a dyn Fn() -> String,
     },
+    /// A sync has completed this number of writes. A busy or paused node handles it later.
+    SyncEnded {
+        node: NodeId,
+        journal: JournalId,
+        writes: u64,
+    },
     /// The preceding `durable` event has completed this number of writes.
     Synced {
         writes: u64,
@@ -54,7 +66,7 @@ pub enum RunDetail<'a> {
         violated: &'a [&'static str],
     },
     /// A client has added an event to the history.
-    HistoryEvent,
+    HistoryEvent(&'a history::Event),
     Crashed {
         node: NodeId,
         writes_lost: u64,

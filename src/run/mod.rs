@@ -28,9 +28,11 @@ pub(crate) mod fault_model_tests;
 mod fault_occurrences;
 mod final_restart;
 mod health;
+mod in_transit;
 mod invariants;
 mod isolation;
 mod judge;
+mod latency;
 mod limits;
 mod liveness;
 mod losses;
@@ -61,6 +63,11 @@ pub use declare::{adjust_simulation, create_clients};
 pub use details::{MessageDetail, ProcessDetail, RecordDetail, RunDetail};
 pub use fault_occurrences::{FaultOccurrence, NodeFault};
 pub(crate) use health::allow_twins;
+pub(crate) use in_transit::MessagesInTransit;
+pub(crate) use latency::{
+    LatencyPart, LatencyParts, LatencyPool, MeanLatencyParts, RunLatencyParts,
+    run_with_latency_parts,
+};
 pub(crate) use limits::estimate_check_bytes;
 pub use losses::LossAccount;
 pub use mistakes::{MistakeKind, ProtocolMistake};

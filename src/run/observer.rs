@@ -232,6 +232,20 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
         self.log.forward_detail(at, detail);
     }
 
+    fn on_transmit(&mut self, at: SimTime, link: LinkId, until: SimTime) {
+        self.log
+            .forward_detail(at, RunDetail::Transmitted { link, until });
+    }
+
+    fn on_sync_end(&mut self, at: SimTime, node: NodeId, journal: JournalId, writes: u64) {
+        let detail = RunDetail::SyncEnded {
+            node,
+            journal,
+            writes,
+        };
+        self.log.forward_detail(at, detail);
+    }
+
     #[cold]
     fn on_boot(&mut self, at: SimTime, node: NodeId, boot: &Boot<P::Record>) {
         let mut journals = Vec::new();

@@ -124,6 +124,8 @@ pub struct PrivateOutcome {
     pub(crate) own_workload: Option<(&'static str, u64)>,
     /// See [`Monitor::describe_blocked_work`](crate::monitor::Monitor::describe_blocked_work).
     pub(crate) blocked_work: Option<String>,
+    /// Only [`run_with_latency_parts`](super::run_with_latency_parts) measures them.
+    pub(crate) latency_parts: Option<super::RunLatencyParts>,
     /// Only the twin of a run has these figures.
     pub(super) baseline: Option<Box<Baseline>>,
 }

@@ -340,7 +340,7 @@ impl<'w> RunLog<'w> {
         let time = event.time.unwrap_or_default();
         if self.details.is_some() {
             self.watcher
-                .on_detail(self.event, time, RunDetail::HistoryEvent);
+                .on_detail(self.event, time, RunDetail::HistoryEvent(event));
         }
 
         if self.forwards_lines {

@@ -1,6 +1,6 @@
 //! Records a window of a run, and connects each received message to the step that sent it.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::ops::Range;
 
 use super::MAX_EVENTS;
@@ -17,8 +17,8 @@ use crate::monitor::{
     HashNames, ObservationId, ObservationMeaning, ObservationSummary, Role, Subject,
 };
 use crate::run::{
-    LIMITS, MessageDetail, NodeRoles, Outcome, PANIC, RunDetail, Watcher, catch_panic,
-    describe_message_loss, estimate_check_bytes,
+    LIMITS, MessageDetail, MessagesInTransit, NodeRoles, Outcome, PANIC, RunDetail, Watcher,
+    catch_panic, describe_message_loss, estimate_check_bytes,
 };
 use crate::scenario::Scenario;
 use crate::sweep::MemoryGuard;
@@ -51,12 +51,10 @@ pub(super) struct RunRecorder<'a> {
     samples: StateSampler,
     hash_names: HashNames,
     nodes: Vec<NodeRecord>,
-    /// Maps the receiver, the sender, the arrival time and the index of a message to the hash of
-    /// its payload.
-    in_transit: BTreeMap<TransitKey, u64>,
+    /// Has the index of each message in the recording.
+    in_transit: MessagesInTransit<usize>,
     /// The message that the next `Lost` detail belongs to.
     dropped: Option<usize>,
-    are_faults_cleared: bool,
     window: Window,
     first_recorded_event: Option<u64>,
     /// A run that the memory limit has ended must not continue in the recording.
@@ -69,8 +67,6 @@ pub(super) struct RunRecorder<'a> {
     is_out_of_memory: bool,
     may_continue: &'a dyn Fn() -> bool,
 }
-
-type TransitKey = (usize, usize, SimTime, usize);
 
 #[derive(Clone, Default)]
 struct NodeRecord {
@@ -103,9 +99,8 @@ impl<'a> RunRecorder<'a> {
             samples: StateSampler::default(),
             hash_names: HashNames::collect(states),
             nodes: Vec::new(),
-            in_transit: BTreeMap::new(),
+            in_transit: MessagesInTransit::new(),
             dropped: None,
-            are_faults_cleared: false,
             window,
             first_recorded_event: None,
             max_event: if has_check(LIMITS) {
@@ -312,51 +307,14 @@ impl<'a> RunRecorder<'a> {
         let from = self.find_lane(message.link.from);
         let origin = self.find_origin_of_output(from);
         let index = self.add_message(message, Some(origin), arrival.unwrap_or(self.now));
-        let to = self.recording.messages[index].to;
         match arrival {
-            Some(arrival) => {
-                self.in_transit
-                    .insert((to, from, arrival, index), message.payload_hash);
-            }
+            Some(arrival) => self.in_transit.add(message, arrival, index),
             None => self.dropped = Some(index),
         }
     }
 
-    /// A receiver handles the messages of a link in the order of their arrival. If `is_due_now`,
-    /// the message has just arrived, and an equal but earlier message may wait in the inbox.
-    fn take_message_in_transit(
-        &mut self,
-        message: MessageDetail<'_>,
-        is_due_now: bool,
-    ) -> Option<usize> {
-        let from = self.find_lane(message.link.from);
-        let to = self.find_lane(message.link.to);
-        let list_due = |first, last| {
-            self.in_transit
-                .range((to, from, first, 0)..=(to, from, last, usize::MAX))
-        };
-        let find_equal =
-            |first, last| list_due(first, last).find(|(_, hash)| **hash == message.payload_hash);
-
-        let earliest = if is_due_now { self.now } else { SimTime::ZERO };
-        // When all faults end, delayed messages arrive early.
-        let latest = if self.are_faults_cleared {
-            SimTime::MAX
-        } else {
-            self.now
-        };
-
-        // A corrupted message has another hash, and is identified by its arrival time.
-        let (&key, _) = find_equal(earliest, self.now)
-            .or_else(|| find_equal(SimTime::ZERO, latest))
-            .or_else(|| list_due(self.now, self.now).next())?;
-        self.in_transit.remove(&key);
-
-        Some(key.3)
-    }
-
     fn on_received(&mut self, message: MessageDetail<'_>) {
-        let known = self.take_message_in_transit(message, false);
+        let known = self.in_transit.take(message, self.now, false);
         let index = known.unwrap_or_else(|| self.add_message(message, None, self.now));
         let kind = match (message.link.from.as_node(), message.link.to.as_node()) {
             (None, _) => "request",
@@ -380,8 +338,8 @@ impl<'a> RunRecorder<'a> {
             LossCause::Network(_) => self
                 .dropped
                 .take()
-                .or_else(|| self.take_message_in_transit(message, true)),
-            LossCause::ReceiverCrashed => self.take_message_in_transit(message, false),
+                .or_else(|| self.in_transit.take(message, self.now, true)),
+            LossCause::ReceiverCrashed => self.in_transit.take(message, self.now, false),
             LossCause::SenderCrashed { position } | LossCause::WriteFailed { position } => {
                 Some(self.add_discarded_output(message, position))
             }
@@ -545,7 +503,7 @@ impl Watcher for RunRecorder<'_> {
         // The time of a history event comes from the client, and can be missing.
         self.advance(
             event,
-            if matches!(detail, RunDetail::HistoryEvent) {
+            if matches!(detail, RunDetail::HistoryEvent(_)) {
                 self.now
             } else {
                 at
@@ -566,7 +524,7 @@ impl Watcher for RunRecorder<'_> {
                     .collect();
                 self.recording.setup = Some((scenario.clone(), model.clone()));
             }
-            RunDetail::HistoryEvent => {
+            RunDetail::HistoryEvent(_) => {
                 let step = self.find_current_step().map(|step| step as u32);
                 self.recording.history_steps.push(step);
             }
@@ -579,7 +537,7 @@ impl Watcher for RunRecorder<'_> {
                 self.on_node_state(node.index(), leads, writes, held_outputs);
             }
             RunDetail::Crashed { node, .. } => self.on_crash(node.index()),
-            RunDetail::FaultsCleared => self.are_faults_cleared = true,
+            RunDetail::FaultsCleared => self.in_transit.allow_early_arrivals(),
             _ if !self.is_recording() => {}
             RunDetail::Sent { message, arrival } => self.on_sent(message, arrival),
             RunDetail::Received(message) => self.on_received(message),

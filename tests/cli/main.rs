@@ -14,6 +14,7 @@ mod histories_of_other_tools;
 mod history_evidence;
 mod history_forms;
 mod history_limits;
+mod latency_parts;
 mod levels;
 mod limits;
 mod list;

@@ -76,6 +76,7 @@ pub(super) fn test_program(args: &MaelstromArguments, session: &mut CommandConte
         seeds,
         require_coverage: false,
         timeline: flags.timeline,
+        latency_parts: false,
         options: flags.options.clone(),
     };
     run_loaded_scenario(&run, scenario, session)

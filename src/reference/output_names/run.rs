@@ -18,6 +18,9 @@ pub(super) const TABLES: &[OutputTable] = &[
             ["history.jsonl"];
             /// the same operations, one row for each
             ["ops.csv"];
+            /// [where the time of each operation goes](latency-parts.md); only with
+            /// `run --latency-parts`
+            ["latency-parts.csv"];
             /// 16 bits of the digest after each event, with which `replay` finds the first event
             /// that differs
             ["trail.bin"];
@@ -251,6 +254,26 @@ pub(super) const TABLES: &[OutputTable] = &[
             ["latency_ms"];
             /// the [shard](#outages) of the key; only for protocols with shards
             ["shard"];
+        },
+    },
+    OutputTable {
+        page: "docs/latency-parts.md",
+        name: "latency-parts.csv",
+        heading: &["column", "content"],
+        figures: FigureRows::None,
+        rows: rows! {
+            /// as in `ops.csv`, which has the same order of rows
+            ["process", "f", "outcome", "invoke_ns"];
+            /// time in which a message of the operation was transmitted or in flight
+            ["network_ns"];
+            /// time in which a disk synced a write of the operation
+            ["disk_ns"];
+            /// time in a queue or batch, including the round trips and syncs of other operations
+            ["queue_ns"];
+            /// time until a timer fired, such as a retry, a resend or a timeout
+            ["timer_ns"];
+            /// number of messages on the critical path, including requests and responses
+            ["message_delays"];
         },
     },
     OutputTable {

@@ -2,6 +2,7 @@
 
 use super::{create_folder, find_check, has_interpreter, parse_results, test_node};
 use crate::folder::{Ended, Folder};
+use crate::latency_parts::{Operation, read_operations};
 
 /// A single node is correct in each workload. Two nodes that share no state violate this check.
 const WORKLOADS: [(&str, &str); 7] = [
@@ -181,5 +182,31 @@ fn examples_survive_a_partition() {
         let results = parse_results(&ended.with(0));
         assert_eq!(results["deterministic"], true);
         assert!(results["faults"]["messages_blocked"].as_u64() > Some(0));
+    }
+}
+
+#[test]
+fn latency_of_a_program_has_parts() {
+    let Some(folder) = create_folder() else {
+        return;
+    };
+
+    let scenario = r#"
+        protocol = "program"
+        nodes = 1
+        duration = "2s"
+        network.latency = "7ms"
+        program = { bin = "node.py", workload = "lin-kv" }
+    "#;
+    folder.write("parts.toml", scenario);
+
+    let mut command = folder.command("run parts.toml --latency-parts");
+    Ended::new(command.env("WORKLOAD", "lin-kv").output().unwrap()).with(0);
+
+    // The only node answers at once.
+    let operations = read_operations(&folder);
+    assert!(operations.len() > 10, "{operations:?}");
+    for Operation { parts, .. } in operations {
+        assert_eq!((parts.network, parts.messages), (14_000_000, 2));
     }
 }
