@@ -201,7 +201,10 @@ fn round_trips_of_other_writes_are_queue() {
 fn wait_for_an_earlier_sync_is_queue() {
     // The only node waits for its own disk. In a cluster, the response of a follower waits.
     for (nodes, messages) in [("nodes = 1", 2), ("nodes = 3", 4)] {
-        let clients = ["clients.count = 12", "clients.think = { uniform = [\"0ms\", \"9ms\"] }"];
+        let clients = [
+            "clients.count = 12",
+            "clients.think = { uniform = [\"0ms\", \"9ms\"] }",
+        ];
         let writes = measure_writes("raft", &[&clients[..], &[nodes]].concat());
 
         let queues = list_queues(&writes, Parts::without_waits(messages, 1));
@@ -256,6 +259,8 @@ fn send_buffer_is_queue_and_transmission_is_network() {
     ];
     let writes = measure_writes("abd", &settings);
 
+    assert!(writes.iter().any(|write| write.queue > SYNC), "{writes:?}");
+
     // All writes have messages of the same sizes.
     let networks: BTreeSet<u64> = writes.iter().map(|write| write.network).collect();
     assert_eq!(networks.len(), 1, "{networks:?}");
@@ -274,7 +279,12 @@ fn retry_of_a_client_is_timer() {
 
     for write in &writes {
         let expected = (2 * LATENCY, 2, 0, 0);
-        let found = (write.network, write.messages, write.queue, write.timer % (100 * MS));
+        let found = (
+            write.network,
+            write.messages,
+            write.queue,
+            write.timer % (100 * MS),
+        );
         assert_eq!(found, expected, "{write:?}");
     }
     assert!(writes.iter().any(|write| write.timer == 100 * MS));
@@ -282,26 +292,49 @@ fn retry_of_a_client_is_timer() {
 
 #[test]
 fn resend_of_a_node_is_timer() {
-    let settings = [
-        "nodes = 3",
-        "clients.count = 1",
-        "clients.retry = \"1s\"",
-        "abd.resend_after = \"50ms\"",
-        "network.link = [{ from = [0, 1, 2], to = [0, 1, 2], loss = 0.3 }]",
-    ];
-    let writes = measure_writes("abd", &settings);
+    // Each of the two other nodes misses the first message of a phase.
+    for message in ["Query", "Store"] {
+        let fault =
+            format!("{{ kind = \"drop\", message = \"{message}\", at = \"3s\", count = 2 }}");
+        let settings = [
+            "nodes = 3",
+            "clients.count = 1",
+            "clients.retry = \"1s\"",
+            "abd.resend_after = \"50ms\"",
+            &format!("faults = [{fault}]"),
+        ];
 
-    for write in &writes {
-        let expected = (6 * LATENCY, 6, 0, 0);
-        let found = (write.network, write.messages, write.queue, write.timer % (50 * MS));
-        assert_eq!(found, expected, "{write:?}");
+        let direct = Parts::without_waits(6, 1);
+        let resent = Parts {
+            timer: 50 * MS,
+            ..direct
+        };
+        assert_eq!(measure_writes("abd", &settings), [direct, resent].into());
     }
-    assert!(writes.iter().any(|write| write.timer == 50 * MS));
+}
+
+#[test]
+fn transaction_has_two_round_trips_and_two_syncs() {
+    let settings = [
+        "two-phase-commit = { coordinator = 1, participant = 1 }",
+        "clients.count = 1",
+        "clients.think = \"50ms\"",
+    ];
+
+    // The participant executes the steps, and then votes. The vote and the decision are forced.
+    let expected = Parts::without_waits(6, 2);
+    assert_eq!(
+        measure_writes("two-phase-commit", &settings),
+        [expected].into()
+    );
 }
 
 #[test]
 fn redirects_and_sessions_are_network() {
-    let settings = ["nodes = 6", "clients = { count = 2, reads = 0, cas = 0 }"];
+    let settings = [
+        "nodes = 6",
+        "clients = { count = 2, reads = 0, cas = 0, think = \"1s\" }",
+    ];
     let folder = run_with_constant_times("primary-secondary", &settings);
 
     // Client 1 first asks node 1, which redirects it to the primary. The client then opens a
@@ -434,9 +467,15 @@ fn summary_has_the_mean_and_the_slowest_percent() {
     // The pool is a histogram with a precision of 1 %.
     let total = mean_ms(Parts::total);
     assert_eq!(cells[0], slowest.len() as f64);
-    assert!((cells[1] - total).abs() < total / 100.0, "{cells:?} {total}");
+    assert!(
+        (cells[1] - total).abs() < total / 100.0,
+        "{cells:?} {total}"
+    );
 
     let timer = mean_ms(|parts| parts.timer);
     assert!(timer > total / 2.0, "{timer} {total}");
-    assert!((cells[5] - timer).abs() < total / 100.0, "{cells:?} {timer}");
+    assert!(
+        (cells[5] - timer).abs() < total / 100.0,
+        "{cells:?} {timer}"
+    );
 }

@@ -170,17 +170,20 @@ impl OperationTracker {
             return first_in_queue;
         }
 
-        if let Some(number) = self.by_request.get(&(client, id)) {
-            return Some(*number);
-        }
-
-        // A response leads to the operation's next request, or opens the way for a first request.
         let is_of_client = |number: &OperationNumber| {
             let operation = self.open.get(number);
             operation.is_some_and(|operation| operation.client == Some(client))
         };
-        let owner = step.chain.owner.filter(is_of_client);
-        owner.or(first_in_queue.filter(|_| step.trigger != Trigger::Timer))
+        let answered = step.chain.owner.filter(is_of_client);
+
+        // If several operations use this id, `by_request` has only the latest.
+        let same_id = answered.filter(|number| self.open[number].latest_request == Some(id));
+        if let Some(number) = same_id.or_else(|| self.by_request.get(&(client, id)).copied()) {
+            return Some(number);
+        }
+
+        // A response leads to the operation's next request, or opens the way for a first request.
+        answered.or(first_in_queue.filter(|_| step.trigger != Trigger::Timer))
     }
 
     /// Removes the operation from `unsent` and `by_request`.

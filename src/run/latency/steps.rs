@@ -6,7 +6,7 @@ use super::LatencyParts;
 use super::operations::OperationNumber;
 use crate::base::{Address, SimTime};
 
-/// Limits the memory to about 25 MB, even if an operation never ends.
+/// Limits the memory to about 30 MB, even if an operation never ends.
 const MAX_STEPS: usize = 1 << 18;
 /// Limits the time of one search. A longer chain is a loop, such as one batch after another.
 const MAX_CHAIN_STEPS: usize = 64;
