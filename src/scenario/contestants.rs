@@ -100,8 +100,9 @@ impl Reader<'_> {
                         count = all.len();
                     }
 
+                    let protocols = list_protocols(root, &all);
                     name = merge_contestant_into_scenario(root, all, index, ignored);
-                    (names, name.clone())
+                    (names, name.clone(), protocols)
                 });
 
             problems.extend(found);
@@ -226,6 +227,22 @@ impl Decoder<'_> {
 
 fn read_protocol_name<'t>(table: &'t DeTable<'_>) -> Option<&'t str> {
     table.get("protocol")?.get_ref().as_str()
+}
+
+fn list_protocols(root: &DeTable<'_>, all: &ContestantTables<'_>) -> Vec<String> {
+    all.iter()
+        .filter_map(|(_, table)| read_protocol_name(table).or(read_protocol_name(root)))
+        .map(str::to_owned)
+        .collect()
+}
+
+/// `--set raft.reads=lease` applies only to the contestants that run this protocol.
+pub(super) fn remove_sections_of_rivals(root: &mut DeTable<'_>, protocols: &[String]) {
+    for protocol in protocols {
+        if read_protocol_name(root) != Some(protocol) {
+            root.remove(protocol.as_str());
+        }
+    }
 }
 
 /// Returns the selected contestants, and the names of all contestants in the file.

@@ -91,7 +91,7 @@ impl<'a> Reader<'a> {
                 contestants_at = root
                     .remove_entry(contestants::KEY)
                     .map(|(key, _)| key.span());
-                (BTreeSet::new(), None)
+                (BTreeSet::new(), None, Vec::new())
             });
 
         if let Some(span) = contestants_at {
@@ -119,8 +119,8 @@ impl<'a> Reader<'a> {
         Ok(sources)
     }
 
-    /// `select` returns the names of all compared scenarios, and the name of the scenario to
-    /// decode.
+    /// `select` returns the names of all compared scenarios, the name of the scenario to decode,
+    /// and the protocols of the compared scenarios.
     pub(super) fn decode_files(
         &self,
         sources: &mut ScenarioFiles,
@@ -128,7 +128,7 @@ impl<'a> Reader<'a> {
         select: impl FnOnce(
             &mut DeTable<'_>,
             &mut Vec<Diagnostic>,
-        ) -> (BTreeSet<String>, Option<String>),
+        ) -> (BTreeSet<String>, Option<String>, Vec<String>),
     ) -> (Option<Scenario>, Vec<Diagnostic>, Warnings) {
         let base_count = sources.files[1..]
             .iter()
@@ -152,13 +152,14 @@ impl<'a> Reader<'a> {
         }
 
         root.remove(EXTENDS);
-        let (names, contestant) = select(&mut root, &mut problems);
+        let (names, contestant, protocols) = select(&mut root, &mut problems);
 
         // `--set` values also override the values of a contestant.
         for file in set_values {
             let _ = overrides::apply_override(file, &mut root, files_end);
         }
 
+        contestants::remove_sections_of_rivals(&mut root, &protocols);
         root.remove(contestants::KEY);
         let variants = take_variant_tables(&mut root, &mut problems);
         let decode = |root: &DeTable<'_>, problems| {
