@@ -38,7 +38,7 @@ pub mod two_phase_commit;
 #[cfg(feature = "zookeeper")]
 pub mod zookeeper;
 
-use crate::base::keys::VariedValue;
+use crate::base::keys::{Settings, VariedValue};
 use crate::run::Protocol;
 
 /// The built-in protocols that the Cargo features of this build enable. The docs and the command
@@ -85,6 +85,24 @@ pub(crate) const FEATURES: &[&str] = &[
     "zookeeper-failover",
     "program",
 ];
+
+/// Returns true if the settings allow the loss of acknowledged writes. Such a protocol may still
+/// declare a consistency level, so that the checks of a run notice a loss.
+pub(crate) fn can_lose_writes(protocol: &str, settings: &Settings) -> bool {
+    #[cfg(feature = "primary-secondary")]
+    if protocol == primary_secondary::PROTOCOL.spec.name {
+        return primary_secondary::Config::from_settings(settings, 0, &[]).can_lose_writes();
+    }
+
+    #[cfg(feature = "zookeeper-failover")]
+    if protocol == primary_secondary::coordinated::PROTOCOL.spec.name {
+        return primary_secondary::coordinated::can_lose_writes(settings);
+    }
+
+    // A build without these protocols uses neither argument.
+    let _ = (protocol, settings);
+    false
+}
 
 /// Returns a duration of `count` milliseconds, which swarm testing can select for a scenario key.
 const fn ms(count: u64) -> VariedValue {

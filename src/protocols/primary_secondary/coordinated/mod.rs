@@ -23,4 +23,4 @@ mod node;
 mod protocol;
 
 pub use config::{BUGS, Bug, Bugs};
-pub(in crate::protocols) use protocol::PROTOCOL;
+pub(in crate::protocols) use protocol::{PROTOCOL, can_lose_writes};

@@ -62,6 +62,10 @@ fn list_consistency_levels(settings: &Settings) -> &'static [ConsistencyPromise]
     }
 }
 
+pub(in crate::protocols) fn can_lose_writes(settings: &Settings) -> bool {
+    ClusterConfig::from_settings(settings, &[]).can_lose_writes()
+}
+
 fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
     let config = ClusterConfig::from_settings(settings, &[]);
     let mut problems = config.problems();
