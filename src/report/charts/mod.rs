@@ -5,17 +5,26 @@
 
 #![doc(hidden)]
 
+mod bands;
+mod distribution;
 mod page;
+mod panels;
 mod picture;
 mod scale;
+mod stacks;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use bands::{BandChart, BandCurve};
+pub use distribution::draw_latency_distribution;
+pub(crate) use page::{format_html_figure, format_html_list, format_html_paragraphs};
 pub use page::{format_html_page, format_html_section, format_html_table};
+pub(crate) use panels::{Bar, BarPanel, RowLabel, draw_bar_panels};
 use picture::{
     SvgPicture, WIDTH, choose_css_class, escape_xml, estimate_text_width, shorten_text_to_width,
 };
 use scale::{Scale, format_rounded_number, format_short_number};
+pub(crate) use stacks::{Stack, StackPanel, draw_stacked_bars};
 
 #[derive(Clone, PartialEq, Debug)]
 pub struct Curve {
@@ -40,40 +49,12 @@ pub struct OutageBar {
     pub high: f64,
 }
 
-/// The percentiles p90, p99 and p99.9 are equally spaced on the y axis.
-pub fn draw_latency_distribution(curves: &[Curve]) -> String {
-    let summary = |curve: &Curve| {
-        let latency = |share| {
-            curve
-                .points
-                .iter()
-                .find(|point| point.1 >= share && point.0.is_finite())
-        };
-
-        let median = format_short_number(latency(0.5)?.0);
-        let p99 = format_short_number(latency(0.99)?.0);
-        Some(format!("half within {median} ms, 99 % within {p99} ms"))
-    };
-
-    let x = (
-        "Latency (ms)",
-        Scale::create_logarithmic_scale(list_coordinates(curves, |(x, _)| *x)),
-    );
-    let shares = list_coordinates(curves, |(_, y)| *y);
-    let y = (
-        "Operations that took no longer",
-        Scale::create_percentile_scale(shares),
-    );
-    let chart = CurveChart {
-        x,
-        y,
-        top: 0.0,
-        curves,
-        faults: &[],
-        has_dots: false,
-    };
-
-    chart.draw_chart("Latency distribution", &describe_curves(curves, summary))
+/// A mean with the ends of its confidence interval. Without an interval, all three are equal.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(crate) struct Estimate {
+    pub(crate) value: f64,
+    pub(crate) low: f64,
+    pub(crate) high: f64,
 }
 
 pub fn draw_latency_over_time(curves: &[Curve], faults: &[FaultBand]) -> String {
@@ -85,12 +66,8 @@ pub fn draw_latency_over_time(curves: &[Curve], faults: &[FaultBand]) -> String 
         Scale::choose_logarithmic_or_linear_scale(list_coordinates(curves, |(_, y)| *y)),
     );
     let chart = CurveChart {
-        x,
-        y,
-        top: 0.0,
-        curves,
         faults,
-        has_dots: false,
+        ..CurveChart::new(x, y, curves)
     };
 
     let description =
@@ -123,12 +100,8 @@ pub fn draw_latency_by_throughput(curves: &[Curve]) -> String {
         Scale::choose_logarithmic_or_linear_scale(list_coordinates(curves, |(_, y)| *y)),
     );
     let chart = CurveChart {
-        x,
-        y,
-        top: 0.0,
-        curves,
-        faults: &[],
         has_dots: true,
+        ..CurveChart::new(x, y, curves)
     };
 
     chart.draw_chart("Latency by throughput", &describe_curves(curves, summary))
@@ -201,40 +174,62 @@ fn describe_active_fault(fault: &FaultBand) -> String {
 struct CurveChart<'a> {
     x: (&'a str, Scale),
     y: (&'a str, Scale),
+    left: f64,
+    right: f64,
     top: f64,
     curves: &'a [Curve],
     faults: &'a [FaultBand],
     has_dots: bool,
+    /// The lines below the x axis that labels can use. A label that fits in none is left out.
+    label_lines: usize,
 }
 
 const LEFT: f64 = 88.0;
 const RIGHT: f64 = WIDTH - 24.0;
 const HEIGHT: f64 = 300.0;
 
-impl CurveChart<'_> {
+impl<'a> CurveChart<'a> {
+    fn new(x: (&'a str, Scale), y: (&'a str, Scale), curves: &'a [Curve]) -> Self {
+        CurveChart {
+            x,
+            y,
+            left: LEFT,
+            right: RIGHT,
+            top: 0.0,
+            curves,
+            faults: &[],
+            has_dots: false,
+            label_lines: 1,
+        }
+    }
+
     fn draw_chart(mut self, title: &str, description: &str) -> String {
         let mut picture = SvgPicture::new(title);
         self.top = self.draw_legend(&mut picture) + 14.0;
         self.draw_fault_names(&mut picture);
         self.draw_faults(&mut picture);
-        self.draw_axes(&mut picture);
 
+        let bottom = self.draw_axes(&mut picture);
+        self.draw_curves(&mut picture);
+
+        picture.finish(bottom, title, description)
+    }
+
+    fn draw_curves(&self, picture: &mut SvgPicture) {
         let mut is_empty = true;
         // The curve of the first contestant is drawn last, so that it covers the other curves.
         for (index, curve) in self.curves.iter().enumerate().rev() {
-            is_empty &= !self.draw_curve(&mut picture, index, curve);
+            is_empty &= !self.draw_curve(picture, index, curve);
         }
 
         if is_empty {
-            let middle = ((LEFT + RIGHT) / 2.0, self.top + HEIGHT / 2.0);
+            let middle = ((self.left + self.right) / 2.0, self.top + HEIGHT / 2.0);
             picture.add_text("name", middle, "middle", "no data");
         }
-
-        picture.finish(self.top + HEIGHT + 54.0, title, description)
     }
 
     fn convert_x_to_pixels(&self, x: f64) -> f64 {
-        LEFT + self.x.1.position(x) * (RIGHT - LEFT)
+        self.left + self.x.1.position(x) * (self.right - self.left)
     }
 
     fn convert_y_to_pixels(&self, y: f64) -> f64 {
@@ -311,29 +306,27 @@ impl CurveChart<'_> {
         }
     }
 
-    fn draw_axes(&self, picture: &mut SvgPicture) {
+    /// Returns the lower edge of the chart.
+    fn draw_axes(&self, picture: &mut SvgPicture) -> f64 {
+        let CurveChart { left, right, .. } = *self;
         let bottom = self.top + HEIGHT;
         let (x_title, x_scale) = &self.x;
         let (y_title, y_scale) = &self.y;
         for (value, label) in &y_scale.ticks {
             let y = self.convert_y_to_pixels(*value);
-            picture.add_line("grid", (LEFT, y), (RIGHT, y));
-            picture.add_text("tick", (LEFT - 8.0, y + 4.0), "end", label);
+            picture.add_line("grid", (left, y), (right, y));
+            picture.add_text("tick", (left - 8.0, y + 4.0), "end", label);
         }
 
-        for (value, label) in &x_scale.ticks {
+        for (value, _) in &x_scale.ticks {
             let x = self.convert_x_to_pixels(*value);
             picture.add_line("grid", (x, self.top), (x, bottom));
-            picture.add_text("tick", (x, bottom + 18.0), "middle", label);
         }
+        picture.add_line("axis", (left, bottom), (right, bottom));
 
-        picture.add_line("axis", (LEFT, bottom), (RIGHT, bottom));
-        picture.add_text(
-            "axis-title",
-            ((LEFT + RIGHT) / 2.0, bottom + 40.0),
-            "middle",
-            x_title,
-        );
+        let last_line = self.draw_x_labels(picture);
+        let center = (left + right) / 2.0;
+        picture.add_text("axis-title", (center, last_line + 22.0), "middle", x_title);
 
         let middle = self.top + HEIGHT / 2.0;
         picture.add(&format!(
@@ -341,6 +334,30 @@ impl CurveChart<'_> {
         ));
         picture.add_text("axis-title", (0.0, 0.0), "middle", y_title);
         picture.add("</g>");
+
+        last_line + 36.0
+    }
+
+    /// Returns the baseline of the last line of labels.
+    fn draw_x_labels(&self, picture: &mut SvgPicture) -> f64 {
+        let first_line = self.top + HEIGHT + 18.0;
+        let mut last_line = first_line;
+        let mut line_ends = vec![f64::MIN; self.label_lines];
+
+        for (value, label) in &self.x.1.ticks {
+            let half = estimate_text_width(label, 12.0) / 2.0;
+            let x = self.convert_x_to_pixels(*value).min(WIDTH - half).max(half);
+            let Some(line) = line_ends.iter().position(|end| *end < x - half) else {
+                continue;
+            };
+
+            let y = first_line + 16.0 * line as f64;
+            picture.add_text("tick", (x, y), "middle", label);
+            line_ends[line] = x + half + 4.0;
+            last_line = last_line.max(y);
+        }
+
+        last_line
     }
 
     fn draw_curve(&self, picture: &mut SvgPicture, index: usize, curve: &Curve) -> bool {

@@ -34,7 +34,19 @@ pub fn format_html_section(heading: &str, words: &str, content: &str) -> String 
     format!("<section>\n<h2>{heading}</h2>\n{words}{content}</section>\n")
 }
 
-fn format_html_paragraphs(text: &str) -> String {
+pub(crate) fn format_html_figure(svg: &str) -> String {
+    format!("<figure>\n{svg}</figure>\n")
+}
+
+pub(crate) fn format_html_list(items: &[String]) -> String {
+    let mut list = "<ul>\n".to_owned();
+    for item in items {
+        list += &format!("<li>{}</li>\n", escape_xml(item));
+    }
+    list + "</ul>\n"
+}
+
+pub(crate) fn format_html_paragraphs(text: &str) -> String {
     let paragraphs = text
         .split("\n\n")
         .map(str::trim)

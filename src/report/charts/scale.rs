@@ -87,6 +87,51 @@ impl Scale {
         }
     }
 
+    /// Cuts off the part of the axis below `value`.
+    pub(super) fn start_at(mut self, value: f64) -> Self {
+        self.ends.0 = (self.transform)(value);
+        self.ticks.retain(|(tick, _)| *tick >= value);
+        self
+    }
+
+    pub(super) fn create_share_scale() -> Self {
+        let create_tick = |percent: u8| (f64::from(percent) / 100.0, format!("{percent} %"));
+
+        Scale {
+            transform: |value| value,
+            ends: (0.0, 1.0),
+            ticks: [0, 25, 50, 75, 90].map(create_tick).to_vec(),
+        }
+    }
+
+    /// The axis reaches beyond the outer ticks by `margin`, a share of the distance between them.
+    pub(super) fn create_scale_of_ticks(
+        mut ticks: Vec<(f64, String)>,
+        is_logarithmic: bool,
+        margin: f64,
+    ) -> Self {
+        ticks.sort_by(|a, b| a.0.total_cmp(&b.0));
+
+        let transform: fn(f64) -> f64 = if is_logarithmic {
+            libm::log10
+        } else {
+            |value| value
+        };
+        let places = ticks.iter().map(|(value, _)| transform(*value));
+        let (low, high) = find_minimum_and_maximum(places).unwrap_or((0.0, 1.0));
+        let margin = if high > low {
+            margin * (high - low)
+        } else {
+            1.0
+        };
+
+        Scale {
+            transform,
+            ends: (low - margin, high + margin),
+            ticks,
+        }
+    }
+
     pub(super) fn position(&self, value: f64) -> f64 {
         let (low, high) = self.ends;
         let position = ((self.transform)(value) - low) / (high - low);

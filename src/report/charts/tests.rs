@@ -154,30 +154,162 @@ fn chart_shows_name_and_points_of_each_curve() {
 }
 
 #[test]
-fn latency_distribution_shows_the_tail() {
-    let points: Vec<(f64, f64)> = (0..=10_000)
-        .map(|i| (1.0 + f64::from(i) / 100.0, f64::from(i) / 1e4))
+fn latency_distribution_shows_the_body_and_the_tail() {
+    // One operation in a hundred waits for a failover.
+    let mut points: Vec<(f64, f64)> = (1..=9_900)
+        .map(|i| (1.0 + f64::from(i) / 1e4, f64::from(i) / 1e4))
         .collect();
+    points.extend([(5_000.0, 0.9995), (9_000.0, 1.0)]);
+
     let text = draw_latency_distribution(&[create_curve("raft", &points)]);
     let document = Document::parse(&text).unwrap();
-    let heights = ["0 %", "50 %", "90 %", "99 %", "99.9 %", "all"]
-        .map(|label| find_tick_position(&document, label, "y"));
-    assert!(
-        heights.is_sorted_by(|below, above| below - above > 15.0),
-        "{heights:?}"
-    );
+    let height = |label| find_tick_position(&document, label, "y");
+    let [body, tail] = &read_curves_from_svg(&document)[..] else {
+        panic!("a curve in each panel")
+    };
 
-    let corners = &read_curves_from_svg(&document)[0].corners;
-    let first = corners[0];
-    let last = corners[corners.len() - 1];
-    assert!(
-        is_nearly_equal(first.1, heights[0]) && is_nearly_equal(last.1, heights[5]),
-        "{first:?} {last:?}"
-    );
+    let first = body.corners[0];
+    let last = body.corners[body.corners.len() - 1];
+    assert!(is_nearly_equal(first.1, height("0 %")), "{first:?}");
+    assert!(is_nearly_equal(last.1, height("90 %")), "{last:?}");
+    assert!(last.0 - first.0 > 100.0, "the tail squeezes the body");
+    assert!(is_nearly_equal(
+        height("0 %") - height("50 %"),
+        HEIGHT / 2.0
+    ));
+
+    let heights = ["99 %", "99.9 %", "all"].map(height);
+    assert!(heights.is_sorted_by(|below, above| below - above > 15.0));
+    assert!(is_nearly_equal(tail.corners.last().unwrap().1, heights[2]));
+    assert!(tail.corners[0].0 > last.0, "the panels overlap");
+
     assert_eq!(
         find_child_text(document.root_element(), "desc"),
-        "raft: half within 51 ms, 99 % within 100 ms."
+        "raft: half within 1.5 ms, 99 % within 1.99 ms."
     );
+}
+
+fn create_estimate(value: f64, low: f64, high: f64) -> Estimate {
+    Estimate { value, low, high }
+}
+
+#[test]
+fn band_spans_the_intervals_in_the_order_of_the_axis() {
+    let labels = ["2s", "1s", "4s"].map(str::to_owned);
+    let estimates = [(4.0, 2.0, 6.0), (2.0, 0.0, 4.0), (8.0, 6.0, 10.0)];
+    let chart = BandChart {
+        title: "Outage",
+        x_title: "timeout",
+        y_title: "s",
+        labels: &labels,
+        numbers: Some(&[2.0, 1.0, 4.0]),
+        curves: vec![BandCurve {
+            name: "raft".to_owned(),
+            points: estimates
+                .map(|(value, low, high)| Some(create_estimate(value, low, high)))
+                .to_vec(),
+        }],
+    };
+
+    let text = chart.draw();
+    assert_valid_picture(&text);
+
+    let document = Document::parse(&text).unwrap();
+    let format_corner = |(x, y)| {
+        let x = find_tick_position(&document, x, "x");
+        format!("{x:.1},{:.1}", find_tick_position(&document, y, "y"))
+    };
+    let upper = [("1s", "4"), ("2s", "6"), ("4s", "10")];
+    let lower = [("4s", "6"), ("2s", "2"), ("1s", "0")];
+    let corners: Vec<String> = upper.into_iter().chain(lower).map(format_corner).collect();
+
+    let band = find_elements_by_class(&document, "confidence")[0];
+    assert_eq!(band.attribute("points").unwrap(), corners.join(" "));
+}
+
+#[test]
+fn words_on_an_axis_are_not_joined_by_a_line() {
+    let labels: Vec<String> = (0..9).map(|i| format!("northamerica-east{i}")).collect();
+    let chart = BandChart {
+        title: "Latency",
+        x_title: "region",
+        y_title: "ms",
+        labels: &labels,
+        numbers: None,
+        curves: vec![BandCurve {
+            name: "raft".to_owned(),
+            points: vec![Some(create_estimate(2.0, 1.0, 3.0)); labels.len()],
+        }],
+    };
+
+    let text = chart.draw();
+    assert_valid_picture(&text);
+
+    let document = Document::parse(&text).unwrap();
+    assert!(read_curves_from_svg(&document).is_empty());
+    assert_eq!(find_elements_by_class(&document, "confidence").len(), 9);
+
+    let places: Vec<f64> = labels
+        .iter()
+        .map(|label| find_tick_position(&document, label, "x"))
+        .collect();
+    assert!(places.is_sorted(), "{places:?}");
+}
+
+#[test]
+fn bars_of_a_panel_are_proportional_to_their_values() {
+    let rows = ["a", "b", "c"].map(|name| RowLabel {
+        name: name.to_owned(),
+        note: "<linearizable>".to_owned(),
+    });
+    let create_bar = |value: Option<f64>| Bar {
+        estimate: value.map(|value| create_estimate(value, value, value)),
+        text: format!("{value:?}"),
+    };
+    let panel = BarPanel {
+        title: "mean".to_owned(),
+        bars: [Some(1.0), None, Some(4.0)].map(create_bar).into(),
+    };
+
+    let text = draw_bar_panels("Overview", &rows, &[panel]);
+    assert_valid_picture(&text);
+
+    let document = Document::parse(&text).unwrap();
+    let [short, long] = find_elements_by_class(&document, "bar")[..] else {
+        panic!("a missing value has no bar")
+    };
+    let ratio = parse_attribute(long, "width") / parse_attribute(short, "width");
+    assert!((ratio - 4.0).abs() < 0.01, "{ratio}");
+}
+
+#[test]
+fn parts_of_a_stack_follow_each_other_in_proportion() {
+    let panel = StackPanel {
+        title: "Mean".to_owned(),
+        stacks: vec![Stack {
+            values: vec![1.0, 0.0, 3.0],
+            text: "4 ms".to_owned(),
+        }],
+    };
+
+    let text = draw_stacked_bars("Parts", &["<raft>"], &["a", "b", "c"], &[panel]);
+    assert_valid_picture(&text);
+
+    let document = Document::parse(&text).unwrap();
+    let [first, third] = find_elements_by_class(&document, "stack")[..] else {
+        panic!("a part of 0 is not drawn")
+    };
+    let width = parse_attribute(first, "width");
+    assert!(is_nearly_equal(
+        parse_attribute(third, "x"),
+        parse_attribute(first, "x") + width
+    ));
+    assert!(is_nearly_equal(
+        parse_attribute(third, "width") / 3.0,
+        width
+    ));
+    assert_eq!(third.attribute("class"), Some("stack part2"));
+    assert_eq!(find_child_text(third, "title"), "c: 3 ms");
 }
 
 #[test]
