@@ -29,7 +29,7 @@ pub(super) struct OutputOptions {
     )]
     pub(super) quiet: bool,
     /// Print more: all settings and counters, and long lines in full, with `run` and `replay`; a
-    /// line for each seed with `sweep`
+    /// line for each seed with `sweep`; all tables and rankings with `compare`
     #[arg(long, short, global = true, help_heading = "Output")]
     pub(super) verbose: bool,
 }

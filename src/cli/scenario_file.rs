@@ -76,7 +76,7 @@ fn read_scenario_and_files(
 }
 
 /// Splits `file.toml#raft` at the `#`, unless a file has this whole name.
-fn split_contestant_name(argument: &str) -> Option<(&str, &str)> {
+pub(super) fn split_contestant_name(argument: &str) -> Option<(&str, &str)> {
     let parts = argument.rsplit_once('#')?;
     if find_scenario_path(argument).is_file() {
         return None;
@@ -85,17 +85,39 @@ fn split_contestant_name(argument: &str) -> Option<(&str, &str)> {
     Some(parts)
 }
 
-pub(super) fn load_selected_contestants(
-    protocols: &[ProtocolSpec],
-    file: &str,
-    set: &[String],
-    chosen: ContestantSelection,
-) -> Result<Vec<Contestant>> {
-    let all = read_selected_contestants(protocols, file, set, chosen)?;
-    for contestant in &all {
-        print_warnings(&contestant.scenario);
+/// A scenario file that a command decodes with several settings. A pipe can be read only once.
+pub(super) struct ScenarioText {
+    path: PathBuf,
+    text: Vec<u8>,
+}
+
+impl ScenarioText {
+    pub(super) fn read(argument: &str) -> Result<Self> {
+        let path = find_scenario_path(argument);
+        let describe = |why| format!("cannot read the scenario `{argument}`: {why}");
+        let text = read_scenario_file(&path, || describe_missing_scenario_file(&path))
+            .map_err(describe)?;
+
+        Ok(ScenarioText { path, text })
     }
-    Ok(all)
+
+    pub(super) fn load_contestants(
+        &self,
+        protocols: &[ProtocolSpec],
+        set: &[String],
+        chosen: ContestantSelection,
+    ) -> Result<Vec<Contestant>> {
+        let reader = Reader::new(protocols)
+            .set(set)
+            .opener(&open_referenced_file);
+        let read = |source: Source<'_>| reader.read_all(source, chosen);
+
+        let all = read_scenario_text(protocols, &self.path, &self.text, read)?;
+        for contestant in &all {
+            print_warnings(&contestant.scenario);
+        }
+        Ok(all)
+    }
 }
 
 fn read_selected_contestants(
@@ -199,11 +221,7 @@ fn read_scenario<T>(
     argument: &str,
     reader: impl FnOnce(Source<'_>) -> Result<T, Diagnostics>,
 ) -> Result<T> {
-    let path = find_scenario_path(argument);
-    let describe = |why| format!("cannot read the scenario `{argument}`: {why}");
-    let text =
-        read_scenario_file(&path, || describe_missing_scenario_file(&path)).map_err(describe)?;
-
+    let ScenarioText { path, text } = ScenarioText::read(argument)?;
     read_scenario_text(protocols, &path, &text, reader)
 }
 

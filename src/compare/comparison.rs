@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 
 use hdrhistogram::Histogram;
 
+use super::guarantees::Guarantees;
+use super::latency_parts::MeasuredParts;
 use super::measures::{ALL_MEASURES, list_measures};
 use super::observation::find_end_of_measurement;
 use super::stalls::StalledLatency;
@@ -86,6 +88,8 @@ pub struct ContestantResults {
     pub(crate) figures: FigureStatistics,
     pub(super) levels_of_losses: LevelsOfLosses,
     pub(super) stalled: StalledLatency,
+    pub(super) parts: MeasuredParts,
+    pub(crate) guarantees: Guarantees,
 }
 
 const MAX_FAILURES: usize = 3;
@@ -283,6 +287,7 @@ impl ContestantResults {
     ) {
         self.verdicts[observation.verdict as usize] += 1;
         self.cut += u64::from(observation.cut.is_some());
+        self.guarantees.add_run(&observation.private.judged);
 
         if let Some(failure) = &observation.failure {
             self.failed += 1;
@@ -312,6 +317,10 @@ impl ContestantResults {
         self.events_by_seed.push(private.protocol_events);
         self.stalled.add_run(&private.stalled);
         self.runs_with_skipped_faults += u64::from(observation.skipped_faults > 0);
+
+        if let Some(pools) = &private.parts {
+            self.parts.add_run(kinds, pools);
+        }
 
         for timing in timings {
             self.latencies.add_sample(timing.latency);
@@ -365,6 +374,10 @@ impl ContestantResults {
             .then_some(count)
     }
 
+    pub(super) fn list_event_counts(&self, event: usize) -> impl Iterator<Item = Option<f64>> {
+        (0..self.values.len()).map(move |run| Some(self.count_events(run, event)? as f64))
+    }
+
     pub(super) fn calculate_event_mean(&self, event: usize) -> Option<f64> {
         let runs = self.events_by_seed.len();
         let total: u64 = (0..runs)
@@ -380,6 +393,12 @@ impl ContestantResults {
             Some(value) => *value,
             None => ALL_MEASURES[measure].read_figure(self.figures_by_seed.get(run)?),
         })
+    }
+
+    /// Returns true if `ALL_MEASURES[measure]` is a lower bound in any run.
+    pub(super) fn is_lower_bound(&self, measure: usize) -> bool {
+        let figure = ALL_MEASURES[measure].figure;
+        figure.is_some_and(|figure| self.figures.is_lower_bound(figure))
     }
 
     /// Returns the mean of `MEASURES[measure]` over the seeds and, with enough seeds, its

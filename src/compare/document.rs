@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::statistics::{MeanDifference, Pairing};
+use super::statistics::{MeanDifference, Pairing, estimate_mean};
 use super::{Comparison, ContestantResults, MEASURES, MeasureId, list_measures};
 use crate::base::SimDuration;
 use crate::monitor::ProtocolEvents;
@@ -48,6 +48,41 @@ pub struct ContestantEntry {
     pub protocol_counters: Option<Value>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_reported: Vec<String>,
+    #[serde(default)]
+    pub consistency: ConsistencyEntry,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub latency_parts: Vec<LatencyPartsEntry>,
+}
+
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct LatencyPartsEntry {
+    pub of: String,
+    pub seeds: u64,
+    pub mean: MeanPartsEntry,
+    pub slowest: MeanPartsEntry,
+}
+
+#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct MeanPartsEntry {
+    pub operations: u64,
+    pub total_ms: f64,
+    pub network_ms: f64,
+    pub disk_ms: f64,
+    pub queue_ms: f64,
+    pub timer_ms: f64,
+    pub message_delays: f64,
+}
+
+/// The lists have names of consistency levels.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ConsistencyEntry {
+    pub declared: Vec<String>,
+    pub held: Vec<String>,
+    pub violated: Vec<String>,
+    pub can_lose_writes: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -102,6 +137,24 @@ pub struct LoadTestResult {
     pub mean_ms: f64,
     pub p50_ms: f64,
     pub p99_ms: f64,
+}
+
+/// The content of `vary.json`.
+#[derive(Serialize)]
+pub(crate) struct SeriesReport<'a> {
+    pub(crate) scenario: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) complete: Option<bool>,
+    /// The seeds that the first point has finished.
+    pub(crate) seeds: Vec<String>,
+    pub(crate) keys: &'a [&'a str],
+    pub(crate) points: Vec<PointEntry<'a>>,
+}
+
+#[derive(Serialize)]
+pub(crate) struct PointEntry<'a> {
+    pub(crate) values: &'a [&'a str],
+    pub(crate) comparison: ComparisonReport,
 }
 
 impl ComparisonReport {
@@ -177,6 +230,8 @@ impl ContestantEntry {
                 .into_iter()
                 .map(str::to_owned)
                 .collect(),
+            consistency: contestant.guarantees.convert_to_entry(),
+            latency_parts: contestant.parts.list_entries(),
         }
     }
 
@@ -222,21 +277,41 @@ impl ContestantEntry {
                 continue;
             };
 
-            let mut by_seed = Vec::new();
-            for run in 0..contestant.values.len() {
-                let count = contestant.count_events(run, index);
-                by_seed.push(count.map(|count| count as f64));
-            }
+            let by_seed: Vec<Option<f64>> = contestant.list_event_counts(index).collect();
+            let counts: Vec<f64> = by_seed.iter().copied().flatten().collect();
+            let interval = estimate_mean(&counts);
+
             entries.push(MeasureEntry {
                 name: names[0].to_owned(),
                 mean,
-                low: None,
-                high: None,
+                low: interval.map(|interval| interval.low),
+                high: interval.map(|interval| interval.high),
                 by_seed,
             });
         }
 
         entries
+    }
+}
+
+impl LatencyPartsEntry {
+    /// Returns the figures with their names in `compare.csv`.
+    pub(crate) fn list_figures(&self) -> Vec<(String, f64)> {
+        let mut figures = Vec::new();
+        for (selection, parts) in [("mean", self.mean), ("slowest", self.slowest)] {
+            let fields = [
+                ("total_ms", parts.total_ms),
+                ("network_ms", parts.network_ms),
+                ("disk_ms", parts.disk_ms),
+                ("queue_ms", parts.queue_ms),
+                ("timer_ms", parts.timer_ms),
+                ("message_delays", parts.message_delays),
+            ];
+            figures
+                .extend(fields.map(|(field, value)| (format!("parts_{selection}_{field}"), value)));
+        }
+
+        figures
     }
 }
 

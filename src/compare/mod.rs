@@ -10,24 +10,39 @@
 //!
 //! `docs/compare.md` explains the method and its limits.
 
+mod charts;
 pub mod comparison;
 pub mod document;
+mod guarantees;
+mod latency_parts;
 mod measures;
 mod observation;
 mod output;
+mod page;
+mod ranking;
+mod series;
 mod stalls;
 pub mod statistics;
+mod summary;
 
+pub(crate) use charts::LATENCY_PARTS;
+pub use charts::{BY_THROUGHPUT, ComparisonChart, draw_comparison_charts};
 pub use comparison::{Comparison, ContestantResults, LATENCY_STATISTICS, list_available_measures};
 #[doc(hidden)]
 pub use document::{
     BaselineDiff, ComparisonReport, LatencyEntry, LoadTestResult, choose_next_request_rate,
 };
+pub(crate) use document::{PointEntry, SeriesReport};
+pub(crate) use latency_parts::format_latency_parts;
 pub(crate) use measures::list_measures;
 pub use measures::{MEASURES, MeasureId, MeasuredQuantity};
 pub use observation::{Observation, OperationTiming};
-pub use output::{
-    BY_THROUGHPUT, ComparisonChart, create_html_page, describe_contestant_differences,
-    draw_comparison_charts, format_comparison_tables, format_latency_under_load,
+pub(crate) use output::{
+    describe_losses, describe_losses_and_outages, describe_skipped_faults, format_details,
+    format_summary, summarize_losses_and_outages,
 };
-pub(crate) use output::{describe_losses_and_outages, summarize_losses_and_outages};
+pub use output::{format_comparison_tables, format_latency_under_load};
+pub use page::create_html_page;
+pub use ranking::describe_contestant_differences;
+pub(crate) use ranking::rank_by_mean_latency;
+pub(crate) use series::{Series, SeriesPoint};

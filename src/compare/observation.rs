@@ -7,15 +7,16 @@
 //! If timed-out operations were ignored, a protocol that never responds would look fast. The
 //! latency of a timed-out operation is the client timeout.
 
+use super::guarantees::JudgedLevels;
 use super::measures::{ALL_MEASURES, MEASURES, MeasureId};
 use super::stalls::StalledLatency;
 use crate::base::{ClientId, Seed, SimDuration, SimTime, find_quantile};
 use crate::check::{Outage, Verdict};
-use crate::history::{Completion, History, HistoryOperation};
+use crate::history::{Completion, HistoryOperation};
 use crate::monitor::{ProtocolEvents, TWO_WRITERS};
 use crate::report::figures::{OptionalFigure, RunFigures};
 use crate::report::summary_line::list_checked_levels;
-use crate::run::{FaultOccurrence, Outcome};
+use crate::run::{FaultOccurrence, LatencyPool, Outcome};
 use crate::scenario::Scenario;
 use crate::workload::{is_abort, is_read_only};
 
@@ -58,8 +59,11 @@ pub struct PrivateObservation {
     pub(super) figures: RunFigures,
     /// The consistency checks that have a verdict.
     pub(super) levels: Vec<&'static str>,
+    pub(super) judged: JudgedLevels,
     pub(super) protocol_events: ProtocolEvents,
     pub(super) stalled: StalledLatency,
+    /// A pool for each of the `kinds`, if the run has split its latencies.
+    pub(super) parts: Option<Vec<LatencyPool>>,
 }
 
 #[doc(hidden)]
@@ -95,14 +99,16 @@ impl Observation {
             private: PrivateObservation {
                 figures: RunFigures::new(&run),
                 levels: list_checked_levels(&run),
+                judged: JudgedLevels::new(&run),
                 protocol_events: run.protocol_events,
                 stalled: StalledLatency::default(),
+                parts: None,
             },
             ..Observation::default()
         };
 
         if observation.cut.is_none() {
-            observation.add_operation_timings(scenario, &run.history, operations);
+            observation.add_operation_timings(scenario, &run, operations);
             observation.measure_latency();
             observation.measure_run(scenario, &run, operations);
             observation.fault_occurrences = run.strikes;
@@ -118,9 +124,10 @@ impl Observation {
     fn add_operation_timings(
         &mut self,
         scenario: &Scenario,
-        history: &History,
+        run: &Outcome,
         operations: &[HistoryOperation],
     ) {
+        let history = &run.history;
         let mut client_regions = Vec::new();
         if let Some(topology) = &scenario.network.topology {
             let clients = (0..scenario.clients.clients).map(ClientId);
@@ -136,6 +143,8 @@ impl Observation {
         let time = |index: usize| history.events[index].time;
         let has_transactions = scenario.workload().has_steps();
         let mut has_timed_out = Vec::new();
+        let run_parts = run.private().latency_parts.as_ref();
+        let mut pools: Vec<LatencyPool> = Vec::new();
         let mut failed = 0;
         let mut aborted = 0;
 
@@ -180,7 +189,15 @@ impl Observation {
                 kind,
                 region,
             });
+
+            if let Some(parts) = run_parts.and_then(|all| all.split(operation, ended.since(began)))
+            {
+                pools.resize_with(self.kinds.len(), LatencyPool::default);
+                pools[usize::from(kind)].add(parts);
+            }
         }
+
+        self.private.parts = run_parts.is_some().then_some(pools);
 
         let timed_out = has_timed_out
             .iter()
@@ -193,7 +210,8 @@ impl Observation {
             self.store_value(MeasureId::Aborted, calculate_percentage(aborted, all));
         }
 
-        self.private.stalled = StalledLatency::new(&self.timings, &has_timed_out);
+        let first_fault = list_times_of_harmful_faults(&run.strikes).min();
+        self.private.stalled = StalledLatency::new(&self.timings, &has_timed_out, first_fault);
     }
 
     fn measure_latency(&mut self) {
@@ -345,26 +363,28 @@ fn measure_outages(
     [gaps.max().unwrap_or_default(), total]
 }
 
+fn list_times_of_harmful_faults(faults: &[FaultOccurrence]) -> impl Iterator<Item = SimTime> {
+    const NOT_DISRUPTIVE: [&str; 3] = ["heal", "restart", "admin"];
+
+    faults
+        .iter()
+        .filter(|fault| !NOT_DISRUPTIVE.contains(&fault.kind))
+        .map(|fault| fault.at)
+}
+
 /// `operations` contains the start and end times of successful operations, sorted by start time.
 fn measure_recovery_times(
     faults: &[FaultOccurrence],
     operations: &[(SimTime, SimTime)],
     (begin, end): (SimTime, SimTime),
 ) -> Vec<SimDuration> {
-    const NOT_DISRUPTIVE: [&str; 3] = ["heal", "restart", "admin"];
-
     // `first_success[i]` is the earliest time at which one of `operations[i..]` succeeded.
     let mut first_success = vec![end; operations.len() + 1];
     for (index, (_, ended)) in operations.iter().enumerate().rev() {
         first_success[index] = first_success[index + 1].min(*ended);
     }
 
-    let harmful = faults
-        .iter()
-        .filter(|fault| !NOT_DISRUPTIVE.contains(&fault.kind));
-    let times = harmful
-        .map(|fault| fault.at)
-        .filter(|at| (begin..end).contains(at));
+    let times = list_times_of_harmful_faults(faults).filter(|at| (begin..end).contains(at));
     let next = |at: SimTime| operations.partition_point(|(began, _)| *began < at);
 
     times.map(|at| first_success[next(at)].since(at)).collect()

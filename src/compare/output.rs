@@ -1,7 +1,7 @@
-//! Formats the results of a comparison as text, SVG charts and an HTML page.
+//! Formats the results of a comparison as text: the summary, and the tables of `--verbose`.
 
 use super::measures::ALL_MEASURES;
-use super::statistics::describe_speedup;
+use super::summary::{Column, create_summary_rows};
 use super::{
     Comparison, ContestantResults, LATENCY_STATISTICS, LoadTestResult, MEASURES, MeasureId,
 };
@@ -9,18 +9,23 @@ use crate::base::{SortIndirectly, pluralize};
 use crate::history::shorten_text;
 use crate::monitor::ProtocolEvents;
 use crate::report::accounts::prefix_lower_bound;
-use crate::report::charts::{
-    Curve, OutageBar, draw_latency_by_throughput, draw_latency_distribution,
-    draw_latency_over_time, draw_outage_bars, format_html_page, format_html_section,
-    format_html_table,
-};
 use crate::report::figures::{NOT_REPORTED, repeats_account};
 use crate::report::palette::{HEADING, escape_for_terminal, style_text};
 use crate::report::{Table, format_counter_name};
 
 #[doc(hidden)]
 pub fn format_comparison_tables(comparison: &Comparison) -> String {
-    use MeasureId::*;
+    let mut text = format_summary(comparison) + &format_details(comparison);
+
+    let skipped = describe_skipped_faults(comparison);
+    if !skipped.is_empty() {
+        text += &format!("\n{}\n", skipped.join("\n"));
+    }
+    text
+}
+
+/// Returns the title and a table with a row for each contestant.
+pub(crate) fn format_summary(comparison: &Comparison) -> String {
     let Comparison {
         contestants,
         seeds,
@@ -42,6 +47,27 @@ pub fn format_comparison_tables(comparison: &Comparison) -> String {
             .map(|description| escape_for_terminal(description) + "\n"),
     );
 
+    text + &format_text_table(&[create_summary_rows(contestants)])
+}
+
+/// Aligns the columns of all `tables`. The first row of each is its heading.
+pub(super) fn format_text_table(tables: &[Vec<Vec<String>>]) -> String {
+    let mut table = Table::default();
+    for rows in tables {
+        let heading = &rows[0];
+        table.add_heading(&heading[0], heading[1..].iter().map(String::as_str));
+
+        for row in &rows[1..] {
+            table.add_row(&format!("  {}", row[0]), row[1..].iter().cloned());
+        }
+    }
+
+    format!("\n{table}")
+}
+
+pub(crate) fn format_details(comparison: &Comparison) -> String {
+    use MeasureId::*;
+
     let mut losses = vec![LostWrites, DirtyReads];
     if comparison.has_values(TwoWriters as usize) {
         losses.insert(0, TwoWriters);
@@ -50,7 +76,7 @@ pub fn format_comparison_tables(comparison: &Comparison) -> String {
         losses.extend([StaleReads, Staleness]);
     }
 
-    text += &format_measures(comparison, "lost and stale data", &losses);
+    let mut text = format_measures(comparison, "lost and stale data", &losses);
     text += &format_measures(
         comparison,
         "outages",
@@ -65,7 +91,7 @@ pub fn format_comparison_tables(comparison: &Comparison) -> String {
 
     text += &format_contestant_table(
         comparison,
-        "latency in ms",
+        "merged latency in ms",
         LATENCY_STATISTICS,
         |contestant| {
             contestant
@@ -77,13 +103,7 @@ pub fn format_comparison_tables(comparison: &Comparison) -> String {
     text += &format_latency_group_table(comparison);
     text += &format_measures(comparison, "work", &[Messages, Bytes, Syncs, LeaderTerms]);
     text += &format_further_measures(comparison);
-    text += &format_protocol_counters(comparison);
-
-    let skipped = describe_skipped_faults(comparison);
-    if !skipped.is_empty() {
-        text += &format!("\n{}\n", skipped.join("\n"));
-    }
-    text
+    text + &format_protocol_counters(comparison)
 }
 
 fn format_contestant_table<'a, R: IntoIterator<Item = String>>(
@@ -133,6 +153,12 @@ fn format_milliseconds(ms: Option<f64>) -> String {
 }
 
 fn format_measures(comparison: &Comparison, title: &str, ids: &[MeasureId]) -> String {
+    let is_always_zero =
+        |id: &MeasureId| Column::Measure(*id).is_always_zero(&comparison.contestants);
+    if ids.iter().all(is_always_zero) {
+        return format!("\n{}: none in any run\n", style_text(HEADING, title));
+    }
+
     format_contestant_table(
         comparison,
         title,
@@ -188,12 +214,7 @@ fn format_value(contestant: &ContestantResults, measure: usize, mean: f64) -> St
         unit => format!("{mean:.decimals$}{unit}"),
     };
 
-    prefix_lower_bound(is_lower_bound(contestant, measure), text)
-}
-
-fn is_lower_bound(contestant: &ContestantResults, measure: usize) -> bool {
-    let figure = ALL_MEASURES[measure].figure;
-    figure.is_some_and(|figure| contestant.figures.is_lower_bound(figure))
+    prefix_lower_bound(contestant.is_lower_bound(measure), text)
 }
 
 /// The table has a row for each counter, because protocols have more counters than a line has room
@@ -250,17 +271,27 @@ fn format_protocol_counters(comparison: &Comparison) -> String {
 /// With more contestants, the table of counters continues below.
 const MAX_CONTESTANT_COLUMNS: usize = 8;
 
-/// Returns the lines that come before the ranking: lost writes, unanswered operations and outages.
+/// Returns a line for each contestant that lost writes.
+pub(crate) fn describe_losses(comparison: &Comparison) -> Vec<String> {
+    let describe = |contestant: &ContestantResults| {
+        let losses = describe_losses_of_contestant(contestant)?;
+        Some(format!("{}: {losses}", shorten_text(&contestant.name)))
+    };
+
+    comparison.contestants.iter().filter_map(describe).collect()
+}
+
+fn describe_losses_of_contestant(contestant: &ContestantResults) -> Option<String> {
+    let losses = contestant.figures.describe_losses()?;
+    let levels = contestant.levels_of_losses.describe();
+    Some(format!("{losses}; {levels}"))
+}
+
+/// Returns lines about lost writes, unanswered operations and outages.
 pub(crate) fn describe_losses_and_outages(comparison: &Comparison) -> Vec<String> {
     let mut lines = Vec::new();
     for contestant in &comparison.contestants {
-        let mut facts = Vec::new();
-        if let Some(losses) = contestant.figures.describe_losses() {
-            facts.push(format!(
-                "{losses}; {}",
-                contestant.levels_of_losses.describe()
-            ));
-        }
+        let mut facts = Vec::from_iter(describe_losses_of_contestant(contestant));
 
         if contestant
             .mean(MeasureId::Unanswered as usize)
@@ -309,7 +340,7 @@ pub(crate) fn summarize_losses_and_outages(comparison: &Comparison) -> String {
 }
 
 /// A contestant with fewer faults may have better results.
-fn describe_skipped_faults(comparison: &Comparison) -> Vec<String> {
+pub(crate) fn describe_skipped_faults(comparison: &Comparison) -> Vec<String> {
     let runs = comparison.seeds.len();
     let line = |contestant: &ContestantResults| {
         let name = shorten_text(&contestant.name);
@@ -351,271 +382,11 @@ pub fn format_latency_under_load(load: &[LoadTestResult]) -> Table {
     table
 }
 
-#[doc(hidden)]
-pub fn describe_contestant_differences(
-    comparison: &Comparison,
-) -> Vec<(&'static str, Vec<String>)> {
-    const COMPARED_MEASURES: [(MeasureId, &str); 3] = [
-        (MeasureId::Mean, "mean latency"),
-        (MeasureId::P99, "99th percentile of the latency"),
-        (MeasureId::Throughput, "throughput"),
-    ];
-
-    let rankings = COMPARED_MEASURES
-        .iter()
-        .map(|&(id, title)| (title, rank_contestants(comparison, id)));
-    rankings
-        .filter(|(_, sentences)| !sentences.is_empty())
-        .collect()
-}
-
-/// Compares the best contestant with the others. A value that consists of stalls and timeouts is
-/// not ranked.
-fn rank_contestants(comparison: &Comparison, id: MeasureId) -> Vec<String> {
-    let measure = id as usize;
-    let better = MEASURES[measure].better;
-    let name = |index: usize| shorten_text(&comparison.contestants[index].name);
-
-    let mut ranked = Vec::new();
-    let mut unranked = Vec::new();
-    for (index, contestant) in comparison.contestants.iter().enumerate() {
-        if let Some(share) = contestant.stalled.find_excessive_share(id) {
-            let percent = 100.0 * share;
-            unranked.push(format!(
-                "{} is not ranked: stalls and timeouts make up {percent:.0} % of its value",
-                name(index)
-            ));
-        } else if let Some((mean, _)) = contestant.mean(measure) {
-            ranked.push((index, better.find_worse_sign() * mean));
-        }
-    }
-
-    let Some(&(best, _)) = ranked.iter().min_by(|a, b| a.1.total_cmp(&b.1)) else {
-        return unranked;
-    };
-
-    let winner = &comparison.contestants[best];
-    let mut sentences = Vec::new();
-    for &(other, _) in ranked.iter().filter(|(other, _)| *other != best) {
-        let Some((contrast, _)) = comparison.contrast(best, other, measure) else {
-            continue;
-        };
-        let mut sentence = describe_speedup(&name(best), &name(other), &contrast, better);
-        if contrast.is_detected() && winner.figures.describe_losses().is_some() {
-            let lost = format_mean(winner, MeasureId::LostWrites);
-            sentence += &format!(", but lost {lost} acknowledged writes a run");
-        }
-        sentences.push(sentence);
-    }
-
-    sentences.extend(unranked);
-    sentences
-}
-
-#[doc(hidden)]
-pub struct ComparisonChart {
-    pub file: &'static str,
-    heading: &'static str,
-    words: &'static str,
-    pub svg: String,
-}
-
-#[doc(hidden)]
-pub const BY_THROUGHPUT: &str = "latency-by-throughput.svg";
-
-#[doc(hidden)]
-pub fn draw_comparison_charts(
-    comparison: &Comparison,
-    load: &[LoadTestResult],
-) -> Vec<ComparisonChart> {
-    let curves = |points: &dyn Fn(&ContestantResults) -> Vec<(f64, f64)>| -> Vec<Curve> {
-        let contestants = comparison.contestants.iter();
-        contestants
-            .map(|one| Curve {
-                name: one.name.clone(),
-                points: points(one),
-            })
-            .collect()
-    };
-
-    let mut outages = Vec::new();
-    for contestant in &comparison.contestants {
-        let measure = MeasureId::Outage as usize;
-        let Some((mean_ms, interval)) = contestant.mean(measure) else {
-            continue;
-        };
-
-        let mut name = contestant.name.clone();
-        if is_lower_bound(contestant, measure) {
-            name += " (at least)";
-        }
-
-        outages.push(OutageBar {
-            name,
-            value: mean_ms / 1e3,
-            low: interval.map_or(mean_ms, |interval| interval.low) / 1e3,
-            high: interval.map_or(mean_ms, |interval| interval.high) / 1e3,
-        });
-    }
-
-    let over_time = curves(&|contestant| comparison.list_latencies_over_time(contestant));
-    let mut pictures = vec![
-        ComparisonChart {
-            file: "latency.svg",
-            heading: "Latency",
-            words: "Share of operations that took no longer than the given latency, over all \
-                 seeds. A curve further to the left is faster. The upper end of a curve shows \
-                 the tail latency.",
-            svg: draw_latency_distribution(&curves(&|one| one.latencies.list_latency_cdf_points())),
-        },
-        ComparisonChart {
-            file: "latency-over-time.svg",
-            heading: "Latency over time",
-            words: "Mean latency of the operations by their start time, over all seeds. A band \
-                 marks a fault that was active in most runs.",
-            svg: draw_latency_over_time(&over_time, &comparison.find_frequent_fault_periods()),
-        },
-        ComparisonChart {
-            file: "outages.svg",
-            heading: "Outages",
-            words: "Longest time in which the reads or the writes of a shard, or of the whole \
-                 cluster, failed, timed out or stalled: the mean over all seeds, with its 95 % \
-                 confidence interval.",
-            svg: draw_outage_bars(&outages),
-        },
-    ];
-
-    if !load.is_empty() {
-        let by_throughput = curves(&|contestant| {
-            let own = load
-                .iter()
-                .filter(|served| served.contestant == contestant.name);
-            own.map(|served| (served.served_per_s, served.mean_ms))
-                .collect()
-        });
-        pictures.push(ComparisonChart {
-            file: BY_THROUGHPUT,
-            heading: "Latency under load",
-            words: "Latency under increasing load. Clients start operations at a fixed rate, \
-                 even if earlier operations are unanswered. A contestant is saturated where its \
-                 curve turns upwards.",
-            svg: draw_latency_by_throughput(&by_throughput),
-        });
-    }
-
-    pictures
-}
-
-#[doc(hidden)]
-pub fn create_html_page(comparison: &Comparison, pictures: &[ComparisonChart]) -> String {
-    let Comparison {
-        description,
-        seeds,
-        duration,
-        warmup,
-        ..
-    } = comparison;
-    let description = description.as_deref().unwrap_or_default();
-    let count = seeds.len();
-    let lead = format!(
-        "{description}\n\
-         \n\
-         {}. Each run lasts {duration}, and its first {warmup} are ignored. With the \
-         same seed, all contestants get the same operations, delays, losses and faults, so \
-         results are compared seed by seed.",
-        pluralize(count, "seed", "seeds")
-    );
-
-    let mut sections = String::new();
-    let losses_and_outages = describe_losses_and_outages(comparison);
-    if !losses_and_outages.is_empty() {
-        let words = losses_and_outages.join(".\n\n") + ".";
-        sections += &format_html_section("Losses, unanswered operations and outages", &words, "");
-    }
-
-    let mut paragraphs = Vec::new();
-    for (title, lines) in describe_contestant_differences(comparison) {
-        let mut title = title.to_owned();
-        title[..1].make_ascii_uppercase();
-        paragraphs.push(format!("{title}: {}.", lines.join("; ")));
-    }
-    for line in describe_skipped_faults(comparison) {
-        paragraphs.push(line + ".");
-    }
-    let latencies = format_html_table(&create_latency_table_rows(comparison));
-    sections += &format_html_section("Latency comparison", &paragraphs.join("\n\n"), &latencies);
-
-    for chart in pictures {
-        let figure = format!("<figure>\n{}</figure>\n", chart.svg);
-        sections += &format_html_section(chart.heading, chart.words, &figure);
-    }
-
-    let words = "Means over all seeds, with their 95 % confidence intervals.";
-    let measures = format_html_table(&create_measure_table_rows(comparison));
-    sections += &format_html_section("Mean measurements of a run", words, &measures);
-    format_html_page(&comparison.scenario, &lead, &sections)
-}
-
-fn create_latency_table_rows(comparison: &Comparison) -> Vec<Vec<String>> {
-    let mut heading = vec!["latency in ms".to_owned()];
-    heading.extend(LATENCY_STATISTICS.map(str::to_owned));
-
-    let mut rows = vec![heading];
-    for contestant in &comparison.contestants {
-        let mut row = vec![contestant.name.clone()];
-        for figure in contestant.latencies.calculate_statistics_in_ms() {
-            row.push(match figure {
-                Some(ms) => format!("{ms:.3}"),
-                None => "–".to_owned(),
-            });
-        }
-        rows.push(row);
-    }
-
-    rows
-}
-
-fn create_measure_table_rows(comparison: &Comparison) -> Vec<Vec<String>> {
-    let mut heading = vec![String::new()];
-    for contestant in &comparison.contestants {
-        heading.push(contestant.name.clone());
-    }
-
-    let mut rows = vec![heading];
-    for (index, measure) in comparison.list_measures_with_values() {
-        let mut title = measure.title.to_owned();
-        if !measure.unit.is_empty() {
-            title += &format!(" ({})", measure.unit);
-        }
-
-        let mut row = vec![title];
-        for contestant in &comparison.contestants {
-            row.push(format_mean_with_margin(contestant, index));
-        }
-        rows.push(row);
-    }
-
-    rows
-}
-
-fn format_mean_with_margin(contestant: &ContestantResults, measure: usize) -> String {
-    let Some((mean, interval)) = contestant.mean(measure) else {
-        return "–".to_owned();
-    };
-
-    let mut text = format!("{mean:.3}");
-    if let Some(interval) = interval {
-        text += &format!(" ± {:.3}", interval.half_width());
-    }
-
-    prefix_lower_bound(is_lower_bound(contestant, measure), text)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::base::Seed;
-    use crate::compare::Observation;
+    use crate::compare::{Observation, create_html_page};
     use crate::registry;
     use crate::scenario::{Source, read};
 

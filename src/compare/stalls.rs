@@ -4,11 +4,13 @@
 use std::collections::BTreeMap;
 
 use super::{MeasureId, OperationTiming};
-use crate::base::{SimDuration, find_quantile};
+use crate::base::{SimDuration, SimTime, find_quantile};
 
 /// An operation stalls if it takes `STALL_FACTOR` times as long as the lower quartile of similar
 /// operations, and at least `MIN_STALL`. Unlike the median, the quartile is still a normal latency
 /// if most operations stall.
+///
+/// Before the first fault, no operation stalls: it waits in a queue, which is part of the speed.
 const STALL_FACTOR: u64 = 10;
 const MIN_STALL: SimDuration = SimDuration::from_ms(100);
 
@@ -31,12 +33,17 @@ struct StalledPart {
 
 impl StalledLatency {
     /// `has_timed_out[i]` belongs to `timings[i]`.
-    pub(super) fn new(timings: &[OperationTiming], has_timed_out: &[bool]) -> Self {
+    pub(super) fn new(
+        timings: &[OperationTiming],
+        has_timed_out: &[bool],
+        first_fault: Option<SimTime>,
+    ) -> Self {
         let thresholds = find_stall_thresholds(timings);
         let mut operations = Vec::with_capacity(timings.len());
         for (timing, has_timed_out) in timings.iter().zip(has_timed_out) {
-            let is_stalled =
-                *has_timed_out || timing.latency >= thresholds[&(timing.kind, timing.region)];
+            let is_slow = timing.latency >= thresholds[&(timing.kind, timing.region)];
+            let follows_fault = first_fault.is_some_and(|at| at <= timing.began + timing.latency);
+            let is_stalled = *has_timed_out || (is_slow && follows_fault);
             operations.push((timing.latency, is_stalled));
         }
 
@@ -112,11 +119,17 @@ fn find_stall_thresholds(timings: &[OperationTiming]) -> BTreeMap<(u16, u16), Si
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::SimTime;
 
     /// Each group has a number of operations, their kind, their latency in ms, and whether they
     /// timed out.
     fn find_shares(groups: &[(usize, u16, u64, bool)]) -> [Option<f64>; 2] {
+        find_shares_with_fault(groups, Some(SimTime::ZERO))
+    }
+
+    fn find_shares_with_fault(
+        groups: &[(usize, u16, u64, bool)],
+        first_fault: Option<SimTime>,
+    ) -> [Option<f64>; 2] {
         let mut timings = Vec::new();
         let mut has_timed_out = Vec::new();
         for &(count, kind, ms, timed_out) in groups {
@@ -130,7 +143,7 @@ mod tests {
             has_timed_out.extend(vec![timed_out; count]);
         }
 
-        let run = StalledLatency::new(&timings, &has_timed_out);
+        let run = StalledLatency::new(&timings, &has_timed_out, first_fault);
         let percent = |measure| {
             run.find_excessive_share(measure)
                 .map(|share| (100.0 * share).round())
@@ -150,6 +163,16 @@ mod tests {
             [Some(100.0); 2]
         );
         assert_eq!(find_shares(&[(100, 0, 50, true)]), [Some(100.0); 2]);
+    }
+
+    #[test]
+    fn queueing_before_the_first_fault_is_no_stall() {
+        let queued = [(90, 0, 1, false), (10, 0, 900, false)];
+        let later = SimTime::ZERO + SimDuration::from_secs(1);
+
+        assert_eq!(find_shares(&queued), [Some(99.0), Some(100.0)]);
+        assert_eq!(find_shares_with_fault(&queued, Some(later)), [None; 2]);
+        assert_eq!(find_shares_with_fault(&queued, None), [None; 2]);
     }
 
     #[test]

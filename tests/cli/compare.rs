@@ -44,9 +44,12 @@ fn compare_prints_and_saves_the_faster_contestant() {
         "compare.html",
         "compare.json",
         "latency-over-time.svg",
+        "latency-parts.svg",
         "latency.svg",
     ];
-    let files = files.into_iter().chain(["outages.svg", "runs.csv"]);
+    let files = files
+        .into_iter()
+        .chain(["outages.svg", "overview.svg", "runs.csv"]);
     let files: Vec<String> = files.map(|name| format!("{results}/{name}")).collect();
     assert_eq!(folder.files("results"), files);
 
@@ -68,8 +71,8 @@ fn compare_prints_and_saves_the_faster_contestant() {
     assert_eq!(mean.unwrap()["detected"], true);
 
     let page = folder.read(&files[1]);
-    assert!(page.contains("<svg") && page.contains("Mean latency: raft ran "));
-    assert_eq!(folder.read(&files[6]).lines().count(), 1 + 2 * 8);
+    assert!(page.contains("<svg") && page.contains("<li>raft ran "));
+    assert_eq!(folder.read(&files[8]).lines().count(), 1 + 2 * 8);
 
     // The results do not depend on the number of threads.
     let before: Vec<String> = files.iter().map(|name| folder.read(name)).collect();

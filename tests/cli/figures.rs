@@ -268,7 +268,7 @@ fn winner_of_a_comparison_is_named_with_its_losses() {
     let folder = Folder::new("winner");
     folder.write("wiped.toml", WIPED_LEADER);
     let out = folder
-        .atropos("compare wiped.toml --seeds 0..5")
+        .atropos("compare wiped.toml --seeds 0..5 --verbose")
         .with(0)
         .out;
 
@@ -307,7 +307,9 @@ fn winner_of_a_comparison_is_named_with_its_losses() {
 fn comparison_shows_the_outage_of_one_shard() {
     let folder = Folder::new("dead-server");
     folder.write("dead.toml", DEAD_SERVER);
-    let out = folder.atropos("compare dead.toml --seeds 0..1").out;
+    let out = folder
+        .atropos("compare dead.toml --seeds 0..1 --verbose")
+        .out;
     let contestants = &read_json(&folder, "results/dead/compare.json")["contestants"];
 
     let [single, replicated] = [0, 1].map(|index| &contestants[index]["outages"]["writes"]);
@@ -372,7 +374,7 @@ fn comparison_has_the_events_of_protocols_that_report_them() {
     );
 
     let out = folder
-        .atropos("compare calm.toml --protocols raft,abd --seeds 0..1")
+        .atropos("compare calm.toml --protocols raft,abd --seeds 0..1 --verbose")
         .with(0)
         .out;
     let run: Value =

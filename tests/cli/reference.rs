@@ -472,6 +472,7 @@ fn explain_knows_every_name_in_the_output() {
     folder.atropos("replay run.toml --seed 7").with(0);
     folder.atropos("run run.toml --seeds 0..2").with(0);
     folder.atropos("compare run.toml --protocols raft,abd --seeds 0..5");
+    folder.atropos("compare run.toml --vary nodes=3,5 --seeds 0..1");
 
     for protocol in [
         "sharded",
@@ -516,7 +517,9 @@ fn explain_knows_every_name_in_the_output() {
         .map(str::to_owned),
     );
 
-    let names: BTreeSet<String> = names.into_iter().collect();
+    // A column of `vary.csv` ends with a key of the user's choice.
+    let names = names.iter().map(|name| name.replace("vary.nodes", "vary"));
+    let names: BTreeSet<String> = names.collect();
     let reference = Reference::new(registry::specs());
 
     // A scenario key with the same name does not describe the output.

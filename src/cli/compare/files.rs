@@ -1,4 +1,4 @@
-//! Writes the files of a comparison: `compare.json`, CSV tables, SVG charts and an HTML page.
+//! Writes the files of a comparison: JSON, CSV tables, SVG charts and an HTML page.
 
 use std::fs;
 use std::io::{self, Write};
@@ -9,8 +9,9 @@ use serde_json::json;
 use crate::base::decode_text;
 use crate::cli::{Result, results_folder};
 use crate::compare::{
-    BY_THROUGHPUT, Comparison, ComparisonReport, ContestantResults, LatencyEntry, MEASURES,
-    MeasureId, create_html_page, draw_comparison_charts, list_measures,
+    BY_THROUGHPUT, Comparison, ComparisonReport, ContestantResults, LATENCY_PARTS, LatencyEntry,
+    MEASURES, MeasureId, Series, SeriesReport, create_html_page, draw_comparison_charts,
+    list_measures,
 };
 use crate::monitor::ProtocolEvents;
 use crate::report::figures::{ColumnBlock, FIGURES, RunFigures, name_counter_column};
@@ -19,6 +20,18 @@ use crate::report::{FileBatch, FileError};
 const JSON_FILE: &str = "compare.json";
 const RUN_FILE: &str = "runs.csv";
 const LOAD_FILE: &str = "load.csv";
+const SERIES_JSON_FILE: &str = "vary.json";
+const SERIES_TABLE_FILE: &str = "vary.csv";
+
+const MEASURE_COLUMNS: [&str; 7] = [
+    "contestant",
+    "protocol",
+    "measure",
+    "of",
+    "value",
+    "low",
+    "high",
+];
 
 /// Returns a message if earlier results are kept, or if the new results lack some of their seeds.
 pub(super) fn save_comparison(
@@ -31,7 +44,10 @@ pub(super) fn save_comparison(
         writeln!(file, "{}", serde_json::to_string_pretty(document)?)
     })?;
     draft.write("compare.csv", |file| {
-        write_measure_table(comparison, document, file)
+        let mut rows = csv::Writer::from_writer(file);
+        rows.write_record(MEASURE_COLUMNS)?;
+        write_measure_rows(comparison, document, &[], &mut rows)?;
+        rows.flush()
     })?;
     draft.write(RUN_FILE, |file| write_table_of_runs(comparison, file))?;
 
@@ -56,40 +72,90 @@ pub(super) fn save_comparison(
 
     let summary = json!({ "complete": document.complete, "seeds": document.seeds });
 
-    // The folder may contain files from an earlier comparison with `--sweep-load`.
-    let outdated = if document.load.is_empty() {
-        &[LOAD_FILE, BY_THROUGHPUT][..]
-    } else {
-        &[]
-    };
+    // The folder may contain files from an earlier comparison with other options.
+    let mut outdated = vec![BY_THROUGHPUT, LATENCY_PARTS];
+    outdated.retain(|name| pictures.iter().all(|picture| picture.file != *name));
+    if document.load.is_empty() {
+        outdated.push(LOAD_FILE);
+    }
 
     let (_, note) =
-        results_folder::publish_results(draft, folder, [RUN_FILE, JSON_FILE], &summary, outdated)?;
+        results_folder::publish_results(draft, folder, [RUN_FILE, JSON_FILE], &summary, &outdated)?;
 
     Ok(note)
 }
 
-fn write_measure_table(
-    comparison: &Comparison,
-    document: &ComparisonReport,
+/// The files of a series have their own names, so that they replace no plain comparison.
+pub(super) fn save_series(
+    folder: &Path,
+    series: &Series<'_>,
+    document: &SeriesReport<'_>,
+) -> Result<Option<String>, FileError> {
+    let mut draft = FileBatch::new(folder)?;
+    draft.write(SERIES_JSON_FILE, |file| {
+        writeln!(file, "{}", serde_json::to_string_pretty(document)?)
+    })?;
+    draft.write(SERIES_TABLE_FILE, |file| {
+        write_series_table(series, document, file)
+    })?;
+
+    let charts = series.draw_charts();
+    for chart in &charts {
+        draft.write(&chart.file, |file| file.write_all(chart.svg.as_bytes()))?;
+    }
+    draft.write("vary.html", |file| {
+        file.write_all(series.create_html_page(&charts).as_bytes())
+    })?;
+
+    // An earlier series may have had charts of other measures.
+    let all_charts = Series::list_chart_files();
+    let mut outdated: Vec<&str> = all_charts.iter().map(String::as_str).collect();
+    outdated.retain(|name| charts.iter().all(|chart| chart.file != *name));
+
+    let summary = json!({ "complete": document.complete, "seeds": document.seeds });
+    let main_files = [SERIES_TABLE_FILE, SERIES_JSON_FILE];
+    let (_, note) =
+        results_folder::publish_results(draft, folder, main_files, &summary, &outdated)?;
+
+    Ok(note)
+}
+
+/// Has a column for each varied key, followed by the columns of `compare.csv`.
+fn write_series_table(
+    series: &Series<'_>,
+    document: &SeriesReport<'_>,
     out: &mut impl Write,
 ) -> io::Result<()> {
-    let mut rows = csv::Writer::from_writer(out);
-    rows.write_record([
-        "contestant",
-        "protocol",
-        "measure",
-        "of",
-        "value",
-        "low",
-        "high",
-    ])?;
+    // A key such as `protocol` would otherwise repeat the name of a column.
+    let keys = series.keys.iter().map(|key| format!("vary.{key}"));
 
+    let mut rows = csv::Writer::from_writer(out);
+    rows.write_record(keys.chain(MEASURE_COLUMNS.map(str::to_owned)))?;
+
+    for (point, entry) in series.points.iter().zip(&document.points) {
+        write_measure_rows(
+            point.comparison,
+            &entry.comparison,
+            &point.values,
+            &mut rows,
+        )?;
+    }
+
+    rows.flush()
+}
+
+/// Each row begins with `first_cells`, and goes on with [`MEASURE_COLUMNS`].
+fn write_measure_rows(
+    comparison: &Comparison,
+    document: &ComparisonReport,
+    first_cells: &[&str],
+    rows: &mut csv::Writer<impl Write>,
+) -> io::Result<()> {
     for (entry, contestant) in document.contestants.iter().zip(&comparison.contestants) {
         let mut row =
             |measure: &str, of: &str, value: Option<f64>, [low, high]: [Option<f64>; 2]| {
                 let [value, low, high] = [value, low, high].map(format_cell);
-                rows.write_record([
+                let cells: [&str; 7] = [
                     &entry.name,
                     &entry.protocol,
                     measure,
@@ -97,7 +163,8 @@ fn write_measure_table(
                     &value,
                     &low,
                     &high,
-                ])
+                ];
+                rows.write_record(first_cells.iter().chain(&cells))
             };
 
         for latency in &entry.latency_ms {
@@ -137,9 +204,15 @@ fn write_measure_table(
         for (name, mean) in list_means_of_other_figures(contestant) {
             row(&name, "runs", Some(mean), [None, None])?;
         }
+
+        for parts in &entry.latency_parts {
+            for (name, value) in parts.list_figures() {
+                row(&name, &parts.of, Some(value), [None, None])?;
+            }
+        }
     }
 
-    rows.flush()
+    Ok(())
 }
 
 fn is_measure(column: &str) -> bool {

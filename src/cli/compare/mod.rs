@@ -1,6 +1,9 @@
 //! A contestant is a protocol with its settings.
 
+mod contestants;
 mod files;
+mod varied_key;
+mod vary;
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -8,24 +11,28 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
+use self::contestants::ContestantReader;
+use self::varied_key::VariedKey;
 use super::execution::{FinishedRun, Verification, repeat_and_find_cause_time};
 use super::output::format_replay_command;
 use super::run_options::{RunOptions, SeedRange};
+use super::scenario_file::split_contestant_name;
 use super::sweep::create_progress_bar;
 use super::warnings::{add_new_mistakes, fail_at_errors, print_warning, report_mistakes};
-use super::{CommandContext, CommandError, ExitCode, Result, scenario_file};
-use crate::base::{SimTime, pluralize};
+use super::{CommandContext, CommandError, ExitCode, Result};
+use crate::base::{Seed, SimTime, pluralize};
+use crate::check::Measure;
 use crate::compare::statistics::MIN_SAMPLE;
 use crate::compare::{
     BaselineDiff, Comparison, ComparisonReport, ContestantResults, LoadTestResult, MeasureId,
-    Observation, choose_next_request_rate, describe_contestant_differences,
-    describe_losses_and_outages, format_comparison_tables, format_latency_under_load,
-    summarize_losses_and_outages,
+    Observation, choose_next_request_rate, describe_contestant_differences, describe_losses,
+    describe_losses_and_outages, describe_skipped_faults, format_details, format_latency_parts,
+    format_latency_under_load, format_summary, rank_by_mean_latency, summarize_losses_and_outages,
 };
 use crate::history::shorten_text;
 use crate::report::palette::{BAD, FAINT, HEADING, WARNING, style_text};
-use crate::run::CaveatTally;
-use crate::scenario::{Contestant, ContestantSelection, ProtocolSpec};
+use crate::run::{CaveatTally, Watcher, run_with_latency_parts};
+use crate::scenario::{Contestant, ProtocolSpec, Scenario};
 use crate::sweep::{Interrupted, count_available_threads, in_order};
 use crate::workload::Rate;
 
@@ -35,12 +42,13 @@ use crate::workload::Rate;
 Examples:
   atropos compare compare/lan
   atropos compare raft/leader-crash --protocols raft,multi-paxos --seeds 0..500
+  atropos compare raft/steady --vary network.latency=1ms,5ms,25ms --seeds 0..10
   atropos compare compare/saturation --sweep-load
   atropos compare compare/lan --baseline results/reference/compare/lan/compare.json")]
 #[command(mut_arg("json", |json| json.help("Print one JSON object")))]
 #[command(mut_arg("out", |out| out.help("Write tables and charts to DIR/SCENARIO/")))]
 pub(super) struct CompareArguments {
-    /// Scenario file or name. Without --protocols, the scenario needs [[contestant]] tables
+    /// Scenario file or name. Without --protocols or --vary, the scenario needs [[contestant]] tables
     #[arg(value_name = "SCENARIO")]
     scenario: String,
     /// Protocols to compare; they replace the protocol of the scenario
@@ -49,6 +57,16 @@ pub(super) struct CompareArguments {
     /// Range of seeds: A..B excludes B, A..=B includes it
     #[arg(long, value_name = "A..B", default_value = "0..100")]
     seeds: SeedRange,
+    /// Compare once for each value of a key, and plot the results. Repeat the option to change
+    /// several keys in step
+    #[arg(long, value_name = "KEY=A,B,C", value_parser = VariedKey::parse)]
+    #[arg(conflicts_with_all = ["sweep_load", "baseline", "bound"])]
+    vary: Vec<VariedKey>,
+    /// Split latencies into network, disk, queues and timers in the first N seeds, which then run
+    /// a few times slower. Without a value: in all seeds
+    #[arg(long, value_name = "N", num_args = 0..=1, require_equals = true, default_value = "5")]
+    #[arg(default_missing_value = "all", value_parser = parse_number_of_seeds)]
+    latency_parts: u64,
     /// Also measure latency under increasing load. RATES: operations per second, such as 1000,2000.
     /// Without a value, the load increases until all contestants are saturated
     #[arg(long, value_name = "RATES", num_args = 0..=1)]
@@ -79,6 +97,15 @@ fn parse_percentage(text: &str) -> Result<f64, String> {
         .ok_or_else(|| "expected a share such as 5% or 0.05".to_owned())
 }
 
+fn parse_number_of_seeds(text: &str) -> Result<u64, String> {
+    if text == "all" {
+        return Ok(u64::MAX);
+    }
+
+    text.parse()
+        .map_err(|_| "expected a number of seeds, or `all`".to_owned())
+}
+
 /// If the list is empty, the request rate increases until all contestants are saturated.
 type RequestRates = Vec<f64>;
 
@@ -101,19 +128,25 @@ fn parse_request_rates(text: &str) -> Result<RequestRates, String> {
 }
 
 pub(super) fn run_comparison(args: &CompareArguments, session: &mut CommandContext) -> Result<()> {
-    let contestants = read_contestants(args, &args.options.set, session)?;
+    if !args.vary.is_empty() {
+        return vary::run_series(args, session);
+    }
+
+    let reader = ContestantReader::open(args)?;
+    let contestants = reader.read(&args.options.set, session)?;
     let baseline = match &args.baseline {
         Some(path) => Some(load_baseline(path, &contestants)?),
         None => None,
     };
 
     session.interrupt.listen_for_signals()?;
-    let mut runs = simulate_contestants(args, args.seeds, &contestants, session)?;
+    let mut runs =
+        simulate_contestants(args, args.seeds, args.latency_parts, &contestants, session)?;
     if runs.worst_code == ExitCode::Interrupted && runs.comparison.runs == 0 {
         return Err(CommandError::Interrupted);
     }
 
-    let load = measure_latency_under_load(args, &mut runs, session)?;
+    let load = measure_latency_under_load(args, &reader, &mut runs, session)?;
     let mut document = ComparisonReport::new(&runs.comparison, load);
     document.complete = (runs.worst_code == ExitCode::Interrupted).then_some(false);
 
@@ -147,50 +180,11 @@ fn load_baseline(path: &Path, contestants: &[Contestant]) -> Result<ComparisonRe
     Ok(baseline)
 }
 
-fn read_contestants(
-    args: &CompareArguments,
-    set: &[String],
-    session: &CommandContext,
-) -> Result<Vec<Contestant>> {
-    let CompareArguments {
-        scenario,
-        protocols,
-        ..
-    } = args;
-    let entrants = protocols
-        .as_deref()
-        .map_or(ContestantSelection::All, ContestantSelection::Protocols);
-    let all = scenario_file::load_selected_contestants(session.protocols, scenario, set, entrants)?;
-    if all.len() > 1 {
-        for contestant in &all {
-            scenario_file::prepare_programs(&contestant.scenario)?;
-        }
-        return Ok(all);
-    }
-
-    let help = suggest_contestants(session.protocols, &all);
-    Err(format!("`{scenario}` has fewer than two contestants: {help}").into())
-}
-
-/// Names only protocols that this program has.
-fn suggest_contestants(protocols: &[ProtocolSpec], known: &[Contestant]) -> String {
-    const TABLES: &str = "a `[[contestant]]` table for each contestant";
-
-    let own = known.first().map_or("", |one| &one.scenario.protocol);
-    let mut others: Vec<&str> = protocols.iter().map(|protocol| protocol.name).collect();
-    others.retain(|name| *name != own);
-
-    if others.is_empty() {
-        return format!("add {TABLES}");
-    }
-
-    let others = others.join(", ");
-    format!("add {TABLES}, or `--protocols {own},OTHER`\nthe other protocols are {others}")
-}
-
 struct ContestantRuns {
     comparison: Comparison,
     worst_code: ExitCode,
+    /// False if the scenario argument alone selects the only contestant.
+    needs_names: bool,
     /// For each contestant, the time of the cause of its first failure.
     cause_times: Vec<Option<SimTime>>,
     /// The settings of each load test with a failure, and its runs.
@@ -199,9 +193,17 @@ struct ContestantRuns {
     ignoring_rate: BTreeSet<String>,
 }
 
+impl ContestantRuns {
+    fn count(&self) -> u64 {
+        self.comparison.contestants.len() as u64 * self.comparison.runs
+    }
+}
+
+/// The runs of the first `split_seeds` seeds split their latencies into parts.
 fn simulate_contestants(
     args: &CompareArguments,
     seeds: SeedRange,
+    split_seeds: u64,
     contestants: &[Contestant],
     session: &CommandContext,
 ) -> Result<ContestantRuns> {
@@ -211,14 +213,23 @@ fn simulate_contestants(
     let turns = contestants.len() as u64;
     let count = seeds.count * turns;
     let bar = create_progress_bar(Some(count), "runs", session.quiet);
-    let mut comparison = create_comparison(contestants);
+    let mut comparison = create_comparison(contestants, session.protocols);
     let mut worst_code = ExitCode::Success;
 
     let work = |index: u64| {
         let scenario = &contestants[(index % turns) as usize].scenario;
         let seed = seeds.seed(index / turns);
+        let measuring_runner = |scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher| {
+            let scenario = request_staleness(scenario);
+            if index / turns < split_seeds {
+                run_with_latency_parts(runner, &scenario, seed, watcher)
+            } else {
+                runner(&scenario, seed, watcher)
+            }
+        };
+
         let mut run = FinishedRun::run_seed(
-            runner,
+            &measuring_runner,
             scenario,
             &seed.into(),
             Verification::select(scenario, options.check_determinism, index < turns),
@@ -285,13 +296,24 @@ fn simulate_contestants(
     Ok(ContestantRuns {
         comparison,
         worst_code,
+        needs_names: contestants[0].name.is_some()
+            && split_contestant_name(&args.scenario).is_none(),
         cause_times,
         failed_loads: Vec::new(),
         ignoring_rate: BTreeSet::new(),
     })
 }
 
-fn create_comparison(contestants: &[Contestant]) -> Comparison {
+/// The summary has a column of stale reads. A measurement changes neither a run nor its verdict.
+fn request_staleness(scenario: &Scenario) -> Scenario {
+    let mut scenario = scenario.clone();
+    if !scenario.measures.contains(&Measure::Staleness) {
+        scenario.measures.push(Measure::Staleness);
+    }
+    scenario
+}
+
+fn create_comparison(contestants: &[Contestant], protocols: &[ProtocolSpec]) -> Comparison {
     let name = |one: &Contestant| {
         one.name
             .clone()
@@ -302,14 +324,21 @@ fn create_comparison(contestants: &[Contestant]) -> Comparison {
         .iter()
         .map(|one| (name(one), &one.scenario))
         .collect();
-    let (first, scenario) = &named[0];
+    let first = &contestants[0];
+    let scenario = &first.scenario;
 
     // The scenario of a contestant has the name `file/contestant`.
-    let file = scenario
-        .name
-        .strip_suffix(first.as_str())
-        .and_then(|file| file.strip_suffix('/'));
-    Comparison::new(file.unwrap_or(&scenario.name), &named)
+    let strip_name = |name: &String| scenario.name.strip_suffix(name)?.strip_suffix('/');
+    let file = first.name.as_ref().and_then(strip_name);
+    let mut comparison = Comparison::new(file.unwrap_or(&scenario.name), &named);
+
+    for (results, (_, scenario)) in comparison.contestants.iter_mut().zip(&named) {
+        if let Some(protocol) = protocols.iter().find(|one| one.name == scenario.protocol) {
+            results.guarantees.declare(protocol, scenario);
+        }
+    }
+
+    comparison
 }
 
 /// Under load, a run has many operations, so few seeds are enough.
@@ -319,6 +348,7 @@ const MAX_OPERATIONS: f64 = 1e6;
 /// `base` contains the results at the request rate of the scenario.
 fn measure_latency_under_load(
     args: &CompareArguments,
+    reader: &ContestantReader<'_>,
     base: &mut ContestantRuns,
     session: &CommandContext,
 ) -> Result<Vec<LoadTestResult>> {
@@ -355,10 +385,10 @@ fn measure_latency_under_load(
 
         let mut set = args.options.set.clone();
         set.push(format!("clients.rate={rate:?}"));
-        let mut contestants = read_contestants(args, &set, session)?;
+        let mut contestants = reader.read(&set, session)?;
         contestants.retain(|one| !saturated.contains(&one.name));
 
-        let runs = simulate_contestants(args, seeds, &contestants, session)?;
+        let runs = simulate_contestants(args, seeds, 0, &contestants, session)?;
         base.worst_code = base.worst_code.choose_worse_exit_code(runs.worst_code);
         last = LoadTestResult::from_comparison(&runs.comparison, rate);
 
@@ -403,9 +433,11 @@ fn write_comparison_report(
     }
 
     let is_quiet = session.quiet;
+    let is_verbose = session.verbose;
     let text = session.choose_output_stream();
     if !is_quiet {
-        write_tables(comparison, document, text)?;
+        write_tables(comparison, &document.load, is_verbose, text)?;
+        write_note_about_few_seeds(comparison.seeds.len(), text)?;
     }
 
     text.write_all(format_failed_runs(args, &args.options.set, runs).as_bytes())?;
@@ -436,10 +468,9 @@ fn write_comparison_report(
     let (code, verdict) = decide_verdict(runs, changes, worse);
     session.exit_code = code;
 
-    let count = comparison.contestants.len() as u64 * comparison.runs;
     let summary_line = format!(
         "{} compared{result}.{}",
-        pluralize(count, "run", "runs"),
+        pluralize(runs.count(), "run", "runs"),
         summarize_losses_and_outages(comparison)
     );
 
@@ -453,34 +484,52 @@ fn write_comparison_report(
 
 fn write_tables(
     comparison: &Comparison,
-    document: &ComparisonReport,
+    load: &[LoadTestResult],
+    is_verbose: bool,
     text: &mut dyn Write,
 ) -> io::Result<()> {
-    text.write_all(format_comparison_tables(comparison).as_bytes())?;
-    if !document.load.is_empty() {
-        write!(text, "\n{}", format_latency_under_load(&document.load))?;
+    text.write_all(format_summary(comparison).as_bytes())?;
+    text.write_all(format_latency_parts(comparison, is_verbose).as_bytes())?;
+    if is_verbose {
+        text.write_all(format_details(comparison).as_bytes())?;
+    }
+    if !load.is_empty() {
+        write!(text, "\n{}", format_latency_under_load(load))?;
     }
 
-    let losses = describe_losses_and_outages(comparison);
-    let mut sections = vec![("losses, unanswered operations and outages", losses)];
-    sections.extend(describe_contestant_differences(comparison));
+    let mut sections = vec![("skipped faults", describe_skipped_faults(comparison))];
+    if is_verbose {
+        let accounts = describe_losses_and_outages(comparison);
+        sections.push(("losses, unanswered operations and outages", accounts));
+        sections.extend(describe_contestant_differences(comparison));
+    } else {
+        sections.push(("losses", describe_losses(comparison)));
+        sections.push(rank_by_mean_latency(comparison));
+    }
 
     for (title, lines) in sections {
-        if !lines.is_empty() {
-            writeln!(text, "\n{}", style_text(HEADING, title))?;
-        }
-        for line in lines {
-            writeln!(text, "  {line}")?;
-        }
+        write_section(title, &lines, text)?;
     }
+    Ok(())
+}
 
-    if comparison.seeds.len() < MIN_SAMPLE {
+fn write_section(title: &str, lines: &[String], text: &mut dyn Write) -> io::Result<()> {
+    if !lines.is_empty() {
+        writeln!(text, "\n{}", style_text(HEADING, title))?;
+    }
+    for line in lines {
+        writeln!(text, "  {line}")?;
+    }
+    Ok(())
+}
+
+fn write_note_about_few_seeds(seeds: usize, text: &mut dyn Write) -> io::Result<()> {
+    if seeds < MIN_SAMPLE {
         writeln!(
             text,
             "\nToo few seeds for confidence intervals: run at least {MIN_SAMPLE}."
         )?;
     }
-
     Ok(())
 }
 
@@ -551,12 +600,7 @@ fn format_failed_runs(args: &CompareArguments, set: &[String], runs: &Contestant
             continue;
         }
 
-        let ContestantResults {
-            name,
-            protocol,
-            failed,
-            ..
-        } = results;
+        let ContestantResults { name, failed, .. } = results;
         let title = format!(
             "{} failed in {failed} of {}",
             shorten_text(name),
@@ -564,16 +608,11 @@ fn format_failed_runs(args: &CompareArguments, set: &[String], runs: &Contestant
         );
 
         text += &format!("\n{}\n", style_text(BAD, title));
-        let suffix = if args.protocols.is_some() {
-            protocol
-        } else {
-            name
-        };
-        let named = format!("{}#{suffix}", args.scenario);
+        let (named, set) = select_contestant_for_replay(args, set, runs, results);
 
         for (position, (seed, reason)) in results.failures.iter().enumerate() {
             let cause = first_cause.filter(|_| position == 0);
-            let replay = format_replay_command(&named, set, *seed, cause, &args.options.out);
+            let replay = format_replay_command(&named, &set, *seed, cause, &args.options.out);
             text += &format!("  {seed}  {reason}\n  {}\n", style_text(FAINT, replay));
         }
     }
@@ -586,6 +625,31 @@ fn format_failed_runs(args: &CompareArguments, set: &[String], runs: &Contestant
     }
 
     text
+}
+
+/// Returns the scenario argument and the settings with which `replay` runs one contestant.
+fn select_contestant_for_replay(
+    args: &CompareArguments,
+    set: &[String],
+    runs: &ContestantRuns,
+    own: &ContestantResults,
+) -> (String, Vec<String>) {
+    let named = match &args.protocols {
+        Some(_) => format!("{}#{}", args.scenario, own.protocol),
+        None if runs.needs_names => format!("{}#{}", args.scenario, own.name),
+        None => args.scenario.clone(),
+    };
+
+    // Without its rivals, a contestant would reject the keys of their protocols.
+    let is_of_rival = |setting: &String| {
+        let section = setting.split(['.', '=']).next().unwrap_or_default().trim();
+        let mut contestants = runs.comparison.contestants.iter();
+        section != own.protocol && contestants.any(|rival| rival.protocol == section)
+    };
+    let mut set = set.to_vec();
+    set.retain(|setting| !is_of_rival(setting));
+
+    (named, set)
 }
 
 fn write_baseline_changes(

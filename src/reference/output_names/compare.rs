@@ -28,7 +28,7 @@ pub(super) const TABLES: &[OutputTable] = &[
             /// longest [outage](results.md#losses-and-outages) of a shard, or of the whole cluster
             ["outages_writes_longest_ms", "outages_reads_longest_ms", "longest of writes",
                 "longest of reads"] as "{}, {}, in text {}, {}";
-            /// the longer of these two, which `outages.svg` shows
+            /// the longer of these two, which the summary and `outages.svg` show
             ["outages_longest_ms"];
             /// percentage of the keys that an outage affected
             ["outages_writes_affected_percent", "outages_reads_affected_percent",
@@ -48,11 +48,11 @@ pub(super) const TABLES: &[OutputTable] = &[
                 "bytes", "syncs"] as "{}, {}, {}, in text {}, {}, {}";
             /// [terms with a leader](results.md#terms-with-a-leader), if the protocol reports them
             ["leader_terms"];
-            /// their counts, if the protocol reports them; they have no confidence interval, and
-            /// `--baseline` ignores them
+            /// their counts, if the protocol reports them; `--baseline` ignores them
             ["elections"] as "{} and the other [protocol events](results.md#protocol-events)";
-            /// stale reads; only with [`[check] measure`](results.md#measures)
-            ["stale_reads_share", "staleness_ms"];
+            /// percentage of the reads that [missed a newer version](histories.md#staleness), and
+            /// the largest time by which a read was behind. Only reads of registers are judged
+            ["stale_reads_share", "staleness_ms", "stale reads"] as "{}, {}, in text {}";
         },
     },
     OutputTable {
@@ -73,9 +73,18 @@ pub(super) const TABLES: &[OutputTable] = &[
             /// protocol counters as in [`sweep.csv`](sweeps.md#sweepcsv)
             ["runs.csv"];
             /// charts
-            ["latency.svg", "latency-over-time.svg", "outages.svg"];
+            ["overview.svg", "latency-parts.svg", "latency.svg", "latency-over-time.svg", "outages.svg"];
             /// results of `--sweep-load`
             ["load.csv", "latency-by-throughput.svg"];
+            /// results of `--vary`, instead of the files above: the page, and the `compare.json` and
+            /// `compare.csv` of all points
+            ["vary.html", "vary.json", "vary.csv"];
+            /// charts of `--vary`, for the measures that are not always 0
+            ["vary-latency_mean_ms.svg", "vary-latency_p50_ms.svg", "vary-latency_p99_ms.svg",
+                "vary-throughput_per_s.svg", "vary-lost_writes.svg", "vary-stale_reads_share.svg",
+                "vary-outages_longest_ms.svg", "vary-unanswered_share.svg",
+                "vary-aborted_share.svg", "vary-losses_dirty_reads.svg",
+                "vary-two_writers_share.svg", "vary-leaders_deposed.svg", "vary-elections.svg"];
         },
     },
     OutputTable {
@@ -98,10 +107,19 @@ pub(super) const TABLES: &[OutputTable] = &[
             /// latencies of `all` operations, of one type of operation such as `read`, or of
             /// clients in one region (`region:` and its name)
             ["latency_ms": "of", "operations", "mean", "p50", "p90", "p99", "p999", "max"];
+            /// [where the time goes](compare.md#where-the-time-goes) for `all` operations or one type, in this
+            /// number of seeds: the mean of all of them, and of the slowest 1 %
+            ["latency_parts": "of", "seeds", "mean", "slowest"];
+            /// the fields of `mean` and `slowest`. `compare.csv` has them as `parts_mean_network_ms`,
+            /// `parts_slowest_disk_ms` and so on
+            ["total_ms", "network_ms", "disk_ms", "queue_ms", "timer_ms", "message_delays"];
             /// each measure with its mean, the 95 % confidence interval, and the value of each seed
             ["measures", "measure": "mean", "value", "low", "high", "by_seed"];
             /// for each contestant, the fields of [`sweep.json`](sweeps.md#sweepjson)
             ["losses", "outages", "protocol_counters", "not_reported"];
+            /// the levels that the protocol declares, that held in all runs, and that a run violated;
+            /// and whether the settings allow lost writes despite a declared level
+            ["consistency": "declared", "held", "violated", "can_lose_writes"];
             /// the [warnings](results.md#resultsjson) of all contestants
             ["warnings"];
             /// for each pair of contestants and measure: whether a difference was detected, the
@@ -110,6 +128,12 @@ pub(super) const TABLES: &[OutputTable] = &[
             ["contrasts": "a", "b", "detected", "difference", "estimate", "ratio", "effect"];
             /// results of `--sweep-load` at each request rate
             ["load": "offered_per_s", "served_per_s", "mean_ms", "p50_ms", "p99_ms"];
+            /// in `vary.json`, the varied keys
+            ["keys"];
+            /// in `vary.json`, the value of each key at a point, and the `compare.json` of the point
+            ["points": "values", "comparison"];
+            /// in `vary.csv`, the value of a key as the command line has it
+            ["vary"] as "{}, a dot and the key";
         },
     },
 ];

@@ -273,7 +273,7 @@ fn run_sweep_and_compare_agree_on_messages() {
     let contestants = "[[contestant]]\nname = \"a\"\n[[contestant]]\nname = \"b\"\n";
     folder.write(path, folder.read(path) + contestants);
     let out = folder
-        .atropos(&format!("compare {path} --seeds 0..1"))
+        .atropos(&format!("compare {path} --seeds 0..1 --verbose"))
         .with(0)
         .out;
 

@@ -1,0 +1,154 @@
+//! Composes the HTML page of a comparison: the overview and the summary first, then the details.
+
+use super::charts::{ComparisonChart, LATENCY_PARTS, OUTAGES, OVERVIEW};
+use super::latency_parts::create_tables_of_parts;
+use super::output::{describe_losses, describe_losses_and_outages, describe_skipped_faults};
+use super::ranking::describe_contestant_differences;
+use super::summary::{Column, capitalize, create_summary_rows};
+use super::{Comparison, ContestantResults, LATENCY_STATISTICS, MeasureId};
+use crate::base::pluralize;
+use crate::report::accounts::prefix_lower_bound;
+use crate::report::charts::{
+    format_html_figure, format_html_list, format_html_page, format_html_paragraphs,
+    format_html_section, format_html_table,
+};
+
+#[doc(hidden)]
+pub fn create_html_page(comparison: &Comparison, pictures: &[ComparisonChart]) -> String {
+    let (overview, charts): (Vec<_>, Vec<_>) =
+        pictures.iter().partition(|chart| chart.file == OVERVIEW);
+
+    let mut content = String::new();
+    for chart in overview {
+        content += &format_html_figure(&chart.svg);
+    }
+    content += &format_html_table(&create_summary_rows(&comparison.contestants));
+    content += &format_html_paragraphs(&describe_runs(comparison));
+
+    for chart in charts {
+        content += &format_chart_section(comparison, chart);
+    }
+
+    content += &format_rankings(comparison);
+
+    let accounts = describe_losses_and_outages(comparison);
+    if !accounts.is_empty() {
+        let heading = "Losses, unanswered operations and outages";
+        content += &format_html_section(heading, "", &format_html_list(&accounts));
+    }
+
+    let words = "Means over all seeds, with their 95 % confidence intervals.";
+    let tables = format_html_table(&create_measure_table_rows(comparison))
+        + &format_html_table(&create_latency_table_rows(comparison));
+    content += &format_html_section("All measures", words, &tables);
+
+    format_html_page(&comparison.scenario, "", &content)
+}
+
+/// Returns paragraphs about the scenario, and about what limits the summary.
+fn describe_runs(comparison: &Comparison) -> String {
+    let Comparison {
+        duration, warmup, ..
+    } = comparison;
+    let seeds = pluralize(comparison.seeds.len(), "seed", "seeds");
+
+    let mut paragraphs = Vec::from_iter(comparison.description.clone());
+    paragraphs.push(format!(
+        "Means of {seeds}. Each run lasts {duration}, and its first {warmup} are ignored. With \
+         the same seed, all contestants get the same operations, delays, losses and faults."
+    ));
+
+    let notes = [
+        describe_losses(comparison),
+        describe_skipped_faults(comparison),
+    ];
+    paragraphs.extend(notes.into_iter().flatten().map(|line| line + "."));
+
+    paragraphs.join("\n\n")
+}
+
+fn format_chart_section(comparison: &Comparison, chart: &ComparisonChart) -> String {
+    let outage = Column::Measure(MeasureId::Outage);
+    if chart.file == OUTAGES && outage.is_always_zero(&comparison.contestants) {
+        return format_html_section(chart.heading, "No run had an outage.", "");
+    }
+
+    let mut content = format_html_figure(&chart.svg);
+    if chart.file == LATENCY_PARTS {
+        let tables = create_tables_of_parts(comparison, true);
+        let tables: String = tables.iter().map(|rows| format_html_table(rows)).collect();
+        content += &format!(
+            "<details><summary>Milliseconds for each kind of operation</summary>\n{tables}</details>\n"
+        );
+    }
+
+    format_html_section(chart.heading, chart.words, &content)
+}
+
+fn format_rankings(comparison: &Comparison) -> String {
+    let mut content = String::new();
+    for (title, sentences) in describe_contestant_differences(comparison) {
+        content += &format_html_paragraphs(&format!("{}:", capitalize(title)));
+        content += &format_html_list(&sentences);
+    }
+
+    if content.is_empty() {
+        return content;
+    }
+    format_html_section("Rankings", "", &content)
+}
+
+fn create_latency_table_rows(comparison: &Comparison) -> Vec<Vec<String>> {
+    let mut heading = vec!["merged latency in ms".to_owned()];
+    heading.extend(LATENCY_STATISTICS.map(str::to_owned));
+
+    let mut rows = vec![heading];
+    for contestant in &comparison.contestants {
+        let mut row = vec![contestant.name.clone()];
+        for figure in contestant.latencies.calculate_statistics_in_ms() {
+            row.push(match figure {
+                Some(ms) => format!("{ms:.3}"),
+                None => "–".to_owned(),
+            });
+        }
+        rows.push(row);
+    }
+
+    rows
+}
+
+fn create_measure_table_rows(comparison: &Comparison) -> Vec<Vec<String>> {
+    let mut heading = vec![String::new()];
+    for contestant in &comparison.contestants {
+        heading.push(contestant.name.clone());
+    }
+
+    let mut rows = vec![heading];
+    for (index, measure) in comparison.list_measures_with_values() {
+        let mut title = measure.title.to_owned();
+        if !measure.unit.is_empty() {
+            title += &format!(" ({})", measure.unit);
+        }
+
+        let mut row = vec![title];
+        for contestant in &comparison.contestants {
+            row.push(format_mean_with_margin(contestant, index));
+        }
+        rows.push(row);
+    }
+
+    rows
+}
+
+fn format_mean_with_margin(contestant: &ContestantResults, measure: usize) -> String {
+    let Some((mean, interval)) = contestant.mean(measure) else {
+        return "–".to_owned();
+    };
+
+    let mut text = format!("{mean:.3}");
+    if let Some(interval) = interval {
+        text += &format!(" ± {:.3}", interval.half_width());
+    }
+
+    prefix_lower_bound(contestant.is_lower_bound(measure), text)
+}

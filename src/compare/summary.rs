@@ -1,0 +1,221 @@
+//! The table that a comparison begins with: a row for each contestant, with its consistency level
+//! and the means of its runs. The text, the page, the charts and `--vary` share its columns.
+
+use super::guarantees::NOT_JUDGED;
+use super::statistics::estimate_mean;
+use super::{ContestantResults, MEASURES, MeasureId};
+use crate::monitor::ProtocolEvents;
+use crate::report::accounts::prefix_lower_bound;
+use crate::report::charts::Estimate;
+use crate::report::figures::NOT_REPORTED;
+use crate::report::format_counter_name;
+
+/// A quantity that has a value in each run.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Column {
+    Measure(MeasureId),
+    /// An index into [`ProtocolEvents::NAMES`].
+    Event(usize),
+}
+
+/// Every summary has these columns.
+pub(super) const MAIN_MEASURES: [MeasureId; 7] = [
+    MeasureId::Mean,
+    MeasureId::P50,
+    MeasureId::P99,
+    MeasureId::Throughput,
+    MeasureId::LostWrites,
+    MeasureId::StaleReads,
+    MeasureId::Outage,
+];
+
+/// A summary has these columns unless all their values are 0.
+pub(super) const RARE_MEASURES: [MeasureId; 4] = [
+    MeasureId::Unanswered,
+    MeasureId::Aborted,
+    MeasureId::DirtyReads,
+    MeasureId::TwoWriters,
+];
+
+pub(super) fn list_columns(contestants: &[&ContestantResults]) -> Vec<Column> {
+    let mut rare = RARE_MEASURES.map(Column::Measure).to_vec();
+    rare.retain(|column| column.occurs_in(contestants));
+
+    [MAIN_MEASURES.map(Column::Measure).to_vec(), rare].concat()
+}
+
+pub(super) fn format_heading(label: &str, columns: &[Column]) -> Vec<String> {
+    let mut heading = vec![label.to_owned(), "consistency".to_owned()];
+    heading.extend(columns.iter().map(|column| column.format_title()));
+    heading
+}
+
+pub(super) fn format_row(label: &str, one: &ContestantResults, columns: &[Column]) -> Vec<String> {
+    let mut row = vec![label.to_owned(), one.guarantees.summarize()];
+    row.extend(columns.iter().map(|column| column.format_cell(one)));
+    row
+}
+
+/// The first row is the heading.
+pub(super) fn create_summary_rows(contestants: &[ContestantResults]) -> Vec<Vec<String>> {
+    let columns = list_columns(&contestants.iter().collect::<Vec<_>>());
+
+    let mut rows = vec![format_heading("contestant", &columns)];
+    for contestant in contestants {
+        rows.push(format_row(&contestant.name, contestant, &columns));
+    }
+
+    rows
+}
+
+impl Column {
+    /// Returns the name in JSON and CSV.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Column::Measure(id) => MEASURES[id as usize].name,
+            Column::Event(event) => ProtocolEvents::NAMES[event][0],
+        }
+    }
+
+    pub(super) fn unit(self) -> &'static str {
+        match self {
+            Column::Measure(id) => MEASURES[id as usize].unit,
+            Column::Event(_) => "",
+        }
+    }
+
+    pub(super) fn format_title(self) -> String {
+        match self {
+            Column::Measure(MeasureId::Outage) => "outage".to_owned(),
+            Column::Measure(id) => MEASURES[id as usize].title.to_owned(),
+            Column::Event(_) => format_counter_name(self.name()),
+        }
+    }
+
+    pub(super) fn format_chart_title(self) -> String {
+        let title = match self {
+            Column::Measure(MeasureId::Mean) => "Mean latency",
+            Column::Measure(MeasureId::P50) => "Median latency",
+            Column::Measure(MeasureId::P99) => "p99 of the latency",
+            Column::Measure(MeasureId::Outage) => "Longest outage",
+            _ => return capitalize(&self.format_title()),
+        };
+
+        title.to_owned()
+    }
+
+    fn list_values(self, contestant: &ContestantResults) -> Vec<f64> {
+        match self {
+            Column::Measure(id) => contestant.list_values(id as usize).flatten().collect(),
+            Column::Event(event) => contestant.list_event_counts(event).flatten().collect(),
+        }
+    }
+
+    /// Returns true if a run has a value above 0.
+    pub(super) fn occurs_in(self, contestants: &[&ContestantResults]) -> bool {
+        let mut means = contestants.iter().map(|one| self.calculate_mean(one));
+        means.any(|mean| mean > Some(0.0))
+    }
+
+    /// Returns true if all contestants have counted the quantity, and none has found any.
+    pub(super) fn is_always_zero<'a>(
+        self,
+        contestants: impl IntoIterator<Item = &'a ContestantResults>,
+    ) -> bool {
+        let mut means = contestants.into_iter().map(|one| self.calculate_mean(one));
+        means.all(|mean| mean == Some(0.0))
+    }
+
+    pub(super) fn calculate_mean(self, contestant: &ContestantResults) -> Option<f64> {
+        let values = self.list_values(contestant);
+        (!values.is_empty()).then(|| values.iter().sum::<f64>() / values.len() as f64)
+    }
+
+    pub(super) fn estimate(self, contestant: &ContestantResults) -> Option<Estimate> {
+        let value = self.calculate_mean(contestant)?;
+        let interval = estimate_mean(&self.list_values(contestant));
+
+        Some(Estimate {
+            value,
+            low: interval.map_or(value, |interval| interval.low),
+            high: interval.map_or(value, |interval| interval.high),
+        })
+    }
+
+    pub(super) fn is_lower_bound(self, contestant: &ContestantResults) -> bool {
+        // The latency of an unanswered operation ends at the timeout of its client.
+        let has_more_unanswered = |percent: f64| {
+            let shares = Column::Measure(MeasureId::Unanswered).list_values(contestant);
+            shares.iter().any(|share| *share > percent)
+        };
+
+        match self {
+            Column::Measure(MeasureId::Mean) => has_more_unanswered(0.0),
+            Column::Measure(MeasureId::P99) => has_more_unanswered(1.0),
+            Column::Measure(MeasureId::P50) => has_more_unanswered(50.0),
+            Column::Measure(id) => contestant.is_lower_bound(id as usize),
+            Column::Event(_) => false,
+        }
+    }
+
+    pub(super) fn format_cell(self, contestant: &ContestantResults) -> String {
+        let Some(mean) = self.calculate_mean(contestant) else {
+            return self.explain_missing_value(contestant).to_owned();
+        };
+
+        let text = match self.unit() {
+            _ if mean == 0.0 => "0".to_owned(),
+            "ms" if mean >= 1e3 => format!("{}s", format_three_digits(mean / 1e3)),
+            "%" => format!("{} %", format_three_digits(mean)),
+            unit => format!("{}{unit}", format_three_digits(mean)),
+        };
+
+        prefix_lower_bound(self.is_lower_bound(contestant), text)
+    }
+
+    fn explain_missing_value(self, contestant: &ContestantResults) -> &'static str {
+        use MeasureId::{Mean, P50, P99, StaleReads};
+
+        match self {
+            _ if contestant.values.is_empty() => "no data",
+            Column::Measure(Mean | P50 | P99) => "no data",
+            Column::Measure(StaleReads) => NOT_JUDGED,
+            _ => NOT_REPORTED,
+        }
+    }
+}
+
+/// Keeps three significant digits, so that a rare event never looks like 0.
+pub(super) fn format_three_digits(value: f64) -> String {
+    if value == 0.0 {
+        return "0".to_owned();
+    }
+
+    let decimals = count_decimals(value);
+    format!("{value:.decimals$}")
+}
+
+/// Returns the number of decimals that give a positive `value` three significant digits.
+pub(super) fn count_decimals(value: f64) -> usize {
+    // The margin lets 9.996 become 10.0 instead of 10.00.
+    let magnitude = libm::floor(libm::log10(value * 1.0005));
+    (2.0 - magnitude).max(0.0) as usize
+}
+
+pub(super) fn capitalize(text: &str) -> String {
+    let mut letters = text.chars();
+    let first = letters.next().into_iter().flat_map(char::to_uppercase);
+    first.chain(letters).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn small_values_keep_three_digits() {
+        let values = [0.0, 0.000_123_4, 1.406, 9.996, 109.4, 12_345.6];
+        let expected = ["0", "0.000123", "1.41", "10.0", "109", "12346"];
+        assert_eq!(values.map(format_three_digits), expected);
+    }
+}

@@ -1,0 +1,258 @@
+//! A comparison begins with its answer, and its rankings name unequal guarantees.
+
+use serde_json::{Value, json};
+
+use crate::folder::Folder;
+use crate::golden;
+use crate::support::read_file;
+
+/// On this network, a follower often applies a write after its client has the response.
+const STALE_READS: &str = "--set duration=2s --set clients.keys=1 --set disk.sync=0.1ms \
+     --set network.latency={uniform=['0.1ms','5ms']}";
+
+fn open_case() -> Folder {
+    create_folder(&read_file(
+        "tests/cases/comparisons/ranks-unequal-levels.toml",
+    ))
+}
+
+fn create_folder(scenario: &str) -> Folder {
+    let folder = Folder::new("summary");
+    folder.write("a.toml", scenario);
+    folder
+}
+
+/// Returns the cell of the first table in the row `name` and the column `title`.
+#[track_caller]
+pub(crate) fn find_cell<'a>(out: &'a str, name: &str, title: &str) -> &'a str {
+    let split = |line: &'a str| -> Vec<&'a str> {
+        let cells = line.split("  ").map(str::trim);
+        cells.filter(|cell| !cell.is_empty()).collect()
+    };
+
+    let table: Vec<_> = out
+        .split("\n\n")
+        .nth(1)
+        .expect(out)
+        .lines()
+        .map(split)
+        .collect();
+    let column = table[0].iter().position(|cell| *cell == title).expect(out);
+    table.iter().find(|row| row[0] == name).expect(out)[column]
+}
+
+fn list_sentences<'a>(out: &'a str, title: &str) -> Vec<&'a str> {
+    let (_, rest) = out.split_once(&format!("\n{title}\n")).expect(out);
+    let lines = rest.lines().take_while(|line| !line.is_empty());
+    lines.map(str::trim).collect()
+}
+
+const RANKINGS: [&str; 3] = [
+    "mean latency",
+    "99th percentile of the latency",
+    "throughput",
+];
+
+#[test]
+fn ranking_says_that_reads_can_be_stale() {
+    const CAVEAT: &str = "the reads of zookeeper can be stale";
+    let folder = open_case();
+    let command = "compare a.toml --seeds 0..5 --threads 1";
+
+    let out = folder.atropos(command).with(0).out;
+    let [sentence] = list_sentences(&out, "mean latency")[..] else {
+        panic!("{out}")
+    };
+    assert!(sentence.starts_with("zookeeper ran "), "{out}");
+    assert!(
+        sentence.ends_with(&format!("than raft, but {CAVEAT}")),
+        "{out}"
+    );
+    assert!(folder.read("results/a/compare.html").contains(sentence));
+
+    // The caveat does not depend on the winner.
+    let out = folder.atropos(&format!("{command} --verbose")).with(0).out;
+    for title in RANKINGS {
+        assert!(list_sentences(&out, title)[0].ends_with(CAVEAT), "{out}");
+    }
+}
+
+#[test]
+fn ranking_knows_guarantees_that_no_check_asks_for() {
+    let folder = open_case();
+    let command = "compare a.toml --seeds 0..5 --set duration=1s";
+
+    let weak_check = r#"--set check.levels=["linearizable-writes"]"#;
+    let out = folder
+        .atropos(&format!("{command} {weak_check}"))
+        .with(0)
+        .out;
+    assert_eq!(
+        find_cell(&out, "raft", "consistency"),
+        "linearizable-writes"
+    );
+    assert!(out.contains("the reads of zookeeper can be stale"), "{out}");
+
+    let equal = "--set zookeeper.reads=write";
+    let out = folder.atropos(&format!("{command} {equal}")).with(0).out;
+    assert!(out.contains(" times faster than zookeeper\n"), "{out}");
+}
+
+#[test]
+fn ranking_names_possible_losses_without_a_fault() {
+    let folder = create_folder(
+        "protocol = 'primary-secondary'\nnodes = 6\nduration = '2s'\n\
+         [[contestant]]\nname = 'safe'\n\
+         [[contestant]]\nname = 'hasty'\nprimary-secondary.form = 'asynchronous'\n",
+    );
+
+    let out = folder.atropos("compare a.toml --seeds 0..5").with(0).out;
+    assert_eq!(find_cell(&out, "hasty", "lost writes"), "0");
+    assert_eq!(find_cell(&out, "hasty", "consistency"), "can lose writes");
+    assert!(
+        out.contains(" faster than safe, but hasty can lose acknowledged writes\n"),
+        "{out}"
+    );
+}
+
+#[test]
+fn summary_names_a_level_that_was_violated() {
+    let folder = open_case();
+    let expectation = "[check]\nlevels = ['linearizable']\n\
+         [[expect]]\ncontestants = ['zookeeper']\ncheck = 'linearizability'\nverdict = 'invalid'\n";
+    folder.write("a.toml", folder.read("a.toml") + expectation);
+
+    let command = format!("compare a.toml --seeds 0..1 {STALE_READS} --set duration=4s");
+    let out = folder.atropos(&command).with(0).out;
+    assert_eq!(find_cell(&out, "raft", "consistency"), "linearizable");
+    assert_eq!(
+        find_cell(&out, "zookeeper", "consistency"),
+        "violates linearizable"
+    );
+}
+
+#[test]
+fn queueing_at_a_slow_server_is_ranked() {
+    let folder = Folder::new("balancing");
+    let command =
+        "compare compare/balancing --seeds 0..5 --set duration=15s --latency-parts=0 --verbose";
+    let out = folder.atropos(command).with(0).out;
+
+    // Such a latency would be a stall if a fault had caused it.
+    let p99 = find_cell(&out, "random", "p99").trim_end_matches("ms");
+    assert!(p99.parse::<f64>().unwrap() > 100.0, "{out}");
+
+    for title in &RANKINGS[..2] {
+        let sentences = list_sentences(&out, title);
+        assert_eq!(sentences.len(), 6, "{out}");
+        assert!(
+            sentences
+                .iter()
+                .all(|line| line.contains(" times faster than ")),
+            "{out}"
+        );
+    }
+}
+
+#[test]
+fn summary_has_the_figures_of_the_json() {
+    let folder = open_case();
+    let out = folder
+        .atropos(&format!("compare a.toml --seeds 0..2 {STALE_READS}"))
+        .with(0)
+        .out;
+    let json: Value = serde_json::from_str(&folder.read("results/a/compare.json")).unwrap();
+    let zookeeper = &json["contestants"][1];
+
+    for (title, measure, unit) in [
+        ("mean", "latency_mean_ms", "ms"),
+        ("p99", "latency_p99_ms", "ms"),
+        ("throughput", "throughput_per_s", "/s"),
+        ("stale reads", "stale_reads_share", " %"),
+    ] {
+        let mut measures = zookeeper["measures"].as_array().unwrap().iter();
+        let exact = &measures.find(|one| one["name"] == measure).unwrap()["mean"];
+
+        let cell = find_cell(&out, "zookeeper", title);
+        let shown: f64 = cell.strip_suffix(unit).expect(cell).parse().unwrap();
+        assert!(
+            (shown / exact.as_f64().unwrap() - 1.0).abs() < 0.006,
+            "{cell}, {exact}"
+        );
+    }
+
+    assert_eq!(find_cell(&out, "zookeeper", "consistency"), "sequential");
+    assert_eq!(
+        zookeeper["consistency"]["held"],
+        json!(["sequential", "linearizable-writes"])
+    );
+
+    for title in ["lost writes", "stale reads", "outage"] {
+        assert_eq!(find_cell(&out, "raft", title), "0");
+    }
+}
+
+#[test]
+fn summary_judges_no_reads_if_clients_only_write() {
+    let command = "compare a.toml --seeds 0..1 --set duration=1s \
+         --set clients.reads=0 --set clients.cas=0";
+    let out = open_case().atropos(command).with(0).out;
+
+    assert_eq!(find_cell(&out, "raft", "consistency"), "not judged");
+    assert_eq!(find_cell(&out, "raft", "stale reads"), "not judged");
+}
+
+#[test]
+fn only_verbose_output_has_the_details() {
+    let folder = open_case();
+    let command = "compare a.toml --seeds 0..1 --set duration=2s";
+    let short = folder.atropos(command).with(0).out;
+    let long = folder.atropos(&format!("{command} --verbose")).with(0).out;
+
+    for part in [
+        "\noutages: none in any run\n",
+        "\nmerged latency in ms ",
+        "\nwork ",
+        "\nprotocol counters ",
+    ] {
+        assert!(
+            long.contains(part) && !short.contains(part),
+            "{part}\n{long}\n{short}"
+        );
+    }
+}
+
+#[test]
+fn page_begins_with_a_picture() {
+    let folder = open_case();
+    folder
+        .atropos("compare a.toml --seeds 0..1 --set duration=1s")
+        .with(0);
+
+    let page = folder.read("results/a/compare.html");
+    let overview = folder.read("results/a/overview.svg");
+    assert!(page.contains(&format!(
+        "</h1>\n<figure>\n{overview}</figure>\n<div class=\"table\">"
+    )));
+    assert!(overview.contains(">sequential<") && overview.contains(">linearizable<"));
+}
+
+#[test]
+fn readme_shows_the_output_of_its_comparison() {
+    const COMMAND: &str = "compare compare/wan3 --seeds 0..5";
+    let out = Folder::new("readme").atropos(COMMAND).with(0).out;
+
+    let paragraphs: Vec<&str> = out.split("\n\n").collect();
+    let [_, summary, parts, ranking, ..] = paragraphs[..] else {
+        panic!("{out}")
+    };
+    let (mean_parts, _) = parts.split_once("slowest 1 %").expect(&out);
+
+    let excerpt = format!("…\n{summary}\n\n{mean_parts}…\n{ranking}\n");
+    golden::check_block(
+        "README.md",
+        &format!("$ atropos {COMMAND}"),
+        "```",
+        &excerpt,
+    );
+}
