@@ -88,6 +88,8 @@ pub struct ContestantResults {
     pub(crate) figures: FigureStatistics,
     pub(super) levels_of_losses: LevelsOfLosses,
     pub(super) stalled: StalledLatency,
+    /// The longest wait after a fault that may have counted as no outage.
+    pub(super) unreached_outage: Option<SimDuration>,
     pub(super) parts: MeasuredParts,
     pub(crate) guarantees: Guarantees,
 }
@@ -316,6 +318,7 @@ impl ContestantResults {
         self.figures_by_seed.push(private.figures.clone());
         self.events_by_seed.push(private.protocol_events);
         self.stalled.add_run(&private.stalled);
+        self.unreached_outage = self.unreached_outage.max(private.unreached_outage);
         self.runs_with_skipped_faults += u64::from(observation.skipped_faults > 0);
 
         if let Some(pools) = &private.parts {

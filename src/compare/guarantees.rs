@@ -110,6 +110,15 @@ impl Guarantees {
         })
     }
 
+    /// A level that was not judged, as in runs without reads, is no weaker level.
+    pub(super) fn is_weaker_than(&self, rival: &Guarantees) -> bool {
+        let assumed = Guarantees {
+            held: self.held.clone().or_else(|| rival.held.clone()),
+            ..self.clone()
+        };
+        assumed.describe_weakness("", rival).is_some()
+    }
+
     fn describe_declared_levels(&self, name: &str, own: &Levels, other: &Levels) -> String {
         let has_stale_reads =
             other.imply(LINEARIZABLE) && own.imply(ConsistencyPromise::LinearizableWrites);

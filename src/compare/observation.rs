@@ -62,6 +62,8 @@ pub struct PrivateObservation {
     pub(super) judged: JudgedLevels,
     pub(super) protocol_events: ProtocolEvents,
     pub(super) stalled: StalledLatency,
+    /// The shortest wait that counts as an outage, if a run with a fault had no such wait.
+    pub(super) unreached_outage: Option<SimDuration>,
     /// A pool for each of the `kinds`, if the run has split its latencies.
     pub(super) parts: Option<Vec<LatencyPool>>,
 }
@@ -102,6 +104,7 @@ impl Observation {
                 judged: JudgedLevels::new(&run),
                 protocol_events: run.protocol_events,
                 stalled: StalledLatency::default(),
+                unreached_outage: None,
                 parts: None,
             },
             ..Observation::default()
@@ -111,10 +114,19 @@ impl Observation {
             observation.add_operation_timings(scenario, &run, operations);
             observation.measure_latency();
             observation.measure_run(scenario, &run, operations);
+            observation.private.unreached_outage = observation.find_unreached_outage(&run);
             observation.fault_occurrences = run.strikes;
         }
 
         observation
+    }
+
+    fn find_unreached_outage(&self, run: &Outcome) -> Option<SimDuration> {
+        let has_fault = list_times_of_harmful_faults(&run.strikes).next().is_some();
+        let outage = ALL_MEASURES[MeasureId::Outage as usize].read_figure(&self.private.figures);
+
+        let account = run.outages.filter(|_| has_fault && outage == Some(0.0))?;
+        Some(account.min_duration)
     }
 
     fn store_value(&mut self, measure: MeasureId, value: impl Into<Option<f64>>) {

@@ -1,7 +1,7 @@
 //! Formats the results of a comparison as text: the summary, and the tables of `--verbose`.
 
 use super::measures::ALL_MEASURES;
-use super::summary::{Column, create_summary_rows};
+use super::summary::{Column, create_summary_rows, describe_short_outages};
 use super::{
     Comparison, ContestantResults, LATENCY_STATISTICS, LoadTestResult, MEASURES, MeasureId,
 };
@@ -47,7 +47,9 @@ pub(crate) fn format_summary(comparison: &Comparison) -> String {
             .map(|description| escape_for_terminal(description) + "\n"),
     );
 
-    text + &format_text_table(&[create_summary_rows(contestants)])
+    text += &format_text_table(&[create_summary_rows(contestants)]);
+    text.extend(describe_short_outages(contestants).map(|note| format!("\n{note}\n")));
+    text
 }
 
 /// Aligns the columns of all `tables`. The first row of each is its heading.

@@ -4,7 +4,7 @@ use super::charts::{ComparisonChart, LATENCY_PARTS, OUTAGES, OVERVIEW};
 use super::latency_parts::create_tables_of_parts;
 use super::output::{describe_losses, describe_losses_and_outages, describe_skipped_faults};
 use super::ranking::describe_contestant_differences;
-use super::summary::{Column, capitalize, create_summary_rows};
+use super::summary::{Column, capitalize, create_summary_rows, describe_short_outages};
 use super::{Comparison, ContestantResults, LATENCY_STATISTICS, MeasureId};
 use crate::base::pluralize;
 use crate::report::accounts::prefix_lower_bound;
@@ -63,6 +63,7 @@ fn describe_runs(comparison: &Comparison) -> String {
         describe_skipped_faults(comparison),
     ];
     paragraphs.extend(notes.into_iter().flatten().map(|line| line + "."));
+    paragraphs.extend(describe_short_outages(&comparison.contestants));
 
     paragraphs.join("\n\n")
 }

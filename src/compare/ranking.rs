@@ -58,8 +58,9 @@ fn rank_contestants(comparison: &Comparison, id: MeasureId) -> Vec<String> {
 
     let count_stronger_rivals = |own: usize| {
         let rivals = ranked.iter().map(|rival| &contestants[*rival]);
-        let weaknesses = rivals.filter_map(|rival| describe_weakness(&contestants[own], rival));
-        weaknesses.count()
+        let own = &contestants[own].guarantees;
+        let stronger = rivals.filter(|rival| own.is_weaker_than(&rival.guarantees));
+        stronger.count()
     };
 
     // The sort is stable, so contestants with equal guarantees stay in the order of their results.

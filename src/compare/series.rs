@@ -58,8 +58,8 @@ impl<'a> Series<'a> {
         }
 
         text += &format_text_table(&self.create_tables());
-        if let Some(zeros) = self.describe_columns_of_zeros() {
-            text += &format!("\n{zeros}\n");
+        for note in self.list_notes() {
+            text += &format!("\n{note}\n");
         }
 
         text
@@ -80,8 +80,8 @@ impl<'a> Series<'a> {
         for table in self.create_tables() {
             content += &format_html_table(&table);
         }
-        if let Some(zeros) = self.describe_columns_of_zeros() {
-            content += &format_html_paragraphs(&zeros);
+        for note in self.list_notes() {
+            content += &format_html_paragraphs(&note);
         }
 
         let further: String = figures.collect();
@@ -201,6 +201,13 @@ impl<'a> Series<'a> {
         }
 
         columns
+    }
+
+    fn list_notes(&self) -> impl Iterator<Item = String> {
+        let short_outages = summary::describe_short_outages(self.list_results());
+        self.describe_columns_of_zeros()
+            .into_iter()
+            .chain(short_outages)
     }
 
     fn describe_columns_of_zeros(&self) -> Option<String> {

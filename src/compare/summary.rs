@@ -68,6 +68,18 @@ pub(super) fn create_summary_rows(contestants: &[ContestantResults]) -> Vec<Vec<
     rows
 }
 
+/// Returns a sentence if the column `outage` hides the effect of a fault in some run.
+pub(super) fn describe_short_outages<'a>(
+    contestants: impl IntoIterator<Item = &'a ContestantResults>,
+) -> Option<String> {
+    let limits = contestants.into_iter().map(|one| one.unreached_outage);
+    let limit = limits.max()??;
+
+    Some(format!(
+        "A wait below {limit} can count as an outage of 0. `check.min_outage` sets this limit."
+    ))
+}
+
 impl Column {
     /// Returns the name in JSON and CSV.
     pub(super) fn name(self) -> &'static str {
@@ -153,6 +165,11 @@ impl Column {
             Column::Measure(MeasureId::Mean) => has_more_unanswered(0.0),
             Column::Measure(MeasureId::P99) => has_more_unanswered(1.0),
             Column::Measure(MeasureId::P50) => has_more_unanswered(50.0),
+            Column::Measure(MeasureId::Outage)
+                if contestant.unreached_outage.is_some() && self.occurs_in(&[contestant]) =>
+            {
+                true
+            }
             Column::Measure(id) => contestant.is_lower_bound(id as usize),
             Column::Event(_) => false,
         }

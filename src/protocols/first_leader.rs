@@ -23,7 +23,7 @@ pub(super) fn find_problem(settings: &Settings, voters: u32) -> Option<KeyProble
     let has_several = matches!(settings.target(KEY.name)?, Target::Nodes(ids) if ids.len() > 1);
 
     let message = match read(settings).filter(|_| !has_several) {
-        None => "expected one node id, or a place such as \"region:eu-west-1\"".to_owned(),
+        None => format!("expected {}", KEY.describe_narrower_range()?),
         Some(NodeId(id)) if id >= voters => {
             format!("node {id} has no vote and cannot lead: expected an id below {voters}")
         }

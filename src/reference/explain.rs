@@ -105,7 +105,7 @@ impl Reference {
             Topic::Key(entry, key) => ("a key", self.describe_setting(entry.section.name, key)),
             Topic::FaultKey(_, key) => ("a key", self.describe_setting(SECTION.name, key)),
             Topic::Fault(kind) => ("a kind of fault", self.describe_fault(kind)),
-            Topic::Protocol(protocol) => ("a protocol", describe_protocol(protocol)),
+            Topic::Protocol(protocol) => ("a protocol", self.describe_protocol(protocol)),
             Topic::Bug(spec, bug) => {
                 fact("a planted bug", bug.doc, "protocol", spec.name.to_owned())
             }
@@ -209,9 +209,7 @@ impl Reference {
     }
 
     fn describe_setting(&self, section: &str, key: &Key) -> String {
-        let range = self
-            .narrow_to_section(section)
-            .describe_value_range(key.kind);
+        let range = self.narrow_to_section(section).describe_value_range(key);
         let mut rows = vec![
             ("type", key.kind.name().to_owned()),
             ("unit", key.kind.unit_name().unwrap_or_default().to_owned()),
@@ -242,6 +240,31 @@ impl Reference {
         format_topic(key.doc, &rows)
     }
 
+    fn describe_protocol(&self, protocol: &ProtocolSpec) -> String {
+        let names = |of| list_valid_names(of, std::slice::from_ref(protocol)).join(", ");
+        let own = list_protocol_checks(protocol).filter(|check| protocol.checks.contains(check));
+        let checks: Vec<&str> = own.map(|check| check.name).collect();
+        let rows = [
+            (
+                "keys",
+                format!("in the section [{}]", protocol.section.name),
+            ),
+            (
+                "profile",
+                self.name_profile_of(protocol)
+                    .unwrap_or_default()
+                    .to_owned(),
+            ),
+            ("tolerates", protocol.survives.join(", ")),
+            ("bugs", names(ScenarioItem::Bug)),
+            ("checks", checks.join(", ")),
+            ("messages", names(ScenarioItem::Message)),
+            ("admin", names(ScenarioItem::Command)),
+        ];
+
+        format_topic(protocol.doc, &rows)
+    }
+
     fn describe_protocols_tolerating_fault(&self, fault: &str) -> String {
         match &self.list_matching_protocols(|spec| spec.survives.contains(&fault))[..] {
             [] => "no protocol: a scenario with this fault must set `[expect]`".to_owned(),
@@ -249,7 +272,12 @@ impl Reference {
         }
     }
 
-    pub(super) fn describe_value_range(&self, kind: KeyKind) -> Option<String> {
+    pub(super) fn describe_value_range(&self, key: &Key) -> Option<String> {
+        if let Some(range) = key.describe_narrower_range() {
+            return Some(range.to_owned());
+        }
+
+        let kind = key.kind;
         if let KeyKind::Name(of) | KeyKind::Names(of) = kind {
             return Some(self.list_valid_names(of).join(", "));
         }
@@ -344,25 +372,6 @@ fn list_weakest_violated_levels(anomaly: AnomalyType) -> Vec<&'static str> {
     }
 
     weakest.into_iter().map(IsolationLevel::name).collect()
-}
-
-fn describe_protocol(protocol: &ProtocolSpec) -> String {
-    let names = |of| list_valid_names(of, std::slice::from_ref(protocol)).join(", ");
-    let own = list_protocol_checks(protocol).filter(|check| protocol.checks.contains(check));
-    let checks: Vec<&str> = own.map(|check| check.name).collect();
-    let rows = [
-        (
-            "keys",
-            format!("in the section [{}]", protocol.section.name),
-        ),
-        ("tolerates", protocol.survives.join(", ")),
-        ("bugs", names(ScenarioItem::Bug)),
-        ("checks", checks.join(", ")),
-        ("messages", names(ScenarioItem::Message)),
-        ("admin", names(ScenarioItem::Command)),
-    ];
-
-    format_topic(protocol.doc, &rows)
 }
 
 fn format_topic(doc: &str, rows: &[(&str, String)]) -> String {

@@ -240,7 +240,7 @@ impl Reference {
                 .default
                 .map_or(String::new(), |default| format!("`{default}`"));
             let kind = key.kind.name().to_owned();
-            let range = self.format_value_range(key.kind);
+            let range = self.format_value_range(key);
 
             vec![
                 name,
@@ -256,11 +256,12 @@ impl Reference {
         format_markdown_table(&head, &keys.iter().map(row).collect::<Vec<_>>())
     }
 
-    fn format_value_range(&self, kind: KeyKind) -> String {
+    fn format_value_range(&self, key: &Key) -> String {
+        let kind = key.kind;
         let range = match kind {
             // The table of keys omits the valid names, which other chapters list.
             KeyKind::Name(of) | KeyKind::Names(of) => Some(format!("any {}", of.name())),
-            _ => self.describe_value_range(kind),
+            _ => self.describe_value_range(key),
         };
 
         let unit = match kind {

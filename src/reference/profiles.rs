@@ -2,6 +2,7 @@
 
 use super::Reference;
 use super::columns::{MAX_WIDTH, align_columns, wrap_and_indent_paragraph};
+use crate::scenario::ProtocolSpec;
 
 #[doc(hidden)]
 #[derive(Debug)]
@@ -73,6 +74,10 @@ sync = "1ms"
 count = 3
 ask = "nearest"
 
+# By default, a wait of a few round trips is no outage. A handover is that short.
+[check]
+min_outage = "200ms"
+
 # "kill" is `kill -9`. Try also "shutdown" (SIGTERM), "pause" (SIGSTOP) and "crash" (the host dies).
 [[faults]]
 kind = "kill"
@@ -132,6 +137,11 @@ impl Reference {
         PROFILES
             .iter()
             .filter(|profile| self.protocol(profile.protocol()).is_some())
+    }
+
+    pub(super) fn name_profile_of(&self, protocol: &ProtocolSpec) -> Option<&'static str> {
+        let mut profiles = self.list_profiles();
+        Some(profiles.find(|own| own.protocol() == protocol.name)?.name)
     }
 
     /// Lists the shortest names that `atropos new` accepts for profiles.

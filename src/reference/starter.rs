@@ -45,9 +45,15 @@ impl Reference {
         let nodes = nodes.map_or(String::new(), |key| {
             format!("nodes = {}", key.default.unwrap_or_default())
         });
+        let profile = self
+            .name_profile_of(protocol)
+            .map_or(String::new(), |profile| {
+                format!("# `atropos new {profile}` begins with the defaults of a real server.\n")
+            });
         let mut text = format!(
             "# `atropos explain KEY` describes a key. `atropos new {name} --full -o -` prints \
              all keys with their defaults.\n\
+             {profile}\
              description = \"Clients use {name} during a crash and a partition.\"\n\
              protocol = \"{name}\"\n\
              seed = 1\n\

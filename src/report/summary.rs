@@ -448,7 +448,7 @@ fn describe_election(
     is_derived: bool,
 ) -> String {
     let after = if after_crash {
-        "the leader crashed"
+        "the leader went down"
     } else {
         "the start"
     };

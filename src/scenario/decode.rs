@@ -112,7 +112,7 @@ impl<'p> Decoder<'p> {
                 decoded.keys.insert(key.name, name.span());
                 decoded.values.insert(key.name, value.span());
                 self.key = key.name;
-                match self.decode_value(key.kind, value) {
+                match self.decode_value_of_key(key, value) {
                     Some(value) => decoded.settings.insert_setting(key.name, value),
                     None => decoded.is_valid = false,
                 }
@@ -435,6 +435,17 @@ impl<'p> Decoder<'p> {
         });
     }
 
+    fn decode_value_of_key(&mut self, key: &Key, value: &Value<'_>) -> Option<SettingValue> {
+        let is_word = |text: &str| !text.contains(':');
+
+        match key.describe_narrower_range() {
+            Some(range) if value.get_ref().as_str().is_some_and(is_word) => {
+                self.report_unexpected_value(value, range)
+            }
+            _ => self.decode_value(key.kind, value),
+        }
+    }
+
     fn decode_value(&mut self, kind: KeyKind, value: &Value<'_>) -> Option<SettingValue> {
         Some(match kind {
             KeyKind::Duration { min, max } => {
@@ -725,6 +736,13 @@ impl<'p> Decoder<'p> {
             && let Some(list) = list
         {
             help = Some(format!("`atropos list {list}` prints all names"));
+        }
+
+        let profile = format!("profile/{name}");
+        if of == ScenarioItem::Protocol && (self.open)(&profile, "").is_ok() {
+            help = Some(format!(
+                "`{name}` is a profile: write `extends = \"{profile}\"` in place of `protocol`"
+            ));
         }
 
         let title = format!("unknown {noun} {}", quote_input(name));

@@ -406,7 +406,7 @@ mod tests {
         Diagnostics::new(
             ScenarioFiles {
                 files: vec![file],
-                chain_error: None,
+                ..ScenarioFiles::default()
             },
             list,
         )

@@ -21,6 +21,7 @@
 // 7. `versions` repeats the last three steps for the earlier versions of the search.
 
 mod checks;
+mod contestant_bases;
 mod contestants;
 mod csv;
 mod decode;

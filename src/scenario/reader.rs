@@ -1,9 +1,11 @@
 //! Reads a scenario, its base files and its `--set` values.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use toml::de::DeTable;
 
+use super::contestant_bases::ContestantBases;
 use super::decode::Decoder;
 use super::sources::{EXTENDS, ScenarioFiles, SourceFile};
 use super::syntax::{SyntaxErrors, merge_tables};
@@ -113,6 +115,8 @@ impl<'a> Reader<'a> {
     pub(super) fn load_files(&self, source: &Source<'_>) -> Result<ScenarioFiles, Diagnostics> {
         let mut sources = ScenarioFiles::load_files(source, self.open)?;
         presets::add_preset(&mut sources, self.overrides);
+        sources.load_bases_of_contestants(self.open);
+
         for text in self.overrides {
             sources.add_file("--set", text, None, true);
         }
@@ -141,9 +145,20 @@ impl<'a> Reader<'a> {
 
         // The reader merges the scenario file after all base files, so that the scenario takes
         // precedence.
-        let tables = files.iter().rev().filter(|file| file.is_text);
-        let tables = tables.map(|file| syntax.parse(file, self.protocols));
-        let mut root = tables.reduce(merge_tables).unwrap_or_default();
+        let mut merge_files = |indices: Range<usize>| {
+            let texts = files[indices].iter().rev().filter(|file| file.is_text);
+            let tables = texts.map(|file| syntax.parse(file, self.protocols));
+            tables.reduce(merge_tables).unwrap_or_default()
+        };
+        let chains = &sources.chains_of_contestants;
+        let shared_count = chains.first().map_or(files.len(), |own| own.files.start);
+        let mut root = merge_files(0..shared_count);
+
+        let bases = chains
+            .iter()
+            .map(|own| (own.named_at, merge_files(own.files.clone())));
+        let bases = ContestantBases(bases.collect());
+
         let files_end = set_values.first().map_or(0, |file| file.start);
         for file in set_values {
             if let Err(problem) = overrides::apply_override(file, &mut root, files_end) {
@@ -152,7 +167,9 @@ impl<'a> Reader<'a> {
         }
 
         root.remove(EXTENDS);
+        bases.add_protocols_to_contestants(&mut root);
         let (names, contestant, protocols) = select(&mut root, &mut problems);
+        bases.add_defaults(&mut root, &mut problems);
 
         // `--set` values also override the values of a contestant.
         for file in set_values {

@@ -120,22 +120,15 @@ pub const COMPARE: Section = Section {
 
 /// Keys and sections that all contestants share, so that their runs are comparable.
 #[doc(hidden)]
-pub const SHARED: [&str; 6] = [
-    "seed",
-    "duration",
-    "extends",
-    "preset",
-    COMPARE.name,
-    "contestant",
-];
+pub const SHARED: [&str; 5] = ["seed", "duration", "preset", COMPARE.name, "contestant"];
 
 #[doc(hidden)]
 pub const CONTESTANT: Section = Section {
     name: "contestant",
     doc: "`atropos compare` runs all contestants with the same seeds. A contestant contains only \
           its differences from the rest of the file, such as its protocol or the table \
-          `[contestant.network]`. All contestants share `duration`, `seed`, `extends`, `preset` \
-          and `[compare]`.",
+          `[contestant.network]`. With `extends`, it has a base of its own, which the rest of \
+          the file overrides. All contestants share `duration`, `seed`, `preset` and `[compare]`.",
     keys: keys! {
         /// Name of the contestant, which can contain letters, digits, `-`, `_`, `.` and `+`. The
         /// default name is the name of the protocol.

@@ -4,6 +4,7 @@
 
 use toml::de::{DeTable, DeValue};
 
+use super::contestant_bases::ChainOfContestant;
 use super::decode::{Decoder, Span, Value, describe_value};
 use super::diagnostics::quote_input;
 use super::reader::{FileOpener, Opened, Source};
@@ -16,13 +17,14 @@ const MAX_BYTES: usize = 1 << 20;
 const MAX_CHAIN: usize = 16;
 const MAX_ATTACHMENTS: usize = 64;
 
-/// The files are the scenario, base files, preset, `--set` values and referenced files, in this
-/// order.
+/// The files are the scenario, base files, preset, base files of contestants, `--set` values and
+/// referenced files, in this order.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub(super) struct ScenarioFiles {
     pub(super) files: Vec<SourceFile>,
     /// Explains why a base file is unreadable.
     pub(super) chain_error: Option<Box<Diagnostic>>,
+    pub(super) chains_of_contestants: Vec<ChainOfContestant>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -33,6 +35,13 @@ pub(super) struct SourceFile {
     pub(super) extended_by: Option<String>,
     /// False if the file is too large or is not valid UTF-8.
     pub(super) is_text: bool,
+}
+
+/// The value of a key `extends` in the file `from`.
+pub(super) struct BaseName {
+    name: String,
+    span: Span,
+    from: String,
 }
 
 impl SourceFile {
@@ -55,6 +64,35 @@ impl SourceFile {
             .into_inner()
             .remove(key)
     }
+
+    fn find_base_name(&self) -> Option<Result<BaseName, Diagnostic>> {
+        Some(self.read_base_name(&self.find_top_level_value(EXTENDS)?))
+    }
+
+    /// `value` belongs to a key `extends` in this file.
+    pub(super) fn read_base_name(&self, value: &Value<'_>) -> Result<BaseName, Diagnostic> {
+        let span = self.offset_span(&value.span());
+
+        match value.get_ref() {
+            DeValue::String(name) if name.is_empty() => {
+                let title = format!("invalid value for `{EXTENDS}`");
+                let label = "expected a file, found an empty text";
+                Err(Diagnostic::new(span, title, label))
+            }
+            DeValue::String(name) => Ok(BaseName {
+                name: name.to_string(),
+                span,
+                from: self.path.clone(),
+            }),
+            other => {
+                let title = format!("wrong type for `{EXTENDS}`");
+                let found = describe_value(other);
+                let label =
+                    format!("expected a file in quotes, such as \"base.toml\", found {found}");
+                Err(Diagnostic::new(span, title, label))
+            }
+        }
+    }
 }
 
 impl ScenarioFiles {
@@ -73,74 +111,47 @@ impl ScenarioFiles {
         };
         let mut sources = ScenarioFiles {
             files: vec![root],
-            chain_error: None,
+            ..ScenarioFiles::default()
         };
 
         if let Some(problem) = problem {
             return Err(Diagnostics::new(sources, vec![problem]));
         }
 
-        while sources.chain_error.is_none() {
-            match sources.open_next_base_file(open) {
-                Ok(None) => break,
-                Err(problem) => sources.chain_error = Some(Box::new(problem)),
-                Ok(Some(Opened { path, text })) => {
-                    let (text, problem) = decode_scenario_text(&text);
-                    sources.add_file(
-                        &path,
-                        &text,
-                        Some(sources.last_file().path.clone()),
-                        problem.is_none(),
-                    );
-
-                    let span =
-                        |problem: &Diagnostic| sources.last_file().offset_span(&problem.span);
-                    sources.chain_error = problem.map(|problem| {
-                        Box::new(Diagnostic {
-                            span: span(&problem),
-                            ..problem
-                        })
-                    });
-                }
-            }
-        }
-
+        sources.load_chain(sources.last_file().find_base_name(), 0, open);
         Ok(sources)
     }
 
-    fn open_next_base_file(&self, open: FileOpener<'_>) -> Result<Option<Opened>, Diagnostic> {
-        let last = self.last_file();
-        let Some(value) = last.find_top_level_value(EXTENDS) else {
-            return Ok(None);
-        };
+    /// Adds the base file `first`, its base file, and so on. The chain begins at the index `start`.
+    pub(super) fn load_chain(
+        &mut self,
+        first: Option<Result<BaseName, Diagnostic>>,
+        start: usize,
+        open: FileOpener<'_>,
+    ) {
+        let mut next = first;
 
-        let span = last.offset_span(&value.span());
-        let base = match value.get_ref() {
-            DeValue::String(path) if path.is_empty() => {
-                let title = format!("invalid value for `{EXTENDS}`");
-                return Err(Diagnostic::new(
-                    span,
-                    title,
-                    "expected a file, found an empty text",
-                ));
-            }
-            DeValue::String(path) => path,
-            other => {
-                let found = describe_value(other);
-                let label =
-                    format!("expected a file in quotes, such as \"base.toml\", found {found}");
-                return Err(Diagnostic::new(
-                    span,
-                    format!("wrong type for `{EXTENDS}`"),
-                    label,
-                ));
-            }
-        };
+        while let Some(base) = next
+            && self.chain_error.is_none()
+        {
+            let added = base.and_then(|base| self.add_base_file(base, start, open));
+            self.chain_error = added.err().map(Box::new);
+            next = self.last_file().find_base_name();
+        }
+    }
 
-        let title = format!("cannot read {}", quote_input(base));
-        let opened =
-            open(base, &last.path).map_err(|why| Diagnostic::new(span.clone(), title, why))?;
-        if self.files.iter().any(|file| file.path == opened.path) {
+    fn add_base_file(
+        &mut self,
+        BaseName { name, span, from }: BaseName,
+        start: usize,
+        open: FileOpener<'_>,
+    ) -> Result<(), Diagnostic> {
+        let title = format!("cannot read {}", quote_input(&name));
+        let Opened { path, text } =
+            open(&name, &from).map_err(|why| Diagnostic::new(span.clone(), title, why))?;
+
+        let chain = &self.files[start..];
+        if chain.iter().any(|file| file.path == path) {
             let label = "this file is already in the chain of base files";
             return Err(Diagnostic::new(
                 span,
@@ -149,7 +160,7 @@ impl ScenarioFiles {
             ));
         }
 
-        if self.files.len() >= MAX_CHAIN {
+        if chain.len() >= MAX_CHAIN {
             let label = format!("expected a chain of at most {MAX_CHAIN} files");
             return Err(Diagnostic::new(
                 span,
@@ -158,7 +169,16 @@ impl ScenarioFiles {
             ));
         }
 
-        Ok(Some(opened))
+        let (text, problem) = decode_scenario_text(&text);
+        self.add_file(&path, &text, Some(from), problem.is_none());
+
+        match problem {
+            Some(problem) => Err(Diagnostic {
+                span: self.last_file().offset_span(&problem.span),
+                ..problem
+            }),
+            None => Ok(()),
+        }
     }
 
     pub(super) fn add_file(

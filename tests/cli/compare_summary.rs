@@ -256,3 +256,36 @@ fn readme_shows_the_output_of_its_comparison() {
         &excerpt,
     );
 }
+
+#[test]
+fn outages_below_the_limit_make_the_mean_a_bound() {
+    let folder = create_folder(
+        "protocol = 'raft'\nduration = '3s'\nnetwork.latency = '1ms'\n\
+         faults = [{ kind = 'kill', target = 'leader', at = '1s' }]",
+    );
+    let compare = |limit: &str| {
+        let command = format!("compare a.toml --seeds 0..20 --vary check.min_outage={limit}");
+        folder.atropos(&command).with(0).out
+    };
+
+    let out = compare("50ms");
+    assert!(
+        !out.contains("at least") && !out.contains("A wait"),
+        "{out}"
+    );
+
+    let out = compare("200ms");
+    let outage = find_cell(&out, "200ms", "outage");
+    assert!(outage.starts_with("at least"), "{out}");
+    assert!(out.contains("A wait below 200ms"), "{out}");
+}
+
+#[test]
+fn level_that_was_not_judged_keeps_the_first_rank() {
+    let folder = create_folder("duration = '3s'\nclients = { reads = 0, cas = 0 }");
+    let command = "compare a.toml --protocols paxos,raft,abd --seeds 0..5";
+    let out = folder.atropos(command).with(0).out;
+
+    let sentences = list_sentences(&out, "mean latency");
+    assert!(sentences.iter().all(|one| one.contains("raft")), "{out}");
+}

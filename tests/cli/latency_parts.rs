@@ -479,3 +479,22 @@ fn summary_has_the_mean_and_the_slowest_percent() {
         "{cells:?} {timer}"
     );
 }
+
+#[test]
+fn requests_that_waited_for_a_connection_have_their_round_trip() {
+    let settings = [
+        "clients.rate = 100",
+        "faults = [{ kind = 'kill', target = 'leader', at = '2s' }]",
+    ];
+    let folder = run_with_constant_times("zookeeper", &settings);
+
+    let mut operations = read_operations(&folder);
+    operations.retain(|operation| operation.outcome == "ok");
+    let has_waited = |operation: &&Operation| operation.parts.queue > 100 * MS;
+    assert!(operations.iter().filter(has_waited).count() > 10);
+
+    for Operation { parts, .. } in &operations {
+        assert!(parts.messages >= 2, "{parts:?}");
+        assert_eq!(parts.network, parts.messages * LATENCY, "{parts:?}");
+    }
+}

@@ -65,3 +65,64 @@ fn wrong_name_of_a_base_gets_the_right_one() {
         assert!(error.contains("did you mean `profile/etcd`?"), "{error}");
     }
 }
+
+#[test]
+fn profile_in_place_of_a_protocol_gets_a_hint() {
+    let folder = Folder::new("profiles");
+    folder.write("a.toml", "protocol = 'etcd'");
+
+    let error = folder.atropos("run a.toml").with(2).err;
+    assert!(error.contains("`extends = \"profile/etcd\"`"), "{error}");
+}
+
+const SHARED_KEYS: &str = "nodes = 5\nduration = '8s'\nnetwork.latency = '9ms'\n\
+    faults = [{ kind = 'kill', target = 'leader', at = '4s' }]\n";
+
+#[test]
+fn contestant_with_a_base_runs_as_a_file_with_this_base() {
+    let folder = Folder::new("profiles");
+    let contestants = "contestant = [{ name = 'etcd', extends = 'fast.toml' }, \
+        { extends = 'profile/zookeeper' }]";
+    folder.write("both.toml", format!("{SHARED_KEYS}{contestants}"));
+    folder.write(
+        "fast.toml",
+        "extends = 'profile/etcd'\nduration = '1s'\nraft.election_timeout_min = '500ms'",
+    );
+
+    let find_digest = |scenario: &str| {
+        let out = folder
+            .atropos(&format!("run {scenario} --json"))
+            .with(0)
+            .out;
+        let results: serde_json::Value = serde_json::from_str(&out).unwrap();
+        results["digest"].as_str().unwrap().to_owned()
+    };
+
+    for (name, base) in [("etcd", "fast.toml"), ("zookeeper", "profile/zookeeper")] {
+        folder.write("alone.toml", format!("extends = '{base}'\n{SHARED_KEYS}"));
+
+        let contestant = format!("both.toml#{name}");
+        assert_eq!(find_digest(&contestant), find_digest("alone.toml"));
+    }
+}
+
+#[test]
+fn wrong_base_of_a_contestant_is_an_error() {
+    let folder = Folder::new("profiles");
+    folder.write("long.toml", "protocol = 'raft'\nduration = '90s'");
+    folder.write("loop.toml", "extends = 'loop.toml'");
+
+    for (base, message) in [
+        ("'etcd'", "did you mean `profile/etcd`?"),
+        ("3", "wrong type for `extends`"),
+        ("'long.toml'", "a contestant cannot set `duration`"),
+        ("'loop.toml'", "cannot extend itself"),
+        ("'a.toml'", "a contestant cannot set `contestant`"),
+    ] {
+        let contestants = format!("[{{ protocol = 'abd' }}, {{ extends = {base} }}]");
+        folder.write("a.toml", format!("contestant = {contestants}"));
+
+        let error = folder.atropos("compare a.toml").with(2).err;
+        assert!(error.contains(message), "{base}: {error}");
+    }
+}

@@ -116,6 +116,12 @@ impl Key {
     pub(crate) fn is_max_down(&self) -> bool {
         self.name == "max_down" && self.kind == KeyKind::Quota
     }
+
+    /// Returns the valid values of a key that takes only some values of its kind.
+    pub(crate) fn describe_narrower_range(&self) -> Option<&'static str> {
+        let is_first_leader = self.name == "first_leader" && self.kind == KeyKind::Target;
+        is_first_leader.then_some("one node id, or a place such as \"region:eu-west-1\"")
+    }
 }
 
 /// Declares a check of a run, so that scenarios and `atropos explain` know its name.

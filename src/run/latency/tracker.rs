@@ -229,7 +229,16 @@ impl PathTracker {
 
         let Some(node) = sender.as_node() else {
             let id = message.request.unwrap_or_default();
-            return self.operations.send_request(&step, id, &self.steps);
+            let chain = self.operations.send_request(&step, id, &self.steps);
+            if chain.previous.is_some() {
+                return chain;
+            }
+
+            // A client can send the requests of several operations at once, with one id. The
+            // others find their departure in this step.
+            return self
+                .add_step(sender, Trigger::Other, chain)
+                .continue_chain();
         };
 
         match self.take_released_output(node) {

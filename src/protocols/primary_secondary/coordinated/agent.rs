@@ -103,7 +103,7 @@ impl Agent {
 
     pub(super) fn on_connection_closed(&mut self, server: NodeId, ctx: &mut Ctx) {
         self.run_client(ctx, |client, host| {
-            client.on_connection_closed(server, host)
+            client.on_connection_closed(server, host);
         });
         self.act_on_session(ctx);
     }
