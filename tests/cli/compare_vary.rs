@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use crate::compare_summary::find_cell;
 use crate::folder::{Ended, Folder};
+use crate::support::read_file;
 
 const ALONE: &str = r#"
 protocol = "raft"
@@ -298,4 +299,48 @@ fn failure_at_one_point_can_be_replayed() {
     folder
         .atropos(&replay.expect(&out).replace('\'', ""))
         .with(1);
+}
+
+/// Runs the command in the comment at the top of a shipped scenario, with fewer seeds.
+fn run_example(name: &str) -> Value {
+    let text = read_file(&format!("scenarios/compare/{name}.toml"));
+    let command = text
+        .lines()
+        .find_map(|line| line.strip_prefix("# atropos "))
+        .unwrap();
+    assert!(read_file("docs/compare.md").contains(command), "{command}");
+
+    let command = command.replace("--seeds 0..20", "--seeds 0..2 --json");
+    let out = Folder::new(name).atropos(&command).with(0).out;
+    serde_json::from_str(&out).unwrap()
+}
+
+#[test]
+fn election_timeout_trades_elections_for_outage() {
+    let series = run_example("election-timeout");
+
+    let deposed = list_means(&series, 0, "leaders_deposed");
+    assert!(
+        deposed[0] > 5.0 && deposed.last() == Some(&0.0),
+        "{deposed:?}"
+    );
+
+    let with_pre_vote = list_means(&series, 1, "leaders_deposed");
+    assert!(with_pre_vote[0] < deposed[0] / 5.0, "{with_pre_vote:?}");
+
+    let outages = list_means(&series, 0, "outages_longest_ms");
+    assert!(outages[outages.len() - 1] > 2.0 * outages[2], "{outages:?}");
+}
+
+#[test]
+fn best_region_of_the_leader_depends_on_the_clients() {
+    let series = run_example("leader-region");
+
+    let find_best_region = |contestant| {
+        let means = list_means(&series, contestant, "latency_mean_ms");
+        let best = (0..means.len()).min_by(|a, b| means[*a].total_cmp(&means[*b]));
+        &series["points"][best.unwrap()]["values"][0]
+    };
+    assert_eq!(find_best_region(0), "region:us-central1");
+    assert_eq!(find_best_region(1), "region:europe-west4");
 }
