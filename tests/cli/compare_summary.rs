@@ -264,7 +264,9 @@ fn outages_below_the_limit_make_the_mean_a_bound() {
          faults = [{ kind = 'kill', target = 'leader', at = '1s' }]",
     );
     let compare = |limit: &str| {
-        let command = format!("compare a.toml --seeds 0..20 --vary check.min_outage={limit}");
+        let command = format!(
+            "compare a.toml --protocols raft,multi-paxos --seeds 0..20 --set check.min_outage={limit}"
+        );
         folder.atropos(&command).with(0).out
     };
 
@@ -275,16 +277,19 @@ fn outages_below_the_limit_make_the_mean_a_bound() {
     );
 
     let out = compare("200ms");
-    let outage = find_cell(&out, "200ms", "outage");
+    let outage = find_cell(&out, "raft", "outage");
     assert!(outage.starts_with("at least"), "{out}");
     assert!(out.contains("A wait below 200ms"), "{out}");
 }
 
 #[test]
 fn level_that_was_not_judged_keeps_the_first_rank() {
-    let folder = create_folder("duration = '3s'\nclients = { reads = 0, cas = 0 }");
-    let command = "compare a.toml --protocols paxos,raft,abd --seeds 0..5";
-    let out = folder.atropos(command).with(0).out;
+    let folder = create_folder(
+        "duration = '3s'\nclients = { reads = 0, cas = 0 }\ncontestant = [\
+         { protocol = 'paxos', network.latency = '20ms' }, { protocol = 'raft' }, { protocol = 'abd' }]",
+    );
+    let out = folder.atropos("compare a.toml --seeds 0..5").with(0).out;
+    assert_eq!(find_cell(&out, "raft", "consistency"), "not judged");
 
     let sentences = list_sentences(&out, "mean latency");
     assert!(sentences.iter().all(|one| one.contains("raft")), "{out}");

@@ -6,10 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::parts::MeasuredOperation;
-use super::path::{OperationPath, Visit};
+use super::path::{OperationPath, PathEnd, Visit};
 use super::steps::{Chain, Step, StepLog, Trigger};
 use super::{LatencyParts, RunLatencyParts};
-use crate::base::Address;
+use crate::base::{Address, LinkId};
 use crate::process::RequestId;
 
 /// Counts the invocations of a run from 0.
@@ -28,6 +28,15 @@ pub(super) struct OperationTracker {
     last_invocation: Option<(u64, OperationNumber)>,
     /// The event of the latest completion.
     last_completion: Option<u64>,
+    last_request: Option<Request>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Request {
+    pub(super) event: u64,
+    pub(super) link: LinkId,
+    pub(super) variant: u64,
+    pub(super) id: RequestId,
 }
 
 struct OpenOperation {
@@ -71,7 +80,8 @@ impl OperationTracker {
         };
 
         if let Some(step) = step {
-            self.measured[number].parts = self.measure_path(number, step, steps);
+            self.measured[number].parts =
+                self.measure_path(number, step, PathEnd::Completion, steps);
             self.last_completion = Some(step.event);
         }
 
@@ -80,15 +90,17 @@ impl OperationTracker {
     }
 
     /// Returns the chain of a request that the client sends in `step`.
-    pub(super) fn send_request(&mut self, step: &Step, id: RequestId, steps: &StepLog) -> Chain {
+    pub(super) fn send_request(&mut self, step: &Step, request: Request, steps: &StepLog) -> Chain {
         let client = step.place;
-        let Some(number) = self.find_operation_of_request(step, id) else {
+        let id = request.id;
+        let is_repeated = self.last_request.replace(request) == Some(request);
+        let Some(number) = self.find_operation_of_request(step, id, is_repeated) else {
             return Chain {
                 owner: None,
                 ..step.continue_chain()
             };
         };
-        let parts = self.measure_path(number, step, steps);
+        let parts = self.measure_path(number, step, PathEnd::Request, steps);
 
         self.forget_request(number);
         self.by_request.insert((client, id), number);
@@ -144,16 +156,28 @@ impl OperationTracker {
         RunLatencyParts(self.measured)
     }
 
-    fn measure_path(&self, number: OperationNumber, last: &Step, steps: &StepLog) -> LatencyParts {
+    fn measure_path(
+        &self,
+        number: OperationNumber,
+        last: &Step,
+        end: PathEnd,
+        steps: &StepLog,
+    ) -> LatencyParts {
         if last.chain.owner == Some(number) {
             last.chain.parts
         } else {
-            self.open[&number].path.join_chain(last, steps)
+            self.open[&number].path.join_chain(last, end, steps)
         }
     }
 
     /// Returns `None` for a request in the background, such as a poll for the map of shards.
-    fn find_operation_of_request(&self, step: &Step, id: RequestId) -> Option<OperationNumber> {
+    /// The request `is_repeated` if the handler has just sent one of the same kind, receiver and id.
+    fn find_operation_of_request(
+        &self,
+        step: &Step,
+        id: RequestId,
+        is_repeated: bool,
+    ) -> Option<OperationNumber> {
         let client = step.place;
         let mut unsent = self.unsent.range((client, 0)..=(client, usize::MAX));
         let first_in_queue = unsent.next().map(|(_, number)| *number);
@@ -165,8 +189,10 @@ impl OperationTracker {
             return Some(number);
         }
 
-        // A completion frees a lane. This precedes the id, which a client need not vary.
-        if self.last_completion == Some(step.event) && first_in_queue.is_some() {
+        // A completion frees a lane, and a new connection takes all requests that waited for it.
+        // This precedes the id, which a client need not vary.
+        let is_queue_moving = is_repeated || self.last_completion == Some(step.event);
+        if is_queue_moving && first_in_queue.is_some() {
             return first_in_queue;
         }
 

@@ -37,6 +37,13 @@ pub(super) struct Visit {
     pub(super) parts: LatencyParts,
 }
 
+/// What the client does in the last step of a path.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum PathEnd {
+    Request,
+    Completion,
+}
+
 struct NodeVisit {
     node: Address,
     visit: Visit,
@@ -100,8 +107,15 @@ impl OperationPath {
     }
 
     /// Measures the path until `last`, a step of the client that belongs to another chain.
-    pub(super) fn join_chain(&self, last: &Step, steps: &StepLog) -> LatencyParts {
-        let causes = steps.list_causes(last, self.first_event);
+    pub(super) fn join_chain(&self, last: &Step, end: PathEnd, steps: &StepLog) -> LatencyParts {
+        let mut causes = steps.list_causes(last, self.first_event);
+
+        // A request that has completed the operation was its own, even if it had another owner.
+        // Before a new request, it was the request of an earlier operation.
+        if end == PathEnd::Request && causes[0].trigger == Trigger::Request {
+            causes.remove(0);
+        }
+
         let (visit, index) = self
             .find_wait_at_node(&causes)
             .unwrap_or_else(|| self.find_wait_at_client(&causes));

@@ -31,6 +31,8 @@ pub(super) enum Trigger {
     },
     Sync,
     Timer,
+    /// The departure of a request, which begins the chain of its operation.
+    Request,
     /// A start, an admin command or a fault.
     Other,
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::operations::OperationTracker;
+use super::operations::{OperationTracker, Request};
 use super::path::Visit;
 use super::steps::{Chain, Step, StepLog, Trigger};
 use super::syncs::{DiskSync, NodeDisk};
@@ -228,17 +228,20 @@ impl PathTracker {
         let step = self.find_or_begin_step(sender);
 
         let Some(node) = sender.as_node() else {
-            let id = message.request.unwrap_or_default();
-            let chain = self.operations.send_request(&step, id, &self.steps);
-            if chain.previous.is_some() {
-                return chain;
-            }
+            let request = Request {
+                event: step.event,
+                link: message.link,
+                variant: message.variant,
+                id: message.request.unwrap_or_default(),
+            };
+            let chain = self.operations.send_request(&step, request, &self.steps);
 
-            // A client can send the requests of several operations at once, with one id. The
-            // others find their departure in this step.
-            return self
-                .add_step(sender, Trigger::Other, chain)
-                .continue_chain();
+            return match chain.previous {
+                Some(_) => chain,
+                None => self
+                    .add_step(sender, Trigger::Request, chain)
+                    .continue_chain(),
+            };
         };
 
         match self.take_released_output(node) {
