@@ -101,7 +101,7 @@ impl ScenarioText {
         Ok(ScenarioText { path, text })
     }
 
-    pub(super) fn load_contestants(
+    fn read_contestants(
         &self,
         protocols: &[ProtocolSpec],
         set: &[String],
@@ -112,7 +112,16 @@ impl ScenarioText {
             .opener(&open_referenced_file);
         let read = |source: Source<'_>| reader.read_all(source, chosen);
 
-        let all = read_scenario_text(protocols, &self.path, &self.text, read)?;
+        read_scenario_text(protocols, &self.path, &self.text, read)
+    }
+
+    pub(super) fn load_contestants(
+        &self,
+        protocols: &[ProtocolSpec],
+        set: &[String],
+        chosen: ContestantSelection,
+    ) -> Result<Vec<Contestant>> {
+        let all = self.read_contestants(protocols, set, chosen)?;
         for contestant in &all {
             print_warnings(&contestant.scenario);
         }
@@ -126,10 +135,7 @@ fn read_selected_contestants(
     set: &[String],
     chosen: ContestantSelection,
 ) -> Result<Vec<Contestant>> {
-    let reader = Reader::new(protocols)
-        .set(set)
-        .opener(&open_referenced_file);
-    read_scenario(protocols, file, |source| reader.read_all(source, chosen))
+    ScenarioText::read(file)?.read_contestants(protocols, set, chosen)
 }
 
 /// Returns each scenario with its command-line argument, such as `file.toml#raft`.
