@@ -95,7 +95,8 @@ pub fn draw_comparison_charts(
             file: LATENCY_PARTS,
             heading: "Where the time goes",
             words: "Latency along the critical path of each operation, averaged over all operations \
-                 and over the slowest 1 %. Message delays include the request and the response.",
+                 and over the slowest 1 %. Message delays include the request and the response. \
+                 If operations share messages, the split is an estimate.",
             svg,
         };
 
