@@ -39,6 +39,8 @@ pub struct HoldFault {
     pub after: Latency,
     /// If true, a released message arrives just before the next message of its kind on its link.
     pub overtakes: bool,
+    /// If false, a node that has crashed since the start of the run has no further new role.
+    pub across_restarts: bool,
 }
 
 /// The scenario reader rejects a latency with a parameter that is not a number.
@@ -57,6 +59,7 @@ impl HoldFault {
             release,
             after: Latency::ZERO,
             overtakes: false,
+            across_restarts: false,
         }
     }
 }
@@ -130,7 +133,7 @@ impl Release {
 pub(super) const RELEASE: &str = "release";
 
 /// The keys that need `release`.
-pub(super) const DEPENDENT_KEYS: [&str; 3] = ["after", "overtakes", "for"];
+pub(super) const DEPENDENT_KEYS: [&str; 4] = ["after", "overtakes", "across_restarts", "for"];
 
 pub(super) const KEYS: &[Key] = keys! {
     /// Holds each affected message, or its duplicate, until its receiver or its sender has
@@ -145,6 +148,10 @@ pub(super) const KEYS: &[Key] = keys! {
     /// same link. The receiver can then mistake it for the response to a new request. On a FIFO
     /// link, the message does not wait for another one. The default is false.
     overtakes = None, KeyKind::Bool;
+    /// If true, `receiver-role` and `sender-role` also release messages after the node has
+    /// restarted. The default is false, on which stored seeds rely: after its first crash, the new
+    /// roles of a node then release nothing. The other values of `release` always outlast restarts.
+    across_restarts = None, KeyKind::Bool;
 };
 
 pub(super) const FOR: Key = Key::new(
@@ -192,5 +199,6 @@ pub(super) fn parse_hold(
         release,
         after: table.latency("after").unwrap_or(Latency::ZERO),
         overtakes,
+        across_restarts: table.bool("across_restarts").unwrap_or(false),
     })))
 }

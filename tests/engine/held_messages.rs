@@ -165,6 +165,19 @@ fn copy_arrives_when_its_receiver_has_a_new_role() {
 }
 
 #[test]
+fn new_role_after_a_restart_releases_with_across_restarts() {
+    let mut hold = HoldFault::new(Release::ReceiverRole);
+    let early_restart = create_fault(2, Action::Crash(select(RECEIVER))).with_duration(MS(2));
+
+    let without_key = list_messages(hold.clone(), early_restart.clone());
+    assert_eq!(without_key, [(20, 21), (30, 31), (40, 41)]);
+
+    hold.across_restarts = true;
+    let with_key = list_messages(hold, early_restart);
+    assert_eq!(with_key, [(20, 21), (30, 31), (10, 31), (40, 41)]);
+}
+
+#[test]
 fn each_released_message_overtakes_one_new_message() {
     let mut hold = HoldFault::new(Release::ReceiverRestart);
     hold.count = 2;

@@ -104,6 +104,16 @@ impl Environment {
             || self.has_fault_at_moment(Moment::ROLE_CHANGED.name)
             || self.has_fault_at_moment(Moment::NEW_ROLE.name)
     }
+
+    fn watches_roles_across_restarts(&self) -> bool {
+        let outlasts_restarts = |fault: &ScheduledFault| match &fault.action {
+            FaultAction::Hold(hold) => hold.across_restarts,
+            _ => false,
+        };
+
+        self.schedule.faults.iter().any(outlasts_restarts)
+            || self.has_fault_at_moment(Moment::NEW_ROLE.name)
+    }
 }
 
 impl dyn FaultedWorld + '_ {

@@ -92,8 +92,8 @@ impl<P: Process, C> World<P, C> {
             self.release_held_messages(node, NodeChange::NewDisk, observer);
         }
 
-        // A crash ends the watch. Stored seeds rely on this, so only `new-role` resumes it.
-        if self.core.env.has_fault_at_moment(Moment::NEW_ROLE.name) {
+        // A crash ends the watch. Stored seeds rely on this, so a fault must ask for more.
+        if self.core.env.watches_roles_across_restarts() {
             self.core.nodes[node.index()].flags.is_watched = true;
         }
 
