@@ -105,23 +105,27 @@ impl ScenarioText {
         &self,
         protocols: &[ProtocolSpec],
         set: &[String],
+        varied: usize,
         chosen: ContestantSelection,
     ) -> Result<Vec<Contestant>> {
         let reader = Reader::new(protocols)
             .set(set)
+            .with_varied_values(varied)
             .opener(&open_referenced_file);
         let read = |source: Source<'_>| reader.read_all(source, chosen);
 
         read_scenario_text(protocols, &self.path, &self.text, read)
     }
 
+    /// The last `varied` values of `set` come from `--vary`.
     pub(super) fn load_contestants(
         &self,
         protocols: &[ProtocolSpec],
         set: &[String],
+        varied: usize,
         chosen: ContestantSelection,
     ) -> Result<Vec<Contestant>> {
-        let all = self.read_contestants(protocols, set, chosen)?;
+        let all = self.read_contestants(protocols, set, varied, chosen)?;
         for contestant in &all {
             print_warnings(&contestant.scenario);
         }
@@ -135,7 +139,7 @@ fn read_selected_contestants(
     set: &[String],
     chosen: ContestantSelection,
 ) -> Result<Vec<Contestant>> {
-    ScenarioText::read(file)?.read_contestants(protocols, set, chosen)
+    ScenarioText::read(file)?.read_contestants(protocols, set, 0, chosen)
 }
 
 /// Returns each scenario with its command-line argument, such as `file.toml#raft`.

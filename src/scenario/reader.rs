@@ -44,6 +44,8 @@ pub type FileOpener<'a> = &'a dyn Fn(&str, &str) -> Result<Opened, String>;
 pub struct Reader<'a> {
     pub(super) protocols: &'a [ProtocolSpec],
     overrides: &'a [String],
+    /// The number of the last overrides that come from the option `--vary`.
+    varied: usize,
     pub(super) open: FileOpener<'a>,
 }
 
@@ -62,6 +64,7 @@ impl<'a> Reader<'a> {
         Reader {
             protocols,
             overrides: &[],
+            varied: 0,
             open: &|_, _| Err("no other file can be opened here".to_owned()),
         }
     }
@@ -69,6 +72,11 @@ impl<'a> Reader<'a> {
     /// Applies the values of the option `--set`, such as `network.loss=0.05`.
     pub fn set(self, overrides: &'a [String]) -> Self {
         Reader { overrides, ..self }
+    }
+
+    /// Attributes the last `varied` values of [`set`](Self::set) to the option `--vary`.
+    pub(crate) fn with_varied_values(self, varied: usize) -> Self {
+        Reader { varied, ..self }
     }
 
     /// Lets scenarios refer to other files, such as a base file in `extends`.
@@ -117,8 +125,10 @@ impl<'a> Reader<'a> {
         presets::add_preset(&mut sources, self.overrides);
         sources.load_bases_of_contestants(self.open);
 
-        for text in self.overrides {
-            sources.add_file("--set", text, None, true);
+        for (index, text) in self.overrides.iter().enumerate() {
+            let is_varied = index + self.varied >= self.overrides.len();
+            let option = if is_varied { "--vary" } else { "--set" };
+            sources.add_file(option, text, None, true);
         }
         Ok(sources)
     }

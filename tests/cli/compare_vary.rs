@@ -210,6 +210,8 @@ fn invalid_series_is_rejected_before_any_run() {
         ("--vary faults=[],[{", "value 2 lacks a closing `}`"),
         ("--vary seed=1,2", "--seeds"),
         ("--vary network.los=0,0.1", "did you mean `loss`?"),
+        ("--set nodes=3 --vary network.los=0,0.1", "--> --vary:1:9"),
+        ("--set network.los=0 --vary nodes=3,5", "--> --set:1:9"),
         (
             "--vary network.loss=0,0.1,7",
             "with network.loss=7:\nerror: ",

@@ -36,7 +36,10 @@ impl<'a> ContestantReader<'a> {
 
     pub(super) fn read(&self, set: &[String], session: &CommandContext) -> Result<Vec<Contestant>> {
         let protocols = session.protocols;
-        let all = self.text.load_contestants(protocols, set, self.selection)?;
+        let varied = self.args.vary.len();
+        let all = self
+            .text
+            .load_contestants(protocols, set, varied, self.selection)?;
 
         // `--vary` compares a single contestant with itself.
         if all.len() < 2 && self.args.vary.is_empty() {

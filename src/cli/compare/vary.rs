@@ -67,7 +67,7 @@ fn read_points(args: &CompareArguments, session: &mut CommandContext) -> Result<
         let set = [&args.options.set[..], &settings].concat();
 
         let contestants = reader.read(&set, session).inspect_err(|_| {
-            // The error names only the option `--set`, or a line of the file.
+            // The error may name only a line of the file.
             let _ = writeln!(session.err, "--vary cannot run the scenario with {label}:");
         })?;
 
