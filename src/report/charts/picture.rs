@@ -47,7 +47,7 @@ impl SvgPicture {
     }
 }
 
-/// After six contestants, the colours repeat with dashed lines.
+/// After six contestants, the colours repeat with dashed lines, and with pale or hollow bars.
 pub(super) fn choose_css_class(index: usize) -> String {
     let dash = if index < 6 {
         String::new()
