@@ -7,7 +7,7 @@ use super::core::{EngineState, Route};
 use super::environment::SendPath;
 use super::event::{CriticalMomentNodes, Event, report_unexpected_kind};
 use super::node::{DelayedOutput, DelayedOutputs, NodeState};
-use super::observer::{Happening, Observer};
+use super::observer::{Happening, Observer, ResumedCause};
 use super::pins::DrawPurpose;
 use crate::base::keys::Moment;
 use crate::base::{
@@ -17,7 +17,8 @@ use crate::base::{
 use crate::history;
 use crate::network::SentMessage;
 use crate::process::{
-    ClientHost, ClientTimer, CommandId, Process, ProcessHost, RequestId, SendTiming, SharedAnswers,
+    CauseId, ClientHost, ClientTimer, CommandId, Process, ProcessHost, RequestId, SendTiming,
+    SharedAnswers, WaitReason,
 };
 use crate::storage::{Write, WriteSlot};
 
@@ -309,6 +310,27 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
 
     fn report_commit(&mut self, entry: u64) {
         self.core.env.effects.report_commit(entry);
+    }
+
+    fn cause(&self) -> CauseId {
+        let env = &self.core.env;
+        CauseId(env.reports_sends.then_some(env.counters.events))
+    }
+
+    fn resume_cause(&mut self, cause: CauseId, wait: WaitReason) {
+        let CauseId(Some(event)) = cause else {
+            return;
+        };
+
+        let env = &self.core.env;
+        let (_, held_outputs) = self.core.nodes[self.node.index()].count_writes_and_held_outputs();
+        let resumed = ResumedCause {
+            node: self.node,
+            events_ago: env.counters.events.saturating_sub(event),
+            wait,
+            held_outputs,
+        };
+        self.observer.on_resumed_cause(env.now, resumed);
     }
 
     fn link_load(&mut self, peer: NodeId) -> LinkLoad {

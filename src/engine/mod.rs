@@ -50,7 +50,7 @@ pub(crate) use injections::{InjectedFault, RoutedMessage};
 pub(crate) use journal_sizes::{JournalSize, MeasuredJournal};
 #[doc(hidden)]
 pub use lost_messages::LossCause;
-pub use observer::{DiskFaultEffect, Happening, Observer};
+pub use observer::{DiskFaultEffect, Happening, Observer, ResumedCause};
 #[doc(hidden)]
 pub use pins::Pins;
 pub(crate) use pins::{DrawPurpose, ModelRun, Pin, PinSubject, PinnedOperation};

@@ -40,6 +40,12 @@ pub(super) struct NodeFlags {
 }
 
 impl<P: Process> NodeState<P> {
+    /// Both are 0 if the writes need no sync.
+    pub(super) fn count_writes_and_held_outputs(&self) -> (u64, usize) {
+        let writes = self.writes.as_ref().filter(|_| self.flags.writes_need_sync);
+        writes.map_or((0, 0), |writes| (writes.next_ticket, writes.delayed.len()))
+    }
+
     pub(super) fn new() -> Self {
         NodeState {
             flags: NodeFlags {

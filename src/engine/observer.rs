@@ -5,7 +5,7 @@ use crate::base::{ClientId, JournalId, LinkId, NodeId, SimDuration, SimTime};
 use crate::faults::{Action, FaultAction, MessageEffect};
 use crate::history;
 use crate::network::Loss;
-use crate::process::{Boot, ClientTimer, Process, RequestId};
+use crate::process::{Boot, ClientTimer, Process, RequestId, WaitReason};
 
 /// Receives the events of a run. An observer cannot influence the run.
 #[allow(unused_variables)]
@@ -109,6 +109,11 @@ pub trait Observer<P: Process> {
     #[doc(hidden)]
     fn on_boot(&mut self, at: SimTime, node: NodeId, boot: &Boot<P::Record>) {}
 
+    /// After [`World::report_sends`](super::World::report_sends), called before a node sends an
+    /// output that it has held back.
+    #[doc(hidden)]
+    fn on_resumed_cause(&mut self, at: SimTime, resumed: ResumedCause) {}
+
     /// Called when a node reports an observation, such as a committed entry.
     fn on_observation(&mut self, at: SimTime, node: NodeId, observation: &P::Observation) {}
 
@@ -118,6 +123,18 @@ pub trait Observer<P: Process> {
 
 /// An observer that ignores all events.
 impl<P: Process> Observer<P> for () {}
+
+/// A call of [`resume_cause`](crate::process::ProcessHost::resume_cause).
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct ResumedCause {
+    pub node: NodeId,
+    /// The distance from the current event to that of the cause.
+    pub events_ago: u64,
+    pub wait: WaitReason,
+    /// The number of outputs that wait for the write barrier of the node.
+    pub held_outputs: usize,
+}
 
 /// An event of a run.
 pub enum Happening<'a, P: Process> {

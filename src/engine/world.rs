@@ -239,12 +239,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
 
     /// Counts the writes of `node` if they need a sync, and the outputs that wait for a sync.
     pub(crate) fn count_writes_and_held_outputs(&self, node: NodeId) -> (u64, usize) {
-        let state = &self.core.nodes[node.index()];
-        let writes = state
-            .writes
-            .as_ref()
-            .filter(|_| state.flags.writes_need_sync);
-        writes.map_or((0, 0), |writes| (writes.next_ticket, writes.delayed.len()))
+        self.core.nodes[node.index()].count_writes_and_held_outputs()
     }
 
     pub(crate) fn record_injections(&mut self) {

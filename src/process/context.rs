@@ -101,6 +101,31 @@ pub trait ProcessHost<P: Process> {
     fn report_commit(&mut self, entry: u64) {
         let _ = entry;
     }
+
+    /// Identifies the current handler for a later call of [`resume_cause`](Self::resume_cause).
+    fn cause(&self) -> CauseId {
+        CauseId::default()
+    }
+
+    /// Reports that the next message or response continues the work of an earlier handler of this
+    /// node, which the process has held back. Only the parts of latency depend on this call.
+    fn resume_cause(&mut self, cause: CauseId, wait: WaitReason) {
+        let _ = (cause, wait);
+    }
+}
+
+/// Identifies one run of a handler. The default identifies none.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+pub struct CauseId(pub(crate) Option<u64>);
+
+/// The reason for which a process has held back a message or a response.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum WaitReason {
+    /// It waited for other operations, such as for their locks or their records.
+    OtherWork,
+    /// It waited until a record of its own operation was durable or replicated.
+    OwnRecord,
 }
 
 /// Identifies an admin command that a node has received. The default identifies none.

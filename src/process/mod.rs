@@ -33,7 +33,7 @@ use std::hash::{Hash, Hasher};
 pub use abstract_state::AbstractState;
 pub use client::{Client, ClientContext, ClientHost, ClientTimer, NoClient, RequestId};
 pub use connection::{Broken, Connection, Segment};
-pub use context::{CommandId, Context, ProcessHost, Random, SendTiming};
+pub use context::{CauseId, CommandId, Context, ProcessHost, Random, SendTiming, WaitReason};
 pub use decisions::RandomDrawId;
 pub(crate) use decisions::RandomDraws;
 pub use description::StateDescription;

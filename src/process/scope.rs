@@ -4,7 +4,7 @@
 //! timers between the two processes. Messages of the inner process also wait for disk writes of the
 //! outer process, and vice versa.
 
-use super::{CommandId, Process, ProcessHost, RequestId, SendTiming};
+use super::{CauseId, CommandId, Process, ProcessHost, RequestId, SendTiming, WaitReason};
 use crate::base::keys::Moment;
 use crate::base::{ClientId, JournalId, LinkLoad, NodeId, SimDuration, SimTime, Ticket};
 
@@ -157,6 +157,14 @@ impl<P: Process, Q: Process, S: OutputWrapper<P, Q>> ProcessHost<Q>
 
     fn report_commit(&mut self, entry: u64) {
         self.outer.report_commit(entry);
+    }
+
+    fn cause(&self) -> CauseId {
+        self.outer.cause()
+    }
+
+    fn resume_cause(&mut self, cause: CauseId, wait: WaitReason) {
+        self.outer.resume_cause(cause, wait);
     }
 
     fn link_load(&mut self, peer: NodeId) -> LinkLoad {

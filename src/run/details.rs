@@ -8,7 +8,7 @@ use super::erased::{ErasedHappening, ErasedWorld};
 use super::trace::{TraceLine, format_event};
 use crate::base::{Address, Damaged, Digest, JournalId, LinkId, NodeId, SimDuration, SimTime};
 use crate::check::SelectedModel;
-use crate::engine::LossCause;
+use crate::engine::{LossCause, ResumedCause};
 use crate::faults::{FaultAction, MessageEffect};
 use crate::history::{self, Value};
 use crate::monitor::ObservationSummary;
@@ -116,6 +116,8 @@ pub enum RunDetail<'a> {
         records: &'a [RecordDetail<'a>],
         replaces: bool,
     },
+    /// The next message or response of a node continues an earlier handler.
+    Resumed(ResumedCause),
     /// The records that a starting node finds on its disk.
     Booted {
         node: NodeId,

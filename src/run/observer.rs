@@ -9,7 +9,7 @@ use super::details::{RecordDetail, RunDetail};
 use super::erased::{ErasedHappening, TypedMonitor};
 use super::run_log::RunLog;
 use crate::base::{JournalId, LinkId, NodeId, SimDuration, SimTime};
-use crate::engine::{Happening, LossCause, Observer, World};
+use crate::engine::{Happening, LossCause, Observer, ResumedCause, World};
 use crate::faults::{FaultAction, MessageEffect};
 use crate::history;
 use crate::monitor::{LeaseHolder, Monitor};
@@ -245,6 +245,10 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
     fn on_transmit(&mut self, at: SimTime, link: LinkId, until: SimTime) {
         self.log
             .forward_detail(at, RunDetail::Transmitted { link, until });
+    }
+
+    fn on_resumed_cause(&mut self, at: SimTime, resumed: ResumedCause) {
+        self.log.forward_detail(at, RunDetail::Resumed(resumed));
     }
 
     fn on_sync_end(&mut self, at: SimTime, node: NodeId, journal: JournalId, writes: u64) {

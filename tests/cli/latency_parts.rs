@@ -330,6 +330,30 @@ fn transaction_has_two_round_trips_and_two_syncs() {
 }
 
 #[test]
+fn concurrent_transactions_keep_their_round_trips() {
+    let single_servers = "two-phase-commit = { coordinator = 1, participant = 1 }";
+    let groups = "two-phase-commit = { coordinator = 3, participant = 3, group = \"raft\" }";
+
+    // In groups, each of the two forced records takes a round trip.
+    for (layout, messages) in [(single_servers, 6), (groups, 10)] {
+        // With 3 keys, the transactions also wait for locks.
+        for keys in ["clients.keys = 10000", "clients.keys = 3"] {
+            let settings = [
+                layout,
+                keys,
+                "clients.count = 6",
+                "clients.retry = \"1s\"",
+                "clients.think = { uniform = [\"0ms\", \"9ms\"] }",
+            ];
+
+            let writes = measure_writes("two-phase-commit", &settings);
+            let queues = list_queues(&writes, Parts::without_waits(messages, 2));
+            assert!(queues.len() > 20, "{settings:?}: {queues:?}");
+        }
+    }
+}
+
+#[test]
 fn redirects_and_sessions_are_network() {
     let settings = [
         "nodes = 6",

@@ -105,7 +105,7 @@ impl Process for Node {
             // Only the leader handles the message. The sender repeats it to all members.
             NodeMessage::Site(message) => {
                 if let Some((server, role)) = self.serving.as_deref_mut() {
-                    server.now = ctx.now();
+                    server.begin_handler(ctx.now(), ctx.cause());
                     server.note_sender(from);
 
                     match role {
@@ -123,7 +123,7 @@ impl Process for Node {
         match timer {
             Either::First(timer) => {
                 if let Some((server, role)) = self.serving.as_deref_mut() {
-                    server.now = ctx.now();
+                    server.begin_handler(ctx.now(), ctx.cause());
                     role.on_timer(timer, server);
                 }
             }
@@ -151,7 +151,7 @@ impl Process for Node {
 
         match self.serving.as_deref_mut() {
             Some((server, Role::Coordinator(coordinator))) => {
-                server.now = ctx.now();
+                server.begin_handler(ctx.now(), ctx.cause());
                 coordinator.on_request(&request, server);
                 self.advance(ctx);
             }
@@ -278,8 +278,14 @@ impl Node {
         let durable = log.ledger().count_applied_entries(term);
         while let Some(output) = server.take_output(durable) {
             match output {
-                Output::Send(to, message) => ctx.send(to, NodeMessage::Site(message)),
-                Output::Reply(id, response) => ctx.reply(id.client, id.request, response),
+                Output::Send(to, message, origin) => {
+                    ctx.resume_cause(origin.cause, origin.wait);
+                    ctx.send(to, NodeMessage::Site(message));
+                }
+                Output::Reply(id, response, origin) => {
+                    ctx.resume_cause(origin.cause, origin.wait);
+                    ctx.reply(id.client, id.request, response);
+                }
                 Output::Event(event) => ctx.observe(Observation::Site(event)),
                 Output::Moment(moment, peer) => ctx.report_moment(moment, Some(peer)),
                 Output::SetTimer(timer, after) => ctx.set_timer(Either::First(timer), after),

@@ -20,7 +20,7 @@ use super::ids::{BranchId, Decision, Timestamp, TxnId};
 use super::ledger::{PreparedBranch, Record};
 use super::locks::{LockSet, LockTable, list_needed_locks};
 use super::message::{AbortReason, Event, Message, Timer};
-use super::server::Server;
+use super::server::{Origin, Server};
 use crate::base::{NodeId, pluralize};
 use crate::process::OpenWork;
 use crate::workload::{Step, StoredValue};
@@ -52,6 +52,8 @@ struct Branch {
     results: Vec<StoredValue>,
     /// The lower bound of the commit timestamp. `None` while the branch waits for its locks.
     min_commit: Option<Timestamp>,
+    /// The handler of `Execute`.
+    origin: Origin,
 }
 
 impl Participant {
@@ -208,6 +210,7 @@ impl Participant {
             snapshot,
             results: Vec::new(),
             min_commit: None,
+            origin: server.origin,
         };
 
         // Without read locks, only the first write waits.
@@ -239,6 +242,7 @@ impl Participant {
                 wanted.acquire(txn, &branch.locks, 0);
                 self.queue.push(txn);
             } else {
+                server.origin = branch.origin;
                 self.execute(txn, server);
             }
         }

@@ -14,7 +14,7 @@ use super::ledger::{Entry, Ledger, Record};
 use super::message::{Event, Message, Response, Timer};
 use crate::base::keys::Moment;
 use crate::base::{NodeId, SimDuration, SimTime};
-use crate::process::Payload;
+use crate::process::{CauseId, Payload, WaitReason};
 use crate::workload::TransactionId;
 
 /// The maximum number of entries that are not durable yet. Further records share the next entry.
@@ -22,12 +22,28 @@ pub(super) const MAX_PENDING_ENTRIES: u64 = 8;
 
 #[derive(Clone, Debug)]
 pub(super) enum Output {
-    Send(NodeId, Message),
-    Reply(TransactionId, Response),
+    Send(NodeId, Message, Origin),
+    Reply(TransactionId, Response, Origin),
     Event(Event),
     Moment(&'static Moment, NodeId),
     SetTimer(Timer, SimDuration),
     CancelTimer(Timer),
+}
+
+/// The handler whose transaction an output advances, for the parts of latency.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Origin {
+    pub(super) cause: CauseId,
+    pub(super) wait: WaitReason,
+}
+
+impl Origin {
+    pub(super) fn new(cause: CauseId) -> Self {
+        Origin {
+            cause,
+            wait: WaitReason::OtherWork,
+        }
+    }
 }
 
 /// Exists on a single server from its start to its crash, and in a group while the node leads.
@@ -39,6 +55,8 @@ pub(super) struct Server {
     pub(super) ledger: Ledger,
     /// The time on the clock of the node when the current handler began.
     pub(super) now: SimTime,
+    /// The origin of new outputs.
+    pub(super) origin: Origin,
     /// The term of all entries that the server writes.
     pub(super) term: u64,
     /// The records that are in no entry yet.
@@ -66,6 +84,7 @@ impl Server {
             layout,
             ledger,
             now: SimTime::ZERO,
+            origin: Origin::new(CauseId::default()),
             term,
             buffer: Vec::new(),
             needs_entry: false,
@@ -78,6 +97,11 @@ impl Server {
 
         server.force(Record::Epoch(server.epoch() + 1));
         server
+    }
+
+    pub(super) fn begin_handler(&mut self, now: SimTime, cause: CauseId) {
+        self.now = now;
+        self.origin = Origin::new(cause);
     }
 
     pub(super) fn epoch(&self) -> Epoch {
@@ -115,6 +139,7 @@ impl Server {
     fn wait_for_next_entry(&mut self) {
         self.needs_entry = true;
         self.barrier = self.written + 1;
+        self.origin.wait = WaitReason::OwnRecord;
     }
 
     pub(super) fn flush(&mut self) {
@@ -171,7 +196,7 @@ impl Server {
     }
 
     pub(super) fn send_to_node(&mut self, to: NodeId, message: Message) {
-        self.push_output(Output::Send(to, message));
+        self.push_output(Output::Send(to, message, self.origin));
     }
 
     pub(super) fn send(&mut self, to: Site, message: Message) {
@@ -189,7 +214,7 @@ impl Server {
     }
 
     pub(super) fn reply(&mut self, request: TransactionId, response: Response) {
-        self.push_output(Output::Reply(request, response));
+        self.push_output(Output::Reply(request, response, self.origin));
     }
 
     pub(super) fn report(&mut self, event: Event) {

@@ -10,11 +10,13 @@
 //! ```
 //!
 //! The path then consists of the own chain until a *visit* of that node, the wait, and the rest of
-//! the other chain.
+//! the other chain. This finds one wait. A process whose operations wait several times names the
+//! cause of each output, which keeps the own chain whole.
 
-use super::steps::{Step, StepLog, Trigger};
+use super::steps::{Chain, Step, StepLog, Trigger};
 use super::{LatencyPart, LatencyParts};
 use crate::base::{Address, SimTime};
+use crate::process::WaitReason;
 
 /// An operation can begin a chain that never ends, such as a loop of batches.
 const MAX_VISITS: usize = 1 << 10;
@@ -157,6 +159,24 @@ impl OperationPath {
     }
 }
 
+/// Continues the chain of `cause`, whose output has waited at its node until the step `last`.
+pub(super) fn resume_chain(cause: &Step, wait: WaitReason, last: &Step, steps: &StepLog) -> Chain {
+    let carrier = match wait {
+        WaitReason::OtherWork => last,
+        WaitReason::OwnRecord => {
+            let causes = steps.list_causes(last, cause.event);
+            let at_node = causes.iter().position(|step| step.place == last.place);
+            skip_repeated_round_trips(&causes[at_node.expect("`last` is at the node")..])
+        }
+    };
+
+    let mut chain = cause.continue_chain();
+    let parts = &mut chain.parts;
+    parts.add(LatencyPart::Queue, carrier.time.since(cause.time));
+    parts.add_section(&carrier.chain.parts, &last.chain.parts);
+    chain
+}
+
 /// An operation can wait for several batches. Of consecutive round trips that begin with the same
 /// kind of message, only the last one carries the operation. Returns the step that begins it.
 fn skip_repeated_round_trips<'a>(causes: &[&'a Step]) -> &'a Step {
@@ -174,6 +194,8 @@ fn skip_repeated_round_trips<'a>(causes: &[&'a Step]) -> &'a Step {
     let Some(last) = repeats.last() else {
         return causes[0];
     };
-    let is_arrival = |step: &&&Step| step.number <= last[0].number && step.trigger != Trigger::Sync;
+    let is_arrival = |step: &&&Step| {
+        step.number <= last[0].number && !matches!(step.trigger, Trigger::Sync | Trigger::Resumed)
+    };
     causes.iter().rfind(is_arrival).unwrap_or(&last[0])
 }

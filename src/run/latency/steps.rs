@@ -33,6 +33,8 @@ pub(super) enum Trigger {
     Timer,
     /// The departure of a request, which begins the chain of its operation.
     Request,
+    /// The process sends an output that it has held back.
+    Resumed,
     /// A start, an admin command or a fault.
     Other,
 }
@@ -82,6 +84,14 @@ impl StepLog {
         while self.steps.front().is_some_and(|step| step.event < event) {
             self.forget_oldest();
         }
+    }
+
+    /// Returns the first step of `event`, if it has run at `place`.
+    pub(super) fn find_handler(&self, event: u64, place: Address) -> Option<&Step> {
+        let index = self.steps.partition_point(|step| step.event < event);
+        let step = self.steps.get(index)?;
+
+        (step.event == event && step.place == place).then_some(step)
     }
 
     /// Returns the steps that led to `last` since `first_event`, and `last` itself, oldest first.

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::operations::{OperationTracker, Request};
-use super::path::Visit;
+use super::path::{Visit, resume_chain};
 use super::steps::{Chain, Step, StepLog, Trigger};
 use super::syncs::{DiskSync, NodeDisk};
 use super::{LatencyPart, LatencyParts, RunLatencyParts};
 use crate::base::{Address, LinkId, NodeId, SimTime};
-use crate::engine::LossCause;
+use crate::engine::{LossCause, ResumedCause};
 use crate::history::{self, Kind};
 use crate::run::{MessageDetail, MessagesInTransit, RunDetail};
 
@@ -19,6 +19,8 @@ pub(super) struct PathTracker {
     current: Option<Step>,
     /// The sync that `current` handles.
     sync: Option<DiskSync>,
+    /// The cause of the next output, if the process has named one.
+    resumed: Option<Step>,
     steps: StepLog,
     operations: OperationTracker,
     history_events: usize,
@@ -60,6 +62,7 @@ impl PathTracker {
             now: SimTime::ZERO,
             current: None,
             sync: None,
+            resumed: None,
             steps: StepLog::default(),
             operations: OperationTracker::default(),
             history_events: 0,
@@ -107,6 +110,7 @@ impl PathTracker {
                 writes,
             } => self.disks[node.index()].end_sync(journal, writes, at),
             RunDetail::Synced { .. } => self.on_synced(),
+            RunDetail::Resumed(resumed) => self.on_resumed(resumed),
             RunDetail::Observed { node, .. } => {
                 self.take_released_output(node);
             }
@@ -129,6 +133,7 @@ impl PathTracker {
         self.event = event;
         self.current = None;
         self.sync = None;
+        self.resumed = None;
 
         // No critical path begins before its invocation.
         let oldest = self.operations.find_event_of_oldest_invocation();
@@ -244,6 +249,10 @@ impl PathTracker {
             };
         };
 
+        if let Some(resumed) = self.resumed.take() {
+            return resumed.continue_chain();
+        }
+
         match self.take_released_output(node) {
             Some(chain) => self.add_step(sender, Trigger::Sync, chain).continue_chain(),
             None => step.continue_chain(),
@@ -312,12 +321,35 @@ impl PathTracker {
 
         // A failed write discards the later outputs.
         disk.held_outputs.truncate(held_outputs);
+        self.add_held_outputs(node, held_outputs);
+    }
 
-        if disk.held_outputs.len() < held_outputs {
-            let creator = self.find_or_begin_step(node.into());
-            let disk = &mut self.disks[node.index()];
-            disk.held_outputs.resize(held_outputs, creator);
+    /// The engine reports only how many outputs wait for the write barrier.
+    fn add_held_outputs(&mut self, node: NodeId, count: usize) {
+        let resumed = self.resumed.take();
+        if self.disks[node.index()].held_outputs.len() >= count {
+            return;
         }
+
+        let creator = self.find_or_begin_step(node.into());
+        let held_outputs = &mut self.disks[node.index()].held_outputs;
+        held_outputs.extend(resumed);
+        held_outputs.resize(count, creator);
+    }
+
+    fn on_resumed(&mut self, resumed: ResumedCause) {
+        let place = resumed.node.into();
+        self.add_held_outputs(resumed.node, resumed.held_outputs);
+
+        // A cause that precedes all open operations is forgotten.
+        let event = self.event.saturating_sub(resumed.events_ago);
+        let Some(&cause) = self.steps.find_handler(event, place) else {
+            return;
+        };
+
+        let current = self.find_or_begin_step(place);
+        let chain = resume_chain(&cause, resumed.wait, &current, &self.steps);
+        self.resumed = Some(self.add_step(place, Trigger::Resumed, chain));
     }
 }
 
