@@ -1,0 +1,88 @@
+//! Replaces the few functions of other libraries that matter although they make no system call.
+
+use core::ffi::{CStr, c_char, c_int, c_void};
+use core::sync::atomic::{AtomicPtr, Ordering};
+
+use crate::model::scheduler::Checkpoint;
+use crate::state::{self, with};
+use crate::threads;
+
+#[link(name = "c")]
+#[link(name = "dl")]
+unsafe extern "C" {
+    fn dlsym(handle: isize, name: *const c_char) -> *mut c_void;
+}
+
+/// The function that a hook has replaced. It takes one word, and returns a `T`.
+struct Original {
+    name: &'static CStr,
+    address: AtomicPtr<c_void>,
+}
+
+impl Original {
+    const fn new(name: &'static CStr) -> Self {
+        let address = AtomicPtr::new(core::ptr::null_mut());
+        Original { name, address }
+    }
+
+    /// # Safety
+    /// The function must have this signature, and `argument` must be valid for it.
+    unsafe fn call<T>(&self, argument: usize) -> T {
+        const RTLD_NEXT: isize = -1;
+
+        let mut address = self.address.load(Ordering::Relaxed);
+        if address.is_null() {
+            // SAFETY: the name ends with a zero byte. The C library has each of these functions.
+            address = unsafe { dlsym(RTLD_NEXT, self.name.as_ptr()) };
+            self.address.store(address, Ordering::Relaxed);
+        }
+
+        // SAFETY: the caller vouches for the signature.
+        unsafe {
+            core::mem::transmute::<*mut c_void, unsafe extern "C" fn(usize) -> T>(address)(argument)
+        }
+    }
+}
+
+/// The loader allocates before the library starts.
+fn pass_checkpoint() {
+    if state::is_started() {
+        threads::pass_checkpoint(Checkpoint::Function);
+    }
+}
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn malloc(size: usize) -> *mut c_void {
+    static ORIGINAL: Original = Original::new(c"malloc");
+    pass_checkpoint();
+
+    // SAFETY: the original has the signature of this hook, and gets its argument.
+    unsafe { ORIGINAL.call(size) }
+}
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn pthread_mutex_lock(mutex: usize) -> c_int {
+    static ORIGINAL: Original = Original::new(c"pthread_mutex_lock");
+    pass_checkpoint();
+
+    // SAFETY: the original has the signature of this hook, and gets its argument.
+    unsafe { ORIGINAL.call(mutex) }
+}
+
+/// The original would spin forever while a preempted thread holds the lock.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn pthread_spin_lock(lock: usize) -> c_int {
+    static TRY_LOCK: Original = Original::new(c"pthread_spin_trylock");
+
+    // SAFETY: `pthread_spin_trylock` has the signature of this hook, and gets its argument.
+    while unsafe { TRY_LOCK.call::<c_int>(lock) } != 0 {
+        let _ = threads::yield_now();
+    }
+    0
+}
+
+/// `std::random_device` of libstdc++ would use the instruction `rdseed`, which cannot be trapped.
+#[unsafe(export_name = "_ZNSt13random_device9_M_getvalEv")]
+extern "C" fn draw_from_random_device() -> u32 {
+    with(|process| process.node.entropy.next() as u32)
+}

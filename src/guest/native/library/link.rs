@@ -1,0 +1,150 @@
+//! The pipes to the simulator. Beside the lock-step protocol, they carry the lines that
+//! `src/guest/native/greeting.rs` describes.
+
+use alloc::vec::Vec;
+use core::fmt;
+use core::ops::RangeInclusive;
+
+use crate::kernel::{self, Errno};
+use crate::model::clock::Clock;
+use crate::model::output::Output;
+use crate::model::turn::{Input, Turn, format_stdin};
+use crate::state::Process;
+use crate::{processes, readiness, time};
+
+/// The descriptors of the library. The program cannot use or close them.
+pub(crate) const RESERVED: RangeInclusive<i32> = FROM_SIMULATOR..=LIBRARY_FILE;
+pub(crate) const FROM_SIMULATOR: i32 = 1_017;
+pub(crate) const TO_SIMULATOR: i32 = 1_018;
+/// Ends of the pipes that are the program's stdin and stdout.
+pub(crate) const STDIN_READER: i32 = 1_019;
+pub(crate) const STDIN_WRITER: i32 = 1_020;
+pub(crate) const STDOUT_READER: i32 = 1_021;
+pub(crate) const NODE_FILE: i32 = 1_022;
+pub(crate) const LIBRARY_FILE: i32 = 1_023;
+
+const CHUNK_BYTES: usize = 64 << 10;
+/// `EX_SOFTWARE` of `sysexits.h`. The simulator does not depend on it.
+const EXIT_CODE_OF_REFUSAL: i32 = 70;
+
+#[derive(Default)]
+pub(crate) struct Link {
+    pub(crate) output: Output,
+    /// `received[..received_size]` has bytes that are no whole line yet.
+    received: Vec<u8>,
+    received_size: usize,
+    /// Messages that have not fit into the pipe of stdin.
+    pub(crate) backlog: Vec<u8>,
+}
+
+impl Link {
+    pub(crate) fn say(&mut self, line: fmt::Arguments<'_>) {
+        self.output.add_line(line);
+        self.flush();
+    }
+
+    pub(crate) fn flush(&mut self) {
+        write_to_simulator(&self.output.unsent);
+        self.output.unsent.clear();
+    }
+
+    /// Sends all output, before the process ends or becomes another program.
+    pub(crate) fn close(&mut self) {
+        self.output.close();
+        self.flush();
+    }
+
+    /// Returns the next line without its line break. Ends the process if the simulator has ended.
+    pub(crate) fn read_line(&mut self) -> Vec<u8> {
+        let mut searched = 0;
+
+        loop {
+            let new_bytes = &self.received[searched..self.received_size];
+            if let Some(offset) = new_bytes.iter().position(|byte| *byte == b'\n') {
+                let end = searched + offset;
+                let line = self.received[..end].to_vec();
+
+                self.received.copy_within(end + 1..self.received_size, 0);
+                self.received_size -= end + 1;
+                return line;
+            }
+
+            searched = self.received_size;
+            if searched == self.received.len() {
+                self.received.resize(searched + CHUNK_BYTES, 0);
+            }
+
+            match kernel::read(FROM_SIMULATOR, &mut self.received[searched..]) {
+                Err(Errno::INTR) => {}
+                Ok(0) | Err(_) => kernel::exit_process(0),
+                Ok(size) => self.received_size += size,
+            }
+        }
+    }
+
+    /// Moves messages into the pipe of stdin, as far as they fit.
+    pub(crate) fn fill_stdin(&mut self) {
+        if self.backlog.is_empty() {
+            return;
+        }
+
+        if let Ok(size) = kernel::write(STDIN_WRITER, &self.backlog) {
+            self.backlog.drain(..size);
+        }
+    }
+}
+
+/// Ends the turn, because no thread can run. Returns in the next turn.
+pub(crate) fn take_next_turn(process: &mut Process) {
+    let deadlines = [
+        process.scheduler.find_next_deadline(),
+        process.timers.find_next_deadline(),
+    ];
+    let deadline = deadlines.into_iter().flatten().min();
+    processes::refuse_waiting_helper(process, deadline);
+
+    match deadline {
+        Some(deadline) => {
+            let deadline = Clock::convert_for_simulator(deadline);
+            process.link.say(format_args!("idle {deadline}"));
+        }
+        None => process.link.say(format_args!("idle")),
+    }
+
+    let line = process.link.read_line();
+    let turn = Turn::parse(&line).expect("the simulator writes a turn");
+    process.node.clock.begin_turn(turn.monotonic, turn.wall);
+    process.scheduler.begin_turn(process.node.clock.now);
+    time::expire_timers(process);
+
+    if let Input::Messages(messages) = turn.input {
+        process.link.backlog.extend(format_stdin(messages));
+        readiness::on_change(process);
+    }
+}
+
+/// Ends the run with a usage error. `reason` follows the name of the node.
+pub(crate) fn refuse(reason: fmt::Arguments<'_>) -> ! {
+    let mut link = Link::default();
+    link.say(format_args!("refused {reason}"));
+    kernel::exit_process(EXIT_CODE_OF_REFUSAL)
+}
+
+/// Another thread may be running, so this function must not allocate.
+pub(crate) fn refuse_without_baton() -> ! {
+    write_to_simulator(
+        b"refused ran code while its thread was not scheduled, as after a signal from outside: \
+          send no signals to a node\n",
+    );
+    kernel::exit_process(EXIT_CODE_OF_REFUSAL)
+}
+
+fn write_to_simulator(mut bytes: &[u8]) {
+    while !bytes.is_empty() {
+        match kernel::write(TO_SIMULATOR, bytes) {
+            Ok(size) => bytes = &bytes[size..],
+            Err(Errno::INTR) => {}
+            Err(_) => kernel::exit_process(0),
+        }
+    }
+}

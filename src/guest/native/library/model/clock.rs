@@ -1,0 +1,142 @@
+//! The clocks of a node. All times are nanoseconds.
+//!
+//! No simulated time passes during a turn. A program still expects two readings to differ, so its
+//! clocks run slightly ahead until the simulator has caught up.
+
+pub(crate) const SECOND: u64 = 1_000_000_000;
+pub(crate) const MILLISECOND: u64 = 1_000_000;
+pub(crate) const MICROSECOND: u64 = 1_000;
+
+/// The monotonic clock at the start of a run. Some programs take the time 0 for "never".
+const UPTIME: u64 = 3_600 * SECOND;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum ClockKind {
+    Monotonic,
+    /// Counts from 1970. Faults can set it back.
+    Wall,
+}
+
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Clock {
+    /// The monotonic clock of the program.
+    pub(crate) now: u64,
+    /// The wall clock minus the monotonic clock, modulo 2^64.
+    pub(crate) wall_offset: u64,
+}
+
+impl ClockKind {
+    /// Clocks of processor time have the ids 2, 3 and below 0. They follow the monotonic clock.
+    pub(crate) fn from_id(id: i32) -> Option<ClockKind> {
+        match id {
+            0 | 5 | 8 | 11 => Some(ClockKind::Wall),
+            ..=9 => Some(ClockKind::Monotonic),
+            _ => None,
+        }
+    }
+}
+
+impl Clock {
+    /// Takes the times of a line of the lock-step protocol.
+    pub(crate) fn begin_turn(&mut self, monotonic: u64, wall: u64) {
+        let monotonic = monotonic.saturating_add(UPTIME);
+
+        self.now = self.now.max(monotonic);
+        self.wall_offset = wall.wrapping_sub(monotonic);
+    }
+
+    pub(crate) fn advance(&mut self, time: u64) {
+        self.now = self.now.saturating_add(time);
+    }
+
+    /// The reading itself takes `duration`.
+    pub(crate) fn read(&mut self, kind: ClockKind, duration: u64) -> u64 {
+        self.advance(duration);
+        self.peek(kind)
+    }
+
+    /// Returns the monotonic time at which the clock `kind` will show `time`, or else the present.
+    pub(crate) fn find_deadline_at(&self, kind: ClockKind, time: u64) -> u64 {
+        self.find_deadline_after(time.saturating_sub(self.peek(kind)))
+    }
+
+    pub(crate) fn find_deadline_after(&self, time: u64) -> u64 {
+        self.now.saturating_add(time)
+    }
+
+    /// Converts a monotonic time into a time of the lock-step protocol.
+    pub(crate) fn convert_for_simulator(deadline: u64) -> u64 {
+        deadline.saturating_sub(UPTIME)
+    }
+
+    fn peek(&self, kind: ClockKind) -> u64 {
+        match kind {
+            ClockKind::Monotonic => self.now,
+            ClockKind::Wall => self.now.wrapping_add(self.wall_offset),
+        }
+    }
+}
+
+/// Converts seconds and a fraction in `unit`, as in a `timespec` or a `timeval`. Returns `None` for
+/// a time that the kernel rejects.
+pub(crate) fn join_time([seconds, fraction]: [i64; 2], unit: u64) -> Option<u64> {
+    let seconds = u64::try_from(seconds).ok()?;
+    let fraction = u64::try_from(fraction).ok()?;
+
+    (fraction < SECOND / unit).then(|| {
+        seconds
+            .saturating_mul(SECOND)
+            .saturating_add(fraction * unit)
+    })
+}
+
+pub(crate) fn split_time(time: u64, unit: u64) -> [i64; 2] {
+    [time / SECOND, time % SECOND / unit].map(u64::cast_signed)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const WALL: u64 = 1_767_225_600 * SECOND;
+
+    #[test]
+    fn readings_increase_even_if_the_next_turn_is_at_the_same_time() {
+        let mut clock = Clock::default();
+        let mut readings = Vec::new();
+
+        for _ in 0..2 {
+            clock.begin_turn(5, WALL);
+            readings.extend([0; 2].map(|_| clock.read(ClockKind::Wall, 25) - WALL));
+        }
+        clock.begin_turn(1_005, WALL + 1_000);
+        readings.push(clock.read(ClockKind::Wall, 25) - WALL);
+
+        assert_eq!(readings, [25, 50, 75, 100, 1_025]);
+    }
+
+    #[test]
+    fn step_back_moves_only_the_wall_clock() {
+        let mut clock = Clock::default();
+        clock.begin_turn(0, WALL);
+        clock.begin_turn(SECOND, WALL - SECOND);
+
+        assert_eq!(clock.peek(ClockKind::Wall), WALL - SECOND);
+        assert_eq!(Clock::convert_for_simulator(clock.now), SECOND);
+
+        let deadline = clock.find_deadline_at(ClockKind::Wall, WALL);
+        assert_eq!(Clock::convert_for_simulator(deadline), 2 * SECOND);
+        assert_eq!(clock.find_deadline_at(ClockKind::Wall, 0), clock.now);
+    }
+
+    #[test]
+    fn times_are_checked_as_by_the_kernel() {
+        assert_eq!(join_time([2, 5], MICROSECOND), Some(2 * SECOND + 5_000));
+        assert_eq!(join_time([i64::MAX, 0], 1), Some(u64::MAX));
+        assert_eq!(split_time(2 * SECOND + 5_999, MICROSECOND), [2, 5]);
+
+        for invalid in [[-1, 0], [0, -1], [0, 1_000_000]] {
+            assert_eq!(join_time(invalid, MICROSECOND), None, "{invalid:?}");
+        }
+    }
+}

@@ -1,0 +1,10 @@
+//! The logic of the library. It makes no system call, so `tests/native_model.rs` can test it.
+
+pub(crate) mod clock;
+pub(crate) mod output;
+pub(crate) mod paths;
+pub(crate) mod random;
+pub(crate) mod scheduler;
+pub(crate) mod spin;
+pub(crate) mod timers;
+pub(crate) mod turn;

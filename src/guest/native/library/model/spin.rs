@@ -1,0 +1,91 @@
+//! Recognises a thread that waits in a loop. Such a loop would never let the simulated time pass.
+
+use super::clock::MILLISECOND;
+
+/// Programs that do work read the clock thousands of times without a wait.
+const FIRST_LIMIT: u32 = 100_000;
+/// The limit for a thread that is known to spin. Each round of its loop costs real time.
+const NEXT_LIMIT: u32 = 500;
+const MIN_SLEEP: u64 = MILLISECOND;
+/// The most by which a spinning thread notices a time too late.
+const MAX_SLEEP: u64 = 8 * MILLISECOND;
+/// The first readings of a clock after a wait also stand for the work between them. Without that, a
+/// runtime that measures the speed of its processor would try ever longer loops.
+const SLOW_READINGS: u32 = 256;
+/// In nanoseconds. .NET repeats its measurements until they take more than a microsecond.
+const TIME_OF_SLOW_READING: u64 = 1_024;
+/// About the time of a real reading, in nanoseconds.
+const TIME_OF_FAST_READING: u64 = 25;
+
+/// A call that does no work. The value is its weight.
+#[derive(Clone, Copy)]
+pub(crate) enum Poll {
+    ClockReading = 1,
+    /// A yield, or a wait that has ended at once without a result.
+    Attempt = 50,
+}
+
+#[derive(Default)]
+pub(crate) struct SpinDetector {
+    weight: u32,
+    /// `None` unless the thread has been spinning since its last real wait.
+    next_sleep: Option<u64>,
+}
+
+impl SpinDetector {
+    /// Returns the time for which the thread must now sleep.
+    pub(crate) fn count(&mut self, poll: Poll) -> Option<u64> {
+        self.weight += poll as u32;
+        if self.weight < self.next_sleep.map_or(FIRST_LIMIT, |_| NEXT_LIMIT) {
+            return None;
+        }
+
+        let sleep = self.next_sleep.unwrap_or(MIN_SLEEP);
+        self.weight = 0;
+        self.next_sleep = Some(MAX_SLEEP.min(2 * sleep));
+        Some(sleep)
+    }
+
+    pub(crate) fn find_time_of_reading(&self) -> u64 {
+        match self.next_sleep {
+            None if self.weight <= SLOW_READINGS => TIME_OF_SLOW_READING,
+            _ => TIME_OF_FAST_READING,
+        }
+    }
+
+    /// The thread has read or written a message.
+    pub(crate) fn on_progress(&mut self) {
+        self.weight = 0;
+        self.next_sleep = self.next_sleep.and(Some(MIN_SLEEP));
+    }
+
+    pub(crate) fn on_wait(&mut self) {
+        *self = SpinDetector::default();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the number of polls until the next sleep, and its milliseconds.
+    fn spin(detector: &mut SpinDetector, poll: Poll) -> (u32, u64) {
+        let sleep = (1..).find_map(|count| Some((count, detector.count(poll)? / MILLISECOND)));
+        sleep.unwrap()
+    }
+
+    #[test]
+    fn sleeps_grow_until_the_thread_works_or_waits() {
+        let mut detector = SpinDetector::default();
+        let sleeps = [0; 5].map(|_| spin(&mut detector, Poll::Attempt));
+        assert_eq!(sleeps, [(2_000, 1), (10, 2), (10, 4), (10, 8), (10, 8)]);
+
+        detector.on_progress();
+        assert_eq!(spin(&mut detector, Poll::ClockReading), (500, 1));
+        assert_eq!(detector.find_time_of_reading(), TIME_OF_FAST_READING);
+
+        detector.on_wait();
+        assert_eq!(detector.find_time_of_reading(), TIME_OF_SLOW_READING);
+        assert_eq!(spin(&mut detector, Poll::ClockReading), (100_000, 1));
+    }
+}

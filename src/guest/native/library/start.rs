@@ -1,0 +1,221 @@
+//! Runs before all other code of a program.
+//!
+//! The first process of a node connects to the simulator, fixes what it has inherited, and executes
+//! itself again. From then on, each program starts in the same way, also the last of a wrapper.
+
+use core::ffi::CStr;
+
+use crate::call::Pointer;
+use crate::descriptors::{self, Kind};
+use crate::kernel::{self, Errno, O_NONBLOCK, Result, SignalAction};
+use crate::link::{self, Link};
+use crate::model::output::OutputStream;
+use crate::model::random::Random;
+use crate::model::turn::{Input, Settings, Turn};
+use crate::processes::{self, LIBRARY_PATH, PADDING, PRELOAD};
+use crate::state::{self, Node, Process};
+use crate::{signals, traps, vdso};
+
+// The entries of the auxiliary vector.
+const AT_RANDOM: usize = 25;
+const AT_EXECFN: usize = 31;
+const AT_SYSINFO_EHDR: usize = 33;
+
+/// Above the largest id of Linux, so that an id names no real process.
+const MIN_PROCESS_ID: u64 = 1 << 22;
+/// Programs build unique values from their id.
+const PROCESS_IDS: u64 = 1 << 24;
+
+/// The flag `initfirst` of the linker puts it before the constructors of all other libraries.
+#[used]
+#[unsafe(link_section = ".init_array")]
+static CONSTRUCTOR: unsafe extern "C" fn(i32, usize, usize) = construct;
+
+/// What the kernel has put on the stack of the process.
+struct Startup {
+    arguments: Pointer,
+    environment: Pointer,
+}
+
+unsafe extern "C" fn construct(_: i32, arguments: usize, environment: usize) {
+    // SAFETY: the loader of glibc passes `argv` and `envp` to each constructor.
+    let [arguments, environment] =
+        [arguments, environment].map(|list| unsafe { Pointer::new(list) });
+    let startup = Startup {
+        arguments,
+        environment,
+    };
+
+    if let Err(Errno(code)) = startup.start() {
+        link::refuse(format_args!(
+            "cannot start, because a system call of the native runner has failed with the error \
+             {code}: it needs Linux 5.11 or later with `/proc`, and no emulator"
+        ));
+    }
+}
+
+impl Startup {
+    fn start(&self) -> Result {
+        let preload = self.remove_padding_of_preload()?;
+
+        if preload.to_bytes().starts_with(LIBRARY_PATH) {
+            self.start_program()
+        } else {
+            self.start_node(preload)
+        }
+    }
+
+    fn start_program(&self) -> Result {
+        let mut process = Process::new(Node::load());
+
+        let has_streams = process.find_kind(0) == Ok(Kind::Stdin)
+            && process.find_kind(1) == Ok(Kind::Output(OutputStream::Stdout));
+        process.may_take_turns =
+            !process.node.is_child || has_streams && !process.node.has_read_input;
+
+        if let Some(random) = self.find_auxiliary_value(AT_RANDOM) {
+            random.fill(16, |bytes| process.node.entropy.fill(bytes))?;
+        }
+        if let Some(image) = self.find_auxiliary_value(AT_SYSINFO_EHDR) {
+            vdso::redirect_functions(image)?;
+        }
+
+        traps::install()?;
+        process.link.say(format_args!("hello"));
+        state::install(process);
+        Ok(0)
+    }
+
+    /// Returns only after an error.
+    fn start_node(&self, library: &CStr) -> Result {
+        fix_inherited_state();
+        connect_descriptors(library)?;
+
+        let mut link = Link::default();
+        read_node(&mut link)?.save(&[]);
+
+        if kernel::disable_address_randomization().is_err() {
+            link.say(format_args!(
+                "log atropos: this machine forbids `personality`, so addresses differ between runs"
+            ));
+        }
+
+        let path = self.find_auxiliary_value(AT_EXECFN).ok_or(Errno::NOENT)?;
+        let mut environment = self.environment.read_texts()?;
+        environment.retain(|variable| !variable.to_bytes().starts_with(PRELOAD));
+
+        let arguments = self.arguments.read_texts()?;
+        Err(processes::execute(
+            &mut link,
+            path.text()?,
+            &arguments,
+            &environment,
+        ))
+    }
+
+    /// Returns the value of `LD_PRELOAD`.
+    fn remove_padding_of_preload(&self) -> Result<&'static CStr> {
+        for variable in self.environment.read_pointers() {
+            let Some(value) = variable.text()?.to_bytes().strip_prefix(PRELOAD) else {
+                continue;
+            };
+
+            let size = value.iter().take_while(|byte| **byte != PADDING).count();
+            variable.add(PRELOAD.len() + size).write(0u8)?;
+            return variable.add(PRELOAD.len()).text();
+        }
+
+        Err(Errno::NOENT)
+    }
+
+    /// The auxiliary vector follows the environment, and ends with the key 0.
+    fn find_auxiliary_value(&self, wanted: usize) -> Option<Pointer> {
+        let mut entry = self
+            .environment
+            .add(8 * (self.environment.read_pointers().len() + 1));
+
+        loop {
+            let [key, value] = entry.read_optional::<[Pointer; 2]>()?;
+            match key.address() {
+                0 => return None,
+                key if key == wanted => return Some(value),
+                _ => entry = entry.add(16),
+            }
+        }
+    }
+}
+
+/// The values are those that most shells have.
+fn fix_inherited_state() {
+    const RLIMIT_STACK: usize = 3;
+    const RLIMIT_CORE: usize = 4;
+    const RLIMIT_NOFILE: usize = 7;
+
+    for signal in 1..=signals::MAX_SIGNAL {
+        // The actions of SIGKILL and SIGSTOP cannot change.
+        let _ = kernel::set_signal_action(signal, SignalAction::default());
+    }
+    kernel::set_signal_mask(0);
+
+    // With a lower hard limit, runs only differ from those on other machines.
+    for (resource, limit) in [
+        (RLIMIT_STACK, 8 << 20),
+        (RLIMIT_CORE, 0),
+        (RLIMIT_NOFILE, 1_024),
+    ] {
+        let _ = kernel::set_limit(resource, limit);
+    }
+}
+
+/// Moves the simulator's pipes out of the way, and gives the program pipes of its own.
+fn connect_descriptors(library: &CStr) -> Result {
+    kernel::duplicate(0, link::FROM_SIMULATOR)?;
+    kernel::duplicate(1, link::TO_SIMULATOR)?;
+    descriptors::close_unreserved(3, u32::MAX, 0)?;
+
+    let [stdin, stdin_writer] = kernel::create_pipe()?;
+    let [stdout_reader, stdout] = kernel::create_pipe()?;
+    let moves = [
+        (stdin, 0),
+        (stdout, 1),
+        (stdin_writer, link::STDIN_WRITER),
+        (stdout_reader, link::STDOUT_READER),
+        (kernel::create_memory_file()?, link::NODE_FILE),
+        (kernel::open(library, 0)?, link::LIBRARY_FILE),
+    ];
+    for (from, to) in moves {
+        kernel::duplicate(from, to)?;
+        kernel::close(from)?;
+    }
+
+    // If the program closed its stdin, a message would otherwise cause a SIGPIPE.
+    kernel::duplicate(0, link::STDIN_READER)?;
+    kernel::set_status_flags(link::STDIN_WRITER, O_NONBLOCK)
+}
+
+/// Reads the settings and the first turn. An unchanged program cannot use the records between them.
+fn read_node(link: &mut Link) -> Result<Node> {
+    let mut node = Node {
+        settings: Settings::parse(&link.read_line()).ok_or(Errno::INVAL)?,
+        ..Node::default()
+    };
+
+    loop {
+        if let Some(turn) = Turn::parse(&link.read_line())
+            && let Input::Start { seed } = turn.input
+        {
+            node.clock.begin_turn(turn.monotonic, turn.wall);
+            node.entropy = Random(seed);
+            node.started = node.clock.now;
+            break;
+        }
+    }
+
+    node.last_id = (MIN_PROCESS_ID + node.entropy.below(PROCESS_IDS)) as u32;
+    node.process_id = node.last_id;
+
+    for (descriptor, identity) in (0..).zip(&mut node.streams) {
+        *identity = kernel::get_file_status(descriptor)?.identity;
+    }
+    Ok(node)
+}
