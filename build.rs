@@ -1,18 +1,69 @@
-//! Packs the shipped scenarios into the program, so that an installed one has them in any folder.
+//! Makes what the program embeds, so that an installed one needs no other file: the shipped scenarios,
+//! and the library of the native runner.
 #![expect(
     clippy::disallowed_methods,
     reason = "reads what cargo says and writes what the program includes"
 )]
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::{env, fs, io};
 
 /// The folder with the scenarios, and the tables that they name.
 const HOME: &str = "scenarios";
+const LIBRARY: &str = "src/guest/native/library";
+const NATIVE_TARGET: &str = "x86_64-unknown-linux-gnu";
 
 fn main() -> io::Result<()> {
-    println!("cargo::rerun-if-changed={HOME}");
     println!("cargo::rerun-if-changed=build.rs");
+    println!("cargo::rustc-check-cfg=cfg(native_runner)");
+    let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets it"));
+
+    let runs_programs = env::var_os("CARGO_FEATURE_PROGRAM").is_some();
+    if runs_programs && env::var("TARGET").is_ok_and(|target| target == NATIVE_TARGET) {
+        compile_library(&out)?;
+        println!("cargo::rustc-cfg=native_runner");
+    }
+
+    pack_scenarios(&out)
+}
+
+/// The flags do not follow the profile, so that a seed gives the same run in every build.
+fn compile_library(out: &Path) -> io::Result<()> {
+    println!("cargo::rerun-if-changed={LIBRARY}");
+
+    let mut rustc = Command::new(env::var_os("RUSTC").expect("cargo sets it"));
+    rustc.arg(format!("{LIBRARY}/lib.rs"));
+    rustc.args([
+        "--crate-name=atropos_native",
+        "--crate-type=cdylib",
+        "--edition=2024",
+    ]);
+    rustc.args([
+        "-Copt-level=2",
+        "-Clto",
+        "-Ccodegen-units=1",
+        "-Cpanic=abort",
+    ]);
+    // `pthread_cancel` and backtraces unwind through the frames of the library.
+    rustc.args(["-Cforce-unwind-tables=yes", "-Cstrip=debuginfo"]);
+    rustc.args(["-Clink-arg=-Wl,-z,initfirst", "--target", NATIVE_TARGET]);
+    rustc.arg("-o").arg(out.join("native.so"));
+
+    if let Ok(linker) = env::var("RUSTC_LINKER") {
+        rustc.arg(format!("-Clinker={linker}"));
+    }
+
+    match rustc.status()?.success() {
+        true => Ok(()),
+        false => Err(io::Error::other(
+            "the library of the native runner does not compile",
+        )),
+    }
+}
+
+fn pack_scenarios(out: &Path) -> io::Result<()> {
+    println!("cargo::rerun-if-changed={HOME}");
     let mut files = Vec::new();
     collect(Path::new(HOME), &mut files)?;
 
@@ -28,8 +79,7 @@ fn main() -> io::Result<()> {
     }
 
     let packed = miniz_oxide::deflate::compress_to_vec(&archive, 9);
-    let out = env::var_os("OUT_DIR").expect("cargo sets it");
-    fs::write(Path::new(&out).join("scenarios.deflate"), packed)
+    fs::write(out.join("scenarios.deflate"), packed)
 }
 
 fn collect(folder: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {

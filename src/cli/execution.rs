@@ -401,9 +401,10 @@ fn is_in_timeline(events: u64, violation: Option<SimTime>, ended: SimTime) -> bo
 
 const LIKELY_CAUSES_IN_PROGRAMS: &str = "\
 Likely causes in a program:
-  - It reads or writes real files, which outlast a run.
+  - It reads or writes real files, which outlast a run, such as the cache of its runtime.
   - It depends on addresses, as `id()`, `hash()` and the order of a set of objects do in Python.
   - A native extension reads the real clock, draws random numbers or starts threads.
+  - With the runner `native`, it draws random numbers with the instruction `rdrand`.
   - With the runner `lock-step`, it uses other times or random numbers than those of its turns.
 ";
 

@@ -149,6 +149,12 @@ pub fn run(registry: &Registry) -> ExitCode {
     let result = warnings::fail_at_invalid_defaults(registry.mistakes())
         .and_then(|()| execute_command(&args.command, &mut session))
         .and_then(|()| Ok(session.out.flush()?));
+
+    // The command has ended as after Ctrl-C, so it has saved the results of its other runs.
+    let result = match session.interrupt.find_error() {
+        Some(message) => Err(CommandError::Input(message.to_owned())),
+        None => result,
+    };
     let code = match result {
         Ok(()) => session.exit_code,
         Err(failure) => failure.write_error_message(session.err, session.exit_code),

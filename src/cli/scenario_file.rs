@@ -23,6 +23,8 @@ pub(super) const SCENARIOS_FOLDER: &str = "scenarios";
 
 /// Without a limit, reading a device such as `/dev/zero` would never end.
 const MAX_BYTES: u64 = 64 << 20;
+/// An executable with debug information easily exceeds the limit for other files.
+const MAX_EXECUTABLE_BYTES: u64 = 2 << 30;
 
 pub(super) fn load_scenario(
     protocols: &[ProtocolSpec],
@@ -513,25 +515,37 @@ fn read_scenario_file(
         return Err("it is a folder; expected a file such as `leader-partition.toml`".to_owned());
     }
 
-    if metadata.len() > MAX_BYTES {
+    let mut text = Vec::new();
+    let mut file = file.take(4);
+    file.read_to_end(&mut text)
+        .map_err(|error| error.to_string())?;
+    let max_bytes = if text == b"\x7fELF" {
+        MAX_EXECUTABLE_BYTES
+    } else {
+        MAX_BYTES
+    };
+
+    if metadata.len() > max_bytes {
         return Err(format!(
             "{} bytes are too large for a scenario",
             metadata.len()
         ));
     }
 
-    let mut text = Vec::new();
-    file.take(MAX_BYTES)
-        .read_to_end(&mut text)
-        .map_err(|error| error.to_string())?;
+    // At the end of a terminal's input, another read would wait.
+    if file.limit() == 0 {
+        file.set_limit(max_bytes - text.len() as u64);
+        file.read_to_end(&mut text)
+            .map_err(|error| error.to_string())?;
+    }
 
     // Device files report a size of 0, so the length of the text is checked, too.
-    match text.len() as u64 {
-        MAX_BYTES => Err(format!(
-            "{MAX_BYTES} bytes or more are too large for a scenario"
-        )),
-        _ => Ok(text),
+    if text.len() as u64 == max_bytes {
+        return Err(format!(
+            "{max_bytes} bytes or more are too large for a scenario"
+        ));
     }
+    Ok(text)
 }
 
 fn describe_missing_scenario_file(path: &Path) -> String {

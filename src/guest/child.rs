@@ -16,6 +16,7 @@ use rustix::io::ioctl_fionbio;
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, waitid};
 
 use super::lockstep::{Line, MAX_BYTES_PER_TURN, MAX_LINES_PER_TURN};
+use super::native::Greeting;
 use super::scratch::ScratchFolder;
 use super::{Guest, GuestFailure, Output, Turn};
 use crate::base::SimDuration;
@@ -40,6 +41,8 @@ pub(super) struct Launch {
     pub(super) command: Command,
     /// Precedes the first turn on stdin.
     pub(super) preamble: String,
+    /// Only for the runner `native`.
+    pub(super) greeting: Option<Greeting>,
 }
 
 pub(super) struct ChildGuest {
@@ -48,6 +51,7 @@ pub(super) struct ChildGuest {
     stdout: Inbound<ChildStdout>,
     stderr: Inbound<ChildStderr>,
     unsent: Vec<u8>,
+    greeting: Option<Greeting>,
     turn_timeout: SimDuration,
     /// Comes after `process`, so that the folder is removed after the processes have ended.
     _scratch: ScratchFolder,
@@ -56,6 +60,8 @@ pub(super) struct ChildGuest {
 /// A child and all processes that it has started. Dropping the group kills them.
 struct ProcessGroup {
     child: Child,
+    /// Set by `describe_end`.
+    exit_code: Option<i32>,
     #[cfg(target_os = "linux")]
     lifeline: Option<super::lifeline::Lifeline>,
 }
@@ -96,6 +102,7 @@ impl ChildGuest {
             stdout: Inbound::new(stdout),
             stderr: Inbound::new(stderr),
             unsent: launch.preamble.into_bytes(),
+            greeting: launch.greeting,
             turn_timeout,
             _scratch: scratch,
         })
@@ -110,6 +117,12 @@ impl ChildGuest {
             self.send_input();
 
             while let Some(line) = self.stdout.take_line() {
+                if let Some(greeting) = &mut self.greeting
+                    && greeting.accept(&line)?
+                {
+                    continue;
+                }
+
                 match Line::parse(&line) {
                     Some(Line::Idle(deadline)) => return Ok(deadline),
                     Some(Line::Output(line)) => output.push(line),
@@ -173,7 +186,12 @@ impl Guest for ChildGuest {
         turn.encode(&mut lines);
         self.unsent.extend(lines.into_bytes());
 
-        let result = self.exchange_lines(output);
+        let mut result = self.exchange_lines(output);
+        if let Some(greeting) = &mut self.greeting {
+            result = result.map_err(|failure| greeting.explain(failure, self.process.exit_code));
+            greeting.end_turn();
+        }
+
         if result.is_err() {
             self.stderr.receive();
             self.stderr.end_last_line();
@@ -199,12 +217,16 @@ impl ProcessGroup {
             .spawn()?;
 
         #[cfg(not(target_os = "linux"))]
-        let group = ProcessGroup { child };
+        let group = ProcessGroup {
+            child,
+            exit_code: None,
+        };
 
         #[cfg(target_os = "linux")]
         let group = {
             let mut group = ProcessGroup {
                 child,
+                exit_code: None,
                 lifeline: None,
             };
             group.lifeline = Some(super::lifeline::Lifeline::attach(group.child.id())?);
@@ -215,7 +237,7 @@ impl ProcessGroup {
     }
 
     /// The child stays a zombie, so that no other process can get its id before the group is killed.
-    fn describe_end(&self) -> String {
+    fn describe_end(&mut self) -> String {
         let pid = Pid::from_child(&self.child);
         let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
         let deadline = Instant::now() + EXIT_TIMEOUT;
@@ -226,7 +248,8 @@ impl ProcessGroup {
                 continue;
             };
 
-            return match (status.exit_status(), status.terminating_signal()) {
+            self.exit_code = status.exit_status();
+            return match (self.exit_code, status.terminating_signal()) {
                 (Some(code), _) => format!("exited with the code {code}"),
                 (_, Some(signal)) => format!("was killed by the signal {signal}"),
                 (None, None) => "exited".to_owned(),

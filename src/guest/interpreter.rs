@@ -1,6 +1,7 @@
 //! Finds the interpreter of a program, and composes the command that starts the program.
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -9,7 +10,7 @@ use std::sync::{Mutex, PoisonError};
 use super::child::Launch;
 use super::language::find_interpreter_in_first_line;
 use super::runners::{NODE, PYTHON, Runner};
-use super::{GuestFailure, Program, RunnerKind};
+use super::{GuestFailure, Program, RunnerKind, native};
 use crate::base::keys::ProgramFile;
 
 struct Language {
@@ -41,10 +42,12 @@ const NODE_LANGUAGE: Language = Language {
     ],
 };
 
+/// `hash_seed` is less than the key `hash_seeds`.
 pub(super) fn plan_launch(
     program: &Program,
     file: &ProgramFile,
     kind: RunnerKind,
+    hash_seed: u64,
 ) -> Result<Launch, GuestFailure> {
     let path = std::path::absolute(&file.path)
         .map_err(|error| GuestFailure::CannotStart(error.to_string()))?;
@@ -52,16 +55,44 @@ pub(super) fn plan_launch(
     let mut launch = match kind {
         RunnerKind::Python => PYTHON_LANGUAGE.plan_launch(program, file, &path)?,
         RunnerKind::Node => NODE_LANGUAGE.plan_launch(program, file, &path)?,
+        RunnerKind::Native => {
+            native::plan_launch(program, &path).map_err(GuestFailure::CannotStart)?
+        }
         RunnerKind::LockStep | RunnerKind::Wasm => plan_launch_without_runner(program, &path)?,
     };
 
+    if kind == RunnerKind::Python {
+        launch.command.env("PYTHONHASHSEED", hash_seed.to_string());
+        if program.buffered_stdout {
+            launch.command.env("ATROPOS_BUFFERED_STDOUT", "1");
+        }
+    }
+
     launch.command.args(&program.arguments);
+    launch.command.envs(
+        program
+            .environment
+            .iter()
+            .filter_map(|entry| read_variable(entry)),
+    );
     Ok(launch)
+}
+
+/// `NAME` without a value takes that of the user, if there is one.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the scenario asks for the variable"
+)]
+fn read_variable(entry: &str) -> Option<(&str, OsString)> {
+    match entry.split_once('=') {
+        Some((name, value)) => Some((name, value.into())),
+        None => Some((entry, std::env::var_os(entry)?)),
+    }
 }
 
 fn plan_launch_without_runner(program: &Program, path: &Path) -> Result<Launch, GuestFailure> {
     let command = match &program.interpreter {
-        Some(interpreter) if is_command(interpreter) => {
+        Some(interpreter) if find_command(interpreter).is_some() => {
             let mut command = Command::new(interpreter);
             command.arg(path);
             command
@@ -80,6 +111,7 @@ fn plan_launch_without_runner(program: &Program, path: &Path) -> Result<Launch, 
     Ok(Launch {
         command,
         preamble: String::new(),
+        greeting: None,
     })
 }
 
@@ -87,16 +119,17 @@ fn plan_launch_without_runner(program: &Program, path: &Path) -> Result<Launch, 
     clippy::disallowed_methods,
     reason = "the user's `PATH` selects the interpreter"
 )]
-fn is_command(name: &str) -> bool {
+pub(super) fn find_command(name: &str) -> Option<PathBuf> {
     if name.contains('/') {
-        return is_executable(Path::new(name));
+        return Some(PathBuf::from(name)).filter(|path| is_executable(path));
     }
 
     let folders = std::env::var_os("PATH").unwrap_or_default();
-    std::env::split_paths(&folders).any(|folder| is_executable(&folder.join(name)))
+    let mut paths = std::env::split_paths(&folders).map(|folder| folder.join(name));
+    paths.find(|path| is_executable(path))
 }
 
-fn is_executable(path: &Path) -> bool {
+pub(super) fn is_executable(path: &Path) -> bool {
     path.metadata()
         .is_ok_and(|found| found.is_file() && found.permissions().mode() & 0o111 != 0)
 }
@@ -120,7 +153,11 @@ impl Language {
         let files: BTreeMap<&str, &str> = runner.files.iter().copied().collect();
         let preamble = serde_json::json!(files).to_string() + "\n";
 
-        Ok(Launch { command, preamble })
+        Ok(Launch {
+            command,
+            preamble,
+            greeting: None,
+        })
     }
 
     /// The first line of a stranger's program often names an interpreter that this machine lacks.

@@ -11,6 +11,8 @@ use crate::base::long_text::shorten_message;
 pub(crate) const MAX_LINES_PER_TURN: usize = 200_000;
 /// A turn with more output is a flood.
 pub(crate) const MAX_BYTES_PER_TURN: usize = 64 << 20;
+/// Stands for the line break between two messages of one turn. JSON cannot contain it.
+const MESSAGE_SEPARATOR: &str = "\x1e";
 
 /// A running program. Dropping it ends the program at once, as a crash does.
 pub(crate) trait Guest {
@@ -41,7 +43,7 @@ pub(crate) enum Input<'a> {
         /// The records that survived on the disk. A damaged record is `None`.
         records: &'a [Option<String>],
     },
-    /// A message in JSON, without a line break.
+    /// A message in JSON. Only a runner of atropos gets several, with line breaks between them.
     Message(&'a str),
     /// The deadline of the last turn has come.
     Timer,
@@ -73,6 +75,9 @@ pub(crate) enum Output {
 pub(crate) enum GuestFailure {
     /// The text is the reason of the operating system or of the WebAssembly engine.
     CannotStart(String),
+    /// The program does something that its runner cannot simulate. The text follows the name of the
+    /// node, and has a remedy.
+    Refused(String),
     /// The text follows the name of the node, as in `exited with the code 1`.
     Ended(String),
     /// The text names the exceeded limit, as in `10s of real time`.
@@ -87,7 +92,18 @@ impl GuestFailure {
     /// Returns false if the simulator has cut the turn short. The amount of its output then depends
     /// on the real time.
     pub(crate) fn has_complete_output(&self) -> bool {
-        !matches!(self, GuestFailure::NeverIdle(_) | GuestFailure::Flood)
+        !matches!(
+            self,
+            GuestFailure::NeverIdle(_) | GuestFailure::Flood | GuestFailure::Refused(_)
+        )
+    }
+
+    /// Returns true if the failure says nothing about the correctness of the program.
+    pub(crate) fn is_usage_error(&self) -> bool {
+        matches!(
+            self,
+            GuestFailure::CannotStart(_) | GuestFailure::Refused(_)
+        )
     }
 }
 
@@ -96,7 +112,7 @@ impl fmt::Display for GuestFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             GuestFailure::CannotStart(why) => write!(f, "cannot start: {why}"),
-            GuestFailure::Ended(how) => f.write_str(how),
+            GuestFailure::Ended(text) | GuestFailure::Refused(text) => f.write_str(text),
             GuestFailure::NeverIdle(limit) => write!(
                 f,
                 "did not wait for input or for a timer within {limit}; it may be in an endless loop"
@@ -128,7 +144,7 @@ impl Turn<'_> {
                 }
                 ("start", &*seed.to_string())
             }
-            Input::Message(message) => ("message", message),
+            Input::Message(messages) => ("message", &*messages.replace('\n', MESSAGE_SEPARATOR)),
             Input::Timer => ("timer", ""),
             Input::Durable => ("durable", ""),
             Input::WriteFailed => ("failed", ""),

@@ -4,6 +4,7 @@
 //! * `lockstep` defines the turns that every [`Guest`] takes.
 //! * `child` runs a process. For Python and JavaScript, `interpreter` finds the interpreter, and
 //!   `runners` has the code that replaces its clocks, threads and random numbers.
+//! * `native` preloads a library into any other program, for the same purpose.
 //! * `wasm` runs a WebAssembly module.
 //!
 //! Below layer 9, only this folder uses files, processes and the real time. The real time only ends
@@ -18,6 +19,8 @@ mod language;
 mod lifeline;
 mod lockstep;
 mod log;
+#[cfg(unix)]
+mod native;
 mod program;
 #[cfg(unix)]
 mod runners;
@@ -28,7 +31,7 @@ mod wasm;
 
 #[cfg(unix)]
 pub(crate) use child::abandon_current_turns;
-pub(crate) use language::RunnerKind;
+pub(crate) use language::{RunnerKind, asks_for_unbuffered_python};
 pub(crate) use lockstep::{Guest, GuestFailure, Input, Output, Turn};
 pub(crate) use log::NodeLog;
 pub(crate) use program::Program;

@@ -2,7 +2,7 @@
 
 use super::{Guest, GuestFailure, RunnerKind};
 use crate::base::SimDuration;
-use crate::base::keys::{KeyKind, KeyProblem, ProgramFile, settings};
+use crate::base::keys::{KeyKind, KeyProblem, ProgramFile, quote_input, settings};
 
 settings! {
     /// The program of a node.
@@ -13,18 +13,35 @@ settings! {
         pub(crate) file as bin: Option<ProgramFile> = None, KeyKind::Program;
         /// Command-line arguments of the program.
         pub(super) arguments: Vec<String> = Vec::new(), KeyKind::Texts;
+        /// Variables of the environment, such as `["RUST_LOG=debug"]`. A name without `=` keeps
+        /// your value. The runner `native` passes on only `PATH`, `HOME`, `LD_LIBRARY_PATH`,
+        /// `JAVA_HOME` and `DOTNET_ROOT` by itself.
+        pub(super) environment: Vec<String> = Vec::new(), KeyKind::Texts;
         /// The way to run the program. By default, its first bytes and its extension select
-        /// `python`, `node` or `wasm`. With `lock-step`, the program speaks the lock-step protocol
+        /// `python`, `node`, `wasm` or `native`. With `lock-step`, the program speaks the lock-step protocol
         /// itself.
         pub(super) runner: Option<RunnerKind> = None;
         /// Name or path of the interpreter, such as `python3.12` or `.venv/bin/python`. A path is
         /// relative to the working directory. By default, the interpreter is that of the program's
-        /// first line (`#!`), or else `python3` or `node`. With `lock-step`, the default is to
+        /// first line (`#!`), or else follows from its extension. With `lock-step`, the default is to
         /// execute the program itself.
         pub(super) interpreter: Option<String> = None, KeyKind::Text;
         /// Real time after which a process that does not become idle counts as an endless loop. A
         /// WebAssembly module has a fixed number of instructions instead.
         pub(super) turn_timeout: SimDuration = "10s", KeyKind::TIMEOUT;
+        /// Number of processors that a native program sees. Runtimes such as tokio start as many
+        /// threads. One thread runs at a time in any case.
+        pub(super) cpus: u32 = 8, KeyKind::count(1..=64, "processors");
+        /// If true, another thread of a native program can take over at each system call,
+        /// allocation or lock, and a thread can stall for up to 3 ms. Otherwise a thread runs until it waits or yields.
+        pub(super) preemption: bool = true;
+        /// Number of values of `PYTHONHASHSEED`, of which each process of Python draws one. With 1,
+        /// all nodes hash strings alike, which real processes do not.
+        pub(crate) hash_seeds: u64 = 1, KeyKind::count(1..=1_000, "seeds");
+        /// If true, the stdout of a Python program keeps its output until a flush, as on a pipe.
+        pub(super) buffered_stdout: bool = false;
+        /// If true, a WebAssembly module has a file system in memory. It is empty at each start.
+        pub(super) temporary_files: bool = false;
     }
     pub(crate) fn from_settings(settings: &Settings) -> Self;
 }
@@ -42,8 +59,20 @@ impl Program {
 
         let runner = match self.runner {
             Some(runner) => runner,
-            None => RunnerKind::detect(file).map_err(|why| KeyProblem::new("bin", why))?,
+            None => RunnerKind::detect(file, self.interpreter.as_deref())
+                .map_err(|why| KeyProblem::new("bin", why))?,
         };
+
+        let is_variable =
+            |entry: &&String| !entry.is_empty() && !entry.starts_with('=') && !entry.contains('\0');
+        if let Some(entry) = self.environment.iter().find(|entry| !is_variable(entry)) {
+            let message = format!(
+                "expected `NAME=VALUE` or `NAME`, found {}",
+                quote_input(entry)
+            );
+            return Err(KeyProblem::new("environment", message));
+        }
+
         Ok((file, runner))
     }
 
@@ -59,17 +88,32 @@ impl Program {
         result.map_err(|failure| format!("the program `{}` {failure}", file.path))
     }
 
-    pub(crate) fn start(&self) -> Result<Box<dyn Guest>, GuestFailure> {
+    pub(crate) fn has_preemption(&self) -> bool {
+        self.preemption && matches!(self.select_runner(), Ok((_, RunnerKind::Native)))
+    }
+
+    /// False for a program that speaks the lock-step protocol itself, which has one message a turn.
+    pub(crate) fn takes_several_messages(&self) -> bool {
+        !matches!(self.select_runner(), Ok((_, RunnerKind::LockStep)))
+    }
+
+    /// `hash_seed` is less than `hash_seeds`.
+    pub(crate) fn start(&self, hash_seed: u64) -> Result<Box<dyn Guest>, GuestFailure> {
         match self.select_runner() {
             Ok((file, RunnerKind::Wasm)) => self.start_module(file),
-            Ok((file, runner)) => self.start_process(file, runner),
+            Ok((file, runner)) => self.start_process(file, runner, hash_seed),
             Err(problem) => Err(GuestFailure::CannotStart(problem.message)),
         }
     }
 
     #[cfg(feature = "wasm")]
     fn start_module(&self, file: &ProgramFile) -> Result<Box<dyn Guest>, GuestFailure> {
-        super::wasm::start(file.path.as_ref(), file.content, &self.arguments)
+        super::wasm::start(
+            file.path.as_ref(),
+            file.content,
+            &self.arguments,
+            self.temporary_files,
+        )
     }
 
     #[cfg(not(feature = "wasm"))]
@@ -83,15 +127,16 @@ impl Program {
 #[cfg(unix)]
 impl Program {
     fn prepare_process(&self, file: &ProgramFile, runner: RunnerKind) -> Result<(), GuestFailure> {
-        super::interpreter::plan_launch(self, file, runner).map(drop)
+        super::interpreter::plan_launch(self, file, runner, 0).map(drop)
     }
 
     fn start_process(
         &self,
         file: &ProgramFile,
         runner: RunnerKind,
+        hash_seed: u64,
     ) -> Result<Box<dyn Guest>, GuestFailure> {
-        let launch = super::interpreter::plan_launch(self, file, runner)?;
+        let launch = super::interpreter::plan_launch(self, file, runner, hash_seed)?;
         let child = super::child::ChildGuest::start(launch, self.turn_timeout)?;
         Ok(Box::new(child))
     }
@@ -100,13 +145,14 @@ impl Program {
 #[cfg(not(unix))]
 impl Program {
     fn prepare_process(&self, file: &ProgramFile, runner: RunnerKind) -> Result<(), GuestFailure> {
-        self.start_process(file, runner).map(drop)
+        self.start_process(file, runner, 0).map(drop)
     }
 
     fn start_process(
         &self,
         _: &ProgramFile,
         _: RunnerKind,
+        _: u64,
     ) -> Result<Box<dyn Guest>, GuestFailure> {
         let why = "only WebAssembly runs on this operating system";
         Err(GuestFailure::CannotStart(why.to_owned()))

@@ -27,7 +27,7 @@ pub(super) const PYTHON: Runner = Runner {
     flags: &["-B", "-S", "-c"],
     boot: include_str!("runners/python/boot.py"),
     separator: &[],
-    environment: &[("PYTHONHASHSEED", "0"), ("TZ", "UTC")],
+    environment: &[("TZ", "UTC")],
     files: &[
         python_file!("atropos.py"),
         python_file!("atropos_runner/__init__.py"),

@@ -18,7 +18,8 @@ impl ScratchFolder {
 
         loop {
             let number = NEXT_NUMBER.fetch_add(1, Ordering::Relaxed);
-            let name = format!("atropos-{}-{number}", std::process::id());
+            // The length of a variable affects the addresses in a process.
+            let name = format!("atropos-{:07}-{number:08}", std::process::id());
             let path = std::env::temp_dir().join(name);
 
             match DirBuilder::new().mode(0o700).create(&path) {

@@ -40,6 +40,8 @@ pub struct ProgramReport {
     pub(crate) logs: Vec<NodeLog>,
     /// False if a violation or a limit has ended the run. A complete run can end before `duration`.
     pub(crate) is_complete: bool,
+    /// The reason why a program cannot be simulated. Such a run has ended early, and is not judged.
+    pub(crate) refusal: Option<String>,
 }
 
 impl ProgramReport {
@@ -50,6 +52,7 @@ impl ProgramReport {
         clients: ClientAccount,
         mut messages: MessageCounts,
         logs: Vec<NodeLog>,
+        refusal: Option<String>,
     ) -> Self {
         messages.clients += clients.sent_requests;
         ProgramReport {
@@ -58,6 +61,7 @@ impl ProgramReport {
             workload: None,
             logs,
             is_complete: false,
+            refusal,
         }
     }
 
@@ -90,6 +94,13 @@ impl ProgramReport {
         watcher: &mut dyn Watcher,
         outcome: &mut Outcome,
     ) {
+        if let Some(refusal) = &self.refusal {
+            outcome.causes.clear();
+            outcome.checks =
+                vec![outcome.record_report(REQUESTS.name, CheckReport::unknown(refusal.clone()))];
+            outcome.program = Some(Box::new(self));
+            return;
+        }
         self.is_complete = is_complete;
 
         let config = MaelstromConfig::from_settings(&scenario.protocol_settings);

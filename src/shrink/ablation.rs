@@ -11,7 +11,9 @@ use super::draft::Draft;
 use super::edits::Edit;
 use super::pinning::follow_case;
 use super::search::{Case, Search};
+use crate::base::keys::SettingValue;
 use crate::base::{Fork, ForkedSeed, Seed, SimTime};
+use crate::guest::Program;
 use crate::scenario::Scenario;
 use crate::sweep::in_order;
 
@@ -24,7 +26,7 @@ const FORK_TIMES: u64 = 20;
 const MIN_FUTURES: u64 = 5;
 const MAX_FUTURES: u64 = 50;
 /// A fault is needed only if the run passes without it with this number of other seeds, too.
-const SEEDS_PER_FAULT: u64 = 10;
+pub(super) const SEEDS_PER_FAULT: u64 = 10;
 const MAX_TESTED_FAULTS: usize = 20;
 
 /// After an interrupt or a timeout, the remaining measurements are missing.
@@ -33,6 +35,9 @@ pub(crate) struct Ablation {
     /// Number of the [`OTHER_SEEDS`] with which the shrunk scenario fails for the same reason.
     pub(crate) failing_seeds: Option<u64>,
     pub(crate) faults: Vec<FaultAblation>,
+    /// Only for native programs. True if no run without preemption fails for the same reason.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) needs_preemption: Option<bool>,
     pub(crate) futures: Vec<FailingFutures>,
     pub(crate) original_futures: Vec<FailingFutures>,
 }
@@ -66,6 +71,7 @@ impl Ablation {
         };
 
         let faults = measure_faults(search, shrunk, budget);
+        let needs_preemption = measure_preemption(search, shrunk);
         let other_seeds: Vec<ForkedSeed> = (0..OTHER_SEEDS)
             .map(|i| Seed(FIRST_SEED + i).into())
             .collect();
@@ -77,6 +83,7 @@ impl Ablation {
 
         Ablation {
             faults,
+            needs_preemption,
             failing_seeds,
             futures: measure_futures(search, shrunk, budget).unwrap_or_default(),
             original_futures: measure_futures(search, original, budget).unwrap_or_default(),
@@ -130,6 +137,32 @@ fn measure_faults(
     }
 
     measured
+}
+
+/// Runs `shrunk` with threads that run until they wait.
+fn measure_preemption(search: &mut Search<'_>, shrunk: &Case) -> Option<bool> {
+    if !shrunk
+        .scenario
+        .list_programs()
+        .iter()
+        .any(Program::has_preemption)
+    {
+        return None;
+    }
+
+    let edit = Edit::Setting {
+        header: "[program]",
+        key: "preemption",
+        value: SettingValue::Bool(false),
+    };
+    let without = edit.apply(&shrunk.draft);
+
+    let other_seeds = (0..SEEDS_PER_FAULT).map(|i| Seed(FIRST_SEED + i).into());
+    let mut seeds = [shrunk.seed.clone()].into_iter().chain(other_seeds);
+    let fails = seeds.any(|seed| search.reproduce(&without, &seed).is_some());
+
+    // An unfinished run does not fail.
+    has_time(search).then_some(!fails)
 }
 
 /// Returns the description of each fault of `shrunk`, and `draft` without this fault.

@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Write as _};
 
-use super::ablation::{FailingFutures, OTHER_SEEDS};
+use super::ablation::{FailingFutures, OTHER_SEEDS, SEEDS_PER_FAULT};
 use super::{RunSize, ShrunkScenario};
 use crate::base::{SimTime, pluralize};
 use crate::report::Table;
@@ -28,6 +28,10 @@ impl ShrunkScenario {
     pub(crate) fn list_findings(&self) -> Vec<(String, Vec<String>)> {
         let mut findings = vec![
             ("faults".to_owned(), self.describe_needed_faults()),
+            (
+                "threads".to_owned(),
+                Vec::from_iter(self.describe_preemption()),
+            ),
             ("pins".to_owned(), self.pins.clone()),
             ("chance".to_owned(), self.describe_chance()),
         ];
@@ -82,6 +86,17 @@ impl ShrunkScenario {
         }
 
         faults
+    }
+
+    fn describe_preemption(&self) -> Option<String> {
+        Some(if self.ablation.needs_preemption? {
+            format!(
+                "Without preemption, neither this seed nor {SEEDS_PER_FAULT} others fail. This points \
+                 to a race between the threads of a node."
+            )
+        } else {
+            "The failure also occurs if no thread is preempted.".to_owned()
+        })
     }
 
     fn describe_chance(&self) -> Vec<String> {

@@ -29,7 +29,8 @@ const WORK_PER_CHECK_STEP: u64 = 5_000;
 ///
 /// # Errors
 ///
-/// Fails if `interrupt` is set during the run. The unfinished run has no outcome.
+/// Fails if `interrupt` is set during the run. The unfinished run has no outcome. A program that
+/// cannot be simulated sets `interrupt`.
 pub fn run_guarded(
     run: impl Fn(&Scenario, Seed, &mut dyn Watcher) -> Outcome,
     scenario: &Scenario,
@@ -98,6 +99,15 @@ fn run_with_guard(
 
     let (panic, mistakes) = match result {
         Ok(mut outcome) => {
+            if let Some(refusal) = outcome
+                .program
+                .as_ref()
+                .and_then(|one| one.refusal.as_ref())
+            {
+                interrupt.stop_with_error(format!("in the seed {seed} {refusal}"));
+                return Err(Interrupted);
+            }
+
             report_memory_limit(&memory, &mut outcome);
 
             let panic = outcome.causes.iter().find_map(|cause| cause.panic.as_ref());

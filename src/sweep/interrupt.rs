@@ -9,8 +9,8 @@
 //! An unfinished run is discarded.
 
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use super::Stopwatch;
 use super::watchdog::Watchdog;
@@ -25,6 +25,8 @@ pub const INTERRUPTED_CODE: u8 = 130;
 pub struct Interrupt {
     is_set: Arc<AtomicBool>,
     signal: Arc<AtomicUsize>,
+    /// The mistake of the user that has set the flag.
+    error: Arc<OnceLock<String>>,
     set_by_signals: bool,
     /// A start, and the seconds after it.
     deadline: Option<(Stopwatch, f64)>,
@@ -155,6 +157,18 @@ impl Interrupt {
     /// Sets the flag for good. Each run that uses this interrupt ends within a few events.
     pub fn stop_tasks(&self) {
         self.is_set.store(true, Ordering::Relaxed);
+    }
+
+    /// Stops all tasks, because a run has shown that the command cannot succeed.
+    pub(super) fn stop_with_error(&self, message: String) {
+        if !self.is_interrupted() {
+            let _ = self.error.set(message);
+        }
+        self.stop_tasks();
+    }
+
+    pub(crate) fn find_error(&self) -> Option<&str> {
+        self.error.get().map(String::as_str)
     }
 
     /// Returns true after a call to [`Self::stop_tasks`] on any clone.

@@ -46,7 +46,7 @@ class Node:
             [INTERPRETER, *FLAGS, BOOT, str(path), *arguments],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
-            env={**os.environ, **ENVIRONMENT},
+            env={**os.environ, **ENVIRONMENT, "PYTHONHASHSEED": "0"},
         )
         self.watchdog = threading.Timer(WATCHDOG_SECONDS, self.process.kill)
         self.watchdog.start()

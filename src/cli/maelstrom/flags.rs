@@ -3,9 +3,10 @@
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 
-use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum, value_parser};
 
+use crate::base::keys::quote_input;
 use crate::base::{ForkedSeed, SimDuration};
 use crate::check::transactions::IsolationLevel;
 use crate::cli::run_options::{MAX_SEEDS, RunOptions, SeedRange};
@@ -13,6 +14,7 @@ use crate::guest::{Program, RunnerKind};
 use crate::workload::{MaelstromWorkload, NeighbourLayout, Rate};
 
 const OURS: &str = "Options of atropos";
+const DEFAULT_NODES: u32 = 5;
 const MAX_CLIENTS: u32 = 10_000;
 const MAX_SECONDS: f64 = 100_000.0;
 
@@ -21,7 +23,7 @@ const MAX_SECONDS: f64 = 100_000.0;
 #[command(after_help = "\
 Examples:
   atropos maelstrom test -w echo --bin echo.py --node-count 1 --time-limit 10
-  atropos maelstrom test -w broadcast --bin node.js --rate 10 --nemesis partition --seeds 0..20
+  atropos maelstrom test -w broadcast --bin target/debug/node --rate 10 --nemesis partition --seeds 0..20
   atropos maelstrom test -w lin-kv --bin raft.wasm --concurrency 2n -- --flag-of-the-program
 
 Build a Go program with `GOOS=wasip1 GOARCH=wasm go build -o node.wasm`.")]
@@ -30,16 +32,26 @@ pub(super) struct TestFlags {
     #[arg(short, long, value_name = "NAME", default_value = "lin-kv")]
     #[arg(value_parser = parse_choice(&MaelstromWorkload::NAMES, MaelstromWorkload::from_name))]
     pub(super) workload: MaelstromWorkload,
-    /// Run this Python program, JavaScript program or WebAssembly module on each node
+    /// Run this executable, script, jar or WebAssembly module on each node
     #[arg(long, value_name = "FILE")]
     pub(super) bin: String,
     /// Pass these arguments to the program
     #[arg(value_name = "ARGUMENT")]
     pub(super) arguments: Vec<String>,
-    /// Start N nodes
-    #[arg(long, value_name = "N", default_value_t = 5)]
+    /// Start N nodes [default: 5]
+    #[arg(long, value_name = "N")]
     #[arg(value_parser = value_parser!(u32).range(1..=i64::from(Program::MAX_NODES)))]
-    pub(super) node_count: u32,
+    node_count: Option<u32>,
+    /// Start a node for each of these names, separated by commas. The nodes are n0, n1 and so on
+    #[arg(
+        short,
+        long,
+        visible_alias = "node",
+        value_name = "NAMES",
+        value_delimiter = ','
+    )]
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    nodes: Vec<String>,
     /// Start operations for this many simulated seconds
     #[arg(long, value_name = "SECONDS", default_value = "60", value_parser = parse_seconds)]
     pub(super) time_limit: SimDuration,
@@ -109,7 +121,7 @@ pub(super) struct TestFlags {
     #[arg(long, value_name = "NAME", help_heading = OURS)]
     #[arg(value_parser = parse_choice(&RunnerKind::NAMES, RunnerKind::from_name))]
     pub(super) runner: Option<RunnerKind>,
-    /// Use this interpreter [default: that of the program's first line, python3 or node]
+    /// Use this interpreter [default: that of the program's first line, or by its extension]
     #[arg(long, value_name = "COMMAND", help_heading = OURS)]
     pub(super) interpreter: Option<String>,
     /// Run each seed only once [default: the first seed and failing seeds run twice]
@@ -143,17 +155,28 @@ struct Concurrency {
 }
 
 impl TestFlags {
+    /// As in Maelstrom, `--node-count` overrides `--nodes`.
+    pub(super) fn count_nodes(&self) -> u32 {
+        match (self.node_count, self.nodes.len()) {
+            (Some(count), _) => count,
+            (None, 0) => DEFAULT_NODES,
+            (None, names) => u32::try_from(names).unwrap_or(u32::MAX),
+        }
+    }
+
     /// With a rate of 0, Maelstrom starts no operation.
     pub(super) fn count_clients(&self) -> u32 {
         match self.concurrency {
             _ if self.rate == 0.0 => 0,
-            Concurrency { count, is_per_node } if is_per_node => count * self.node_count,
+            Concurrency { count, is_per_node } if is_per_node => {
+                count.saturating_mul(self.count_nodes())
+            }
             Concurrency { count, .. } => count,
         }
     }
 
     pub(super) fn has_partitions(&self) -> bool {
-        self.nemesis.contains(&Nemesis::Partition) && self.node_count > 1
+        self.nemesis.contains(&Nemesis::Partition) && self.count_nodes() > 1
     }
 
     pub(super) fn list_logged_kinds(&self) -> Vec<&'static str> {
@@ -209,6 +232,18 @@ impl TestFlags {
                     "`{flag}` has no effect on the workload `{workload}`"
                 ));
             }
+        }
+
+        let mut names = (0..).zip(&self.nodes);
+        if self.node_count.is_some() && !self.nodes.is_empty() {
+            warnings.push("`--nodes` has no effect with `--node-count`".to_owned());
+        } else if let Some((number, _)) =
+            names.find(|(number, name)| **name != format!("n{number}"))
+        {
+            let name = quote_input(&self.nodes[number]);
+            warnings.push(format!(
+                "atropos numbers nodes from 0, so {name} has the name `n{number}`"
+            ));
         }
 
         if self.nemesis_interval.is_some() && self.nemesis.is_empty() {

@@ -3,8 +3,9 @@
 use std::fmt::{Display, Write as _};
 
 use super::flags::{LatencyDistribution, Nemesis, TestFlags};
-use crate::base::keys::{SettingValue, Settings, quote_for_toml};
+use crate::base::keys::{ProgramFile, SettingValue, Settings, quote_for_toml};
 use crate::base::{Latency, SimDuration};
+use crate::guest::{RunnerKind, asks_for_unbuffered_python};
 use crate::workload::{MaelstromConfig, MaelstromWorkload};
 
 pub(super) const HEADING: &str = "# `atropos maelstrom test` wrote this file, and may replace it. \
@@ -18,6 +19,10 @@ const KEY_COUNT: u32 = 10;
 /// In Maelstrom, even a message without latency takes some real time. Otherwise two nodes that
 /// answer each other would stop the simulated clock.
 const SERVICE_TIME: SimDuration = SimDuration::from_us(100);
+/// Real processes start some milliseconds apart.
+const START_SPREAD: SimDuration = SimDuration::from_ms(20);
+/// Few enough that one interpreter for each seed could be started in advance.
+const HASH_SEEDS: u32 = 8;
 
 struct ScenarioText(String);
 
@@ -40,17 +45,23 @@ impl ScenarioText {
 }
 
 /// `program` is the path of the program from the folder of the scenario.
-pub(super) fn format_scenario(flags: &TestFlags, program: &str) -> String {
+pub(super) fn format_scenario(
+    flags: &TestFlags,
+    program: &str,
+    file: &ProgramFile,
+    runner: RunnerKind,
+) -> String {
     let mut text = ScenarioText(HEADING.to_owned());
 
     text.set_text("protocol", "program");
-    text.set("nodes", flags.node_count);
+    text.set("nodes", flags.count_nodes());
     text.set_time("duration", calculate_duration(flags));
     if let Some(seed) = &flags.seed {
         text.set_text("seed", &seed.to_string());
     }
 
     write_program(flags, program, &mut text);
+    write_traits_of_processes(file, runner, &mut text);
     write_clients(flags, &mut text);
     write_network(flags, &mut text);
     write_faults(flags, &mut text);
@@ -88,7 +99,9 @@ fn calculate_duration(flags: &TestFlags) -> SimDuration {
         }
         _ => timeout,
     };
-    flags.time_limit + final_phase
+
+    // A node that never answers `init` must reach its timeout.
+    (flags.time_limit + final_phase).max(MaelstromConfig::SETUP_TIMEOUT + timeout)
 }
 
 fn write_program(flags: &TestFlags, program: &str, text: &mut ScenarioText) {
@@ -124,6 +137,25 @@ fn write_program(flags: &TestFlags, program: &str, text: &mut ScenarioText) {
     }
     if flags.no_check_determinism {
         text.set("verify_determinism", false);
+    }
+}
+
+/// The defaults of these keys keep the runs of older scenarios, but differ from real processes.
+fn write_traits_of_processes(file: &ProgramFile, runner: RunnerKind, text: &mut ScenarioText) {
+    text.set_time("start_spread", START_SPREAD);
+    text.set("await_setup", true);
+    text.set("strict_responses", true);
+    if runner != RunnerKind::LockStep {
+        text.set_time("join_input", SERVICE_TIME);
+    }
+
+    match runner {
+        RunnerKind::Python => {
+            text.set("hash_seeds", HASH_SEEDS);
+            text.set("buffered_stdout", !asks_for_unbuffered_python(file));
+        }
+        RunnerKind::Wasm => text.set("temporary_files", true),
+        RunnerKind::Node | RunnerKind::LockStep | RunnerKind::Native => {}
     }
 }
 

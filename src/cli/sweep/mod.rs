@@ -270,6 +270,12 @@ pub(super) fn run_sweep(plan: &SweepPlan, session: &mut CommandContext) -> Resul
         return Err(error);
     }
 
+    // An empty report would only hide the error, and replace earlier results.
+    let is_empty = sweeps.iter().all(|sweep| sweep.statistics.runs() == 0);
+    if is_empty && session.interrupt.find_error().is_some() {
+        return Err(CommandError::Interrupted);
+    }
+
     for warning in sweeps
         .iter()
         .flat_map(|sweep| sweep.caveats.list_warnings())

@@ -88,6 +88,36 @@ fn define_supported_calls(linker: &mut Linker<Host>) -> Result<(), Error> {
         sched_yield();
     }
 
+    // Each call is the method of `Files` with the same name.
+    macro_rules! define_for_files {
+        ($($name:ident($($parameter:ident: $type:ty),*);)+) => {$(
+            let function = |caller: Caller<'_, Host>, $($parameter: $type),*| {
+                call(caller, |system, memory| {
+                    let files = system.files.as_mut().ok_or(Errno::NotSupported)?;
+                    files.$name(memory, $($parameter),*)
+                })
+            };
+            linker.func_wrap(WASI, stringify!($name), function)?;
+        )+};
+    }
+
+    define_for_files! {
+        fd_filestat_set_size(fd: u32, size: u64);
+        fd_pread(fd: u32, vectors: u32, vector_count: u32, position: u64, size_out: u32);
+        fd_prestat_dir_name(fd: u32, name_out: u32, size: u32);
+        fd_pwrite(fd: u32, vectors: u32, vector_count: u32, position: u64, size_out: u32);
+        fd_seek(fd: u32, offset: i64, whence: u32, position_out: u32);
+        fd_sync(fd: u32);
+        path_create_directory(folder: u32, path: u32, size: u32);
+        path_filestat_get(folder: u32, lookup: u32, path: u32, size: u32, stat_out: u32);
+        path_open(
+            folder: u32, lookup: u32, path: u32, size: u32, open_flags: u32, rights: u64,
+            inherited_rights: u64, flags: u32, fd_out: u32
+        );
+        path_rename(old_folder: u32, old: u32, old_size: u32, new_folder: u32, new: u32, new_size: u32);
+        path_unlink_file(folder: u32, path: u32, size: u32);
+    }
+
     // The only call without a result.
     linker.func_wrap(WASI, "proc_exit", |caller: Caller<'_, Host>, code: u32| {
         call(caller, |_, _| Err(Interrupt::Exit(code).into())).map(|_| ())

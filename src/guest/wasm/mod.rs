@@ -1,17 +1,18 @@
 //! Runs a WebAssembly program for WASI preview 1, such as a Go program, inside the simulator.
 //!
-//! The program gets arguments, clocks, random numbers, stdin, stdout and stderr. It gets no files
-//! and no network. A WASI call that has to wait suspends the interpreter, which ends the turn.
+//! The program gets arguments, clocks, random numbers, stdin, stdout and stderr. It gets no real
+//! files and no network. A WASI call that has to wait suspends the interpreter, which ends the turn.
 //!
 //! * [`program`] compiles a module, once for each process.
 //! * [`go_runtime`] adapts the scheduler of Go, so that a spinning goroutine does not starve stdin.
 //!   It edits the module with [`binary`].
 //! * [`imports`] connects the WASI calls to the [`System`] of an instance.
-//! * [`system`] implements the calls, with [`clock`], [`poll`], [`stdio`] and [`memory`].
+//! * [`system`] implements the calls, with [`clock`], [`poll`], [`stdio`], [`files`] and [`memory`].
 //! * [`fuel`] limits the work of a turn.
 
 mod binary;
 mod clock;
+mod files;
 mod fuel;
 mod go_runtime;
 mod imports;
@@ -46,11 +47,15 @@ pub(super) fn start(
     path: &Path,
     content: Digest,
     arguments: &[String],
+    has_files: bool,
 ) -> Result<Box<dyn Guest>, GuestFailure> {
     let program = Program::load(path, content).map_err(GuestFailure::CannotStart)?;
-    let guest = WasmGuest::new(&program, arguments, fuel::FUEL_PER_TURN)
+    let mut guest = WasmGuest::new(&program, arguments, fuel::FUEL_PER_TURN)
         .map_err(|error| GuestFailure::CannotStart(error.to_string()))?;
 
+    if has_files {
+        guest.store.data_mut().system.add_files();
+    }
     Ok(Box::new(guest))
 }
 

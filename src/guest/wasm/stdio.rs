@@ -6,6 +6,9 @@ use std::io::Read as _;
 use super::super::lockstep::{MAX_BYTES_PER_TURN, MAX_LINES_PER_TURN, Output};
 use super::system::{Errno, Interrupt};
 
+/// A longer open line of stdout is a flood, and explains nothing.
+const MAX_LAST_WORDS_BYTES: usize = 4_096;
+
 /// The value is the file descriptor.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stream {
@@ -85,9 +88,14 @@ impl Stdio {
         self.lines.push(Output::Log(text.to_owned()));
     }
 
-    /// Keeps the last words of a program that ends in the middle of a line.
+    /// Logs the last words of a program that ends in the middle of a line, also those of stdout.
     pub(super) fn end_last_log_line(&mut self) {
         if !self.open_log_line.is_empty() {
+            self.end_line(Stream::Stderr);
+        }
+
+        if (1..=MAX_LAST_WORDS_BYTES).contains(&self.open_message.len()) {
+            self.open_log_line = std::mem::take(&mut self.open_message);
             self.end_line(Stream::Stderr);
         }
     }

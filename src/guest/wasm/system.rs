@@ -4,6 +4,7 @@
 
 use super::super::lockstep::{Input, Turn};
 use super::clock::{Clock, ClockId, MIN_WAIT_NS, READING_NS, SpinDetector};
+use super::files::{Files, ROOT};
 use super::go_runtime::{GOSCHED_CLOCK, STRIPPED_HINT};
 use super::memory::{Memory, Vector};
 use super::poll::Poll;
@@ -13,8 +14,8 @@ use crate::base::mix_bits;
 /// The first argument. The path of the module would make a run depend on its folder.
 const PROGRAM_NAME: &str = "node";
 
-const FDSTAT_SIZE: usize = 24;
-const FILESTAT_SIZE: usize = 64;
+pub(super) const FDSTAT_SIZE: usize = 24;
+pub(super) const FILESTAT_SIZE: usize = 64;
 const FLAG_NONBLOCK: u16 = 1 << 2;
 const RIGHT_READ: u64 = 1 << 1;
 const RIGHT_SET_FLAGS: u64 = 1 << 3;
@@ -37,8 +38,12 @@ pub(super) enum CallError {
 pub(super) enum Errno {
     Again = 6,
     BadDescriptor = 8,
+    Exists = 20,
     BadAddress = 21,
     Invalid = 28,
+    TooManyFiles = 33,
+    NoEntry = 44,
+    NoSpace = 51,
     NotSupported = 52,
 }
 
@@ -85,10 +90,13 @@ impl From<Interrupt> for CallError {
 /// All that a program can see of the world.
 pub(super) struct System {
     pub(super) stdio: Stdio,
+    /// `None` without the key `temporary_files`.
+    pub(super) files: Option<Files>,
     /// The fuel that the turn has left. It is valid only during a call.
     pub(super) fuel: u64,
-    /// Each ends with a zero byte.
+    /// Each text of both lists ends with a zero byte.
     arguments: Vec<String>,
+    environment: Vec<String>,
     clock: Clock,
     spin: SpinDetector,
     random_state: u64,
@@ -109,8 +117,10 @@ impl System {
 
         System {
             stdio: Stdio::default(),
+            files: None,
             fuel: 0,
             arguments,
+            environment: Vec::new(),
             clock: Clock::default(),
             spin: SpinDetector::default(),
             random_state: 0,
@@ -118,6 +128,12 @@ impl System {
             is_reader_waiting: false,
             needs_stripped_hint: is_stripped_go,
         }
+    }
+
+    /// Programs also look for their files in the home folder.
+    pub(super) fn add_files(&mut self) {
+        self.files = Some(Files::default());
+        self.environment.push("HOME=/tmp\0".to_owned());
     }
 
     pub(super) fn begin_turn(&mut self, turn: &Turn<'_>) {
@@ -152,28 +168,16 @@ impl System {
         count_out: u32,
         size_out: u32,
     ) -> CallResult {
-        let size: usize = self.arguments.iter().map(String::len).sum();
-
-        memory.write_u32(count_out, self.arguments.len() as u32)?;
-        memory.write_u32(size_out, size as u32)?;
-        Ok(())
+        write_sizes(memory, &self.arguments, count_out, size_out)
     }
 
     pub(super) fn args_get(
         &self,
         memory: &mut Memory<'_>,
-        mut pointers: u32,
-        mut buffer: u32,
+        pointers: u32,
+        buffer: u32,
     ) -> CallResult {
-        for argument in &self.arguments {
-            memory.write_u32(pointers, buffer)?;
-            memory.write(buffer, argument.as_bytes())?;
-
-            pointers += 4;
-            buffer += argument.len() as u32;
-        }
-
-        Ok(())
+        write_texts(memory, &self.arguments, pointers, buffer)
     }
 
     pub(super) fn environ_sizes_get(
@@ -182,13 +186,16 @@ impl System {
         count_out: u32,
         size_out: u32,
     ) -> CallResult {
-        memory.write_u32(count_out, 0)?;
-        memory.write_u32(size_out, 0)?;
-        Ok(())
+        write_sizes(memory, &self.environment, count_out, size_out)
     }
 
-    pub(super) fn environ_get(&self, _: &mut Memory<'_>, _: u32, _: u32) -> CallResult {
-        Ok(())
+    pub(super) fn environ_get(
+        &self,
+        memory: &mut Memory<'_>,
+        pointers: u32,
+        buffer: u32,
+    ) -> CallResult {
+        write_texts(memory, &self.environment, pointers, buffer)
     }
 
     pub(super) fn clock_res_get(
@@ -269,6 +276,9 @@ impl System {
         vector_count: u32,
         size_out: u32,
     ) -> CallResult {
+        if let Some(files) = self.find_files(fd) {
+            return files.fd_read(memory, fd, vectors, vector_count, size_out);
+        }
         if Stream::decode(fd)? != Stream::Stdin {
             return Err(Errno::BadDescriptor.into());
         }
@@ -293,6 +303,9 @@ impl System {
         vector_count: u32,
         size_out: u32,
     ) -> CallResult {
+        if let Some(files) = self.find_files(fd) {
+            return files.fd_write(memory, fd, vectors, vector_count, size_out);
+        }
         let stream = Stream::decode(fd)?;
         if stream == Stream::Stdin {
             return Err(Errno::BadDescriptor.into());
@@ -313,11 +326,14 @@ impl System {
 
     /// The streams have the file type "unknown", as pipes do.
     pub(super) fn fd_fdstat_get(
-        &self,
+        &mut self,
         memory: &mut Memory<'_>,
         fd: u32,
         stat_out: u32,
     ) -> CallResult {
+        if let Some(files) = self.find_files(fd) {
+            return files.fd_fdstat_get(memory, fd, stat_out);
+        }
         let stream = Stream::decode(fd)?;
         let direction = match stream {
             Stream::Stdin => RIGHT_READ,
@@ -340,30 +356,52 @@ impl System {
         fd: u32,
         flags: u32,
     ) -> CallResult {
+        if let Some(files) = self.find_files(fd) {
+            return files.fd_fdstat_set_flags(fd, flags);
+        }
         self.flags[Stream::decode(fd)? as usize] = flags as u16;
         Ok(())
     }
 
     pub(super) fn fd_filestat_get(
-        &self,
+        &mut self,
         memory: &mut Memory<'_>,
         fd: u32,
         stat_out: u32,
     ) -> CallResult {
+        if let Some(files) = self.find_files(fd) {
+            return files.fd_filestat_get(memory, fd, stat_out);
+        }
         Stream::decode(fd)?;
         memory.write(stat_out, &[0; FILESTAT_SIZE])?;
         Ok(())
     }
 
     /// The streams stay open, because the simulator never closes its ends.
-    pub(super) fn fd_close(&self, _: &mut Memory<'_>, fd: u32) -> CallResult {
+    pub(super) fn fd_close(&mut self, _: &mut Memory<'_>, fd: u32) -> CallResult {
+        if let Some(files) = self.find_files(fd) {
+            return files.fd_close(fd);
+        }
         Stream::decode(fd)?;
         Ok(())
     }
 
-    /// This error ends the list of the folders that a program may open, so the list is empty.
-    pub(super) fn fd_prestat_get(&self, _: &mut Memory<'_>, _: u32, _: u32) -> CallResult {
-        Err(Errno::BadDescriptor.into())
+    /// The error ends the list of the folders that a program may open.
+    pub(super) fn fd_prestat_get(
+        &self,
+        memory: &mut Memory<'_>,
+        fd: u32,
+        stat_out: u32,
+    ) -> CallResult {
+        match self.files {
+            Some(_) => Files::fd_prestat_get(memory, fd, stat_out),
+            None => Err(Errno::BadDescriptor.into()),
+        }
+    }
+
+    /// Returns `None` for the descriptor of a stream.
+    fn find_files(&mut self, fd: u32) -> Option<&mut Files> {
+        self.files.as_mut().filter(|_| fd >= ROOT)
     }
 
     /// Returns `false` if stdin is empty.
@@ -428,4 +466,34 @@ impl System {
         let now_ns = self.clock.peek(ClockId::Monotonic);
         now_ns.saturating_add(MIN_WAIT_NS)
     }
+}
+
+fn write_sizes(
+    memory: &mut Memory<'_>,
+    texts: &[String],
+    count_out: u32,
+    size_out: u32,
+) -> CallResult {
+    let size: usize = texts.iter().map(String::len).sum();
+
+    memory.write_u32(count_out, texts.len() as u32)?;
+    memory.write_u32(size_out, size as u32)?;
+    Ok(())
+}
+
+fn write_texts(
+    memory: &mut Memory<'_>,
+    texts: &[String],
+    mut pointers: u32,
+    mut buffer: u32,
+) -> CallResult {
+    for text in texts {
+        memory.write_u32(pointers, buffer)?;
+        memory.write(buffer, text.as_bytes())?;
+
+        pointers += 4;
+        buffer += text.len() as u32;
+    }
+
+    Ok(())
 }

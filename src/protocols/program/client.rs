@@ -6,11 +6,12 @@ use std::rc::Rc;
 
 use serde_json::{Value as Json, json};
 
+use super::cluster::Cluster;
 use super::consumer::{Consumer, Offsets, record_send};
 use super::envelope::{Endpoint, Envelope};
 use super::generator::{Generator, Operation};
 use super::node::ProgramNode;
-use super::responses::{Answer, interpret_acknowledgement, interpret_response};
+use super::responses::{Answer, check_message_id, interpret_acknowledgement, interpret_response};
 use crate::base::long_text::shorten_message;
 use crate::base::{ClientId, Draw, Latency, NodeId, SimDuration, SimTime};
 use crate::history::{Event, Kind, Value};
@@ -26,6 +27,8 @@ const TIMEOUT: ClientTimer = ClientTimer(1);
 const COMMIT: &str = "commit_offsets";
 /// The pause after a final poll that returned nothing.
 const FINAL_POLL_PAUSE: SimDuration = SimDuration::from_ms(100);
+/// The interval at which a client looks whether all nodes are set up.
+const SETUP_PAUSE: SimDuration = SimDuration::from_ms(25);
 
 type Context<'a> = ClientContext<'a, ProgramNode>;
 
@@ -57,6 +60,7 @@ enum Pace {
 }
 
 pub(super) struct MaelstromClient {
+    cluster: Rc<Cluster>,
     pool: Rc<RefCell<ClientPool>>,
     /// The process of the history, which changes after each unknown outcome.
     process: u64,
@@ -78,6 +82,7 @@ struct Pending {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Phase {
+    Setup,
     Workload,
     Recovery,
     FinalReads,
@@ -169,7 +174,7 @@ impl ClientPool {
 impl Client<ProgramNode> for MaelstromClient {
     fn start(&mut self, ctx: &mut Context) {
         self.process = ctx.id().0.into();
-        self.plan_next_operation(ctx);
+        self.begin_after_setup(ctx);
     }
 
     fn on_response(&mut self, _: NodeId, id: RequestId, response: Envelope, ctx: &mut Context) {
@@ -182,10 +187,17 @@ impl Client<ProgramNode> for MaelstromClient {
         };
 
         let workload = self.pool.borrow().workload;
-        let answer = match pending.polled {
+        let mut answer = match pending.polled {
             Some(_) => interpret_acknowledgement(COMMIT, &response),
             None => interpret_response(workload, &pending.operation, &response),
         };
+
+        if self.cluster.config.strict_responses
+            && response.kind != "error"
+            && let Err(why) = check_message_id(&response.parse_body())
+        {
+            answer = Answer::Malformed(why);
+        }
 
         ctx.cancel_timer(TIMEOUT);
         self.accept_answer(pending, answer, Some(&response), ctx);
@@ -197,6 +209,7 @@ impl Client<ProgramNode> for MaelstromClient {
         }
 
         match self.phase {
+            Phase::Setup => self.begin_after_setup(ctx),
             Phase::Workload => {
                 let client = ctx.id();
                 let mut pool = self.pool.borrow_mut();
@@ -212,16 +225,26 @@ impl Client<ProgramNode> for MaelstromClient {
 }
 
 impl MaelstromClient {
-    pub(super) fn new(pool: Rc<RefCell<ClientPool>>) -> Self {
+    pub(super) fn new(cluster: Rc<Cluster>, pool: Rc<RefCell<ClientPool>>) -> Self {
         MaelstromClient {
+            cluster,
             pool,
             process: 0,
             last_request: RequestId(0),
             pending: None,
-            phase: Phase::Workload,
+            phase: Phase::Setup,
             final_reads: 0,
             consumer: Consumer::default(),
         }
+    }
+
+    fn begin_after_setup(&mut self, ctx: &mut Context) {
+        if self.cluster.delays_clients() {
+            return ctx.set_timer(NEXT_OPERATION, SETUP_PAUSE);
+        }
+
+        self.phase = Phase::Workload;
+        self.plan_next_operation(ctx);
     }
 
     fn plan_next_operation(&mut self, ctx: &mut Context) {

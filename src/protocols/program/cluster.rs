@@ -1,7 +1,7 @@
 //! What all nodes of a run share: their addresses, the services, and the names that programs use.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
 use serde_json::json;
@@ -31,6 +31,8 @@ struct ClusterState {
     deliveries: u64,
     messages: MessageCounts,
     names: BTreeMap<String, &'static Moment>,
+    /// The nodes whose first setup is over.
+    set_up: BTreeSet<NodeId>,
 }
 
 /// A request that a node gets at each start. The number is the `msg_id` of the request.
@@ -67,6 +69,15 @@ impl Cluster {
     /// The client that sends `init` and `topology`. The engine does not know it.
     pub(super) fn setup_client(&self) -> ClientId {
         ClientId(self.clients)
+    }
+
+    pub(super) fn end_setup(&self, node: NodeId) {
+        self.state.borrow_mut().set_up.insert(node);
+    }
+
+    /// True while clients must wait for the setup of a node.
+    pub(super) fn delays_clients(&self) -> bool {
+        self.config.await_setup && self.state.borrow().set_up.len() < self.nodes as usize
     }
 
     pub(super) fn create_setup_request(&self, step: SetupStep, node: NodeId) -> Envelope {

@@ -1,11 +1,11 @@
 //! Nodes that are programs in other languages, and speak Maelstrom's protocol.
 //!
 //! * `node` connects a program to the simulator. `envelope` has its messages, and `cluster` their
-//!   addresses.
+//!   addresses. `storm` limits their number.
 //! * `services` and `neighbours` have what Maelstrom offers to nodes.
 //! * `client` runs the operations of `generator`, and `responses` interprets their results. A
 //!   client of `kafka` also has the state of `consumer`.
-//! * `monitor` keeps stderr, and reports a program that fails.
+//! * `monitor` keeps stderr, and reports a program that fails, with its `stderr_tail`.
 //!
 //! Source: `doc/protocol.md`, `doc/services.md` and `doc/workloads.md` of Maelstrom 0.2.4.
 
@@ -20,5 +20,7 @@ mod node;
 mod protocol;
 mod responses;
 mod services;
+mod stderr_tail;
+mod storm;
 
 pub(super) use protocol::PROTOCOL;

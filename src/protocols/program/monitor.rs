@@ -1,11 +1,12 @@
 //! Keeps the stderr of each node, and reports a program that fails or shares its term.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::rc::Rc;
 
 use super::client::ClientPool;
+use super::stderr_tail::StderrTail;
 use crate::base::keys::CheckSpec;
 use crate::base::long_text::{escape_terminal_controls, shorten_message};
 use crate::base::{NodeId, SimTime};
@@ -21,9 +22,6 @@ pub(super) const SINGLE_LEADER: CheckSpec = CheckSpec {
     name: "single-leader",
     doc: "No two programs report that they lead in the same term.",
 };
-
-const QUOTED_LINES: usize = 8;
-const QUOTED_CHARACTERS: usize = 200;
 
 #[derive(Clone)]
 pub(super) enum Observation {
@@ -65,7 +63,7 @@ impl fmt::Debug for Observation {
 impl Failure {
     fn kind(&self) -> &'static str {
         match self {
-            Failure::Guest(GuestFailure::CannotStart(_)) => "cannot-start",
+            Failure::Guest(GuestFailure::CannotStart(_) | GuestFailure::Refused(_)) => "refused",
             Failure::Guest(GuestFailure::Ended(_)) => "exit",
             Failure::Guest(GuestFailure::NeverIdle(_)) => "endless-loop",
             Failure::Guest(GuestFailure::Flood) | Failure::Storm(_) => "flood",
@@ -87,24 +85,44 @@ impl fmt::Display for Failure {
     }
 }
 
+/// What the monitor leaves for the report of the run.
+#[derive(Default)]
+pub(super) struct ProgramRecords {
+    /// One for each node.
+    pub(super) logs: Vec<NodeLog>,
+    /// The reason why a program cannot be simulated.
+    pub(super) refusal: Option<String>,
+}
+
+impl ProgramRecords {
+    pub(super) fn new(nodes: u32) -> Self {
+        ProgramRecords {
+            logs: vec![NodeLog::default(); nodes as usize],
+            refusal: None,
+        }
+    }
+}
+
 pub(super) struct ProgramMonitor {
     clients: Rc<RefCell<ClientPool>>,
-    logs: Rc<RefCell<Vec<NodeLog>>>,
+    records: Rc<RefCell<ProgramRecords>>,
     /// A log has a limited size, so its end is kept separately.
-    last_lines: Vec<VecDeque<String>>,
+    tails: Vec<StderrTail>,
     leaders: BTreeMap<u64, NodeId>,
     earlier: Observations<Observation>,
     violations: Violations,
 }
 
 impl ProgramMonitor {
-    /// `logs` has an entry for each node.
-    pub(super) fn new(clients: Rc<RefCell<ClientPool>>, logs: Rc<RefCell<Vec<NodeLog>>>) -> Self {
-        let nodes = logs.borrow().len();
+    pub(super) fn new(
+        clients: Rc<RefCell<ClientPool>>,
+        records: Rc<RefCell<ProgramRecords>>,
+    ) -> Self {
+        let nodes = records.borrow().logs.len();
         ProgramMonitor {
             clients,
-            logs,
-            last_lines: vec![VecDeque::new(); nodes],
+            records,
+            tails: vec![StderrTail::default(); nodes],
             leaders: BTreeMap::new(),
             earlier: Observations::default(),
             violations: Violations::new(&[PROGRAM]),
@@ -112,13 +130,8 @@ impl ProgramMonitor {
     }
 
     fn keep_line(&mut self, at: SimTime, node: NodeId, text: &str) {
-        self.logs.borrow_mut()[node.index()].push(at, text);
-
-        let last_lines = &mut self.last_lines[node.index()];
-        if last_lines.len() == QUOTED_LINES {
-            last_lines.pop_front();
-        }
-        last_lines.push_back(text.chars().take(QUOTED_CHARACTERS).collect());
+        self.records.borrow_mut().logs[node.index()].push(at, text);
+        self.tails[node.index()].push(at, text);
     }
 
     fn check_leader(&mut self, node: NodeId, term: u64) -> Result<(), Evidence> {
@@ -135,8 +148,8 @@ impl ProgramMonitor {
             .with_clash(self.earlier.find_first(is_claim)))
     }
 
-    fn describe_failure(&self, node: NodeId, failure: &Failure) -> Evidence {
-        let last_lines = &self.last_lines[node.index()];
+    fn describe_failure(&self, node: NodeId, failure: &Failure) -> String {
+        let last_lines = self.tails[node.index()].list_lines();
 
         let mut message = format!("{node} {failure}");
         if last_lines.is_empty() {
@@ -148,7 +161,7 @@ impl ProgramMonitor {
             message += &format!("\n| {line}");
         }
 
-        Evidence::new(failure.kind(), escape_terminal_controls(&message)).with_nodes([node])
+        escape_terminal_controls(&message).to_string()
     }
 }
 
@@ -164,8 +177,13 @@ impl Monitor<Observation> for ProgramMonitor {
                 let result = self.check_leader(node, *term);
                 self.violations.record(at, SINGLE_LEADER, result);
             }
+            Observation::Failed(failure @ Failure::Guest(cause)) if cause.is_usage_error() => {
+                let text = format!("at {at}, {}", self.describe_failure(node, failure));
+                self.records.borrow_mut().refusal.get_or_insert(text);
+            }
             Observation::Failed(failure) => {
-                let evidence = self.describe_failure(node, failure);
+                let message = self.describe_failure(node, failure);
+                let evidence = Evidence::new(failure.kind(), message).with_nodes([node]);
                 self.violations.record(at, PROGRAM, Err(evidence));
             }
         }
@@ -185,6 +203,6 @@ impl Monitor<Observation> for ProgramMonitor {
     }
 
     fn is_workload_complete(&self) -> bool {
-        self.clients.borrow().is_complete()
+        self.clients.borrow().is_complete() || self.records.borrow().refusal.is_some()
     }
 }

@@ -6,15 +6,17 @@ use std::rc::Rc;
 use super::cluster::{Cluster, SetupStep};
 use super::envelope::{Endpoint, Envelope};
 use super::monitor::{Failure, Observation};
+use super::responses::{check_fields, check_message_id};
 use super::services::ServiceName;
+use super::storm::StormDetector;
 use crate::base::keys::Moment;
 use crate::base::long_text::shorten_message;
-use crate::base::{ClientId, Draw, NodeId, SimDuration, SimTime, pluralize};
+use crate::base::{ClientId, Draw, NodeId, SimDuration, SimTime, mix_bits};
 use crate::guest::{Guest, GuestFailure, Input, Output, Program, Turn};
 use crate::process::{
     Boot, Context, DiskError, JournalId, Payload, Process, RequestId, StateDescription, Ticket,
 };
-use crate::workload::MaelstromWorkload;
+use crate::workload::{MaelstromConfig, MaelstromWorkload};
 
 pub(super) const ELECTED: Moment = Moment {
     name: "elected",
@@ -27,11 +29,10 @@ pub(super) const WROTE: Moment = Moment {
 
 /// For programs, a run begins on 1 January 2026 at 0:00 UTC.
 const START_OF_RUN_NS: u64 = 1_767_225_600 * 1_000_000_000;
-/// Maelstrom waits this long for `init_ok`.
-const SETUP_TIMEOUT: SimDuration = SimDuration::from_secs(10);
 /// Even a program that always asks for a past deadline lets the time advance.
 const MIN_SLEEP: SimDuration = SimDuration::from_us(1);
-const FLOOD_WINDOW: SimDuration = SimDuration::from_secs(10);
+/// About as many fit into a pipe. The answers to more could exceed the limits of one turn.
+const MAX_JOINED_MESSAGES: usize = 512;
 
 pub(super) struct NodeConfig {
     pub(super) program: Program,
@@ -39,9 +40,18 @@ pub(super) struct NodeConfig {
 }
 
 pub(super) struct ProgramNode {
-    /// `None` after the program has failed, which ends the run.
+    id: NodeId,
+    /// The program and the records of its disk, until its process starts.
+    unstarted: Option<(Program, Vec<Option<String>>)>,
+    /// `None` before the start, and after the program has failed, which ends the run.
     guest: Option<Box<dyn Guest>>,
     cluster: Rc<Cluster>,
+
+    /// The messages that wait for the start of the process, or for the timer of the input.
+    unread: Vec<Envelope>,
+    /// The key `join_input`, or 0 if the runner takes one message a turn.
+    join_input: SimDuration,
+    has_printed: bool,
 
     /// The latest reading of the node's clock.
     clock: SimTime,
@@ -60,8 +70,7 @@ pub(super) struct ProgramNode {
     /// The text of the last `observe` line, for timelines.
     last_report: Option<String>,
 
-    window_start: SimTime,
-    messages_in_window: u64,
+    storm: StormDetector,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -69,6 +78,8 @@ pub(super) enum Timer {
     Wake,
     EarlyRequests,
     SetupTimeout,
+    Start,
+    Input,
 }
 
 #[derive(Clone, Hash, Debug)]
@@ -92,9 +103,26 @@ impl Process for ProgramNode {
 
     fn start(config: &NodeConfig, mut boot: Boot<Record>, ctx: &mut Context<Self>) -> Self {
         let now = ctx.now();
+        let stored = boot.take(JournalId::default()).into_iter();
+        let records = stored.map(|record| Some(record.ok()?.0)).collect();
+
+        let MaelstromConfig {
+            start_spread,
+            mut join_input,
+            ..
+        } = config.cluster.config;
+        if !config.program.takes_several_messages() {
+            join_input = SimDuration::ZERO;
+        }
+
         let mut node = ProgramNode {
+            id: ctx.id(),
+            unstarted: Some((config.program.clone(), records)),
             guest: None,
             cluster: Rc::clone(&config.cluster),
+            unread: Vec::new(),
+            join_input,
+            has_printed: false,
             clock: now,
             monotonic: now,
             deadline: now,
@@ -103,31 +131,22 @@ impl Process for ProgramNode {
             term: None,
             reports_role: false,
             last_report: None,
-            window_start: now,
-            messages_in_window: 0,
+            storm: StormDetector::new(config.cluster.config.max_messages, now),
         };
 
-        match config.program.start() {
-            Ok(guest) => node.guest = Some(guest),
-            Err(failure) => node.fail(Failure::Guest(failure), ctx),
+        if start_spread.is_zero() {
+            node.start_program(ctx);
+        } else {
+            let delay = ctx.random().between(0, start_spread.as_ns());
+            ctx.set_timer(Timer::Start, SimDuration::from_ns(delay));
         }
-
-        let stored = boot.take(JournalId::default()).into_iter();
-        let records: Vec<_> = stored.map(|record| Some(record.ok()?.0)).collect();
-        let start = Input::Start {
-            seed: ctx.random().next_u64(),
-            records: &records,
-        };
-
-        node.take_turn(start, ctx);
-        node.send_setup_request(SetupStep::Init, ctx);
         node
     }
 
     fn on_message(&mut self, _: NodeId, message: Envelope, ctx: &mut Context<Self>) {
         match message.dest {
             Endpoint::Service(service) => self.call_service(service, &message, ctx),
-            _ => self.deliver(&message, ctx),
+            _ => self.receive(message, ctx),
         }
     }
 
@@ -141,7 +160,7 @@ impl Process for ProgramNode {
         if self.setup.is_some() {
             self.early_requests.push(request);
         } else {
-            self.deliver(&request, ctx);
+            self.receive(request, ctx);
         }
     }
 
@@ -153,15 +172,21 @@ impl Process for ProgramNode {
                 self.take_turn(Input::Timer, ctx);
             }
             (Timer::SetupTimeout, Some(step)) => {
-                let text = format!("did not answer `{}` within {SETUP_TIMEOUT}", step.name());
+                let timeout = MaelstromConfig::SETUP_TIMEOUT;
+                let mut text = format!("did not answer `{}` within {timeout}", step.name());
+                if !self.has_printed {
+                    text += ". Nothing has left its stdout, which needs a flush after each message";
+                }
                 self.fail(Failure::Setup(text), ctx);
             }
             (Timer::SetupTimeout, None) => {}
             (Timer::EarlyRequests, _) => {
                 for request in std::mem::take(&mut self.early_requests) {
-                    self.deliver(&request, ctx);
+                    self.deliver(&[request], ctx);
                 }
             }
+            (Timer::Start, _) => self.start_program(ctx),
+            (Timer::Input, _) => self.deliver_unread(ctx),
         }
     }
 
@@ -189,10 +214,66 @@ impl Process for ProgramNode {
     }
 }
 
+/// Clients do not wait for the setup of a node that has crashed.
+impl Drop for ProgramNode {
+    fn drop(&mut self) {
+        self.cluster.end_setup(self.id);
+    }
+}
+
 impl ProgramNode {
-    fn deliver(&mut self, message: &Envelope, ctx: &mut Context<Self>) {
-        let id = self.cluster.count_delivery();
-        self.take_turn(Input::Message(&message.format_line(id)), ctx);
+    fn start_program(&mut self, ctx: &mut Context<Self>) {
+        let (program, records) = self.unstarted.take().expect("a node starts once");
+        let seed = ctx.random().next_u64();
+
+        match program.start(mix_bits(seed) % program.hash_seeds) {
+            Ok(guest) => self.guest = Some(guest),
+            Err(failure) => self.fail(Failure::Guest(failure), ctx),
+        }
+
+        let records = &records;
+        self.take_turn(Input::Start { seed, records }, ctx);
+        self.send_setup_request(SetupStep::Init, ctx);
+        self.deliver_unread(ctx);
+    }
+
+    /// The timer of the input queues behind all messages that wait for this node.
+    fn receive(&mut self, message: Envelope, ctx: &mut Context<Self>) {
+        let is_waiting = self.unstarted.is_some() || !self.unread.is_empty();
+        let since_turn = ctx.now().since(self.clock.min(ctx.now()));
+        let was_busy = !self.join_input.is_zero() && since_turn <= self.join_input;
+
+        if !is_waiting && !was_busy {
+            return self.deliver(&[message], ctx);
+        }
+
+        self.unread.push(message);
+        if !is_waiting {
+            ctx.set_timer(Timer::Input, SimDuration::ZERO);
+        }
+    }
+
+    fn deliver_unread(&mut self, ctx: &mut Context<Self>) {
+        let unread = std::mem::take(&mut self.unread);
+        let kinds = unread.iter().map(|message| message.kind);
+        if let Err(text) = self.storm.check_backlog(kinds, self.monotonic) {
+            return self.fail(Failure::Storm(text), ctx);
+        }
+
+        let per_turn = if self.join_input.is_zero() {
+            1
+        } else {
+            MAX_JOINED_MESSAGES
+        };
+        for messages in unread.chunks(per_turn) {
+            self.deliver(messages, ctx);
+        }
+    }
+
+    fn deliver(&mut self, messages: &[Envelope], ctx: &mut Context<Self>) {
+        let format = |message: &Envelope| message.format_line(self.cluster.count_delivery());
+        let lines: Vec<String> = messages.iter().map(format).collect();
+        self.take_turn(Input::Message(&lines.join("\n")), ctx);
     }
 
     fn read_clock(&mut self, ctx: &Context<Self>) {
@@ -260,8 +341,11 @@ impl ProgramNode {
         match line {
             Output::Send(line) if line.trim().is_empty() => {}
             Output::Send(line) => {
+                self.has_printed = true;
                 let message = self.cluster.parse_message(&line)?;
-                self.limit_messages()?;
+                self.storm
+                    .count_sent(message.kind, self.monotonic)
+                    .map_err(Failure::Storm)?;
                 self.route(message, ctx)?;
             }
             Output::Log(text) => ctx.observe(Observation::Stderr(text)),
@@ -296,24 +380,6 @@ impl ProgramNode {
         if term.is_some() {
             ctx.report_moment(&ELECTED, None);
         }
-    }
-
-    fn limit_messages(&mut self) -> Result<(), Failure> {
-        if self.monotonic.since(self.window_start) >= FLOOD_WINDOW {
-            self.window_start = self.monotonic;
-            self.messages_in_window = 0;
-        }
-
-        self.messages_in_window += 1;
-        let max = self.cluster.config.max_messages;
-        if self.messages_in_window > max {
-            let text = format!(
-                "sent more than {} in {FLOOD_WINDOW} (`max_messages`)",
-                pluralize(max, "message", "messages")
-            );
-            return Err(Failure::Storm(text));
-        }
-        Ok(())
     }
 
     /// A service has no node of its own, so that faults cannot select it. Its messages take the link
@@ -354,8 +420,8 @@ impl ProgramNode {
         let request = self.cluster.create_setup_request(step, ctx.id());
         self.cluster.count_message(&request);
 
-        ctx.set_timer(Timer::SetupTimeout, SETUP_TIMEOUT);
-        self.deliver(&request, ctx);
+        ctx.set_timer(Timer::SetupTimeout, MaelstromConfig::SETUP_TIMEOUT);
+        self.deliver(&[request], ctx);
     }
 
     fn accept_setup_response(&mut self, response: &Envelope) -> Result<(), Failure> {
@@ -375,6 +441,15 @@ impl ProgramNode {
             )));
         }
 
+        // Maelstrom has no schema for `init_ok`.
+        if step == SetupStep::Topology && self.cluster.config.strict_responses {
+            let body = response.parse_body();
+            let checked = check_fields(name, None, &body).and_then(|()| check_message_id(&body));
+            let body = shorten_message(&response.body);
+            checked
+                .map_err(|why| Failure::Setup(format!("answered `{name}` with {body}: {why}")))?;
+        }
+
         let has_topology = self.cluster.config.workload == MaelstromWorkload::Broadcast;
         self.setup = (step == SetupStep::Init && has_topology).then_some(SetupStep::Topology);
         Ok(())
@@ -386,6 +461,7 @@ impl ProgramNode {
             return self.send_setup_request(step, ctx);
         }
 
+        self.cluster.end_setup(self.id);
         ctx.cancel_timer(Timer::SetupTimeout);
         if !self.early_requests.is_empty() {
             ctx.set_timer(Timer::EarlyRequests, SimDuration::ZERO);

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use super::client::{ClientPool, MaelstromClient};
 use super::cluster::Cluster;
-use super::monitor::{PROGRAM, ProgramMonitor, SINGLE_LEADER};
+use super::monitor::{PROGRAM, ProgramMonitor, ProgramRecords, SINGLE_LEADER};
 use super::node::{ELECTED, NodeConfig, ProgramNode, WROTE};
 use crate::base::keys::{Key, KeyProblem, Section, Settings};
 use crate::base::{Seed, SimDuration};
@@ -13,7 +13,7 @@ use crate::check::transactions::IsolationLevel;
 use crate::check::{ConsistencyPromise, HistoryModel};
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
-use crate::guest::{NodeLog, Program, RunnerKind};
+use crate::guest::{Program, RunnerKind};
 use crate::run::{self, Outcome, ProgramReport, Protocol, Simulation, Watcher};
 use crate::scenario::{Effects, LINEARIZABLE, Scenario, ValidationContext};
 use crate::workload::{MaelstromConfig, MaelstromWorkload};
@@ -31,7 +31,7 @@ pub(in crate::protocols) const PROTOCOL: Protocol =
             run::CHECKS
         ]);
 
-const DESCRIPTION: &str = "Your own program in Python, JavaScript, Go or another language, which \
+const DESCRIPTION: &str = "Your own program in Rust, Go, Python, JavaScript or another language, which \
     speaks Maelstrom's protocol.";
 
 const SECTION: Section = Section {
@@ -93,8 +93,21 @@ fn declare_effects(config: &MaelstromConfig, runner: RunnerKind, effects: &mut E
     effects.require(
         runner != RunnerKind::Wasm,
         "the program is a WebAssembly module",
-        ["interpreter", "turn_timeout"],
+        ["interpreter", "turn_timeout", "environment"],
     );
+
+    let other_runner = format!("the runner is `{}`", runner.name());
+    let mut require = |is_met, keys: &[&'static str]| {
+        effects.require(is_met, &other_runner, keys.iter().copied());
+    };
+    require(runner == RunnerKind::Native, &["cpus", "preemption"]);
+    require(
+        runner == RunnerKind::Python,
+        &["hash_seeds", "buffered_stdout"],
+    );
+    require(runner == RunnerKind::Wasm, &["temporary_files"]);
+    require(runner != RunnerKind::LockStep, &["join_input"]);
+
     effects.require(
         false,
         "the clients of programs behave as Maelstrom's do",
@@ -131,10 +144,11 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
     let phases = [scenario.end_of_workload(), scenario.start_of_recovery()];
     let pool = ClientPool::new(config, &scenario.clients, nodes, phases);
     let pool = Rc::new(RefCell::new(pool));
-    let clients = (0..client_count).map(|_| MaelstromClient::new(Rc::clone(&pool)));
+    let clients =
+        (0..client_count).map(|_| MaelstromClient::new(Rc::clone(&cluster), Rc::clone(&pool)));
 
-    let logs = Rc::new(RefCell::new(vec![NodeLog::default(); nodes as usize]));
-    let monitor = ProgramMonitor::new(Rc::clone(&pool), Rc::clone(&logs));
+    let records = Rc::new(RefCell::new(ProgramRecords::new(nodes)));
+    let monitor = ProgramMonitor::new(Rc::clone(&pool), Rc::clone(&records));
 
     let simulation = Simulation::<ProgramNode, _, _>::new(read_config(&scenario.protocol_settings))
         .with_node_settings(scenario, read_config)
@@ -143,7 +157,8 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
 
     let create_report = move || {
         let account = std::mem::take(&mut pool.borrow_mut().account);
-        ProgramReport::new(account, cluster.message_counts(), logs.take())
+        let ProgramRecords { logs, refusal } = records.take();
+        ProgramReport::new(account, cluster.message_counts(), logs, refusal)
     };
     simulation
         .with_program_report(create_report)

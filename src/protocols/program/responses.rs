@@ -102,7 +102,11 @@ fn name_result_field(workload: MaelstromWorkload, operation: &Operation) -> Opti
 }
 
 /// Maelstrom's schemas are closed: a response has exactly its fields.
-fn check_fields(request: &str, result: Option<&str>, body: &Body<'_>) -> Result<(), String> {
+pub(super) fn check_fields(
+    request: &str,
+    result: Option<&str>,
+    body: &Body<'_>,
+) -> Result<(), String> {
     let expected = format!("{request}_ok");
     if body.get::<String>("type").as_ref() != Some(&expected) {
         return Err(format!("expected the type `{expected}` or `error`"));
@@ -116,6 +120,21 @@ fn check_fields(request: &str, result: Option<&str>, body: &Body<'_>) -> Result<
     match body.list_fields().find(|field| !is_known(field)) {
         Some(field) => Err(format!("`{expected}` has no field `{field}`")),
         None => Ok(()),
+    }
+}
+
+/// Maelstrom's schemas permit no `msg_id` or an integer of any size, but not null.
+pub(super) fn check_message_id(body: &Body<'_>) -> Result<(), String> {
+    let is_integer = |json: &str| {
+        json.bytes()
+            .all(|byte| byte == b'-' || byte.is_ascii_digit())
+    };
+
+    match body.raw("msg_id") {
+        Some(id) if !is_integer(id) => {
+            Err("expected an integer as `msg_id`, or no such field".to_owned())
+        }
+        _ => Ok(()),
     }
 }
 

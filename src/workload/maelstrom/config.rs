@@ -51,6 +51,11 @@ choices! {
     }
 }
 
+const UP_TO_A_SECOND: KeyKind = KeyKind::Duration {
+    min: SimDuration::ZERO,
+    max: SimDuration::from_secs(1),
+};
+
 settings! {
     /// The workload of a program, and what the run demands of it.
     #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -70,11 +75,25 @@ settings! {
         /// In `kafka` and in transactions, the number of writes after which clients replace a key.
         pub(crate) writes_per_key: u32 = 16, KeyKind::count(1..=1_000_000_000, "writes");
         /// Maximum number of messages that a node sends in ten simulated seconds. More messages
-        /// count as a flood.
+        /// count as a flood. With `join_input`, so do a 25th as many that wait for one node, if their
+        /// number has doubled four times in a row.
         pub(crate) max_messages: u64 = 100_000, KeyKind::count(1..=u64::MAX, "messages");
         /// If true, the first seed and each failing seed run twice, and a difference gives the exit
         /// code 4.
         pub(crate) verify_determinism: bool = true;
+        /// Each process starts after a random time up to this one. With 0, all nodes read the same
+        /// time at their start, which real processes do not.
+        pub(crate) start_spread: SimDuration = "0s", UP_TO_A_SECOND;
+        /// If true, clients begin when all nodes have answered `init` and `topology`, as in
+        /// Maelstrom. Otherwise each request waits only for its own node.
+        pub(crate) await_setup: bool = false;
+        /// A message that a node gets within this time after its last turn reaches stdin together
+        /// with all messages that wait behind it, as in a pipe. With 0, each message has its own
+        /// turn.
+        pub(crate) join_input: SimDuration = "0s", UP_TO_A_SECOND;
+        /// If true, the `msg_id` of a response must be an integer or absent, and `topology_ok` has
+        /// no other fields, as in Maelstrom.
+        pub(crate) strict_responses: bool = false;
     }
     pub(crate) fn from_settings(settings: &Settings) -> Self;
 }
@@ -99,6 +118,8 @@ impl MaelstromWorkload {
 }
 
 impl MaelstromConfig {
+    /// Maelstrom waits this long for `init_ok`.
+    pub(crate) const SETUP_TIMEOUT: SimDuration = SimDuration::from_secs(10);
     /// The final read of a set or a counter is repeated if it fails.
     pub(crate) const FINAL_READ_ATTEMPTS: u64 = 3;
     /// The final polls of `kafka` end after this time.

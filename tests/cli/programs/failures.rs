@@ -21,7 +21,7 @@ fn failure_names_node_time_and_stderr() {
         ("abort", "n0 was killed by the signal 6", "| last words"),
         (
             "exit",
-            "at 0.000100000s: n0 exited with the code 1",
+            "at 0.025100000s: n0 exited with the code 1",
             "| ValueError: no such luck",
         ),
         (
@@ -38,7 +38,7 @@ fn failure_names_node_time_and_stderr() {
         ("flood", "n0 printed more than 200000 lines", "| last words"),
         (
             "silent",
-            "at 10.000100000s: n0 did not answer `init`",
+            "at 10.018059328s: n0 did not answer `init`",
             "its stderr is empty",
         ),
     ];
@@ -77,7 +77,7 @@ fn stderr_is_kept_with_simulated_times() {
     test_node(&folder, "-w echo --node-count 2").with(0);
 
     let log = folder.read("results/maelstrom-echo/0x0/n0.log");
-    assert!(log.starts_with("   0.000100  last words\n"), "{log}");
+    assert!(log.starts_with("   0.025100  last words\n"), "{log}");
 
     let replay = "replay results/maelstrom-echo.toml --kind stderr --node n0";
     let trace = folder.atropos(replay).with(0).out;
@@ -130,7 +130,7 @@ fn program_that_cannot_start_is_a_usage_error() {
     folder.write("node.wasm", b"\0asm but no module");
 
     let cases = [
-        ("--bin native", "GOOS=wasip1 GOARCH=wasm go build"),
+        ("--bin native", "cannot start"),
         ("--bin nodes.py", "there is no such file"),
         ("--bin node.py --interpreter ./none", "Python 3.9 or later"),
         ("--bin node.py --runner lock-step", "not executable"),

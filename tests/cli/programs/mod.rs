@@ -5,6 +5,8 @@
 
 mod commands;
 mod failures;
+mod native;
+mod real_processes;
 mod workloads;
 
 use std::io::Write;

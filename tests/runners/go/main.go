@@ -22,16 +22,18 @@ import (
 
 var behaviours = map[string]func(){
 	// These nodes are correct.
-	"timers":  waitForTimers,
-	"random":  logRandomNumbers,
-	"signal":  waitForSignals,
-	"gosched": yieldUntilNextMessage,
-	"busy":    pollClock,
-	"recurse": func() { check(recurse(100_000) == 100_000, "the depth is wrong") },
-	"files":   findNoFiles,
+	"timers":   waitForTimers,
+	"random":   logRandomNumbers,
+	"signal":   waitForSignals,
+	"gosched":  yieldUntilNextMessage,
+	"busy":     pollClock,
+	"recurse":  func() { check(recurse(100_000) == 100_000, "the depth is wrong") },
+	"files":    useFiles,
+	"no-files": findNoFiles,
 
 	// These nodes fail.
 	"panic":    func() { panic("last words") },
+	"words":    func() { fmt.Print("no line break"); os.Exit(0) },
 	"exit":     func() { os.Exit(7) },
 	"deadlock": func() { select {} },
 	"loop":     loop,
@@ -47,8 +49,9 @@ type message struct {
 }
 
 var (
-	messageCount atomic.Int64
-	signalOnce   sync.Once
+	messageCount  atomic.Int64
+	signalOnce    sync.Once
+	seededByClock = rand.New(rand.NewSource(time.Now().UnixNano()))
 	// The compiler cannot remove an allocation that is stored here.
 	buffers [][]byte
 )
@@ -70,6 +73,9 @@ func main() {
 		if request.Body["type"] == "echo" {
 			behaviour()
 			body["echo"] = request.Body["echo"]
+		}
+		if request.Body["type"] == "generate" {
+			body["id"] = seededByClock.Int63()
 		}
 
 		reply := message{Src: request.Dest, Dest: request.Src, Body: body}
@@ -142,6 +148,31 @@ func recurse(depth int) int {
 		return 0
 	}
 	return recurse(depth-1) + 1
+}
+
+func useFiles() {
+	_, err := os.Stat("/etc/passwd")
+	check(os.IsNotExist(err), "a real file is visible")
+	_, err = os.UserHomeDir()
+	check(err == nil, "there is no home folder")
+
+	folder, err := os.MkdirTemp("", "node")
+	check(err == nil, "no folder can be created")
+	name := folder + "/node.log"
+
+	for _, line := range []string{"one\n", "two\n"} {
+		file, err := os.OpenFile(name, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
+		check(err == nil, "the log cannot be opened")
+		fmt.Fprint(file, line)
+		check(file.Sync() == nil && file.Close() == nil, "the log cannot be closed")
+	}
+
+	check(os.Rename(name, "old.log") == nil && os.Truncate("old.log", 7) == nil, "the log cannot change")
+	content, _ := os.ReadFile("old.log")
+	check(string(content) == "one\ntwo", "the log has a wrong content")
+
+	_, err = os.Stat(name)
+	check(os.IsNotExist(err) && os.Remove("old.log") == nil, "the log has a wrong name")
 }
 
 func findNoFiles() {

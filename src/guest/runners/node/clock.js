@@ -77,7 +77,8 @@ function beginTurn(turn) {
   }
 
   if (turn.kind === "message") {
-    inbox.add(turn.argument);
+    // This character separates the messages that reach stdin at once.
+    inbox.add(turn.argument.replaceAll("\x1e", "\n"));
   }
 }
 

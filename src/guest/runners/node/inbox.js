@@ -5,7 +5,7 @@
 /** @type {Buffer[]} */
 const lines = [];
 
-/** @param {string} message */
+/** @param {string} message One message, or several lines that arrive as one chunk. */
 function add(message) {
   lines.push(Buffer.from(`${message}\n`));
 }
@@ -15,7 +15,7 @@ function isEmpty() {
 }
 
 /**
- * Removes the oldest line, or its first `maxBytes` bytes. The inbox must not be empty.
+ * Removes the oldest chunk, or its first `maxBytes` bytes. The inbox must not be empty.
  * @param {number} maxBytes
  */
 function take(maxBytes) {

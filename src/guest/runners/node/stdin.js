@@ -1,5 +1,5 @@
 // The readers of the program's stdin: the stream `process.stdin`, and reads of file descriptor 0.
-// The input never ends, and each read returns at most one line.
+// The input never ends, and each read returns at most the messages of one turn.
 
 "use strict";
 

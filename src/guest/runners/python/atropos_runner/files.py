@@ -1,7 +1,7 @@
 """File objects for simulated descriptors: `sys.stdin`, `sys.stdout`, `sys.stderr` and `open`.
 
 Python's buffered files hold a real lock while they read and write, so a thread must not give up the
-baton inside them. These classes take their place, and buffer nothing.
+baton inside them. These classes take their place. Only stdout can have a buffer.
 """
 
 from __future__ import annotations
@@ -17,6 +17,10 @@ from . import imports, pipes, scheduler
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
+
+# The key `buffered_stdout` of the scenario.
+IS_STDOUT_BUFFERED = os.environ.pop("ATROPOS_BUFFERED_STDOUT", None) is not None
+BUFFER_BYTES = 8192
 
 
 class Descriptor(io.IOBase):
@@ -117,10 +121,39 @@ class BufferedFile(Descriptor, io.BufferedIOBase):
         return pipes.sources[self.fd]
 
 
+class BufferedStdout(BufferedFile):
+    """Keeps its output until a flush, as Python does on a pipe."""
+
+    def __init__(self, fd: int, name: object, closes_fd: bool) -> None:
+        super().__init__(fd, name, closes_fd)
+        self.unflushed = bytearray()
+
+    def write(self, data: Any) -> int:
+        self.unflushed += data
+        if len(self.unflushed) > BUFFER_BYTES:
+            self.flush()
+
+        return memoryview(data).nbytes
+
+    def flush(self) -> None:
+        data = bytes(self.unflushed)
+        self.unflushed.clear()
+        if data:
+            super().write(data)
+
+    def detach(self) -> RawFile:
+        self.flush()
+        return super().detach()
+
+    def close(self) -> None:
+        self.flush()
+        super().close()
+
+
 def install() -> None:
     for fd, name in enumerate(("stdin", "stdout", "stderr")):
         errors = "backslashreplace" if name == "stderr" else "surrogateescape"
-        file = _wrap(BufferedFile(fd, f"<{name}>", closes_fd=False), "utf-8", errors, "\n")
+        file = _wrap(_create_buffered(fd, f"<{name}>", closes_fd=False), "utf-8", errors, "\n")
         setattr(sys, name, file)
         setattr(sys, f"__{name}__", file)
 
@@ -146,11 +179,22 @@ def open_file(
     if "b" in mode and buffering == 0:
         return RawFile(fd, file, closes_fd)
 
-    binary = BufferedFile(fd, file, closes_fd)
+    binary = _create_buffered(fd, file, closes_fd)
     if "b" in mode:
         return binary
 
-    return _wrap(binary, "utf-8" if encoding in (None, "locale") else encoding, errors, newline)
+    text = _wrap(binary, "utf-8" if encoding in (None, "locale") else encoding, errors, newline)
+    if buffering == 1 and IS_STDOUT_BUFFERED:
+        text.reconfigure(line_buffering=True)
+
+    return text
+
+
+def _create_buffered(fd: int, name: object, closes_fd: bool) -> BufferedFile:
+    if IS_STDOUT_BUFFERED and pipes.sinks.get(fd) is pipes.stdout:
+        return BufferedStdout(fd, name, closes_fd)
+
+    return BufferedFile(fd, name, closes_fd)
 
 
 def _wrap(binary: Any, encoding: str | None, errors: str | None, newline: str | None) -> Any:

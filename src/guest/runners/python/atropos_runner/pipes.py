@@ -31,6 +31,9 @@ STANDARD_PATHS = {
     **{f"/proc/self/fd/{fd}": fd for fd in range(3)},
 }
 
+# Separates the messages that reach stdin at once.
+SEPARATOR = b"\x1e"
+
 # The threads in `select` and its relatives. Each change of a pipe wakes all of them.
 selecting: scheduler.Waiters = []
 # Counts the changes that can make a descriptor ready.
@@ -122,7 +125,7 @@ def install() -> None:
         for end in ends:
             real_close(end)
 
-    scheduler.handlers[b"message"] = stdin.write
+    scheduler.handlers[b"message"] = lambda text: stdin.write(text.replace(SEPARATOR, b"\n"))
     imports.replace(
         os,
         read=read,

@@ -1,0 +1,317 @@
+//! The runner `native`, with `native/probe.c` and `native/ids.rs`.
+#![cfg(native_runner)]
+
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader, Read};
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::sync::LazyLock;
+
+use super::{find_check, has_interpreter, parse_results};
+use crate::folder::{Ended, Folder};
+use crate::support::signals::{Signal, send_signal};
+
+const ECHO: &str =
+    "maelstrom test -w echo --node-count 1 --time-limit 2 --set program.turn_timeout=10m";
+const IDS: &str =
+    "maelstrom test -w unique-ids --node-count 1 --concurrency 5 --rate 5000 --time-limit 0.2";
+
+static PROBE: LazyLock<String> = LazyLock::new(|| compile("cc -pthread -ldl", "probe.c"));
+static THREADS: LazyLock<String> = LazyLock::new(|| compile("rustc --edition=2024", "ids.rs"));
+
+/// Returns the path of the executable. Rust needs `cc` as its linker, so both compilers exist.
+fn compile(compiler: &str, source: &str) -> String {
+    let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cli/programs/native");
+    let executable = Path::new(env!("CARGO_TARGET_TMPDIR"))
+        .join(source)
+        .with_extension("");
+    let unfinished = executable.with_extension(std::process::id().to_string());
+
+    let mut words = compiler.split(' ');
+    let mut command = Command::new(words.next().unwrap());
+    command
+        .arg(sources.join(source))
+        .args(words)
+        .arg("-o")
+        .arg(&unfinished);
+    assert!(command.status().unwrap().success(), "{command:?}");
+
+    // A test in another process may be running the old file.
+    fs::rename(unfinished, &executable).unwrap();
+    executable.to_string_lossy().into_owned()
+}
+
+/// The folder has the executable as `node`. A copy could still be open in a child of another test.
+fn create_folder(executable: &str) -> Folder {
+    let folder = Folder::new("native");
+    std::os::unix::fs::symlink(executable, folder.0.join("node")).unwrap();
+    folder
+}
+
+fn run_probe(folder: &Folder, behaviour: &str) -> Ended {
+    folder.atropos(&format!("{ECHO} --bin node --json {behaviour}"))
+}
+
+#[test]
+fn calls_behave_as_on_linux_and_repeat() {
+    let folder = create_folder(&PROBE);
+
+    for behaviour in ["waits", "signals", "pipes", "children", "polls"] {
+        let results = parse_results(&run_probe(&folder, behaviour).with(0));
+        assert_eq!(results["deterministic"], true, "{behaviour}");
+    }
+
+    let log = folder.read("results/maelstrom-echo/0x0/n0.log");
+    assert_eq!(
+        log.matches("a thread polls without waiting").count(),
+        1,
+        "{log}"
+    );
+}
+
+#[test]
+fn nothing_of_the_machine_reaches_the_program() {
+    let read_sources = |seed: u64, secret: &str| -> Vec<String> {
+        let folder = create_folder(&PROBE);
+        let flags =
+            format!("--seed {seed} --set program.cpus=3 --set program.environment=[\"WANTED\"]");
+
+        let mut command = folder.command(&format!("{ECHO} --bin node {flags} sources"));
+        command
+            .env("SECRET", secret)
+            .env("HOME", secret)
+            .env("WANTED", "yes");
+        Ended::new(command.output().unwrap()).with(0);
+
+        let log = folder.read(&format!("results/maelstrom-echo/{seed:#x}/n0.log"));
+        let mut lines: Vec<&str> = log.lines().collect();
+
+        // Containers can forbid fixed addresses.
+        if log.contains("forbids `personality`") {
+            lines = vec![lines[1], "addresses: random", lines[3]];
+        }
+
+        let texts = lines.iter().map(|line| line.split_once(": ").unwrap().1);
+        texts.map(str::to_owned).collect()
+    };
+
+    let first = read_sources(1, "a");
+    assert_eq!(first[0], "1767225600 1767225600 atropos 3 0 unset yes 0");
+
+    assert_eq!(read_sources(1, &"long".repeat(100)), first);
+
+    let other = read_sources(2, "a");
+    assert_eq!(other[..2], first[..2]);
+    for (one, another) in first[2].split(' ').zip(other[2].split(' ')) {
+        assert_ne!(one, another);
+    }
+}
+
+#[test]
+fn what_cannot_be_simulated_is_a_usage_error_in_every_command() {
+    let folder = create_folder(&PROBE);
+    let cases = [
+        ("shares", "n0 calls `shmget`, which atropos cannot simulate"),
+        ("helper", "has a child process that waits"),
+        ("io-uring", "after it had tried `io_uring_setup`"),
+        ("--set program.turn_timeout=2s spins", "let the loop yield"),
+        (
+            "binds",
+            "calls `bind`, which atropos cannot simulate: nodes talk only through messages",
+        ),
+    ];
+
+    for (behaviour, reason) in cases {
+        let ended = run_probe(&folder, behaviour).with(2);
+        assert!(ended.err.contains(reason), "{behaviour}: {}", ended.err);
+        assert_eq!(ended.out, "", "{behaviour}");
+    }
+
+    for command in [
+        "run",
+        "run --seeds 0..3",
+        "sweep --seeds 0..3",
+        "replay",
+        "shrink --seed 0",
+        "compare --vary nodes=1,2",
+    ] {
+        let ended = folder
+            .atropos(&format!("{command} results/maelstrom-echo.toml"))
+            .with(2);
+        assert!(
+            ended.err.contains("calls `bind`"),
+            "{command}: {}",
+            ended.err
+        );
+        assert!(!ended.out.contains("invalid"), "{command}: {}", ended.out);
+    }
+}
+
+#[test]
+fn crash_and_missing_flush_are_violations() {
+    let folder = create_folder(&PROBE);
+    let cases = [
+        (
+            "crashes",
+            "killed by the signal 11\nits last lines of stderr:\n| last words",
+        ),
+        ("no-flush", "needs a flush"),
+    ];
+
+    for (behaviour, reason) in cases {
+        let (_, detail) = find_check(
+            &parse_results(&run_probe(&folder, behaviour).with(1)),
+            "program",
+        );
+        assert!(detail.contains(reason), "{behaviour}: {detail}");
+    }
+}
+
+#[test]
+fn wrapper_can_end_with_the_node() {
+    let folder = create_folder(&PROBE);
+    let wrappers = [
+        "#!/bin/sh\nexec \"$(dirname \"$0\")/node\" \"$@\"",
+        "#!/no/such/folder/sh\r\nsleep 1; ./node",
+        "cd / && (cd \"$OLDPWD\" && env A=1 ./node) || echo ended >&2",
+    ];
+
+    for wrapper in wrappers {
+        folder.write("run.sh", wrapper);
+        let ended = folder
+            .atropos(&format!("{ECHO} --bin run.sh --json"))
+            .with(0);
+        assert_eq!(parse_results(&ended)["deterministic"], true, "{wrapper}");
+    }
+}
+
+#[test]
+fn program_without_the_library_is_a_usage_error() {
+    let folder = create_folder(&PROBE);
+    folder.write("static.c", "void _start(void) { for (;;); }");
+    let mut compiler = Command::new("cc");
+    compiler.args(["-static", "-nostdlib", "static.c", "-o", "static"]);
+    assert!(compiler.current_dir(&folder.0).status().unwrap().success());
+
+    let cases = [
+        (
+            "static",
+            "",
+            "`static` is a static executable: link it dynamically",
+        ),
+        (
+            "a.sh",
+            "exec ./static",
+            "starts another program, but `static` is a static executable",
+        ),
+        ("a.sh", "./node | cat", "without a pipe"),
+        ("a.sh", "exec ./none", "it lacks a command"),
+        (
+            "a.js",
+            "#!/usr/bin/env -S /none/deno run",
+            "the interpreter `/none/deno` was not found",
+        ),
+    ];
+
+    for (name, script, reason) in cases {
+        if !script.is_empty() {
+            folder.write(name, script);
+        }
+
+        let mut command = folder.command(&format!("{ECHO} --bin {name}"));
+        let err = Ended::new(command.env("PATH", "/usr/bin:/bin").output().unwrap())
+            .with(2)
+            .err;
+        assert!(err.contains(reason), "{script}: {err}");
+    }
+}
+
+#[test]
+fn script_runs_with_its_interpreter() {
+    if !has_interpreter("python3") {
+        return;
+    }
+
+    let folder = Folder::new("native");
+    folder.write("node.py", include_str!("node.py"));
+    folder.write(
+        "wrapper.sh",
+        "#!/bin/sh\nexec python3 \"$(dirname \"$0\")/node.py\" \"$@\"\n",
+    );
+
+    let ended = folder
+        .atropos(&format!("{ECHO} --bin wrapper.sh --json"))
+        .with(0);
+    assert_eq!(parse_results(&ended)["deterministic"], true);
+}
+
+#[test]
+fn sweep_finds_a_race_and_shrink_says_so() {
+    let folder = create_folder(&THREADS);
+    let sweep = |flags: &str| folder.atropos(&format!("{IDS} --bin node --seeds 0..4 {flags}"));
+
+    sweep("correct").with(0);
+    sweep("--set program.preemption=false lost-update").with(0);
+
+    for (way, is_race) in [("lost-update", true), ("wraps", false)] {
+        let out = sweep(&format!("--json {way}")).with(1).out;
+        let failed = out
+            .lines()
+            .find(|line| line.contains("\"verdict\":\"invalid\""))
+            .unwrap();
+        let failed: serde_json::Value = serde_json::from_str(failed).unwrap();
+
+        let seed = failed["seed"].as_str().unwrap();
+        let shrink =
+            format!("shrink results/maelstrom-unique-ids.toml --seed {seed} --effort 1 --json");
+        let report = parse_results(&folder.atropos(&shrink).with(0));
+        assert_eq!(report["ablation"]["needs_preemption"], is_race, "{way}");
+    }
+}
+
+#[test]
+fn threads_repeat_under_faults() {
+    let folder = create_folder(&THREADS);
+    let faults = "--nemesis kill,pause --nemesis-interval 0.02 --set clients.timeout=30ms";
+    let clock = r#"--set faults.2={kind="step_clock",target=0,every="30ms",back="10ms"}"#;
+
+    let command =
+        format!("{IDS} --bin node {faults} {clock} --seeds 0..4 --check-determinism --json");
+    let out = folder.atropos(&command).with(1).out;
+
+    // A restarted node counts from 0 again.
+    assert_eq!(out.matches("\"deterministic\":true").count(), 4, "{out}");
+}
+
+/// The node holds a named pipe open, whose end shows that the node has ended.
+#[test]
+fn no_process_outlives_a_killed_atropos() {
+    for signal in [Signal::KILL, Signal::INT] {
+        let folder = create_folder(&PROBE);
+        let pipe = folder.0.join("pipe");
+        assert!(
+            Command::new("mkfifo")
+                .arg(&pipe)
+                .status()
+                .unwrap()
+                .success()
+        );
+        folder.write("run.sh", "exec 3>pipe; ./node hangs; echo survived >&3");
+
+        let mut command = folder.command(&format!("{ECHO} --bin run.sh"));
+        command
+            .env("TMPDIR", &folder.0)
+            .stdout(Stdio::null())
+            .stderr(Stdio::null());
+        let mut atropos = command.spawn().unwrap();
+
+        let mut reader = BufReader::new(File::open(&pipe).unwrap());
+        let mut text = String::new();
+        reader.read_line(&mut text).unwrap();
+        send_signal(&atropos, signal);
+
+        reader.read_to_string(&mut text).unwrap();
+        assert_eq!(text, "ready\n", "{signal:?}");
+        assert_eq!(atropos.wait().unwrap().code(), None, "{signal:?}");
+    }
+}

@@ -1,0 +1,259 @@
+// An echo node. At its start, it does what its argument names, and exits with 3 if a check fails.
+#define _GNU_SOURCE
+#include <errno.h>
+#include <netinet/in.h>
+#include <poll.h>
+#include <pthread.h>
+#include <sched.h>
+#include <semaphore.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/auxv.h>
+#include <sys/epoll.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/timerfd.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+#include <x86intrin.h>
+
+#define CHECK(condition) \
+    ((condition) ? 0 : (fprintf(stderr, "line %d: %s\n", __LINE__, #condition), exit(3), 0))
+
+// Each wait of the program lasts 100 ms. A thread can also stall for 3 ms.
+#define CHECK_WAIT(condition)                                   \
+    do {                                                        \
+        long start = read_ms();                                 \
+        CHECK(condition);                                       \
+        CHECK(read_ms() - start >= 100);                        \
+        CHECK(read_ms() - start < 110);                         \
+    } while (0)
+
+static const struct timespec WAIT = {0, 100000000};
+static int ends[2];
+static volatile int flag;
+
+static long read_ms(void) {
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+static struct timespec find_deadline(void) {
+    struct timespec time;
+    clock_gettime(CLOCK_REALTIME, &time);
+    time.tv_nsec += WAIT.tv_nsec;
+    return (struct timespec){time.tv_sec + time.tv_nsec / 1000000000, time.tv_nsec % 1000000000};
+}
+
+static long call_kernel(long number, long first, long second) {
+    long result;
+    __asm__ volatile("syscall"
+                     : "=a"(result)
+                     : "a"(number), "D"(first), "S"(second), "d"(0L)
+                     : "rcx", "r11", "memory");
+    return result;
+}
+
+static pthread_t start_thread(void *(*function)(void *)) {
+    pthread_t thread;
+    CHECK(pthread_create(&thread, NULL, function, NULL) == 0);
+    return thread;
+}
+
+static void *join(pthread_t thread) {
+    void *result;
+    CHECK(pthread_join(thread, &result) == 0);
+    return result;
+}
+
+static void set_flag(int signal) { flag = signal; }
+
+static void handle(int signal, int flags) {
+    struct sigaction action = {.sa_handler = set_flag, .sa_flags = flags};
+    sigfillset(&action.sa_mask);
+    CHECK(sigaction(signal, &action, NULL) == 0);
+}
+
+static void print_sources(void) {
+    struct timespec raw_time;
+    long raw_random, from_device;
+    char host[16];
+    call_kernel(SYS_clock_gettime, CLOCK_REALTIME, (long)&raw_time);
+    call_kernel(SYS_getrandom, (long)&raw_random, sizeof raw_random);
+    CHECK(fread(&from_device, sizeof from_device, 1, fopen("/dev/urandom", "r")) == 1);
+    CHECK(gethostname(host, sizeof host) == 0);
+
+    fprintf(stderr, "fixed: %ld %ld %s %ld %d %s %s %d\n", time(NULL), raw_time.tv_sec, host,
+            sysconf(_SC_NPROCESSORS_ONLN), sched_getcpu(), getenv("SECRET") ?: "unset",
+            getenv("WANTED") ?: "unset", fopen("/proc/uptime", "r") != NULL);
+    fprintf(stderr, "addresses: %p %p %p\n", (void *)host, malloc(1), (void *)stdout);
+    fprintf(stderr, "seeded: %lx %lx %lx %d %llu\n", raw_random, from_device,
+            *(long *)getauxval(AT_RANDOM), getpid(), __rdtsc());
+}
+
+static void wait_in_all_ways(void) {
+    struct timeval timeout = {0, 100000};
+    struct epoll_event event;
+    CHECK_WAIT(nanosleep(&WAIT, NULL) == 0);
+    CHECK_WAIT(poll(NULL, 0, 100) == 0);
+    CHECK_WAIT(ppoll(NULL, 0, &WAIT, NULL) == 0);
+    CHECK_WAIT(select(0, NULL, NULL, NULL, &timeout) == 0);
+    CHECK_WAIT(epoll_wait(epoll_create1(0), &event, 1, 100) == 0);
+
+    struct timespec deadline;
+    sem_t semaphore;
+    sem_init(&semaphore, 0, 0);
+    CHECK_WAIT((deadline = find_deadline(), sem_timedwait(&semaphore, &deadline) == -1));
+
+    int timer = timerfd_create(CLOCK_MONOTONIC, 0);
+    long count;
+    struct itimerspec periodic = {WAIT, WAIT};
+    CHECK_WAIT(!timerfd_settime(timer, 0, &periodic, NULL) && read(timer, &count, 8) == 8);
+    CHECK(usleep(250000) == 0 && read(timer, &count, 8) == 8 && count == 2 && close(timer) == 0);
+
+    handle(SIGALRM, 0);
+    CHECK_WAIT(ualarm(100000, 0) == 0 && pause() == -1 && flag == SIGALRM);
+}
+
+static void *read_byte(void *unused) {
+    char byte;
+    return read(ends[0], &byte, 1) == 1 ? unused : (void *)(long)errno;
+}
+
+static void send_signals(void) {
+    CHECK(pipe(ends) == 0);
+
+    for (int restarts = 0; restarts < 2; restarts++) {
+        flag = 0;
+        handle(SIGUSR1, restarts ? SA_RESTART : 0);
+        pthread_t reader = start_thread(read_byte);
+        CHECK(usleep(10000) == 0 && pthread_kill(reader, SIGUSR1) == 0);
+        CHECK(usleep(10000) == 0 && flag == SIGUSR1);
+        CHECK(!restarts || write(ends[1], "x", 1) == 1);
+        CHECK(join(reader) == (restarts ? NULL : (void *)EINTR));
+    }
+
+    pthread_t cancelled = start_thread(read_byte);
+    CHECK(usleep(10000) == 0 && pthread_cancel(cancelled) == 0);
+    CHECK(join(cancelled) == PTHREAD_CANCELED);
+
+    int taken;
+    sigset_t all;
+    sigfillset(&all);
+    CHECK(sigprocmask(SIG_BLOCK, &all, NULL) == 0 && kill(getpid(), SIGTERM) == 0);
+    CHECK(sigwait(&all, &taken) == 0 && taken == SIGTERM);
+    CHECK(kill(1, 0) == -1 && errno == ESRCH);
+}
+
+static void *write_much(void *unused) {
+    static char bytes[1 << 20];
+    CHECK(write(ends[1], bytes, sizeof bytes) == sizeof bytes && close(ends[1]) == 0);
+    return unused;
+}
+
+static void fill_pipes(void) {
+    for (int is_socket = 0; is_socket < 2; is_socket++) {
+        CHECK((is_socket ? socketpair(AF_UNIX, SOCK_STREAM, 0, ends) : pipe(ends)) == 0);
+        pthread_t writer = start_thread(write_much);
+
+        char bytes[5000];
+        long size, total = 0;
+        while ((size = read(ends[0], bytes, sizeof bytes)) > 0) total += size;
+        CHECK(total == 1 << 20 && join(writer) == NULL);
+    }
+
+    // The descriptors of the library must survive this.
+    for (int descriptor = 3; descriptor < 1024; descriptor++) close(descriptor);
+}
+
+static void start_children(void) {
+    char line[16];
+    FILE *child = popen("echo one | cat", "r");
+    CHECK(fgets(line, sizeof line, child) && strcmp(line, "one\n") == 0 && pclose(child) == 0);
+    CHECK(WEXITSTATUS(system("exit 7")) == 7);
+}
+
+static void *set_flag_later(void *unused) {
+    nanosleep(&WAIT, NULL);
+    flag = 1;
+    return unused;
+}
+
+static void poll_in_loops(void) {
+    start_thread(set_flag_later);
+    while (!flag) sched_yield();
+    for (long end = read_ms() + 100; read_ms() < end;) continue;
+}
+
+static void spin_without_calls(void) {
+    start_thread(set_flag_later);
+    while (!flag) continue;
+}
+
+static void bind_port(void) {
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    CHECK(bind(socket(AF_INET, SOCK_STREAM, 0), (void *)&address, sizeof address) == 0);
+}
+
+static void start_helper(void) {
+    if (fork() == 0) pause();
+}
+
+static void need_io_uring(void) { CHECK(call_kernel(425, 1, 0) != -ENOSYS); }
+
+static void use_shared_memory(void) { call_kernel(SYS_shmget, 0, 0); }
+
+static void crash(void) {
+    fprintf(stderr, "last words");
+    *(volatile int *)(long)ends[0] = 1;
+}
+
+static void omit_flush(void) { setvbuf(stdout, NULL, _IOFBF, 0); }
+
+static void hang(void) {
+    FILE *witness = fopen("pipe", "w");
+    fprintf(witness, "ready\n");
+    fflush(witness);
+    spin_without_calls();
+}
+
+static const struct {
+    const char *name;
+    void (*run)(void);
+} BEHAVIOURS[] = {
+    {"sources", print_sources},  {"waits", wait_in_all_ways}, {"signals", send_signals},
+    {"pipes", fill_pipes},       {"children", start_children}, {"polls", poll_in_loops},
+    {"spins", spin_without_calls}, {"binds", bind_port},       {"helper", start_helper},
+    {"io-uring", need_io_uring}, {"shares", use_shared_memory}, {"crashes", crash},
+    {"no-flush", omit_flush},    {"hangs", hang},
+};
+
+// atropos prints the fields of a body in the order of the alphabet.
+static void answer(const char *line) {
+    char client[16], node[16], echo[64];
+    int id;
+    CHECK(sscanf(strstr(line, "\"src\""), "\"src\":\"%15[^\"]\",\"dest\":\"%15[^\"]", client, node) == 2);
+    CHECK(sscanf(strstr(line, "\"msg_id\""), "\"msg_id\":%d", &id) == 1);
+
+    printf("{\"src\":\"%s\",\"dest\":\"%s\",\"body\":{\"in_reply_to\":%d,", node, client, id);
+    if (sscanf(strstr(line, "\"body\""), "\"body\":{\"echo\":\"%63[^\"]", echo) == 1) {
+        printf("\"type\":\"echo_ok\",\"echo\":\"%s\"}}\n", echo);
+    } else {
+        printf("\"type\":\"init_ok\"}}\n");
+    }
+}
+
+int main(int count, char **arguments) {
+    setvbuf(stdout, NULL, _IOLBF, 0);
+
+    for (size_t i = 0; count > 1 && i < sizeof BEHAVIOURS / sizeof *BEHAVIOURS; i++) {
+        if (strcmp(arguments[1], BEHAVIOURS[i].name) == 0) BEHAVIOURS[i].run();
+    }
+
+    char line[1024];
+    while (fgets(line, sizeof line, stdin)) answer(line);
+}
