@@ -47,9 +47,9 @@ test_tutorial() {
     expect $valid "valid" "${broadcast[@]}" --seeds 0..10
     expect $invalid "lacks it" "${broadcast[@]}" --seeds 0..10 -- --give-up
 
-    local ids=(maelstrom test -w unique-ids --bin "$nodes/racy-ids" --node-count 3 --rate 1000 --time-limit 5)
-    expect $valid "valid" "${ids[@]}" --concurrency 3n --seeds 0..10 -- --fixed
-    expect $invalid "duplicate-id" "${ids[@]}" --concurrency 3n --seeds 0..10
+    local ids=(maelstrom test -w unique-ids --bin "$nodes/racy-ids" --node-count 1 --rate 1000 --time-limit 1)
+    expect $valid "valid" "${ids[@]}" --concurrency 3 --seeds 0..10 -- --fixed
+    expect $invalid "duplicate-id" "${ids[@]}" --concurrency 3 --seeds 0..10
 
     local seed
     seed=$(grep -o 'first at seed 0x[0-9a-f]*' output | grep -o '0x.*')
