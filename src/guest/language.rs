@@ -46,6 +46,14 @@ impl RunnerKind {
             return Ok(RunnerKind::Wasm);
         }
 
+        // A class of Java begins as a universal Mach-O file does.
+        if find_extension(&file.name) == "class" {
+            return Err(format!(
+                "`{}` is a single class: name a jar, or a wrapper that starts `java`",
+                file.name
+            ));
+        }
+
         let first_line = read_first_line(&file.head);
         let mut commands = interpreter
             .or(first_line.as_deref())

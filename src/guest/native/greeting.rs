@@ -6,7 +6,7 @@
 //! | `exec PATH` | The process becomes this program. Its library must greet next. |
 //! | `hello` | The library controls the program, or the `exec` has failed. |
 //! | `threads` | The program has more than one thread. |
-//! | `denied CALL` | The library has answered a call with `ENOSYS`. |
+//! | `denied CALL` | The library has let a call fail, as on a machine that lacks it. |
 //! | `refused REASON` | The program cannot continue. The reason follows the name of the node. |
 
 use std::path::{Path, PathBuf};

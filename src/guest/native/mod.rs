@@ -24,11 +24,9 @@ const INHERITED_VARIABLES: [&str; 5] = [
     "JAVA_HOME",
     "DOTNET_ROOT",
 ];
-const FIXED_VARIABLES: [(&str, &str); 5] = [
+const FIXED_VARIABLES: [(&str, &str); 4] = [
     ("LANG", "C.UTF-8"),
     ("TZ", "UTC"),
-    // With restartable sequences, glibc would read the number of the real processor.
-    ("GLIBC_TUNABLES", "glibc.pthread.rseq=0"),
     // The JVM would keep a file in `/tmp`, and look at those of other processes.
     ("JAVA_TOOL_OPTIONS", "-XX:-UsePerfData"),
     // .NET would listen on a socket for a debugger.

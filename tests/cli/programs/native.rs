@@ -56,7 +56,7 @@ fn run_probe(folder: &Folder, behaviour: &str) -> Ended {
 fn calls_behave_as_on_linux_and_repeat() {
     let folder = create_folder(&PROBE);
 
-    for behaviour in ["waits", "signals", "pipes", "children", "polls"] {
+    for behaviour in ["waits", "signals", "pipes", "children", "names", "polls"] {
         let results = parse_results(&run_probe(&folder, behaviour).with(0));
         assert_eq!(results["deterministic"], true, "{behaviour}");
     }
@@ -96,7 +96,7 @@ fn nothing_of_the_machine_reaches_the_program() {
     };
 
     let first = read_sources(1, "a");
-    assert_eq!(first[0], "1767225600 1767225600 atropos 3 0 unset yes 0");
+    assert_eq!(first[0], "1767225600 1767225600 localhost 3 0 unset yes 0");
 
     assert_eq!(read_sources(1, &"long".repeat(100)), first);
 
@@ -173,6 +173,8 @@ fn wrapper_can_end_with_the_node() {
     let wrappers = [
         "#!/bin/sh\nexec \"$(dirname \"$0\")/node\" \"$@\"",
         "#!/no/such/folder/sh\r\nsleep 1; ./node",
+        "exec env -i ./node signals",
+        "GLIBC_TUNABLES=glibc.malloc.arena_max=1 ./node signals",
         "cd / && (cd \"$OLDPWD\" && env A=1 ./node) || echo ended >&2",
     ];
 
@@ -188,10 +190,26 @@ fn wrapper_can_end_with_the_node() {
 #[test]
 fn program_without_the_library_is_a_usage_error() {
     let folder = create_folder(&PROBE);
-    folder.write("static.c", "void _start(void) { for (;;); }");
-    let mut compiler = Command::new("cc");
-    compiler.args(["-static", "-nostdlib", "static.c", "-o", "static"]);
-    assert!(compiler.current_dir(&folder.0).status().unwrap().success());
+    let builds = [
+        (
+            "static",
+            "-static -nostdlib",
+            "void _start(void) { for (;;); }",
+        ),
+        (
+            "sanitized",
+            "-rdynamic",
+            "void __asan_init(void) {} int main(void) {}",
+        ),
+    ];
+    for (name, flags, source) in builds {
+        folder.write("source.c", source);
+        let mut compiler = Command::new("cc");
+        compiler
+            .args(flags.split(' '))
+            .args(["source.c", "-o", name]);
+        assert!(compiler.current_dir(&folder.0).status().unwrap().success());
+    }
 
     let cases = [
         (
@@ -204,6 +222,8 @@ fn program_without_the_library_is_a_usage_error() {
             "exec ./static",
             "starts another program, but `static` is a static executable",
         ),
+        ("sanitized", "", "has a sanitizer"),
+        ("A.class", "class", "name a jar"),
         ("a.sh", "./node | cat", "without a pipe"),
         ("a.sh", "exec ./none", "it lacks a command"),
         (
@@ -224,6 +244,15 @@ fn program_without_the_library_is_a_usage_error() {
             .err;
         assert!(err.contains(reason), "{script}: {err}");
     }
+}
+
+#[test]
+fn low_limit_of_open_files_is_named() {
+    let folder = create_folder(&PROBE);
+    let mut command = folder.command_after("ulimit -n 500", &format!("{ECHO} --bin node"));
+
+    let err = Ended::new(command.output().unwrap()).with(2).err;
+    assert!(err.contains("needs 1,024 open files"), "{err}");
 }
 
 #[test]

@@ -154,8 +154,10 @@ fn simulate(call: &Call, context: &mut Context) -> Result {
         | PWRITEV2 | GET_MEMPOLICY | SET_MEMPOLICY | MBIND | SCHED_GETATTR | SCHED_SETATTR => {
             Err(Errno::NOSYS)
         }
-        IO_URING_SETUP => deny(format_args!("`io_uring_setup`")),
-        number if find_name(number).is_none() => deny(format_args!("the system call {number}")),
+        IO_URING_SETUP => deny(format_args!("`io_uring_setup`"), Errno::NOSYS),
+        number if find_name(number).is_none() => {
+            deny(format_args!("the system call {number}"), Errno::NOSYS)
+        }
 
         BIND | LISTEN | ACCEPT | ACCEPT4 | SENDMMSG | RECVMMSG => {
             refuse_call(call, host::NO_NETWORK)
@@ -169,7 +171,7 @@ fn simulate(call: &Call, context: &mut Context) -> Result {
 }
 
 /// Some programs can do without the call. If this one ends instead, the simulator names the call.
-fn deny(call: core::fmt::Arguments<'_>) -> Result {
+pub(crate) fn deny(call: core::fmt::Arguments<'_>, error: Errno) -> Result {
     with(|process| process.link.say(format_args!("denied {call}")));
-    Err(Errno::NOSYS)
+    Err(error)
 }

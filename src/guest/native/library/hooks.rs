@@ -4,6 +4,7 @@ use core::ffi::{CStr, c_char, c_int, c_void};
 use core::sync::atomic::{AtomicPtr, Ordering};
 
 use crate::model::scheduler::Checkpoint;
+use crate::model::spin::Poll;
 use crate::state::{self, with};
 use crate::threads;
 
@@ -44,17 +45,14 @@ impl Original {
     }
 }
 
-/// The loader allocates before the library starts.
-fn pass_checkpoint() {
-    if state::is_started() {
-        threads::pass_checkpoint(Checkpoint::Function);
-    }
-}
-
 #[unsafe(no_mangle)]
 unsafe extern "C" fn malloc(size: usize) -> *mut c_void {
     static ORIGINAL: Original = Original::new(c"malloc");
-    pass_checkpoint();
+
+    // The loader allocates before the library starts.
+    if state::is_started() {
+        threads::pass_checkpoint(Checkpoint::Function);
+    }
 
     // SAFETY: the original has the signature of this hook, and gets its argument.
     unsafe { ORIGINAL.call(size) }
@@ -63,7 +61,10 @@ unsafe extern "C" fn malloc(size: usize) -> *mut c_void {
 #[unsafe(no_mangle)]
 unsafe extern "C" fn pthread_mutex_lock(mutex: usize) -> c_int {
     static ORIGINAL: Original = Original::new(c"pthread_mutex_lock");
-    pass_checkpoint();
+    if state::is_started() {
+        threads::pass_checkpoint(Checkpoint::Function);
+        threads::count_poll(Poll::Lock);
+    }
 
     // SAFETY: the original has the signature of this hook, and gets its argument.
     unsafe { ORIGINAL.call(mutex) }

@@ -3,14 +3,15 @@
 use alloc::format;
 
 use crate::call::{Call, Pointer};
-use crate::dispatch::refuse_call;
+use crate::dispatch::{deny, refuse_call};
 use crate::kernel::{self, Errno, Result};
 use crate::model::clock::{ClockKind, SECOND};
 use crate::model::paths::{PathKind, classify_path};
 use crate::state::with;
 use crate::{descriptors, numbers, time};
 
-const HOST_NAME: &[u8] = b"atropos";
+/// Programs look up the name of their host, and every machine knows this one.
+const HOST_NAME: &[u8] = b"localhost";
 const MEMORY_BYTES: u64 = 8 << 30;
 
 const AF_UNIX: u16 = 1;
@@ -99,10 +100,19 @@ pub(crate) fn socket(call: &Call) -> Result {
     }
 }
 
-/// The C library looks for local services, such as the cache of names, and can do without them.
+/// The C library looks for local services, asks name servers, and connects to the port 0 to sort
+/// addresses. It can do without all three.
 pub(crate) fn connect(call: &Call) -> Result {
-    match call.pointer(1).read()? {
-        AF_UNIX => Err(Errno::NOENT),
+    const DNS_PORT: u16 = 53;
+
+    let [family, port] = call.pointer(1).read()?;
+    match (family, u16::from_be(port)) {
+        (AF_UNIX, _) => Err(Errno::NOENT),
+        (_, 0) => Err(Errno::NETUNREACH),
+        (_, DNS_PORT) => deny(
+            format_args!("to look up the name of a host"),
+            Errno::NETUNREACH,
+        ),
         _ => refuse_call(call, NO_NETWORK),
     }
 }

@@ -25,6 +25,7 @@ impl Errno {
     pub(crate) const NOSPC: Errno = Errno(28);
     pub(crate) const NOSYS: Errno = Errno(38);
     pub(crate) const AFNOSUPPORT: Errno = Errno(97);
+    pub(crate) const NETUNREACH: Errno = Errno(101);
     pub(crate) const TIMEDOUT: Errno = Errno(110);
     /// As in the kernel, this means `INTR` unless the signal's handler has `SA_RESTART`.
     pub(crate) const RESTART: Errno = Errno(512);

@@ -25,6 +25,9 @@ pub(crate) const PRELOAD: &[u8] = b"LD_PRELOAD=";
 pub(crate) const LIBRARY_PATH: &[u8] = b"/proc/self/fd/1023";
 /// The loader takes this byte for a separator, so it can pad the variable.
 pub(crate) const PADDING: u8 = b' ';
+const TUNABLES: &[u8] = b"GLIBC_TUNABLES=";
+/// With restartable sequences, glibc would read the number of the real processor.
+const NO_RSEQ: &[u8] = b"glibc.pthread.rseq=0";
 /// The arguments and the environment fill a multiple of this size, so that they move no stack.
 const STACK_TOP_BYTES: usize = 16 << 10;
 
@@ -210,18 +213,17 @@ pub(crate) fn execve(call: &Call) -> Result {
 
 /// Starts a program with this library. Returns only after an error.
 pub(crate) fn execute(link: &mut Link, path: &CStr, arguments: &[&CStr], given: &[&CStr]) -> Errno {
-    let (preloads, mut environment): (Vec<&CStr>, Vec<&CStr>) = given
-        .iter()
-        .partition(|variable| variable.to_bytes().starts_with(PRELOAD));
+    let mut environment = given.to_vec();
+    let preloads = take_list(&mut environment, PRELOAD, LIBRARY_PATH);
+    let mut preload = [PRELOAD, LIBRARY_PATH, &preloads].concat();
 
-    let mut preload = [PRELOAD, LIBRARY_PATH].concat();
-    for variable in preloads {
-        let libraries = variable.to_bytes()[PRELOAD.len()..].split(|byte| b": ".contains(byte));
-        for library in libraries.filter(|path| !path.is_empty() && *path != LIBRARY_PATH) {
-            preload.push(b':');
-            preload.extend_from_slice(library);
-        }
-    }
+    // The last value of a tunable counts.
+    let others = take_list(&mut environment, TUNABLES, NO_RSEQ);
+    let others = others
+        .strip_prefix(b":")
+        .map_or(Vec::new(), |list| [list, b":"].concat());
+    let tunables = CString::new([TUNABLES, &others, NO_RSEQ].concat());
+    environment.push(tunables.as_ref().expect("the parts have no zero byte"));
 
     let texts = arguments.iter().chain(&environment).chain([&path]);
     let size: usize = texts
@@ -240,6 +242,26 @@ pub(crate) fn execute(link: &mut Link, path: &CStr, arguments: &[&CStr], given: 
         String::from_utf8_lossy(&make_absolute(path))
     ));
     kernel::execute(path, arguments, &environment)
+}
+
+/// Removes a variable with a list, and returns its items other than `own`, each after a colon.
+fn take_list(environment: &mut Vec<&CStr>, name: &[u8], own: &[u8]) -> Vec<u8> {
+    let mut list = Vec::new();
+
+    environment.retain(|variable| {
+        let Some(value) = variable.to_bytes().strip_prefix(name) else {
+            return true;
+        };
+
+        let items = value.split(|byte| b": ".contains(byte));
+        for item in items.filter(|item| !item.is_empty() && *item != own) {
+            list.push(b':');
+            list.extend_from_slice(item);
+        }
+        false
+    });
+
+    list
 }
 
 fn make_absolute(path: &CStr) -> Vec<u8> {

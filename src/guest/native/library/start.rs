@@ -169,6 +169,15 @@ fn fix_inherited_state() {
 
 /// Moves the simulator's pipes out of the way, and gives the program pipes of its own.
 fn connect_descriptors(library: &CStr) -> Result {
+    // Without its descriptor, the link cannot report this error.
+    if kernel::duplicate(0, *link::RESERVED.end()).is_err() {
+        kernel::write(
+            1,
+            b"refused needs 1,024 open files: raise the limit with `ulimit -n`\n",
+        )?;
+        kernel::exit_process(0);
+    }
+
     kernel::duplicate(0, link::FROM_SIMULATOR)?;
     kernel::duplicate(1, link::TO_SIMULATOR)?;
     descriptors::close_unreserved(3, u32::MAX, 0)?;

@@ -1,6 +1,7 @@
 // An echo node. At its start, it does what its argument names, and exits with 3 if a check fails.
 #define _GNU_SOURCE
 #include <errno.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <pthread.h>
@@ -187,6 +188,17 @@ static void poll_in_loops(void) {
     start_thread(set_flag_later);
     while (!flag) sched_yield();
     for (long end = read_ms() + 100; read_ms() < end;) continue;
+
+    pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+    flag = 0;
+    start_thread(set_flag_later);
+    while (!flag) CHECK(pthread_mutex_lock(&mutex) == 0 && pthread_mutex_unlock(&mutex) == 0);
+}
+
+static void look_up_own_name(void) {
+    char host[16];
+    struct addrinfo *addresses;
+    CHECK(gethostname(host, sizeof host) == 0 && getaddrinfo(host, NULL, NULL, &addresses) == 0);
 }
 
 static void spin_without_calls(void) {
@@ -229,7 +241,7 @@ static const struct {
     {"pipes", fill_pipes},       {"children", start_children}, {"polls", poll_in_loops},
     {"spins", spin_without_calls}, {"binds", bind_port},       {"helper", start_helper},
     {"io-uring", need_io_uring}, {"shares", use_shared_memory}, {"crashes", crash},
-    {"no-flush", omit_flush},    {"hangs", hang},
+    {"no-flush", omit_flush},    {"hangs", hang},           {"names", look_up_own_name},
 };
 
 // atropos prints the fields of a body in the order of the alphabet.

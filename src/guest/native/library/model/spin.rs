@@ -2,10 +2,10 @@
 
 use super::clock::MILLISECOND;
 
-/// Programs that do work read the clock thousands of times without a wait.
-const FIRST_LIMIT: u32 = 100_000;
+/// Programs that do work also read the clock thousands of times without a wait, and take more locks.
+const FIRST_LIMIT: u32 = 1_000_000;
 /// The limit for a thread that is known to spin. Each round of its loop costs real time.
-const NEXT_LIMIT: u32 = 500;
+const NEXT_LIMIT: u32 = 5_000;
 const MIN_SLEEP: u64 = MILLISECOND;
 /// The most by which a spinning thread notices a time too late.
 const MAX_SLEEP: u64 = 8 * MILLISECOND;
@@ -17,12 +17,13 @@ const TIME_OF_SLOW_READING: u64 = 1_024;
 /// About the time of a real reading, in nanoseconds.
 const TIME_OF_FAST_READING: u64 = 25;
 
-/// A call that does no work. The value is its weight.
+/// A call that a waiting loop can repeat. The value is its weight.
 #[derive(Clone, Copy)]
 pub(crate) enum Poll {
-    ClockReading = 1,
+    Lock = 1,
+    ClockReading = 10,
     /// A yield, or a wait that has ended at once without a result.
-    Attempt = 50,
+    Attempt = 500,
 }
 
 #[derive(Default)]
@@ -48,7 +49,9 @@ impl SpinDetector {
 
     pub(crate) fn find_time_of_reading(&self) -> u64 {
         match self.next_sleep {
-            None if self.weight <= SLOW_READINGS => TIME_OF_SLOW_READING,
+            None if self.weight <= SLOW_READINGS * Poll::ClockReading as u32 => {
+                TIME_OF_SLOW_READING
+            }
             _ => TIME_OF_FAST_READING,
         }
     }
