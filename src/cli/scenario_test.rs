@@ -106,14 +106,15 @@ impl ScenarioTest<'_> {
         let runner: RunFunction<'_> =
             &|scenario, seed, watcher| registry.run(scenario, seed, watcher);
         let run_seed = |index: u64| {
+            let interrupt = Interrupt::default();
             FinishedRun::run_seed(
                 runner,
                 &scenario,
                 &seeds[index as usize],
                 Verification::select(&scenario, false, index == 0),
-                &Interrupt::default(),
+                &interrupt,
             )
-            .expect("nothing interrupts the run")
+            .unwrap_or_else(|_| interrupt.panic_with_error())
         };
 
         let mut observations: Vec<_> = scenario.sometimes.iter().map(EventCoverage::new).collect();

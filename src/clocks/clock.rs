@@ -162,7 +162,7 @@ impl Clock {
         BILLION.wrapping_add(self.deviation.0) as u64
     }
 
-    fn is_stopped(&self) -> bool {
+    pub(crate) fn is_stopped(&self) -> bool {
         self.active_faults
             .iter()
             .any(|(_, change)| *change == ClockChange::Stop)

@@ -312,6 +312,11 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
         self.core.env.effects.report_commit(entry);
     }
 
+    fn is_clock_stopped(&self) -> bool {
+        let clock = self.core.nodes[self.node.index()].clock.as_ref();
+        clock.is_some_and(|own| own.clock.is_stopped())
+    }
+
     fn cause(&self) -> CauseId {
         let env = &self.core.env;
         CauseId(env.reports_sends.then_some(env.counters.events))

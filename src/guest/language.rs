@@ -91,8 +91,8 @@ fn suggest_compiler(name: &str) -> String {
     let remedy = match find_extension(name) {
         "go" => BUILD_GO.to_owned(),
         "ts" | "mts" | "cts" => format!(
-            "compile it with `npx -p typescript tsc --noCheck --module nodenext {name}`, and name the JavaScript file; or \
-             name an interpreter such as `deno`"
+            "compile it with `npx -p typescript tsc --noCheck --module nodenext {name}`, and name \
+             the JavaScript file; or name an interpreter such as `deno`"
         ),
         "rs" => "build it with `cargo build`, and name the executable in `target/debug`".to_owned(),
         "c" | "cc" | "cpp" | "java" | "kt" | "zig" => {

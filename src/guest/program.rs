@@ -33,7 +33,8 @@ settings! {
         /// threads. One thread runs at a time in any case.
         pub(super) cpus: u32 = 8, KeyKind::count(1..=64, "processors");
         /// If true, another thread of a native program can take over at each system call,
-        /// allocation or lock, and a thread can stall for up to 3 ms. Otherwise a thread runs until it waits or yields.
+        /// allocation or lock, and a thread can stall for up to 3 ms. Otherwise a thread runs until
+        /// it waits or yields.
         pub(super) preemption: bool = true;
         /// Number of values of `PYTHONHASHSEED`, of which each process of Python draws one. With 1,
         /// all nodes hash strings alike, which real processes do not.

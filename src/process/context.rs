@@ -102,6 +102,13 @@ pub trait ProcessHost<P: Process> {
         let _ = entry;
     }
 
+    /// True while a fault stops the clock of the node, so that no timer fires. A real process could
+    /// not know this.
+    #[doc(hidden)]
+    fn is_clock_stopped(&self) -> bool {
+        false
+    }
+
     /// Identifies the current handler for a later call of [`resume_cause`](Self::resume_cause).
     fn cause(&self) -> CauseId {
         CauseId::default()

@@ -171,6 +171,11 @@ impl Interrupt {
         self.error.get().map(String::as_str)
     }
 
+    /// For a caller that never sets the flag itself, and whose run was interrupted.
+    pub(crate) fn panic_with_error(&self) -> ! {
+        panic!("{}", self.find_error().unwrap_or("the run was interrupted"))
+    }
+
     /// Returns true after a call to [`Self::stop_tasks`] on any clone.
     #[inline]
     pub fn is_interrupted(&self) -> bool {

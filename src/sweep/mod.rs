@@ -92,8 +92,8 @@ impl Registry {
     /// ```
     ///
     /// # Panics
-    /// The function panics if the registry does not contain the protocol, or if the system cannot
-    /// start a thread.
+    /// The function panics if the registry does not contain the protocol, if the system cannot
+    /// start a thread, or if a program of the scenario cannot be simulated.
     pub fn sweep(&self, scenario: &Scenario, seeds: Range<u64>, mut inspect: impl FnMut(Outcome)) {
         let is_known = self
             .specs()
@@ -112,7 +112,7 @@ impl Registry {
         let work = |i: u64| run_guarded(run, scenario, Seed(seeds.start + i), &mut (), &interrupt);
 
         let inspect = |_, outcome: Result<Outcome, Interrupted>| {
-            inspect(outcome.expect("nothing interrupts the run"));
+            inspect(outcome.unwrap_or_else(|Interrupted| interrupt.panic_with_error()));
             Ok::<_, std::io::Error>(())
         };
 

@@ -22,7 +22,8 @@ invalid=1
 build() (
     cd "$root/$1"
     cargo fmt --check
-    cargo clippy --locked --quiet -- -D warnings
+    # The rules of atropos against clocks and threads do not apply.
+    CLIPPY_CONF_DIR=$work cargo clippy --locked --quiet -- -D warnings
     cargo build --locked --quiet
 )
 

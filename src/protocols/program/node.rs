@@ -31,6 +31,8 @@ pub(super) const WROTE: Moment = Moment {
 const START_OF_RUN_NS: u64 = 1_767_225_600 * 1_000_000_000;
 /// Even a program that always asks for a past deadline lets the time advance.
 const MIN_SLEEP: SimDuration = SimDuration::from_us(1);
+/// A timer that is later has waited for more than a busy node.
+const MAX_DELAY_OF_TIMER: SimDuration = SimDuration::from_ms(100);
 /// About as many fit into a pipe. The answers to more could exceed the limits of one turn.
 const MAX_JOINED_MESSAGES: usize = 512;
 
@@ -62,6 +64,7 @@ pub(super) struct ProgramNode {
 
     /// The request of the setup that the program has not answered.
     setup: Option<SetupStep>,
+    setup_deadline: SimTime,
     /// Maelstrom's clients begin after the setup, so their requests wait.
     early_requests: Vec<Envelope>,
     term: Option<u64>,
@@ -127,6 +130,7 @@ impl Process for ProgramNode {
             monotonic: now,
             deadline: now,
             setup: Some(SetupStep::Init),
+            setup_deadline: now,
             early_requests: Vec::new(),
             term: None,
             reports_role: false,
@@ -170,6 +174,12 @@ impl Process for ProgramNode {
                 self.read_clock(ctx);
                 self.monotonic = self.monotonic.max(self.deadline);
                 self.take_turn(Input::Timer, ctx);
+            }
+            // The node was paused, or its clock has jumped, so the program has not had its time.
+            (Timer::SetupTimeout, Some(_))
+                if ctx.now() > self.setup_deadline + MAX_DELAY_OF_TIMER =>
+            {
+                self.start_setup_timer(ctx);
             }
             (Timer::SetupTimeout, Some(step)) => {
                 let timeout = MaelstromConfig::SETUP_TIMEOUT;
@@ -243,7 +253,7 @@ impl ProgramNode {
         let since_turn = ctx.now().since(self.clock.min(ctx.now()));
         let was_busy = !self.join_input.is_zero() && since_turn <= self.join_input;
 
-        if !is_waiting && !was_busy {
+        if !is_waiting && (!was_busy || ctx.is_clock_stopped()) {
             return self.deliver(&[message], ctx);
         }
 
@@ -420,8 +430,13 @@ impl ProgramNode {
         let request = self.cluster.create_setup_request(step, ctx.id());
         self.cluster.count_message(&request);
 
-        ctx.set_timer(Timer::SetupTimeout, MaelstromConfig::SETUP_TIMEOUT);
+        self.start_setup_timer(ctx);
         self.deliver(&[request], ctx);
+    }
+
+    fn start_setup_timer(&mut self, ctx: &mut Context<Self>) {
+        self.setup_deadline = ctx.now() + MaelstromConfig::SETUP_TIMEOUT;
+        ctx.set_timer(Timer::SetupTimeout, MaelstromConfig::SETUP_TIMEOUT);
     }
 
     fn accept_setup_response(&mut self, response: &Envelope) -> Result<(), Failure> {

@@ -294,3 +294,27 @@ fn typescript_gets_the_command_that_compiles_it() {
         "{err}"
     );
 }
+
+#[test]
+fn node_with_a_stopped_clock_still_reads_its_input() {
+    let Some(folder) = create_python_folder("") else {
+        return;
+    };
+
+    let fault = r#"faults=[{kind="stop_clock",target=0,at="1s",for="7s"}]"#;
+    test(&folder, &format!("{ECHO} --rate 20 --set {fault}")).with(0);
+}
+
+#[test]
+fn pause_during_the_setup_is_no_timeout() {
+    let Some(folder) = create_python_folder("time.sleep(0.1); time.sleep(0.1)") else {
+        return;
+    };
+
+    let fault = r#"faults=[{kind="pause",target=0,at="50ms",for="12s"}]"#;
+    test(
+        &folder,
+        &format!("-w echo --node-count 1 --time-limit 14 --set {fault}"),
+    )
+    .with(0);
+}

@@ -96,7 +96,7 @@ pub(crate) fn socket(call: &Call) -> Result {
 
     match (call.int(0) as u16, call.int(1) & TYPE) {
         (AF_UNIX, _) | (AF_INET | AF_INET6, SOCK_STREAM | SOCK_DGRAM) => call.forward(),
-        _ => Err(Errno::AFNOSUPPORT),
+        _ => deny(format_args!("to inspect the network"), Errno::AFNOSUPPORT),
     }
 }
 
