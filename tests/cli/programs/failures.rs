@@ -44,7 +44,8 @@ fn failure_names_node_time_and_stderr() {
     ];
 
     for (mistake, reason, stderr) in cases {
-        let flags = "-w echo --node-count 1 --set program.max_messages=500";
+        let flags =
+            "-w echo --node-count 1 --set program.max_messages=500 --set program.join_input=0s";
         let longer = "--set duration=20s --set clients.timeout=15s";
         let ended = test_node(&folder, &format!("{flags} {longer} {NO_TIMEOUT} {mistake}")).with(1);
 

@@ -13,8 +13,7 @@ use crate::support::signals::{Signal, send_signal};
 
 const ECHO: &str =
     "maelstrom test -w echo --node-count 1 --time-limit 2 --set program.turn_timeout=10m";
-const IDS: &str =
-    "maelstrom test -w unique-ids --node-count 1 --concurrency 5 --rate 5000 --time-limit 0.2";
+const IDS: &str = "maelstrom test -w unique-ids --bin node --node-count 1 --seeds 0..4";
 
 static PROBE: LazyLock<String> = LazyLock::new(|| compile("cc -pthread -ldl", "probe.c"));
 static THREADS: LazyLock<String> = LazyLock::new(|| compile("rustc --edition=2024", "ids.rs"));
@@ -277,7 +276,8 @@ fn script_runs_with_its_interpreter() {
 #[test]
 fn sweep_finds_a_race_and_shrink_says_so() {
     let folder = create_folder(&THREADS);
-    let sweep = |flags: &str| folder.atropos(&format!("{IDS} --bin node --seeds 0..4 {flags}"));
+    let load = "--concurrency 8 --rate 20000 --time-limit 0.04";
+    let sweep = |flags: &str| folder.atropos(&format!("{IDS} {load} {flags}"));
 
     sweep("correct").with(0);
     sweep("--set program.preemption=false lost-update").with(0);
@@ -301,11 +301,11 @@ fn sweep_finds_a_race_and_shrink_says_so() {
 #[test]
 fn threads_repeat_under_faults() {
     let folder = create_folder(&THREADS);
+    let load = "--concurrency 5 --rate 5000 --time-limit 0.2";
     let faults = "--nemesis kill,pause --nemesis-interval 0.02 --set clients.timeout=30ms";
     let clock = r#"--set faults.2={kind="step_clock",target=0,every="30ms",back="10ms"}"#;
 
-    let command =
-        format!("{IDS} --bin node {faults} {clock} --seeds 0..4 --check-determinism --json");
+    let command = format!("{IDS} {load} {faults} {clock} --check-determinism --json");
     let out = folder.atropos(&command).with(1).out;
 
     // A restarted node counts from 0 again.
