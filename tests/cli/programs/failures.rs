@@ -151,28 +151,29 @@ fn program_that_cannot_start_is_a_usage_error() {
     }
 }
 
-/// The program and its child hold a named pipe open. Its end shows that both have ended.
 #[test]
 #[cfg(target_os = "linux")]
 fn no_process_outlives_a_killed_atropos() {
+    // The program waits for its first turn, so that atropos has finished its start.
+    let script = "read turn; exec 3>pipe; survive() { sleep 300; echo survived >&3; }
+        survive & echo ready >&3; survive";
+    let folder = Folder::new("orphans");
+    folder.write("node.sh", script);
+
+    let flags = "--bin node.sh --runner lock-step --interpreter sh --node-count 1";
+    assert_no_survivor(&folder, &format!("maelstrom test {flags} {NO_TIMEOUT}"));
+}
+
+/// The program must write `ready` to the named pipe `pipe`, and its processes must hold that open.
+/// The end of the pipe shows that all have ended.
+#[cfg(target_os = "linux")]
+pub(super) fn assert_no_survivor(folder: &Folder, arguments: &str) {
     for signal in [Signal::KILL, Signal::INT] {
-        let folder = Folder::new("orphans");
         let pipe = folder.0.join("pipe");
-        assert!(
-            Command::new("mkfifo")
-                .arg(&pipe)
-                .status()
-                .unwrap()
-                .success()
-        );
+        let created = Command::new("mkfifo").arg(&pipe).status();
+        assert!(created.unwrap().success());
 
-        // The program waits for its first turn, so that atropos has finished its start.
-        let script = "read turn; exec 3>pipe; survive() { sleep 300; echo survived >&3; }
-            survive & echo ready >&3; survive";
-        folder.write("node.sh", script);
-
-        let flags = "--bin node.sh --runner lock-step --interpreter sh --node-count 1";
-        let mut command = folder.command(&format!("maelstrom test {flags} {NO_TIMEOUT}"));
+        let mut command = folder.command(arguments);
         command.env("TMPDIR", &folder.0);
         let mut atropos = command
             .stdout(Stdio::null())

@@ -1,15 +1,14 @@
 //! The runner `native`, with `native/probe.c` and `native/ids.rs`.
 #![cfg(native_runner)]
 
-use std::fs::{self, File};
-use std::io::{BufRead, BufReader, Read};
+use std::fs;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::sync::LazyLock;
 
+use super::failures::assert_no_survivor;
 use super::{find_check, has_interpreter, parse_results};
 use crate::folder::{Ended, Folder};
-use crate::support::signals::{Signal, send_signal};
 
 const ECHO: &str =
     "maelstrom test -w echo --node-count 1 --time-limit 2 --set program.turn_timeout=10m";
@@ -312,35 +311,10 @@ fn threads_repeat_under_faults() {
     assert_eq!(out.matches("\"deterministic\":true").count(), 4, "{out}");
 }
 
-/// The node holds a named pipe open, whose end shows that the node has ended.
 #[test]
 fn no_process_outlives_a_killed_atropos() {
-    for signal in [Signal::KILL, Signal::INT] {
-        let folder = create_folder(&PROBE);
-        let pipe = folder.0.join("pipe");
-        assert!(
-            Command::new("mkfifo")
-                .arg(&pipe)
-                .status()
-                .unwrap()
-                .success()
-        );
-        folder.write("run.sh", "exec 3>pipe; ./node hangs; echo survived >&3");
+    let folder = create_folder(&PROBE);
+    folder.write("run.sh", "exec 3>pipe; ./node hangs; echo survived >&3");
 
-        let mut command = folder.command(&format!("{ECHO} --bin run.sh"));
-        command
-            .env("TMPDIR", &folder.0)
-            .stdout(Stdio::null())
-            .stderr(Stdio::null());
-        let mut atropos = command.spawn().unwrap();
-
-        let mut reader = BufReader::new(File::open(&pipe).unwrap());
-        let mut text = String::new();
-        reader.read_line(&mut text).unwrap();
-        send_signal(&atropos, signal);
-
-        reader.read_to_string(&mut text).unwrap();
-        assert_eq!(text, "ready\n", "{signal:?}");
-        assert_eq!(atropos.wait().unwrap().code(), None, "{signal:?}");
-    }
+    assert_no_survivor(&folder, &format!("{ECHO} --bin run.sh"));
 }
