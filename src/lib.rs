@@ -152,7 +152,7 @@
 #![warn(missing_docs)]
 // Some shared code has no caller without the protocols. The default build finds what is really unused.
 #![cfg_attr(
-    not(all(feature = "protocols", feature = "databases", feature = "program")),
+    not(all(feature = "protocols", feature = "databases", feature = "servers")),
     allow(dead_code, unused_imports, unused_macros)
 )]
 

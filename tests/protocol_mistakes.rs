@@ -928,7 +928,7 @@ fn builtin_protocols_have_no_mistakes() {
     let hunts: Vec<String> = registry::specs()
         .iter()
         // No scenario can ship with a program.
-        .filter(|spec| spec.name != "program")
+        .filter(|spec| !["program", "servers"].contains(&spec.name))
         .map(|spec| format!("hunt/{}", spec.name))
         .collect();
 

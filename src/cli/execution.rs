@@ -202,6 +202,7 @@ impl FinishedRun {
             self.outcome.strikes = Vec::new();
             if let Some(program) = &mut self.outcome.program {
                 program.logs = Vec::new();
+                program.client_logs = Vec::new();
             }
             self.operations = Vec::new();
             self.trail = Vec::new();

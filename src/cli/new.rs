@@ -74,11 +74,7 @@ pub(super) fn create_scenario_or_package(
         return Ok(write!(session.out, "{text}")?);
     }
 
-    let created = File::create_new(&path).and_then(|mut file| {
-        // If the disk is full, the incomplete file is removed.
-        file.write_all(text.as_bytes())
-            .inspect_err(|_| drop(fs::remove_file(&path)))
-    });
+    let created = create_file(&path, &text);
     let argument = escape_for_terminal(&quote_file_name(&path.to_string_lossy()));
     let shown = escape_for_terminal(&path.to_string_lossy());
     created.map_err(|error| match error.kind() {
@@ -91,10 +87,34 @@ pub(super) fn create_scenario_or_package(
         _ => format!("cannot write `{shown}`: {error}"),
     })?;
 
+    if args.protocol.as_deref() == Some("servers") {
+        create_client(&path.with_file_name("client.py"), session)?;
+    }
+
     Ok(writeln!(
         session.out,
         "{shown} is written; run it with\n  {program} {command} {argument}"
     )?)
+}
+
+fn create_client(path: &Path, session: &mut CommandContext) -> Result<()> {
+    let shown = escape_for_terminal(&path.to_string_lossy());
+
+    let outcome = match create_file(path, include_str!("../reference/servers/client.py")) {
+        Ok(()) => "is written",
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+            "already exists and was not changed"
+        }
+        Err(error) => return Err(format!("cannot write `{shown}`: {error}").into()),
+    };
+    Ok(writeln!(session.out, "{shown} {outcome}")?)
+}
+
+/// If the disk is full, the incomplete file is removed.
+fn create_file(path: &Path, text: &str) -> io::Result<()> {
+    let mut file = File::create_new(path)?;
+    file.write_all(text.as_bytes())
+        .inspect_err(|_| drop(fs::remove_file(path)))
 }
 
 /// The comments of the scenario show commands that start with `program`, such as `cargo run --`.

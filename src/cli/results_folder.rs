@@ -419,16 +419,27 @@ pub(super) fn save_timeline(folder: &Path, page: Option<&str>) -> Result<(), Fil
 
 /// Returns the name and the content of a file for each program that has printed to stderr.
 fn list_log_files(outcome: &Outcome) -> Vec<(String, String)> {
-    let logs = outcome.program.iter().flat_map(|program| &program.logs);
-    logs.enumerate()
-        .filter_map(|(node, log)| Some((format!("n{node}.log"), log.format_file()?)))
-        .collect()
+    let logs = outcome
+        .program
+        .iter()
+        .flat_map(|program| [('n', &program.logs), ('c', &program.client_logs)]);
+
+    let mut files = Vec::new();
+    for (letter, logs) in logs {
+        for (index, log) in logs.iter().enumerate() {
+            files.extend(
+                log.format_file()
+                    .map(|text| (format!("{letter}{index}.log"), text)),
+            );
+        }
+    }
+    files
 }
 
 fn find_log_files(folder: &Path) -> Vec<String> {
     let is_log = |name: &String| {
         let node = name
-            .strip_prefix('n')
+            .strip_prefix(['n', 'c'])
             .and_then(|rest| rest.strip_suffix(".log"));
         node.is_some_and(|node| node.parse::<u32>().is_ok())
     };

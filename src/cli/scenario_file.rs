@@ -11,6 +11,7 @@ use super::exit_code::format_name_suggestion;
 use super::warnings::print_warning;
 use super::{CommandError, Result};
 use crate::base::decode_text;
+use crate::base::keys::ProgramFile;
 use crate::registry::explain_missing_protocol;
 use crate::scenario::toml_strings::replace_strings;
 use crate::scenario::{
@@ -208,12 +209,13 @@ pub(super) fn prepare_programs(scenario: &Scenario) -> Result<()> {
 /// Returns `text`, which has the settings of `scenario`, with paths of programs that are valid in
 /// `folder`. A copy of a program would lack the files that it imports.
 pub(super) fn relocate_programs(text: &str, scenario: &Scenario, folder: &Path) -> String {
-    let programs = scenario.list_programs().into_iter();
-    let files = programs.filter_map(|program| program.file);
+    let files = scenario.list_program_files().into_iter();
     let paths: BTreeMap<String, String> = files.map(|file| (file.name, file.path)).collect();
 
     replace_strings(text, &mut |string| {
-        let path = paths.get(&string.value).filter(|_| string.key == "bin")?;
+        let path = paths
+            .get(&string.value)
+            .filter(|_| ProgramFile::KEYS.contains(&string.key.as_str()))?;
         Some(
             make_path_relative(folder, Path::new(path))
                 .display()

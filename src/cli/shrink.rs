@@ -16,6 +16,7 @@ use super::run_options::parse_simulated_time;
 use super::scenario_file::{self, ReferencedFiles};
 use super::warnings::{add_new_mistakes, report_mistakes};
 use super::{CommandContext, CommandError, ExitCode, Result, results_folder};
+use crate::base::keys::ProgramFile;
 use crate::base::{Digest, ForkedSeed, SimTime, pluralize};
 use crate::report::palette::{FAINT, style_text};
 use crate::report::{FileBatch, convert_warning_to_json};
@@ -476,7 +477,7 @@ fn copy_referenced_files(
     let mut copies = Vec::new();
     let text = replace_strings(text, &mut |string| {
         // A copy of a program would lack the files that it imports.
-        if string.key == "bin" {
+        if ProgramFile::KEYS.contains(&string.key.as_str()) {
             return None;
         }
 

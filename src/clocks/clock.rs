@@ -47,6 +47,8 @@ pub(crate) struct Clock {
     oscillator: DriftRate,
     /// Change of the clock rate by NTP, in parts per billion.
     correction: DriftRate,
+    /// In nanoseconds. Steps back are negative.
+    sum_of_steps: i64,
     /// Each active drift or stop of the clock, with its fault number.
     active_faults: Vec<(u64, ClockChange)>,
     latest_number: u64,
@@ -162,6 +164,16 @@ impl Clock {
         BILLION.wrapping_add(self.deviation.0) as u64
     }
 
+    pub(crate) fn sum_of_steps(&self) -> i64 {
+        self.sum_of_steps
+    }
+
+    /// The reading without all steps, which never goes back.
+    pub(crate) fn read_steadily(&self, now: SimTime) -> SimTime {
+        let reading = self.calculate_clock_reading(now).as_ns();
+        SimTime::from_ns(reading.saturating_add_signed(self.sum_of_steps.saturating_neg()))
+    }
+
     pub(crate) fn is_stopped(&self) -> bool {
         self.active_faults
             .iter()
@@ -175,14 +187,14 @@ impl Clock {
 
         match change {
             ClockChange::Ahead(by) => {
-                self.reading += by;
+                self.step_to(self.reading + by);
                 self.has_stepped_ahead = true;
             }
             ClockChange::Back(by) => {
                 if self.has_stepped_ahead {
                     self.reading_before_back = self.reading_before_back.max(self.reading);
                 }
-                self.reading = SimTime::ZERO + (self.reading.since(SimTime::ZERO) - by);
+                self.step_to(SimTime::ZERO + (self.reading.since(SimTime::ZERO) - by));
             }
             ClockChange::Drift(_) | ClockChange::Stop => {
                 self.latest_number += 1;
@@ -220,7 +232,7 @@ impl Clock {
         self.active_faults.clear();
         self.update_rate();
         if std::mem::take(&mut self.has_lost_time) {
-            self.reading = self.reading.max(now).max(self.reading_before_back);
+            self.step_to(self.reading.max(now).max(self.reading_before_back));
         }
     }
 
@@ -250,6 +262,15 @@ impl Clock {
         }
 
         self.update_rate();
+    }
+
+    fn step_to(&mut self, reading: SimTime) {
+        let step = reading
+            .as_ns()
+            .wrapping_sub(self.reading.as_ns())
+            .cast_signed();
+        self.sum_of_steps = self.sum_of_steps.saturating_add(step);
+        self.reading = reading;
     }
 
     fn save_clock_reading(&mut self, now: SimTime) {

@@ -18,7 +18,8 @@ use crate::base::{Address, ClientId, LinkId, NodeId, SimDuration, SimTime, cold_
 use crate::faults::MessageEffect;
 use crate::network::{Arrival, Delivery, Loss, Network, SentMessage};
 use crate::process::{
-    DEFAULT_MESSAGE_KIND, DEFAULT_PAYLOAD_SIZE, Payload, Process, RandomDraws, count_hashed_bytes,
+    DEFAULT_MESSAGE_KIND, DEFAULT_PAYLOAD_SIZE, Machine, Payload, Process, RandomDraws,
+    count_hashed_bytes,
 };
 
 /// A cluster usually needs at most this time to react to a fault, for example with an election.
@@ -111,6 +112,24 @@ impl<P: Process> EngineState<P> {
             .map_or(self.env.now, |own| {
                 own.clock.calculate_clock_reading(self.env.now)
             })
+    }
+
+    #[cold]
+    pub(super) fn inspect_machine(&self, node: NodeId) -> Machine {
+        let now = self.env.now;
+        let state = &self.nodes[node.index()];
+        let clock = state.clock.as_ref().map(|own| &own.clock);
+        let disk = state.writes.as_ref().map(|writes| &writes.disk);
+
+        Machine {
+            steady_clock: clock.map_or(now, |clock| clock.read_steadily(now)),
+            simulated_time: now,
+            is_clock_stopped: clock.is_some_and(crate::clocks::Clock::is_stopped),
+            is_disk_full: disk.is_some_and(|disk| disk.faults.is_full(now)),
+            is_disk_lying: disk.is_some_and(|disk| disk.faults.is_lying(now)),
+            crashes: self.env.exits.find_host_crashes(node),
+            lost_disks: disk.map_or(0, |disk| disk.predecessors),
+        }
     }
 
     /// Returns true if all nodes run, no link has a fault, and no fault has begun or ended

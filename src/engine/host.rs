@@ -17,8 +17,8 @@ use crate::base::{
 use crate::history;
 use crate::network::SentMessage;
 use crate::process::{
-    CauseId, ClientHost, ClientTimer, CommandId, Process, ProcessHost, RequestId, SendTiming,
-    SharedAnswers, WaitReason,
+    CauseId, ClientHost, ClientTimer, CommandId, Machine, Process, ProcessHost, RequestId,
+    SendTiming, SharedAnswers, WaitReason,
 };
 use crate::storage::{Write, WriteSlot};
 
@@ -312,9 +312,16 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
         self.core.env.effects.report_commit(entry);
     }
 
-    fn is_clock_stopped(&self) -> bool {
-        let clock = self.core.nodes[self.node.index()].clock.as_ref();
-        clock.is_some_and(|own| own.clock.is_stopped())
+    fn inspect_machine(&self) -> Machine {
+        self.core.inspect_machine(self.node)
+    }
+
+    fn set_timer_until_step(&mut self, timer: P::Timer, after: SimDuration) {
+        self.set_timer(timer, after);
+        self.core.nodes[self.node.index()]
+            .timers
+            .get_or_init()
+            .step_timer = Some(timer);
     }
 
     fn cause(&self) -> CauseId {

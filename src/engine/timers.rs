@@ -23,6 +23,8 @@ pub(super) struct Timers<T> {
     latest: u32,
     /// With more than [`MAX_SCANNED`] slots, a hash table replaces the linear search for a timer.
     lookup: Option<Box<TimerSlotMap<T>>>,
+    /// The timer that also fires when the clock steps.
+    pub(super) step_timer: Option<T>,
 }
 
 #[derive(Clone, Debug)]
@@ -66,6 +68,7 @@ impl<T> Default for Timers<T> {
     fn default() -> Self {
         Timers {
             slots: Vec::new(),
+            step_timer: None,
             latest: 0,
             lookup: None,
         }
@@ -454,7 +457,17 @@ impl<P: Process> EngineState<P> {
             }
         }
 
-        change(&mut state.clock.get_or_init().clock, now);
+        let own = state.clock.get_or_init();
+        let steps = own.clock.sum_of_steps();
+        change(&mut own.clock, now);
+
+        let step_timer = timers
+            .step_timer
+            .filter(|_| own.clock.sum_of_steps() != steps);
+        if let Some(index) = step_timer.and_then(|timer| timers.find_timer_slot(timer)) {
+            own.store_timer_deadline_on_node_clock(index, own.clock.calculate_clock_reading(now));
+        }
+
         let armed: Vec<(u32, SimTime)> = timers.list_armed_timers().collect();
         for &(index, before) in &armed {
             let state = &mut self.nodes[node.index()];

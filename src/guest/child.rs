@@ -13,8 +13,11 @@ use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::ioctl_fionbio;
-use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, waitid};
+use rustix::process::{
+    Pid, Signal, WaitId, WaitIdOptions, WaitIdStatus, kill_process_group, waitid,
+};
 
+use super::kernel::KernelLink;
 use super::lockstep::{Line, MAX_BYTES_PER_TURN, MAX_LINES_PER_TURN};
 use super::native::Greeting;
 use super::scratch::ScratchFolder;
@@ -40,9 +43,9 @@ pub(crate) fn abandon_current_turns() {
 pub(super) struct Launch {
     pub(super) command: Command,
     /// Precedes the first turn on stdin.
-    pub(super) preamble: String,
+    pub(super) preamble: Vec<u8>,
     /// Only for the runner `native`.
-    pub(super) greeting: Option<Greeting>,
+    pub(super) native: Option<(Greeting, KernelLink)>,
 }
 
 pub(super) struct ChildGuest {
@@ -51,10 +54,10 @@ pub(super) struct ChildGuest {
     stdout: Inbound<ChildStdout>,
     stderr: Inbound<ChildStderr>,
     unsent: Vec<u8>,
-    greeting: Option<Greeting>,
     turn_timeout: SimDuration,
-    /// Comes after `process`, so that the folder is removed after the processes have ended.
-    _scratch: ScratchFolder,
+    /// Both come after `process`, so that their folder is removed after the processes have ended.
+    native: Option<(Greeting, KernelLink)>,
+    _scratch: Option<ScratchFolder>,
 }
 
 /// A child and all processes that it has started. Dropping the group kills them.
@@ -84,8 +87,14 @@ impl ChildGuest {
     }
 
     fn spawn(mut launch: Launch, turn_timeout: SimDuration) -> io::Result<Self> {
-        let scratch = ScratchFolder::create()?;
-        launch.command.env("TMPDIR", scratch.path());
+        let scratch = launch
+            .native
+            .is_none()
+            .then(ScratchFolder::create)
+            .transpose()?;
+        if let Some(scratch) = &scratch {
+            launch.command.env("TMPDIR", scratch.path());
+        }
 
         let mut process = ProcessGroup::spawn(&mut launch.command)?;
         let stdin = process.child.stdin.take().expect("stdin is a pipe");
@@ -101,8 +110,8 @@ impl ChildGuest {
             stdin,
             stdout: Inbound::new(stdout),
             stderr: Inbound::new(stderr),
-            unsent: launch.preamble.into_bytes(),
-            greeting: launch.greeting,
+            unsent: launch.preamble,
+            native: launch.native,
             turn_timeout,
             _scratch: scratch,
         })
@@ -114,10 +123,16 @@ impl ChildGuest {
         let mut received_bytes = 0;
 
         loop {
-            self.send_input();
-
             while let Some(line) = self.stdout.take_line() {
-                if let Some(greeting) = &mut self.greeting
+                if let Some((_, kernel)) = &self.native
+                    && kernel.serve(line, &mut self.unsent)
+                {
+                    received_bytes = usize::saturating_sub(received_bytes, line.len());
+                    continue;
+                }
+
+                let line = convert_to_text(line);
+                if let Some((greeting, _)) = &mut self.native
                     && greeting.accept(&line)?
                 {
                     continue;
@@ -129,6 +144,8 @@ impl ChildGuest {
                     None => return Err(GuestFailure::UnknownLine(line)),
                 }
             }
+
+            self.send_input();
 
             if self.stdout.is_closed {
                 return Err(GuestFailure::Ended(self.process.describe_end()));
@@ -169,10 +186,22 @@ impl ChildGuest {
         }
 
         // After an error, such as a signal, the caller waits again.
-        let _ = poll(&mut pipes, Some(&POLL_INTERVAL));
+        let is_silent = poll(&mut pipes, Some(&POLL_INTERVAL)) == Ok(0);
+        let has_errors = pipes.get(1).is_some_and(|pipe| !pipe.revents().is_empty());
+
+        // If a signal kills the first process of a native program, the others keep stdout open.
+        if is_silent && self.native.is_some() && self.process.find_status().is_some() {
+            let count = self.stdout.receive();
+            self.stdout.is_closed = count == 0;
+            return count;
+        }
 
         // The child writes to stderr before it ends the turn on stdout, so this order misses nothing.
-        self.stdout.receive() + self.stderr.receive()
+        // The library of a native program sends both through stdout.
+        match has_errors || self.native.is_none() {
+            true => self.stdout.receive() + self.stderr.receive(),
+            false => self.stdout.receive(),
+        }
     }
 }
 
@@ -182,12 +211,16 @@ impl Guest for ChildGuest {
         turn: &Turn<'_>,
         output: &mut Vec<Output>,
     ) -> Result<Option<u64>, GuestFailure> {
+        if let Some((_, kernel)) = &self.native {
+            kernel.begin_turn(turn.wall_ns, &mut self.unsent);
+        }
+
         let mut lines = String::new();
         turn.encode(&mut lines);
         self.unsent.extend(lines.into_bytes());
 
         let mut result = self.exchange_lines(output);
-        if let Some(greeting) = &mut self.greeting {
+        if let Some((greeting, _)) = &mut self.native {
             result = result.map_err(|failure| greeting.explain(failure, self.process.exit_code));
             greeting.end_turn();
         }
@@ -199,10 +232,34 @@ impl Guest for ChildGuest {
 
         // The order between the two pipes depends on the real time, so stderr always comes last.
         while let Some(line) = self.stderr.take_line() {
-            output.push(Output::Log(line));
+            output.push(Output::Log(convert_to_text(line)));
         }
 
         result
+    }
+
+    fn exit_code(&self) -> Option<i32> {
+        self.process.exit_code
+    }
+}
+
+/// The next program on the host must find the locks of all these processes free.
+impl Drop for ChildGuest {
+    fn drop(&mut self) {
+        if self.native.is_none() {
+            return;
+        }
+
+        self.process.kill();
+        let deadline = Instant::now() + EXIT_TIMEOUT;
+
+        while !self.stdout.is_closed && Instant::now() < deadline {
+            let _ = poll(
+                &mut [PollFd::new(&self.stdout.pipe, PollFlags::IN)],
+                Some(&POLL_INTERVAL),
+            );
+            self.stdout.receive();
+        }
     }
 }
 
@@ -237,13 +294,22 @@ impl ProcessGroup {
     }
 
     /// The child stays a zombie, so that no other process can get its id before the group is killed.
-    fn describe_end(&mut self) -> String {
-        let pid = Pid::from_child(&self.child);
+    fn find_status(&self) -> Option<WaitIdStatus> {
         let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+        waitid(WaitId::Pid(Pid::from_child(&self.child)), options).ok()?
+    }
+
+    /// These calls fail only if the processes have ended. The child may have left its group.
+    fn kill(&mut self) {
+        let _ = kill_process_group(Pid::from_child(&self.child), Signal::KILL);
+        let _ = self.child.kill();
+    }
+
+    fn describe_end(&mut self) -> String {
         let deadline = Instant::now() + EXIT_TIMEOUT;
 
         while Instant::now() < deadline {
-            let Ok(Some(status)) = waitid(WaitId::Pid(pid), options) else {
+            let Some(status) = self.find_status() else {
                 std::thread::sleep(Duration::from_millis(1));
                 continue;
             };
@@ -262,9 +328,7 @@ impl ProcessGroup {
 
 impl Drop for ProcessGroup {
     fn drop(&mut self) {
-        // These calls fail only if the processes have ended. The child may have left its group.
-        let _ = kill_process_group(Pid::from_child(&self.child), Signal::KILL);
-        let _ = self.child.kill();
+        self.kill();
         let _ = self.child.wait();
     }
 }
@@ -297,7 +361,7 @@ impl<R: Read> Inbound<R> {
         count
     }
 
-    fn take_line(&mut self) -> Option<String> {
+    fn take_line(&mut self) -> Option<&[u8]> {
         let rest = &self.bytes[self.searched..];
         let Some(offset) = rest.iter().position(|byte| *byte == b'\n') else {
             self.searched = self.bytes.len();
@@ -306,7 +370,6 @@ impl<R: Read> Inbound<R> {
 
         let end = self.searched + offset;
         let line = &self.bytes[self.line_start..end];
-        let line = String::from_utf8_lossy(line.strip_suffix(b"\r").unwrap_or(line)).into_owned();
 
         self.line_start = end + 1;
         self.searched = end + 1;
@@ -321,6 +384,10 @@ impl<R: Read> Inbound<R> {
             self.bytes.push(b'\n');
         }
     }
+}
+
+fn convert_to_text(line: &[u8]) -> String {
+    String::from_utf8_lossy(line.strip_suffix(b"\r").unwrap_or(line)).into_owned()
 }
 
 fn is_temporary(error: &io::Error) -> bool {

@@ -56,7 +56,7 @@ pub(super) fn plan_launch(
         RunnerKind::Python => PYTHON_LANGUAGE.plan_launch(program, file, &path)?,
         RunnerKind::Node => NODE_LANGUAGE.plan_launch(program, file, &path)?,
         RunnerKind::Native => {
-            native::plan_launch(program, &path).map_err(GuestFailure::CannotStart)?
+            native::plan_launch(program, file, &path).map_err(GuestFailure::CannotStart)?
         }
         RunnerKind::LockStep | RunnerKind::Wasm => plan_launch_without_runner(program, &path)?,
     };
@@ -83,7 +83,7 @@ pub(super) fn plan_launch(
     clippy::disallowed_methods,
     reason = "the scenario asks for the variable"
 )]
-fn read_variable(entry: &str) -> Option<(&str, OsString)> {
+pub(super) fn read_variable(entry: &str) -> Option<(&str, OsString)> {
     match entry.split_once('=') {
         Some((name, value)) => Some((name, value.into())),
         None => Some((entry, std::env::var_os(entry)?)),
@@ -110,8 +110,8 @@ fn plan_launch_without_runner(program: &Program, path: &Path) -> Result<Launch, 
 
     Ok(Launch {
         command,
-        preamble: String::new(),
-        greeting: None,
+        preamble: Vec::new(),
+        native: None,
     })
 }
 
@@ -127,6 +127,20 @@ pub(super) fn find_command(name: &str) -> Option<PathBuf> {
     let folders = std::env::var_os("PATH").unwrap_or_default();
     let mut paths = std::env::split_paths(&folders).map(|folder| folder.join(name));
     paths.find(|path| is_executable(path))
+}
+
+/// Returns the executable behind a script such as that of pyenv, which would start in each node.
+pub(super) fn skip_version_manager(command: &Path) -> Option<PathBuf> {
+    let name = command.file_name()?.to_str()?;
+    let is_shim = command.parent()?.ends_with("shims");
+
+    let language = match name {
+        _ if !is_shim => return None,
+        "node" => &NODE_LANGUAGE,
+        _ if name.starts_with("python") => &PYTHON_LANGUAGE,
+        _ => return None,
+    };
+    language.resolve(command.to_str()?)
 }
 
 pub(super) fn is_executable(path: &Path) -> bool {
@@ -155,8 +169,8 @@ impl Language {
 
         Ok(Launch {
             command,
-            preamble,
-            greeting: None,
+            preamble: preamble.into_bytes(),
+            native: None,
         })
     }
 

@@ -113,7 +113,9 @@ fn suggest_compiler(name: &str) -> String {
 pub(super) fn find_default_interpreter(name: &str) -> Option<&'static str> {
     match find_extension(name) {
         "jar" => Some("java -jar"),
+        "js" | "mjs" | "cjs" => Some("node"),
         "pl" => Some("perl"),
+        "py" => Some("python3"),
         "rb" => Some("ruby"),
         "sh" => Some("sh"),
         _ => None,

@@ -7,6 +7,9 @@ use std::fmt::{self, Write as _};
 
 use crate::base::long_text::shorten_message;
 
+/// For programs, a run begins on 1 January 2026 at 0:00 UTC.
+pub(crate) const START_OF_RUN_NS: u64 = 1_767_225_600 * 1_000_000_000;
+
 /// A turn with more lines is a flood.
 pub(crate) const MAX_LINES_PER_TURN: usize = 200_000;
 /// A turn with more output is a flood.
@@ -23,6 +26,11 @@ pub(crate) trait Guest {
         turn: &Turn<'_>,
         output: &mut Vec<Output>,
     ) -> Result<Option<u64>, GuestFailure>;
+
+    /// Returns the code with which a process has exited.
+    fn exit_code(&self) -> Option<i32> {
+        None
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -51,6 +59,8 @@ pub(crate) enum Input<'a> {
     Durable,
     /// The oldest write without a result has failed.
     WriteFailed,
+    /// A signal for all processes of a native program.
+    Signal(i32),
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -80,6 +90,8 @@ pub(crate) enum GuestFailure {
     Refused(String),
     /// The text follows the name of the node, as in `exited with the code 1`.
     Ended(String),
+    /// As `Ended`, but a native program has exited before it has read any input.
+    EndedUnread(String),
     /// The text names the exceeded limit, as in `10s of real time`.
     NeverIdle(String),
     /// A turn exceeded [`MAX_LINES_PER_TURN`] or [`MAX_BYTES_PER_TURN`].
@@ -113,6 +125,7 @@ impl fmt::Display for GuestFailure {
         match self {
             GuestFailure::CannotStart(why) => write!(f, "cannot start: {why}"),
             GuestFailure::Ended(text) | GuestFailure::Refused(text) => f.write_str(text),
+            GuestFailure::EndedUnread(how) => write!(f, "{how} before it had read any input"),
             GuestFailure::NeverIdle(limit) => write!(
                 f,
                 "did not wait for input or for a timer within {limit}; it may be in an endless loop"
@@ -148,6 +161,7 @@ impl Turn<'_> {
             Input::Timer => ("timer", ""),
             Input::Durable => ("durable", ""),
             Input::WriteFailed => ("failed", ""),
+            Input::Signal(signal) => ("signal", &*signal.to_string()),
         };
 
         let _ = write!(text, "{word} {} {}", self.monotonic_ns, self.wall_ns);

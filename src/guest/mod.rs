@@ -5,6 +5,8 @@
 //! * `child` runs a process. For Python and JavaScript, `interpreter` finds the interpreter, and
 //!   `runners` has the code that replaces its clocks, threads and random numbers.
 //! * `native` preloads a library into any other program, for the same purpose.
+//! * `kernel` answers that library's requests about files and sockets. A [`Host`] runs the programs
+//!   of [`ServerConfig`] on one kernel.
 //! * `wasm` runs a WebAssembly module.
 //!
 //! Below layer 9, only this folder uses files, processes and the real time. The real time only ends
@@ -12,8 +14,10 @@
 
 #[cfg(unix)]
 mod child;
+mod host;
 #[cfg(unix)]
 mod interpreter;
+mod kernel;
 mod language;
 #[cfg(target_os = "linux")]
 mod lifeline;
@@ -24,14 +28,17 @@ mod native;
 mod program;
 #[cfg(unix)]
 mod runners;
-#[cfg(unix)]
 mod scratch;
+mod servers;
 #[cfg(feature = "wasm")]
 mod wasm;
 
 #[cfg(unix)]
 pub(crate) use child::abandon_current_turns;
+pub(crate) use host::{Host, HostEvent, HostTime};
+pub(crate) use kernel::{DiskEvent, Segment, SyncOutcome, find_host, find_ip_address};
 pub(crate) use language::{RunnerKind, asks_for_unbuffered_python};
-pub(crate) use lockstep::{Guest, GuestFailure, Input, Output, Turn};
+pub(crate) use lockstep::{Guest, GuestFailure, Input, Output, START_OF_RUN_NS, Turn};
 pub(crate) use log::NodeLog;
-pub(crate) use program::Program;
+pub(crate) use program::{Program, check_environment};
+pub(crate) use servers::{CommandLine, ServerConfig, name_in_program_folder};

@@ -64,16 +64,7 @@ impl Program {
                 .map_err(|why| KeyProblem::new("bin", why))?,
         };
 
-        let is_variable =
-            |entry: &&String| !entry.is_empty() && !entry.starts_with('=') && !entry.contains('\0');
-        if let Some(entry) = self.environment.iter().find(|entry| !is_variable(entry)) {
-            let message = format!(
-                "expected `NAME=VALUE` or `NAME`, found {}",
-                quote_input(entry)
-            );
-            return Err(KeyProblem::new("environment", message));
-        }
-
+        check_environment(&self.environment)?;
         Ok((file, runner))
     }
 
@@ -90,7 +81,11 @@ impl Program {
     }
 
     pub(crate) fn has_preemption(&self) -> bool {
-        self.preemption && matches!(self.select_runner(), Ok((_, RunnerKind::Native)))
+        self.preemption && self.is_native()
+    }
+
+    pub(crate) fn is_native(&self) -> bool {
+        matches!(self.select_runner(), Ok((_, RunnerKind::Native)))
     }
 
     /// False for a program that speaks the lock-step protocol itself, which has one message a turn.
@@ -123,6 +118,20 @@ impl Program {
                    `--features wasm`";
         Err(GuestFailure::CannotStart(why.to_owned()))
     }
+}
+
+pub(crate) fn check_environment(entries: &[String]) -> Result<(), KeyProblem> {
+    let is_variable =
+        |entry: &&String| !entry.is_empty() && !entry.starts_with('=') && !entry.contains('\0');
+    let Some(entry) = entries.iter().find(|entry| !is_variable(entry)) else {
+        return Ok(());
+    };
+
+    let message = format!(
+        "expected `NAME=VALUE` or `NAME`, found {}",
+        quote_input(entry)
+    );
+    Err(KeyProblem::new("environment", message))
 }
 
 #[cfg(unix)]

@@ -5,7 +5,6 @@
 
 use std::fs::{self, DirBuilder};
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -20,9 +19,13 @@ impl ScratchFolder {
             let number = NEXT_NUMBER.fetch_add(1, Ordering::Relaxed);
             // The length of a variable affects the addresses in a process.
             let name = format!("atropos-{:07}-{number:08}", std::process::id());
-            let path = std::env::temp_dir().join(name);
+            let path = std::path::absolute(std::env::temp_dir().join(name))?;
 
-            match DirBuilder::new().mode(0o700).create(&path) {
+            let builder = &mut DirBuilder::new();
+            #[cfg(unix)]
+            std::os::unix::fs::DirBuilderExt::mode(builder, 0o700);
+
+            match builder.create(&path) {
                 Ok(()) => return Ok(ScratchFolder(path)),
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
                 Err(error) => {

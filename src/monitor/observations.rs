@@ -142,6 +142,8 @@ pub(crate) enum ObservationMeaning {
     Role(Role, String),
     /// A node that hosts several groups has a role in each, so a timeline cannot draw it.
     RoleInGroup,
+    /// A line in the log of a real server.
+    Log,
 }
 
 impl ObservationSummary {

@@ -102,11 +102,20 @@ pub trait ProcessHost<P: Process> {
         let _ = entry;
     }
 
-    /// True while a fault stops the clock of the node, so that no timer fires. A real process could
-    /// not know this.
+    /// Describes the machine under the process, for a node that simulates an operating system.
     #[doc(hidden)]
-    fn is_clock_stopped(&self) -> bool {
-        false
+    fn inspect_machine(&self) -> Machine {
+        Machine {
+            steady_clock: self.now(),
+            simulated_time: self.now(),
+            ..Machine::default()
+        }
+    }
+
+    /// Sets `timer`, which also fires when the clock steps. A node has one such timer.
+    #[doc(hidden)]
+    fn set_timer_until_step(&mut self, timer: P::Timer, after: SimDuration) {
+        self.set_timer(timer, after);
     }
 
     /// Identifies the current handler for a later call of [`resume_cause`](Self::resume_cause).
@@ -119,6 +128,22 @@ pub trait ProcessHost<P: Process> {
     fn resume_cause(&mut self, cause: CauseId, wait: WaitReason) {
         let _ = (cause, wait);
     }
+}
+
+/// What the kernel of a node knows, and a process does not.
+#[doc(hidden)]
+#[derive(Clone, Copy, Default, Debug)]
+pub struct Machine {
+    /// The clock of the node without its steps, as `CLOCK_MONOTONIC`.
+    pub(crate) steady_clock: SimTime,
+    pub(crate) simulated_time: SimTime,
+    /// No timer fires meanwhile.
+    pub(crate) is_clock_stopped: bool,
+    pub(crate) is_disk_full: bool,
+    pub(crate) is_disk_lying: bool,
+    /// How often the host has crashed, and when it last did. A killed process does not count.
+    pub(crate) crashes: (u64, SimTime),
+    pub(crate) lost_disks: u64,
 }
 
 /// Identifies one run of a handler. The default identifies none.

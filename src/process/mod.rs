@@ -33,6 +33,8 @@ use std::hash::{Hash, Hasher};
 pub use abstract_state::AbstractState;
 pub use client::{Client, ClientContext, ClientHost, ClientTimer, NoClient, RequestId};
 pub use connection::{Broken, Connection, Segment};
+#[doc(hidden)]
+pub use context::Machine;
 pub use context::{CauseId, CommandId, Context, ProcessHost, Random, SendTiming, WaitReason};
 pub use decisions::RandomDrawId;
 pub(crate) use decisions::RandomDraws;
@@ -94,6 +96,10 @@ pub trait Process: Sized {
 
     /// Called when the node starts. `boot` contains the surviving records.
     fn start(config: &Self::Config, boot: Boot<Self::Record>, ctx: &mut Context<Self>) -> Self;
+
+    /// True for a node that simulates an operating system. Its records then stand for syncs.
+    #[doc(hidden)]
+    const HAS_OWN_FILES: bool = false;
 
     /// Called when a message arrives.
     fn on_message(&mut self, from: NodeId, message: Self::Message, ctx: &mut Context<Self>);

@@ -69,6 +69,8 @@ pub const PROTOCOLS: &[Protocol] = &[
     primary_secondary::coordinated::PROTOCOL,
     #[cfg(feature = "program")]
     program::PROTOCOL,
+    #[cfg(feature = "servers")]
+    program::servers::PROTOCOL,
 ];
 
 /// The names of all built-in protocols, enabled or not. Each is also the name of a Cargo feature.
@@ -85,6 +87,7 @@ pub(crate) const FEATURES: &[&str] = &[
     "zookeeper",
     "zookeeper-failover",
     "program",
+    "servers",
 ];
 
 /// Returns true if the settings allow the loss of acknowledged writes. Such a protocol may still

@@ -58,8 +58,13 @@ fn find_example_value(key: &str) -> Option<&'static str> {
         "arangodb.heartbeat_interval" => "\"1s\"",
         "expect.sometimes" => "\"crashes\"",
         "compare.warmup" => "\"1s\"",
-        "program.interpreter" => "\"python3\"",
-        "program.availability" => "0.99",
+        "program.interpreter" | "servers.client_interpreter" => "\"python3\"",
+        "program.availability" | "servers.availability" => "0.99",
+        "program.environment" | "servers.environment" => "[\"RUST_LOG=debug\"]",
+        "servers.processes" => "[\"redis-server --protected-mode no\"]",
+        "servers.files" => "{ \"redis.conf\" = \"bind {{ address }}\" }",
+        "servers.bin" => "\"target/release/server\"",
+        "servers.client" => "\"client.py\"",
         "contestant.name" => "\"today\"",
         "swarm.min_nodes" => "3",
         "swarm.max_nodes" => "5",
@@ -77,8 +82,17 @@ fn find_example_value(key: &str) -> Option<&'static str> {
     })
 }
 
-/// The only key that a scenario of a program needs.
-pub(super) const PROGRAM_LINE: &str = "bin = \"node.py\"\n";
+/// Returns the lines without which the section of a protocol is invalid.
+pub(super) fn list_required_lines(protocol: &ProtocolSpec) -> &'static [&'static str] {
+    match protocol.name {
+        _ if !protocol.runs_program() => &[],
+        "servers" => &[
+            "processes = [\"redis-server --protected-mode no\"]\n",
+            "client = \"client.py\"\n",
+        ],
+        _ => &["bin = \"node.py\"\n"],
+    }
+}
 
 const TWO_RACKS: &str = "[topology]\nnodes = [\"eu-west-1/a/r1\", \"eu-west-1/b/r1\"]\n\n";
 
@@ -166,18 +180,25 @@ impl Reference {
         };
 
         let header = format!("[{}]\n", protocol.name);
-        let section = format!("{header}{PROGRAM_LINE}");
+        let mut section = header.clone();
+        section.extend(
+            list_required_lines(protocol)
+                .iter()
+                .copied()
+                .filter(|line| !example.contains(line)),
+        );
+
         Some(match example.contains(&header) {
-            true if example.contains(PROGRAM_LINE) => example,
             true => example.replace(&header, &section),
             false => format!("{example}\n{section}"),
         })
     }
 
-    /// Returns the protocol that runs programs, if no other protocol has `topic`.
+    /// Returns a protocol that runs programs, if no other kind of protocol has `topic`.
     fn find_protocol_of_programs(&self, topic: &Topic) -> Option<&ProtocolSpec> {
         let has_topic = |protocol: &&ProtocolSpec| match topic {
             Topic::Protocol(other) => other.name == protocol.name,
+            Topic::Message(_, kind) => protocol.message_kinds.contains(kind),
             Topic::Section(entry) | Topic::Key(entry, _) => entry.section.name == protocol.name,
             Topic::Check(check) => list_protocol_checks(protocol).any(|own| own.name == check.name),
             Topic::Moment(moment) => protocol.list_moments().any(|own| own == *moment),
@@ -185,10 +206,8 @@ impl Reference {
         };
 
         let owners: Vec<&ProtocolSpec> = self.protocols().iter().filter(has_topic).collect();
-        match owners[..] {
-            [only] if only.runs_program() => Some(only),
-            _ => None,
-        }
+        let are_programs = owners.iter().all(|owner| owner.runs_program());
+        owners.first().copied().filter(|_| are_programs)
     }
 
     fn create_example_lines(&self, topic: &Topic) -> Option<String> {

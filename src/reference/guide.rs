@@ -29,6 +29,7 @@ const GUIDES: &[(&str, &str)] = &[
     ("compare", "compare.md"),
     ("contestant", "compare.md"),
     ("program", "programs.md"),
+    ("servers", "servers.md"),
     ("pinned_operations", "shrink.md#pins"),
     ("pinned_deliveries", "shrink.md#pins"),
     ("pinned_draws", "shrink.md#pins"),

@@ -3,7 +3,7 @@
 //! In a new scenario file, `# ` begins a comment. Lines such as `#bugs = []` are disabled keys.
 
 use super::columns::wrap_and_indent_paragraph;
-use super::example::PROGRAM_LINE;
+use super::example::list_required_lines;
 use super::{Reference, join_key_path};
 use crate::base::keys::{Key, KeyKind, Section};
 use crate::faults::{FaultKind, SECTION as FAULTS, list_schedulable_fault_kinds};
@@ -26,10 +26,16 @@ const EASY_BUGS: [&str; 11] = [
     "zookeeper-failover/takes-over-behind",
 ];
 
+const STARTER_OF_SERVERS: &str = include_str!("servers/scenario.toml");
+
 impl Reference {
     #[doc(hidden)]
     pub fn format_starter_scenario(&self, protocol: &ProtocolSpec) -> String {
         let ProtocolSpec { name, section, .. } = protocol;
+        if *name == "servers" {
+            return STARTER_OF_SERVERS.to_owned();
+        }
+
         let roles: Vec<&Key> = section
             .keys
             .iter()
@@ -77,7 +83,8 @@ impl Reference {
             text += &format!(
                 "count = 10\nrate = 20\n\n\
                  # Name your program here. It runs with your rights.\n\
-                 [{name}]\n{PROGRAM_LINE}workload = \"lin-kv\"\n"
+                 [{name}]\n{}workload = \"lin-kv\"\n",
+                list_required_lines(protocol).concat()
             );
         } else {
             if easy.is_none() {
@@ -197,12 +204,16 @@ impl Reference {
 
             // Most keys of `[topology]` cannot be combined.
             let is_exclusive = is_topology && !["nodes", "between", "latency"].contains(&key.name);
+            let is_required = name == protocol.name
+                && list_required_lines(protocol).contains(&&*format!("{example}\n"));
             text += &format_toml_comment(key.doc);
             text += &match join_key_path(name, key.name).as_str() {
                 "protocol" => format!("protocol = \"{}\"\n", protocol.name),
                 "description" => format!("description = \"A scenario of {}.\"\n", protocol.name),
                 "seed" => "seed = 1\n".to_owned(),
-                _ if key.kind == KeyKind::Program => PROGRAM_LINE.to_owned(),
+                _ if is_required => example + "\n",
+                // The example names a file that does not exist.
+                "servers.bin" => format_toml_comment(&example),
                 "nodes" if has_fixed_roles => format_toml_comment(&default),
                 "duration" | "nodes" => default + "\n",
                 // The example value of `extends` names a file that does not exist.

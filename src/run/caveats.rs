@@ -9,6 +9,7 @@ use std::sync::Arc;
 use super::Outcome;
 use super::transaction_accounts::split_by_key;
 use crate::base::keys::{Origin, SettingValue, Settings, Target};
+use crate::base::long_text::escape_terminal_controls;
 use crate::base::{ForkedSeed, SimDuration};
 use crate::engine::{COUNTERS, MissingEffect};
 use crate::faults::FaultAction;
@@ -32,11 +33,13 @@ struct Caveat {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-enum CaveatKind {
+pub(super) enum CaveatKind {
     MissingEffect,
     TooManyDamagedDisks,
     ShortReadBack,
     Detour,
+    MappedFile,
+    RestartedProcess,
 }
 
 impl Caveats {
@@ -81,6 +84,20 @@ impl Caveats {
 
     pub(crate) fn list_warnings(&self) -> impl Iterator<Item = LocatedError> {
         self.found.iter().map(|caveat| caveat.to_warning(""))
+    }
+
+    pub(super) fn add_about_servers(
+        &mut self,
+        scenario: &Scenario,
+        (kind, message): (CaveatKind, String),
+    ) {
+        let table = scenario
+            .tables
+            .iter()
+            .find(|table| table.header == "[servers]");
+        if let Some(origin) = table.and_then(|table| table.settings.origin.as_ref()) {
+            self.add(kind, origin, escape_terminal_controls(&message));
+        }
     }
 
     fn add(&mut self, kind: CaveatKind, origin: &Arc<Origin>, message: String) {

@@ -65,6 +65,11 @@ pub enum RunDetail<'a> {
         summary: &'a dyn Fn() -> ObservationSummary,
         violated: &'a [&'static str],
     },
+    /// A program has printed a line of its log.
+    Logged {
+        node: NodeId,
+        text: &'a dyn Fn() -> String,
+    },
     /// A client has added an event to the history.
     HistoryEvent(&'a history::Event),
     Crashed {

@@ -21,6 +21,7 @@ macro_rules! erased_happenings {
             Timer { node: NodeId, timer: &'a dyn fmt::Debug },
             Fault { action: &'a FaultAction, targets: &'a [NodeId], lasts: Option<SimDuration> },
             Over { action: &'a FaultAction, targets: &'a [NodeId] },
+            Crashed { node: NodeId, leads: bool, writes_lost: u64, has_own_files: bool },
             Shutdown { node: NodeId },
             Closed { link: LinkId },
         }
@@ -31,6 +32,9 @@ macro_rules! erased_happenings {
                 match *happening {
                     $(Happening::$Variant { $($field),+ } => Self::$Variant { $($field),+ },)+
                     Happening::Timer { node, ref timer } => Self::Timer { node, timer },
+                    Happening::Crashed { node, leads, writes_lost } => {
+                        Self::Crashed { node, leads, writes_lost, has_own_files: P::HAS_OWN_FILES }
+                    }
                     Happening::Lost { .. } => unreachable!("a loss comes with its message"),
                     Happening::Fault { .. } | Happening::Over { .. } => {
                         unreachable!("a fault comes with its private action")
@@ -50,7 +54,6 @@ erased_happenings! {
     Durable { node: NodeId, writes: u64 },
     Moment { node: NodeId, peer: Option<NodeId>, name: &'static str },
     Admin { node: NodeId, command: &'a dyn ErasedPayload },
-    Crashed { node: NodeId, leads: bool, writes_lost: u64 },
     Paused { node: NodeId, leads: bool, lasts: SimDuration },
     Disk { node: NodeId, trouble: DiskFaultEffect },
     Settled { core: &'a [NodeId] },

@@ -103,7 +103,7 @@ impl<M> RunObserver<'_, M> {
         log.report_ends_of_faults(at);
         if monitor.is_stderr(observation) {
             monitor.observe(at, node, observation);
-            return log.forward_observation_line("stderr", at, node, observation);
+            return log.forward_log_line(at, node, observation);
         }
 
         match log.watcher.identify_next_observation(log.event, at) {

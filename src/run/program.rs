@@ -1,7 +1,8 @@
 //! Checks the run of a program against Maelstrom's demands, and keeps its figures and logs.
 
+use super::caveats::CaveatKind;
 use super::consistency::{expect_valid_history, find_search_steps, search_within_limits};
-use super::{Outcome, Watcher};
+use super::{LossAccount, Outcome, Watcher};
 use crate::base::keys::CheckSpec;
 use crate::base::{NodeId, Probability, SimDuration, pluralize};
 use crate::check::workloads::{
@@ -11,7 +12,9 @@ use crate::check::{CheckReport, FirstViolation, HistoryModel, ReachedLimit};
 use crate::guest::NodeLog;
 use crate::history::{Completion, Function, HistoryOperation, OutcomeCounts};
 use crate::scenario::Scenario;
-use crate::workload::{ClientAccount, MaelstromConfig, MessageCounts, OperationClass};
+use crate::workload::{
+    ClientAccount, MaelstromConfig, MessageCounts, OperationClass, ServerAccount,
+};
 
 const WORKLOAD: CheckSpec = CheckSpec {
     name: "workload",
@@ -38,6 +41,9 @@ pub struct ProgramReport {
     pub(crate) workload: Option<WorkloadReport>,
     /// The stderr of each node.
     pub(crate) logs: Vec<NodeLog>,
+    /// Only real servers have an account, and programs as their clients.
+    servers: Option<ServerAccount>,
+    pub(crate) client_logs: Vec<NodeLog>,
     /// False if a violation or a limit has ended the run. A complete run can end before `duration`.
     pub(crate) is_complete: bool,
     /// The reason why a program cannot be simulated. Such a run has ended early, and is not judged.
@@ -60,9 +66,23 @@ impl ProgramReport {
             messages,
             workload: None,
             logs,
+            servers: None,
+            client_logs: Vec::new(),
             is_complete: false,
             refusal,
         }
+    }
+
+    /// The messages of servers are segments, which include the requests.
+    pub(crate) fn with_servers(
+        mut self,
+        account: ServerAccount,
+        client_logs: Vec<NodeLog>,
+    ) -> Self {
+        self.messages.clients -= self.clients.sent_requests;
+        self.servers = Some(account);
+        self.client_logs = client_logs;
+        self
     }
 
     /// Returns the operations as reads and writes. A conflict counts as a success.
@@ -103,7 +123,7 @@ impl ProgramReport {
         }
         self.is_complete = is_complete;
 
-        let config = MaelstromConfig::from_settings(&scenario.protocol_settings);
+        let config = MaelstromConfig::read(&scenario.protocol_settings);
         let mut reports = Vec::new();
 
         // Malformed responses explain an empty history better than the check of the workload does.
@@ -125,8 +145,56 @@ impl ProgramReport {
             outcome.checks.push(result);
         }
 
+        for warning in self.list_warnings() {
+            outcome
+                .private_mut()
+                .caveats
+                .add_about_servers(scenario, warning);
+        }
+
+        if let Some(servers) = &self.servers {
+            // The disks of the engine have seen only the syncs.
+            outcome.counters.writes_lost = servers.writes_lost;
+            outcome.counters.writes_torn = servers.writes_torn;
+            outcome.losses = outcome.losses.or_else(|| self.count_losses());
+        }
+
         outcome.protocol_counters = self.list_counters(outcome.operations);
         outcome.program = Some(Box::new(self));
+    }
+
+    /// Each lost element without an acknowledgement was read at least once.
+    fn count_losses(&self) -> Option<LossAccount> {
+        let report = self.workload.as_ref()?;
+        let lost = report.lost_acknowledged()?;
+
+        Some(LossAccount {
+            acknowledged: report.count("acknowledged")?,
+            lost,
+            dirty_reads: report.count("lost").unwrap_or(0).saturating_sub(lost),
+            is_exact: false,
+        })
+    }
+
+    fn list_warnings(&self) -> Vec<(CaveatKind, String)> {
+        let Some(servers) = &self.servers else {
+            return Vec::new();
+        };
+
+        let mut warnings = Vec::from_iter(
+            servers
+                .mapped_file
+                .clone()
+                .map(|text| (CaveatKind::MappedFile, text)),
+        );
+        if servers.process_restarts > 0 {
+            let count = pluralize(servers.process_restarts, "time", "times");
+            let text = format!(
+                "a process has failed and was started again {count}: see the logs of the hosts"
+            );
+            warnings.push((CaveatKind::RestartedProcess, text));
+        }
+        warnings
     }
 
     /// Sweeps and comparisons summarize these figures.
@@ -145,6 +213,7 @@ impl ProgramReport {
         let in_ms =
             |quantile| Some(self.workload.as_ref()?.stable_latency(quantile)?.as_ns() / 1_000_000);
 
+        let of_hosts = self.servers.as_ref();
         let counters = [
             ("server_messages", Some(servers)),
             (
@@ -155,6 +224,10 @@ impl ProgramReport {
             ("max_stable_latency_ms", in_ms(1.0)),
             ("lost_acknowledged", lost),
             ("malformed_responses", Some(malformed)),
+            (
+                "process_restarts",
+                of_hosts.map(|hosts| hosts.process_restarts),
+            ),
         ];
         counters
             .into_iter()
@@ -163,6 +236,17 @@ impl ProgramReport {
     }
 
     fn check_requests(&self) -> CheckReport {
+        if self
+            .servers
+            .as_ref()
+            .is_some_and(|servers| !servers.was_ready)
+        {
+            return CheckReport::unknown(
+                "no client has answered `init`, so the cluster was never ready: see n0.log and c0.log, \
+                 and check that the client flushes its output",
+            );
+        }
+
         let requests = self.clients.requests.iter();
         let failed = requests.filter(|(_, counts)| counts.ok + counts.conflicts == 0);
         let Some((request, counts)) = failed.max_by_key(|(_, counts)| counts.total()) else {
@@ -180,7 +264,9 @@ impl ProgramReport {
         let detail = format!("0 of {} `{request}` succeeded: {cause}", counts.total());
 
         let is_proven = counts.total() >= MIN_FAILED_REQUESTS || counts.malformed > 0;
-        if is_proven {
+
+        // A real server may refuse requests during a fault, and its client is the user's own program.
+        if is_proven && self.servers.is_none() {
             CheckReport::invalid(FirstViolation::new(request, detail))
         } else {
             CheckReport::unknown(detail)

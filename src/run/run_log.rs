@@ -422,7 +422,17 @@ impl<'w> RunLog<'w> {
         self.forward_observation_line("observe", at, node, observation);
     }
 
-    pub(super) fn forward_observation_line(
+    pub(super) fn forward_log_line(&mut self, at: SimTime, node: NodeId, line: &dyn fmt::Debug) {
+        if self.details.is_some() {
+            let text = &|| format!("{line:?}");
+            self.watcher
+                .on_detail(self.event, at, RunDetail::Logged { node, text });
+        }
+
+        self.forward_observation_line("stderr", at, node, line);
+    }
+
+    fn forward_observation_line(
         &mut self,
         kind: &'static str,
         at: SimTime,

@@ -221,6 +221,15 @@ impl TraceLine {
             }
             Over { action, targets } => ("over", format!("{targets:?}"), action.to_string()),
             Crashed {
+                node,
+                has_own_files: true,
+                ..
+            } => (
+                "crash",
+                node.to_string(),
+                "all processes end; the next start names any lost writes".to_owned(),
+            ),
+            Crashed {
                 node, writes_lost, ..
             } => (
                 "crash",

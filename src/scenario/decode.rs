@@ -10,7 +10,7 @@ use toml::de::{DeInteger, DeTable, DeValue};
 
 use super::diagnostics::{
     MAX_KEPT, find_name_within_two_edits, find_origin, find_similar_name, format_alternatives,
-    point_to_related_key, quote_input, suggest_valid_names,
+    point_to_related_key, quote_input, suggest_protocols, suggest_valid_names,
 };
 use super::pins::is_pin_section;
 use super::sections::{MAX_NODES, list_sections};
@@ -442,6 +442,7 @@ impl<'p> Decoder<'p> {
             Some(range) if value.get_ref().as_str().is_some_and(is_word) => {
                 self.report_unexpected_value(value, range)
             }
+            _ if key.is_table_of_files() => self.decode_host_files(value).map(SettingValue::Table),
             _ => self.decode_value(key.kind, value),
         }
     }
@@ -731,7 +732,10 @@ impl<'p> Decoder<'p> {
             _ => None,
         };
 
-        let mut help = suggest_valid_names(word, &valid_names);
+        let mut help = match of {
+            ScenarioItem::Protocol => suggest_protocols(word, &valid_names),
+            _ => suggest_valid_names(word, &valid_names),
+        };
         if help.is_none()
             && let Some(list) = list
         {

@@ -361,10 +361,19 @@ fn find_nearest_name<'a>(max_distance: usize, word: &str, names: &[&'a str]) -> 
 }
 
 pub(super) fn suggest_valid_names(word: &str, names: &[&str]) -> Option<String> {
+    suggest_names(word, names, MAX_LISTED)
+}
+
+/// The protocol is the first choice of a new user, so the help lists them all.
+pub(super) fn suggest_protocols(word: &str, names: &[&str]) -> Option<String> {
+    suggest_names(word, names, usize::MAX)
+}
+
+fn suggest_names(word: &str, names: &[&str], max_listed: usize) -> Option<String> {
     let guess = find_similar_name(word, names).map(|name| format!("did you mean `{name}`?"));
     let list = match names {
         [only] => Some(format!("the only one is `{only}`")),
-        [_, ..] if names.len() <= MAX_LISTED => {
+        [_, ..] if names.len() <= max_listed => {
             Some(format!("expected {}", format_alternatives(names)))
         }
         _ => None,

@@ -6,7 +6,9 @@ use toml::de::DeValue;
 
 use super::checks::LIVENESS;
 use super::decode::{DecodedTable, Decoder};
-use super::diagnostics::{find_name_within_two_edits, quote_input, suggest_valid_names};
+use super::diagnostics::{
+    find_name_within_two_edits, quote_input, suggest_protocols, suggest_valid_names,
+};
 use super::protocol::list_tables_for_all_links;
 use super::topology::DecodedTopology;
 use super::{
@@ -166,7 +168,7 @@ impl<'p> Decoder<'p> {
                 let label = "expected `protocol = \"…\"` in this file";
                 let problem = Diagnostic::new(0..0, "no protocol", label);
                 self.missing
-                    .push(problem.with_help(suggest_valid_names("", &names)));
+                    .push(problem.with_help(suggest_protocols("", &names)));
             }
         }
 
@@ -276,7 +278,7 @@ impl<'p> Decoder<'p> {
 
         if let (Some(protocol), Some(own)) = (self.protocol, own) {
             let header = format!("[{}]", protocol.section.name);
-            self.add_section_settings(header, own.settings.clone());
+            self.add_section_settings(header, self.locate_settings(own));
         }
     }
 

@@ -1,16 +1,19 @@
 //! Reads the scenarios of programs in other languages. Reading a scenario starts no program.
 
+use std::collections::BTreeSet;
+use std::sync::{Mutex, PoisonError};
+
 use toml::de::DeValue;
 
 use super::decode::{DecodedTable, Decoder, Value};
 use super::diagnostics::quote_input;
 use super::{ProtocolSpec, Scenario};
 use crate::base::keys::{
-    KeyKind, KeyProblem, ProgramFile, ScenarioItem, SettingValue, format_exact_duration,
+    KeyKind, KeyProblem, ProgramFile, ScenarioItem, SettingValue, Settings, format_exact_duration,
 };
 use crate::base::{SimDuration, SimTime};
 use crate::check::Measure;
-use crate::guest::Program;
+use crate::guest::{Program, ServerConfig};
 use crate::workload::{MaelstromConfig, MaelstromWorkload, WorkloadConfig};
 
 impl ProtocolSpec {
@@ -20,9 +23,10 @@ impl ProtocolSpec {
         keys.any(|key| key.kind == KeyKind::Program)
     }
 
-    /// A program chooses the names of its messages and critical moments.
+    /// A node of Maelstrom chooses the names of its messages and critical moments.
     pub(crate) fn accepts_any_name(&self, of: ScenarioItem) -> bool {
-        matches!(of, ScenarioItem::Message | ScenarioItem::Moment) && self.runs_program()
+        let is_own_name = matches!(of, ScenarioItem::Message | ScenarioItem::Moment);
+        is_own_name && self.runs_program() && self.message_kinds.is_empty()
     }
 }
 
@@ -31,18 +35,36 @@ impl Scenario {
     pub(super) fn maelstrom(&self) -> Option<MaelstromConfig> {
         let mut settings = self.protocol_settings.iter();
         let has_program = settings.any(|(_, value)| matches!(value, SettingValue::Program(_)));
-        has_program.then(|| MaelstromConfig::from_settings(&self.protocol_settings))
+        has_program.then(|| MaelstromConfig::read(&self.protocol_settings))
     }
 
     /// With `[[node_settings]]`, a cluster can have several programs.
     pub(crate) fn list_programs(&self) -> Vec<Program> {
-        if self.maelstrom().is_none() {
+        if self.maelstrom().is_none() || self.servers().is_some() {
             return Vec::new();
         }
 
         self.list_protocol_settings()
             .map(|settings| Program::from_settings(&settings))
             .collect()
+    }
+
+    /// Returns `None` unless the nodes run real servers.
+    pub(crate) fn servers(&self) -> Option<ServerConfig> {
+        ServerConfig::read(&self.protocol_settings)
+    }
+
+    /// Also lists the files of servers and of their clients.
+    pub(crate) fn list_program_files(&self) -> Vec<ProgramFile> {
+        let mut files = Vec::new();
+        for settings in self.list_protocol_settings() {
+            files.extend(
+                ProgramFile::KEYS
+                    .iter()
+                    .filter_map(|key| settings.program(key)),
+            );
+        }
+        files
     }
 
     /// Returns the time from which a program recovers for the final reads.
@@ -54,7 +76,12 @@ impl Scenario {
 
 impl Decoder<'_> {
     pub(super) fn decode_program_file(&mut self, value: &Value<'_>) -> Option<ProgramFile> {
-        let name = self.decode_text(value, "a file in quotes, such as \"node.py\"")?;
+        let expected = "a file in quotes, such as \"node.py\"";
+        let name = self.decode_text(value, expected)?;
+        if name.is_empty() {
+            return self.report_unexpected_value(value, expected);
+        }
+
         let from = &self.sources.file_at_offset(value.span().start).path;
 
         match (self.open)(name, from) {
@@ -79,13 +106,34 @@ impl Decoder<'_> {
         Some(texts)
     }
 
+    /// Decodes a table from the paths of files to their texts.
+    pub(super) fn decode_host_files(&mut self, value: &Value<'_>) -> Option<Settings> {
+        let Some(table) = value.get_ref().as_table() else {
+            return self
+                .report_wrong_type(value, "a table such as { \"server.conf\" = \"port 7000\" }");
+        };
+
+        let mut files = Settings::default();
+        for (path, text) in table {
+            let text = self.decode_text(
+                text,
+                "the content of a file in quotes; a path with a dot needs quotes too",
+            )?;
+            files.insert_setting(
+                intern_path(path.get_ref()),
+                SettingValue::Text(text.to_owned()),
+            );
+        }
+        Some(files)
+    }
+
     /// Returns `None` unless `own` is the valid section of a program.
     pub(super) fn read_maelstrom_config(
         &self,
         own: Option<&DecodedTable>,
     ) -> Option<MaelstromConfig> {
         let own = own.filter(|_| self.protocol.is_some_and(ProtocolSpec::runs_program))?;
-        Some(MaelstromConfig::from_settings(&own.settings))
+        Some(MaelstromConfig::read(&own.settings))
     }
 
     /// A workload with a check of its own has no registers. `table` is `[check]`.
@@ -175,4 +223,17 @@ impl Decoder<'_> {
             self.report_conflict(&problem, &[table]);
         }
     }
+}
+
+/// The key of a setting is a static text. Shrinking reads the same paths thousands of times.
+fn intern_path(path: &str) -> &'static str {
+    static PATHS: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
+
+    let mut paths = PATHS.lock().unwrap_or_else(PoisonError::into_inner);
+    let path = paths
+        .get(path)
+        .copied()
+        .unwrap_or_else(|| path.to_owned().leak());
+    paths.insert(path);
+    path
 }

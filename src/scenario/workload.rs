@@ -53,6 +53,11 @@ impl Scenario {
             .maelstrom()
             .map_or(Workload::OBJECTS, Workload::of_program);
 
+        let workload = match self.servers() {
+            Some(_) => workload.with_servers(),
+            None => workload,
+        };
+
         match self.transactions() {
             Some(config) => workload.with_transactions(config),
             None => workload,
@@ -96,6 +101,17 @@ impl Workload {
                 per_run: 0,
             },
             ..Workload::OBJECTS
+        }
+    }
+
+    fn with_servers(self) -> Self {
+        Workload {
+            has_services: false,
+            cost: RunCost {
+                per_node: 500_000,
+                ..self.cost
+            },
+            ..self
         }
     }
 

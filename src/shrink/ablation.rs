@@ -141,17 +141,15 @@ fn measure_faults(
 
 /// Runs `shrunk` with threads that run until they wait.
 fn measure_preemption(search: &mut Search<'_>, shrunk: &Case) -> Option<bool> {
-    if !shrunk
-        .scenario
-        .list_programs()
-        .iter()
-        .any(Program::has_preemption)
-    {
-        return None;
-    }
+    let scenario = &shrunk.scenario;
+    let header = match scenario.servers() {
+        Some(servers) if servers.preemption => "[servers]",
+        _ if scenario.list_programs().iter().any(Program::has_preemption) => "[program]",
+        _ => return None,
+    };
 
     let edit = Edit::Setting {
-        header: "[program]",
+        header,
         key: "preemption",
         value: SettingValue::Bool(false),
     };

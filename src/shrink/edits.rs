@@ -267,12 +267,18 @@ pub(super) fn list_large_edits(case: &Case) -> Vec<Edit> {
 
     for (index, table) in case.draft.tables.iter().enumerate() {
         let is_listed = table.header == FAULTS || is_pinned(&table.header);
-        if table.header != TOP && !is_listed && find_max_down(table).is_none() {
+        let is_fixed = table.header == TOP || describes_servers(case, &table.header);
+        if !is_fixed && !is_listed && find_max_down(table).is_none() {
             edits.push(Edit::RemoveTables(vec![index]));
         }
     }
 
     edits
+}
+
+/// Other commands or files would make real servers another system, which fails for other reasons.
+fn describes_servers(case: &Case, header: &str) -> bool {
+    ["[servers]", "[[node_settings]]"].contains(&header) && case.scenario.servers().is_some()
 }
 
 /// Lists the edits that remove single keys, or simplify their values.
@@ -291,6 +297,10 @@ pub(super) fn list_small_edits(case: &Case) -> Vec<Edit> {
     for (table, SectionSettings { header, settings }) in case.draft.tables.iter().enumerate() {
         if is_pinned(header) {
             edits.extend(list_pin_edits(case, table));
+            continue;
+        }
+
+        if describes_servers(case, header) {
             continue;
         }
 

@@ -283,7 +283,15 @@ impl<'a> Search<'a> {
             return None;
         }
 
-        let runner = self.environment.runner;
+        // An edit can keep a program from starting. Such a variant only fails to reproduce.
+        let runner = |scenario: &Scenario, seed, watcher: &mut dyn Watcher| {
+            let mut outcome = (self.environment.runner)(scenario, seed, watcher);
+            if let Some(program) = &mut outcome.program {
+                program.refusal = None;
+            }
+            outcome
+        };
+
         let scenario = scenario.with_forks(seed);
         let mut limit = RunLimit {
             events_left: max_events,

@@ -96,7 +96,7 @@ clients.calm_share = 1.0";
 
     for protocol in registry::specs() {
         // Its scenarios need a program file.
-        if protocol.name == "program" {
+        if protocol.runs_program() {
             continue;
         }
 

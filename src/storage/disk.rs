@@ -16,7 +16,8 @@ use crate::storage::DiskConfig;
 pub(crate) struct Disk<R> {
     journals: Vec<Journal<R>>,
     pub(crate) faults: ActiveDiskFaults,
-    is_spare: bool,
+    /// The number of disks that the node has lost before this one.
+    pub(crate) predecessors: u64,
 }
 
 #[derive(Clone, Debug)]
@@ -91,7 +92,7 @@ impl<R: Clone> Disk<R> {
         Disk {
             journals: Vec::new(),
             faults: ActiveDiskFaults::default(),
-            is_spare: false,
+            predecessors: 0,
         }
     }
 
@@ -409,14 +410,14 @@ impl<R: Clone> Disk<R> {
 
     pub(crate) fn replace_with_empty_disk(&mut self) {
         let lost = std::mem::replace(self, Disk::new());
-        self.is_spare = true;
+        self.predecessors = lost.predecessors + 1;
         self.faults.hits = lost.faults.hits;
     }
 
     /// Returns true if the disk replaces a lost disk and contains no complete record.
     pub(crate) fn is_empty_replacement_disk(&self) -> bool {
         let is_torn = |record: &Result<R, Damaged>| matches!(record, Err(Damaged::Torn));
-        self.is_spare
+        self.predecessors > 0
             && self
                 .journals
                 .iter()
@@ -574,6 +575,14 @@ impl ActiveDiskFaults {
     #[inline]
     pub(crate) fn find_end_of_stall(&self, now: SimTime) -> Option<SimTime> {
         (now < self.stalled_until).then_some(self.stalled_until)
+    }
+
+    pub(crate) fn is_full(&self, now: SimTime) -> bool {
+        now < self.full_until
+    }
+
+    pub(crate) fn is_lying(&self, now: SimTime) -> bool {
+        now < self.lying_until
     }
 
     /// Returns true if a fault is going to fail the next write or its sync.

@@ -130,7 +130,9 @@ impl<'a> Explanation<'a> {
             }
         }
 
-        if let Some(violation) = outcome.find_workload_violation() {
+        if recording.has_servers {
+            explanation.explain_hosts();
+        } else if let Some(violation) = outcome.find_workload_violation() {
             explanation.follow_lost_element(violation, recording, operations);
         }
 
@@ -155,7 +157,7 @@ impl<'a> Explanation<'a> {
         explanation.is_cause_known =
             has_trail && has_failure && has_start && !recording.is_nondeterministic;
 
-        if has_failure {
+        if has_failure && !recording.has_servers {
             let reporter = violating.map(|&(_, observation)| {
                 recording.find_observer(&recording.observations[observation])
             });
@@ -437,6 +439,11 @@ impl<'a> Explanation<'a> {
         );
 
         self.listed_operations.push(index);
+        if recording.has_servers {
+            self.explain_exchange(operation);
+            return;
+        }
+
         let requests = recording.list_requests(operation);
         if requests.len() > 1 {
             self.explain_requests(&requests, true);

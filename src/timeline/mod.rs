@@ -40,6 +40,7 @@ mod recorder;
 mod recording;
 mod restarts;
 mod sampler;
+mod servers;
 mod shiviz;
 mod sickness;
 mod stalls;

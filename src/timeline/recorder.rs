@@ -522,6 +522,7 @@ impl Watcher for RunRecorder<'_> {
                 self.recording.lane_names = (0..scenario.nodes)
                     .map(|node| NodeId(node).to_string())
                     .collect();
+                self.recording.has_servers = scenario.servers().is_some();
                 self.recording.setup = Some((scenario.clone(), model.clone()));
             }
             RunDetail::HistoryEvent(_) => {
@@ -554,6 +555,12 @@ impl Watcher for RunRecorder<'_> {
                 violated,
             } => {
                 self.on_observed(node.index(), &text(), summary(), violated);
+            }
+            // A node of Maelstrom often logs each message, which the timeline has anyway.
+            RunDetail::Logged { node, text } if self.recording.has_servers => {
+                let mut summary = ObservationSummary::new(&ObservationMeaning::Log);
+                summary.meaning = ObservationMeaning::Log;
+                self.on_observed(node.index(), &text(), summary, &[]);
             }
             _ => {}
         }

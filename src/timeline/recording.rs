@@ -30,6 +30,8 @@ pub(super) struct Recording {
     pub(super) counts_history_events: bool,
     /// True if the recorded run had another digest than the first run.
     pub(super) is_nondeterministic: bool,
+    /// True if the nodes run real servers, whose messages are segments of TCP.
+    pub(super) has_servers: bool,
     pub(super) last_event: u64,
     /// `steps`, `messages`, `observations`, `roles` and `faults` are in the order of time.
     pub(super) steps: Vec<Step>,

@@ -22,7 +22,7 @@ pub(crate) use config::{NodeChoice, ProbeSettings};
 pub use generator::Generator;
 pub(crate) use maelstrom::{
     ClientAccount, MaelstromConfig, MaelstromWorkload, MessageCounts, NeighbourLayout,
-    OperationClass, RequestCounts,
+    OperationClass, RequestCounts, ServerAccount,
 };
 pub use service::{Answer, ClientRequest, DirectService, Operation, Registers, Reply, Service};
 pub use transactions::{

@@ -419,7 +419,7 @@ fn first_scenario_is_valid_and_its_bug_is_found() {
         assert_eq!(read(protocol, &text).faults.len(), 2 + moves, "{text}");
 
         // The user writes the program and its bugs.
-        if protocol.name == "program" {
+        if ["program", "servers"].contains(&protocol.name) {
             continue;
         }
 

@@ -270,6 +270,7 @@ fn find_protocol_page(protocol: &str) -> String {
     match protocol {
         "multi-paxos" => "systems/paxos.md".to_owned(),
         "program" => "programs/maelstrom.md".to_owned(),
+        "servers" => "servers.md".to_owned(),
         _ => format!("systems/{protocol}.md"),
     }
 }

@@ -221,7 +221,7 @@ fn fault_that_causes_its_own_moment_does_not_flood_the_cluster() {
 fn protocols_reach_all_their_moments() {
     for ProtocolSpec { name, section, .. } in registry::specs() {
         // The tests of programs reach its moments.
-        if name == "program" {
+        if ["program", "servers"].contains(&name) {
             continue;
         }
 

@@ -187,7 +187,12 @@ fn swarm_draws_never_conflict_with_explicit_keys() {
     let specs = registry::specs();
     let mut set = 0;
     let mut refused = 0;
-    for protocol in &specs {
+
+    // Without the file of a program, each scenario of these protocols is refused.
+    for protocol in specs
+        .iter()
+        .filter(|spec| !["program", "servers"].contains(&spec.name))
+    {
         let all = list_sections(std::slice::from_ref(protocol));
         for entry in all
             .iter()

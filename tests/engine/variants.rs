@@ -157,7 +157,7 @@ fn cluster_without_a_zookeeper_voter_is_an_error() {
 fn exported_seed_of_each_deep_scenario_has_the_same_digest() {
     for protocol in registry::specs()
         .iter()
-        .filter(|spec| spec.name != "program")
+        .filter(|spec| !["program", "servers"].contains(&spec.name))
     {
         let deep = shipped::scenario(&format!("deep/{}", protocol.name), &[]);
         for seed in (0..40).map(Seed) {

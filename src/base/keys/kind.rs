@@ -89,8 +89,8 @@ pub enum KeyKind {
     Moments(&'static [Moment]),
     /// A list of any strings.
     Texts,
-    /// The path of a program, relative to the folder of the scenario. Only the built-in protocol
-    /// `program` can have such a key.
+    /// The path of a program, relative to the folder of the scenario. Only the built-in protocols
+    /// `program` and `servers` can have such a key.
     #[doc(hidden)]
     Program,
 }

@@ -117,6 +117,11 @@ impl Key {
         self.name == "max_down" && self.kind == KeyKind::Quota
     }
 
+    /// True for `servers.files`, whose table has paths instead of keys. `KeyKind` cannot grow.
+    pub(crate) fn is_table_of_files(&self) -> bool {
+        self.name == "files" && self.kind == KeyKind::ProtocolSettings
+    }
+
     /// Returns the valid values of a key that takes only some values of its kind.
     pub(crate) fn describe_narrower_range(&self) -> Option<&'static str> {
         let is_first_leader = self.name == "first_leader" && self.kind == KeyKind::Target;

@@ -23,6 +23,9 @@ pub struct ProgramFile {
 }
 
 impl ProgramFile {
+    /// The keys that name a program.
+    pub(crate) const KEYS: [&str; 2] = ["bin", "client"];
+
     pub(crate) fn new(name: &str, path: &str, bytes: &[u8]) -> Self {
         let mut content = Digest::new();
         std::hash::Hasher::write(&mut content, bytes);

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use toml_writer::{ToTomlValue, TomlStringBuilder};
+use toml_writer::{ToTomlKey, ToTomlValue, TomlKeyBuilder, TomlStringBuilder};
 
 use super::{MomentCondition, SettingValue, Target};
 use crate::base::{Latency, NodeId, Probability, SimDuration, SimTime};
@@ -165,7 +165,12 @@ impl fmt::Display for SettingValue {
             SettingValue::Table(table) => {
                 let pairs: Vec<String> = table
                     .iter()
-                    .map(|(key, value)| format!("{key} = {value}"))
+                    .map(|(key, value)| {
+                        format!(
+                            "{} = {value}",
+                            TomlKeyBuilder::new(key).as_default().to_toml_key()
+                        )
+                    })
                     .collect();
                 write!(f, "{{ {} }}", pairs.join(", "))
             }

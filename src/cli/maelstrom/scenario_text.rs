@@ -145,6 +145,9 @@ fn write_traits_of_processes(file: &ProgramFile, runner: RunnerKind, text: &mut 
     text.set_time("start_spread", START_SPREAD);
     text.set("await_setup", true);
     text.set("strict_responses", true);
+    if runner != RunnerKind::Native {
+        text.set("steady_clock", true);
+    }
     if runner != RunnerKind::LockStep {
         text.set_time("join_input", SERVICE_TIME);
     }

@@ -6,7 +6,7 @@
 //! A notice takes the latency and the losses of its link, and a partition blocks it. It is not
 //! repeated, is no message for the counters, and no fault of single messages selects it.
 
-use crate::base::{Address, ClientId, LinkId, NodeId, SimDuration, Ticket};
+use crate::base::{Address, ClientId, LinkId, NodeId, SimDuration, SimTime, Ticket};
 use crate::engine::core::{EngineState, decide_message_delivery};
 use crate::engine::event::{Event, FaultEvent};
 use crate::engine::node::InboxItem;
@@ -19,7 +19,11 @@ const NOTICE_BYTES: u32 = 40;
 
 /// The nodes whose process is about to end, or has ended on a running host.
 #[derive(Clone, Default, Debug)]
-pub(in crate::engine) struct Exits(Vec<(NodeId, Stage)>);
+pub(in crate::engine) struct Exits {
+    stages: Vec<(NodeId, Stage)>,
+    /// For each node, how often its host has crashed, and when it last did.
+    host_crashes: Vec<(u64, SimTime)>,
+}
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Stage {
@@ -38,23 +42,41 @@ impl Exits {
         self.find_stage(node) == Some(Stage::Exited)
     }
 
+    pub(in crate::engine) fn find_host_crashes(&self, node: NodeId) -> (u64, SimTime) {
+        self.host_crashes
+            .get(node.index())
+            .copied()
+            .unwrap_or_default()
+    }
+
+    pub(super) fn count_host_crash(&mut self, node: NodeId, now: SimTime) {
+        if self.host_crashes.len() <= node.index() {
+            self.host_crashes
+                .resize(node.index() + 1, Default::default());
+        }
+
+        let (count, last) = &mut self.host_crashes[node.index()];
+        *count += 1;
+        *last = now;
+    }
+
     pub(super) fn is_stopping(&self, node: NodeId) -> bool {
         self.find_stage(node)
             .is_some_and(|stage| stage != Stage::Exited)
     }
 
     pub(super) fn forget(&mut self, node: NodeId) {
-        self.0.retain(|(other, _)| *other != node);
+        self.stages.retain(|(other, _)| *other != node);
     }
 
     fn find_stage(&self, node: NodeId) -> Option<Stage> {
-        let (_, stage) = self.0.iter().find(|(other, _)| *other == node)?;
+        let (_, stage) = self.stages.iter().find(|(other, _)| *other == node)?;
         Some(*stage)
     }
 
     fn set_stage(&mut self, node: NodeId, stage: Stage) {
         self.forget(node);
-        self.0.push((node, stage));
+        self.stages.push((node, stage));
     }
 }
 
@@ -75,7 +97,7 @@ impl<P: Process, C> World<P, C> {
         if let Some(writes) = state.writes.as_mut() {
             writes.disk.write_back_page_cache();
         }
-        self.crash_node(node, wait, observer);
+        self.end_process(node, wait, observer);
         self.core.env.exits.set_stage(node, Stage::Exited);
 
         for peer in (0..self.core.nodes.len() as u32).map(NodeId) {

@@ -86,6 +86,21 @@ impl<P: Process, C> World<P, C> {
         wait: Option<SimDuration>,
         observer: &mut impl Observer<P>,
     ) {
+        let env = &mut self.core.env;
+        if self.core.nodes[node.index()].is_up() || env.exits.has_exited(node) {
+            env.exits.count_host_crash(node, env.now);
+        }
+
+        self.end_process(node, wait, observer);
+    }
+
+    /// The unsynced writes are lost, unless the caller has written them.
+    pub(super) fn end_process(
+        &mut self,
+        node: NodeId,
+        wait: Option<SimDuration>,
+        observer: &mut impl Observer<P>,
+    ) {
         let leads = self.view().is_leader(node);
 
         // The host of a process that has ended can still crash. It then refuses no connection.
@@ -154,7 +169,7 @@ impl<P: Process, C> World<P, C> {
             &Happening::Crashed {
                 node,
                 leads,
-                writes_lost: lost,
+                writes_lost: if P::HAS_OWN_FILES { 0 } else { lost },
             },
         );
         for (message, cause) in lost_messages {

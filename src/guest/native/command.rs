@@ -7,56 +7,61 @@ use std::ffi::OsString;
 use std::fs::File;
 use std::io::Read;
 use std::os::unix::process::CommandExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::super::interpreter::{find_command, is_executable};
+use super::super::interpreter::{find_command, is_executable, skip_version_manager};
 use super::super::language::{find_default_interpreter, read_first_line};
 
 /// Linux follows as many scripts, and reads as many bytes of each.
 const MAX_SCRIPTS: usize = 5;
 const HEAD_BYTES: u64 = 256;
 
-/// An interpreter can itself be a script, as with version managers.
+/// `name` is the path of `program` as the program sees it. An interpreter can itself be a script, as
+/// with version managers.
 pub(super) fn compose_command(
     program: &Path,
+    name: &Path,
     interpreter: Option<&str>,
 ) -> Result<Command, String> {
     let mut file = program.to_owned();
+    let mut seen_as = name.to_owned();
     let mut arguments: Vec<OsString> = Vec::new();
     let mut chosen = interpreter.map(|name| vec![name.to_owned()]);
 
     for _ in 0..=MAX_SCRIPTS {
+        if let Some(executable) = skip_version_manager(&file) {
+            file = executable;
+            seen_as = file.clone();
+        }
+
         let Some(words) = chosen.take().or_else(|| list_interpreter_words(&file)) else {
-            return create_command(&file, &arguments);
+            return create_command(&file, seen_as, &arguments);
         };
 
         let options = words[1..].iter().map(OsString::from);
-        arguments.splice(..0, options.chain([file.into()]));
+        arguments.splice(..0, options.chain([seen_as.into()]));
 
         // The first line of a stranger's script often has a path that this machine lacks.
         let name = &words[0];
         let by_name = || find_command(name.rsplit('/').next().filter(|_| interpreter.is_none())?);
         file = find_command(name)
             .or_else(by_name)
+            .and_then(|path| std::path::absolute(path).ok())
             .ok_or_else(|| format!("the interpreter `{name}` was not found"))?;
+        seen_as = file.clone();
     }
 
     Err("its interpreters name each other in a loop".to_owned())
 }
 
-fn create_command(file: &Path, arguments: &[OsString]) -> Result<Command, String> {
+fn create_command(file: &Path, name: PathBuf, arguments: &[OsString]) -> Result<Command, String> {
     if !is_executable(file) {
         return Err("it is not executable; use `chmod +x`, or name an interpreter".to_owned());
     }
 
     let mut command = Command::new(file);
-    command.args(arguments);
-
-    // A run must not depend on the folder of the program. An interpreter needs its own folder.
-    if arguments.is_empty() {
-        command.arg0(file.file_name().unwrap_or_default());
-    }
+    command.arg0(name).args(arguments);
     Ok(command)
 }
 

@@ -7,6 +7,8 @@
 //! | `hello` | The library controls the program, or the `exec` has failed. |
 //! | `threads` | The program has more than one thread. |
 //! | `denied CALL` | The library has let a call fail, as on a machine that lacks it. |
+//! | `continues` | The program has read or sent a message since then. |
+//! | `reads` | The program reads its first input. |
 //! | `refused REASON` | The program cannot continue. The reason follows the name of the node. |
 
 use std::path::{Path, PathBuf};
@@ -20,19 +22,22 @@ const CODES_OF_MISSING_COMMAND: [i32; 2] = [126, 127];
 pub(in crate::guest) struct Greeting {
     /// The program that has not greeted yet.
     awaited: Option<PathBuf>,
-    /// The latest denied call of this turn.
+    /// The latest denied call of this turn, unless the program has continued.
     denied: Option<String>,
     has_threads: bool,
     has_ended_a_turn: bool,
+    /// False for a server, which has no input.
+    must_read: bool,
 }
 
 impl Greeting {
-    pub(super) fn new(executable: &Path) -> Self {
+    pub(super) fn new(executable: &Path, is_on_host: bool) -> Self {
         Greeting {
             awaited: Some(executable.to_owned()),
             denied: None,
             has_threads: false,
             has_ended_a_turn: false,
+            must_read: !is_on_host,
         }
     }
 
@@ -43,6 +48,8 @@ impl Greeting {
             ("hello", "") => self.awaited = None,
             ("threads", "") => self.has_threads = true,
             ("denied", call) => self.denied = Some(call.to_owned()),
+            ("continues", "") => self.denied = None,
+            ("reads", "") => self.must_read = false,
             ("refused", reason) => return Err(GuestFailure::Refused(reason.to_owned())),
             ("log", _) => return Ok(false),
             _ => return self.demand_greeting().map(|()| false),
@@ -71,7 +78,7 @@ impl Greeting {
 
         let lacks_command = exit_code.is_some_and(|code| CODES_OF_MISSING_COMMAND.contains(&code));
         GuestFailure::Refused(match (&failure, &self.denied) {
-            (GuestFailure::Ended(how), Some(call)) => format!(
+            (GuestFailure::Ended(how), Some(call)) if exit_code != Some(0) => format!(
                 "{how} after it had tried {call}, which atropos cannot simulate: turn off the \
                  feature that needs it"
             ),
@@ -79,6 +86,9 @@ impl Greeting {
                 format!(
                     "{how} at its start, so it lacks a command: install that, or correct its path"
                 )
+            }
+            (GuestFailure::Ended(how), _) if self.must_read && exit_code.is_some() => {
+                return GuestFailure::EndedUnread(how.clone());
             }
             (GuestFailure::NeverIdle(limit), _) if self.has_threads => format!(
                 "did not wait within {limit}. A thread may spin without a system call until another \

@@ -9,12 +9,22 @@ mod embedded;
 mod executable;
 mod greeting;
 
-use std::path::Path;
+use std::cell::RefCell;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::rc::Rc;
 
 pub(super) use greeting::Greeting;
 
-use super::Program;
 use super::child::Launch;
+use super::interpreter::{find_command, read_variable};
+use super::kernel::wire::{self, OWN_FOLDER, PROGRAM_FOLDER, Settings, Setup};
+use super::kernel::{DATA, Kernel, KernelLink, TEMPORARY};
+use super::servers::{CommandLine, name_in_program_folder};
+use super::{Program, ServerConfig};
+use crate::base::Address;
+use crate::base::keys::ProgramFile;
 
 /// Wrappers and runtimes find their files through these variables of the user.
 const INHERITED_VARIABLES: [&str; 5] = [
@@ -28,31 +38,144 @@ const FIXED_VARIABLES: [(&str, &str); 4] = [
     ("LANG", "C.UTF-8"),
     ("TZ", "UTC"),
     // The JVM would keep a file in `/tmp`, and look at those of other processes.
-    ("JAVA_TOOL_OPTIONS", "-XX:-UsePerfData"),
+    (
+        "JAVA_TOOL_OPTIONS",
+        "-XX:-UsePerfData -Djava.io.tmpdir=/atropos/tmp",
+    ),
     // .NET would listen on a socket for a debugger.
     ("DOTNET_EnableDiagnostics", "0"),
 ];
 
-/// `path` is absolute. The error follows the words "cannot start:".
+/// `path` is that of `file`, and absolute. The error follows the words "cannot start:".
+pub(super) fn plan_launch(
+    program: &Program,
+    file: &ProgramFile,
+    path: &Path,
+) -> Result<Launch, String> {
+    let library = embedded::find_library()?;
+    let name = name_in_program_folder(file);
+    let command = command::compose_command(path, name.as_ref(), program.interpreter.as_deref())?;
+
+    let kernel = Kernel::new().map_err(|error| error.to_string())?;
+    let link = KernelLink {
+        kernel: Rc::new(RefCell::new(kernel)),
+        program: 0,
+    };
+
+    // Programs look up the name of their host, and every machine knows this one.
+    let settings = Settings {
+        cpus: program.cpus,
+        has_preemption: program.preemption,
+        is_on_host: false,
+        host_name: encode_name("localhost"),
+    };
+    complete_launch(command, library, settings, path.parent(), link)
+}
+
+pub(super) fn plan_launch_on_host(
+    config: &ServerConfig,
+    line: &CommandLine,
+    host: Address,
+    link: KernelLink,
+) -> Result<Launch, String> {
+    let library = embedded::find_library()?;
+    let working_folder = link.kernel.borrow().real_folder().join(DATA);
+    let anchor = line
+        .anchor
+        .as_ref()
+        .and_then(|file| std::path::absolute(file).ok());
+    let program_folder = anchor.as_deref().and_then(Path::parent);
+
+    let (path, name) = locate_program(&line.program, program_folder, &working_folder)?;
+    let mut command = command::compose_command(&path, &name, line.interpreter.as_deref())?;
+    command.args(&line.arguments).current_dir(working_folder);
+
+    let settings = Settings {
+        cpus: config.cpus,
+        has_preemption: config.preemption,
+        is_on_host: true,
+        host_name: encode_name(&host.to_string()),
+    };
+    let mut launch = complete_launch(command, library, settings, program_folder, link)?;
+
+    // Python would try to write its caches beside its modules.
+    launch.command.env("PYTHONDONTWRITEBYTECODE", "1");
+    let variables = config.environment.iter().chain(&line.variables);
+    launch
+        .command
+        .envs(variables.filter_map(|entry| read_variable(entry)));
+    Ok(launch)
+}
+
+/// Returns the real path of a command, and the path that the program sees.
+fn locate_program(
+    program: &str,
+    program_folder: Option<&Path>,
+    working_folder: &Path,
+) -> Result<(PathBuf, PathBuf), String> {
+    if !program.contains('/') {
+        let path =
+            find_command(program).ok_or("it is not in `PATH`: install it, or give its path")?;
+        return Ok((path.clone(), path));
+    }
+
+    let name = Path::new(program);
+    let own_data = Path::new(OWN_FOLDER).join(DATA);
+    let path = match (name.strip_prefix(PROGRAM_FOLDER), program_folder) {
+        (Ok(rest), Some(folder)) => folder.join(rest),
+        _ => working_folder.join(name.strip_prefix(own_data).unwrap_or(name)),
+    };
+
+    if !path.is_file() {
+        return Err(format!(
+            "the host has no file `{program}`: name a program of your project in the key `bin`, \
+             and start it as `{{{{ bin }}}}`"
+        ));
+    }
+    Ok((path, name.to_owned()))
+}
+
 #[expect(
     clippy::disallowed_methods,
     reason = "the user's variables locate the program's files"
 )]
-pub(super) fn plan_launch(program: &Program, path: &Path) -> Result<Launch, String> {
-    let library = embedded::find_library()?;
-    let mut command = command::compose_command(path, program.interpreter.as_deref())?;
-    executable::check_executable(Path::new(command.get_program()))?;
+fn complete_launch(
+    mut command: Command,
+    library: &str,
+    settings: Settings,
+    program_folder: Option<&Path>,
+    link: KernelLink,
+) -> Result<Launch, String> {
+    let executable = PathBuf::from(command.get_program());
+    executable::check_executable(&executable)?;
 
     command.env_clear();
     for name in INHERITED_VARIABLES {
         command.envs(std::env::var_os(name).map(|value| (name, value)));
     }
     command.envs(FIXED_VARIABLES);
+    command.env("TMPDIR", Path::new(OWN_FOLDER).join(TEMPORARY));
     command.env("LD_PRELOAD", library);
 
+    let own_folder = link.kernel.borrow().real_folder().to_owned();
+    let convert = |path: &Path| path.as_os_str().as_bytes().to_vec();
+    let setup = Setup {
+        settings,
+        program_folder: convert(program_folder.unwrap_or(&own_folder)),
+        own_folder: convert(&own_folder),
+    };
+
+    let mut preamble = Vec::new();
+    wire::append_line(wire::SETUP, &setup, &mut preamble);
     Ok(Launch {
-        greeting: Some(Greeting::new(Path::new(command.get_program()))),
-        preamble: format!("native {} {}\n", program.cpus, program.preemption),
         command,
+        preamble,
+        native: Some((Greeting::new(&executable, settings.is_on_host), link)),
     })
+}
+
+fn encode_name(name: &str) -> [u64; 2] {
+    let mut bytes = name.as_bytes().to_vec();
+    bytes.resize(16, 0);
+    wire::decode(&bytes).expect("two words have 16 bytes")
 }

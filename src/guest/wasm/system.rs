@@ -143,7 +143,7 @@ impl System {
             Input::Start { seed, .. } => self.random_state = seed,
             Input::Message(message) => self.stdio.deliver(message),
             // A WebAssembly program has no disk, so it gets no results of writes.
-            Input::Timer | Input::Durable | Input::WriteFailed => {}
+            Input::Timer | Input::Durable | Input::WriteFailed | Input::Signal(_) => {}
         }
     }
 

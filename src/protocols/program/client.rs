@@ -22,7 +22,7 @@ use crate::workload::{
 };
 
 const NEXT_OPERATION: ClientTimer = ClientTimer(0);
-const TIMEOUT: ClientTimer = ClientTimer(1);
+pub(super) const TIMEOUT: ClientTimer = ClientTimer(1);
 
 const COMMIT: &str = "commit_offsets";
 /// The pause after a final poll that returned nothing.

@@ -6,6 +6,7 @@
 //! * `client` runs the operations of `generator`, and `responses` interprets their results. A
 //!   client of `kafka` also has the state of `consumer`.
 //! * `monitor` keeps stderr, and reports a program that fails, with its `stderr_tail`.
+//! * `servers` runs real servers with the same workloads.
 //!
 //! Source: `doc/protocol.md`, `doc/services.md` and `doc/workloads.md` of Maelstrom 0.2.4.
 
@@ -19,6 +20,8 @@ mod neighbours;
 mod node;
 mod protocol;
 mod responses;
+#[cfg(feature = "servers")]
+pub(super) mod servers;
 mod services;
 mod stderr_tail;
 mod storm;

@@ -28,6 +28,8 @@ pub(super) enum Observation {
     Stderr(String),
     /// The line `observe` of the lock-step protocol.
     Reported(String),
+    /// What a fault has done to the files of a host. The log has it too.
+    Damage(String),
     Leads(Option<u64>),
     Failed(Failure),
 }
@@ -36,6 +38,11 @@ pub(super) enum Observation {
 #[derive(Clone)]
 pub(super) enum Failure {
     Guest(GuestFailure),
+    /// With the name of one process of a host.
+    Server {
+        name: String,
+        cause: GuestFailure,
+    },
     Setup(String),
     /// Too many messages, although each turn ends.
     Storm(String),
@@ -48,7 +55,7 @@ pub(super) enum Failure {
 impl fmt::Debug for Observation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Observation::Stderr(text) | Observation::Reported(text) => {
+            Observation::Stderr(text) | Observation::Reported(text) | Observation::Damage(text) => {
                 f.write_str(&escape_terminal_controls(text))
             }
             Observation::Leads(Some(term)) => write!(f, "leads in term {term}"),
@@ -63,11 +70,15 @@ impl fmt::Debug for Observation {
 impl Failure {
     fn kind(&self) -> &'static str {
         match self {
-            Failure::Guest(GuestFailure::CannotStart(_) | GuestFailure::Refused(_)) => "refused",
-            Failure::Guest(GuestFailure::Ended(_)) => "exit",
-            Failure::Guest(GuestFailure::NeverIdle(_)) => "endless-loop",
-            Failure::Guest(GuestFailure::Flood) | Failure::Storm(_) => "flood",
-            Failure::Guest(GuestFailure::UnknownLine(_)) | Failure::Output { .. } => "bad-output",
+            Failure::Guest(cause) | Failure::Server { cause, .. } => match cause {
+                GuestFailure::CannotStart(_) | GuestFailure::Refused(_) => "refused",
+                GuestFailure::Ended(_) | GuestFailure::EndedUnread(_) => "exit",
+                GuestFailure::NeverIdle(_) => "endless-loop",
+                GuestFailure::Flood => "flood",
+                GuestFailure::UnknownLine(_) => "bad-output",
+            },
+            Failure::Storm(_) => "flood",
+            Failure::Output { .. } => "bad-output",
             Failure::Setup(_) => "setup",
         }
     }
@@ -77,6 +88,7 @@ impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Failure::Guest(failure) => write!(f, "{failure}"),
+            Failure::Server { name, cause } => write!(f, "runs `{name}`, which {cause}"),
             Failure::Setup(text) | Failure::Storm(text) => f.write_str(text),
             Failure::Output { line, why } => {
                 write!(f, "printed `{}`: {why}", shorten_message(line))
@@ -90,14 +102,17 @@ impl fmt::Display for Failure {
 pub(super) struct ProgramRecords {
     /// One for each node.
     pub(super) logs: Vec<NodeLog>,
+    /// One for each client that is a program.
+    pub(super) client_logs: Vec<NodeLog>,
     /// The reason why a program cannot be simulated.
     pub(super) refusal: Option<String>,
 }
 
 impl ProgramRecords {
-    pub(super) fn new(nodes: u32) -> Self {
+    pub(super) fn new(nodes: u32, clients: u32) -> Self {
         ProgramRecords {
             logs: vec![NodeLog::default(); nodes as usize],
+            client_logs: vec![NodeLog::default(); clients as usize],
             refusal: None,
         }
     }
@@ -149,19 +164,7 @@ impl ProgramMonitor {
     }
 
     fn describe_failure(&self, node: NodeId, failure: &Failure) -> String {
-        let last_lines = self.tails[node.index()].list_lines();
-
-        let mut message = format!("{node} {failure}");
-        if last_lines.is_empty() {
-            message += "\nits stderr is empty";
-        } else {
-            message += "\nits last lines of stderr:";
-        }
-        for line in last_lines {
-            message += &format!("\n| {line}");
-        }
-
-        escape_terminal_controls(&message).to_string()
+        self.tails[node.index()].quote_after(&format!("{node} {failure}"))
     }
 }
 
@@ -169,6 +172,7 @@ impl Monitor<Observation> for ProgramMonitor {
     fn observe(&mut self, at: SimTime, node: NodeId, event: &Observation) {
         match event {
             Observation::Stderr(text) => self.keep_line(at, node, text),
+            Observation::Damage(text) => self.keep_line(at, node, &format!("atropos: {text}")),
             Observation::Reported(_) | Observation::Leads(None) => {}
             Observation::Leads(Some(term)) => {
                 self.earlier.record(node, event);
@@ -177,7 +181,9 @@ impl Monitor<Observation> for ProgramMonitor {
                 let result = self.check_leader(node, *term);
                 self.violations.record(at, SINGLE_LEADER, result);
             }
-            Observation::Failed(failure @ Failure::Guest(cause)) if cause.is_usage_error() => {
+            Observation::Failed(
+                failure @ (Failure::Guest(cause) | Failure::Server { cause, .. }),
+            ) if cause.is_usage_error() => {
                 let text = format!("at {at}, {}", self.describe_failure(node, failure));
                 self.records.borrow_mut().refusal.get_or_insert(text);
             }

@@ -12,9 +12,10 @@ use super::storm::StormDetector;
 use crate::base::keys::Moment;
 use crate::base::long_text::shorten_message;
 use crate::base::{ClientId, Draw, NodeId, SimDuration, SimTime, mix_bits};
-use crate::guest::{Guest, GuestFailure, Input, Output, Program, Turn};
+use crate::guest::{Guest, GuestFailure, Input, Output, Program, START_OF_RUN_NS, Turn};
 use crate::process::{
-    Boot, Context, DiskError, JournalId, Payload, Process, RequestId, StateDescription, Ticket,
+    Boot, BootKind, Context, DiskError, JournalId, Payload, Process, RequestId, StateDescription,
+    Ticket,
 };
 use crate::workload::{MaelstromConfig, MaelstromWorkload};
 
@@ -27,8 +28,6 @@ pub(super) const WROTE: Moment = Moment {
     doc: "A program starts a write to its disk.",
 };
 
-/// For programs, a run begins on 1 January 2026 at 0:00 UTC.
-const START_OF_RUN_NS: u64 = 1_767_225_600 * 1_000_000_000;
 /// Even a program that always asks for a past deadline lets the time advance.
 const MIN_SLEEP: SimDuration = SimDuration::from_us(1);
 /// A timer that is later has waited for more than a busy node.
@@ -57,10 +56,15 @@ pub(super) struct ProgramNode {
 
     /// The latest reading of the node's clock.
     clock: SimTime,
-    /// Advances with `clock`, but ignores its steps back.
+    /// With `has_steady_clock`, the clock without its steps. Otherwise it ignores only steps back.
     monotonic: SimTime,
     /// The monotonic time for which the program waits.
     deadline: SimTime,
+
+    has_steady_clock: bool,
+    /// A native program can wait for a time on the wall clock.
+    follows_steps: bool,
+    is_first_start: bool,
 
     /// The request of the setup that the program has not answered.
     setup: Option<SetupStep>,
@@ -112,6 +116,7 @@ impl Process for ProgramNode {
         let MaelstromConfig {
             start_spread,
             mut join_input,
+            steady_clock,
             ..
         } = config.cluster.config;
         if !config.program.takes_several_messages() {
@@ -129,6 +134,9 @@ impl Process for ProgramNode {
             clock: now,
             monotonic: now,
             deadline: now,
+            has_steady_clock: steady_clock || config.program.is_native(),
+            follows_steps: config.program.is_native(),
+            is_first_start: boot.kind == BootKind::First,
             setup: Some(SetupStep::Init),
             setup_deadline: now,
             early_requests: Vec::new(),
@@ -170,6 +178,16 @@ impl Process for ProgramNode {
 
     fn on_timer(&mut self, timer: Timer, ctx: &mut Context<Self>) {
         match (timer, self.setup) {
+            (Timer::Wake, _) if self.has_steady_clock => {
+                self.read_clock(ctx);
+
+                // Otherwise a step of the clock has fired the timer.
+                if self.monotonic >= self.deadline || self.follows_steps {
+                    self.take_turn(Input::Timer, ctx);
+                } else {
+                    self.sleep_until(Some(self.deadline.as_ns()), ctx);
+                }
+            }
             (Timer::Wake, _) => {
                 self.read_clock(ctx);
                 self.monotonic = self.monotonic.max(self.deadline);
@@ -253,7 +271,7 @@ impl ProgramNode {
         let since_turn = ctx.now().since(self.clock.min(ctx.now()));
         let was_busy = !self.join_input.is_zero() && since_turn <= self.join_input;
 
-        if !is_waiting && (!was_busy || ctx.is_clock_stopped()) {
+        if !is_waiting && (!was_busy || ctx.inspect_machine().is_clock_stopped) {
             return self.deliver(&[message], ctx);
         }
 
@@ -288,7 +306,11 @@ impl ProgramNode {
 
     fn read_clock(&mut self, ctx: &Context<Self>) {
         let now = ctx.now();
-        self.monotonic += now.since(self.clock.min(now));
+
+        self.monotonic = match self.has_steady_clock {
+            true => ctx.inspect_machine().steady_clock,
+            false => self.monotonic + now.since(self.clock.min(now)),
+        };
         self.clock = now;
     }
 
@@ -324,6 +346,11 @@ impl ProgramNode {
 
         match (failure, result) {
             (Some(failure), _) => return self.fail(failure, ctx),
+            // No message can have caused this, so the command is wrong.
+            (None, Err(failure @ GuestFailure::EndedUnread(_))) if self.is_first_start => {
+                let refusal = GuestFailure::Refused(format!("{failure}: check its command"));
+                return self.fail(Failure::Guest(refusal), ctx);
+            }
             (None, Err(failure)) => return self.fail(Failure::Guest(failure), ctx),
             (None, Ok(deadline)) => self.sleep_until(deadline, ctx),
         }
@@ -339,7 +366,12 @@ impl ProgramNode {
         };
 
         self.deadline = SimTime::from_ns(deadline_ns).max(self.monotonic + MIN_SLEEP);
-        ctx.set_timer(Timer::Wake, self.deadline.since(self.monotonic));
+        let sleep = self.deadline.since(self.monotonic);
+
+        match self.has_steady_clock {
+            true => ctx.set_timer_until_step(Timer::Wake, sleep),
+            false => ctx.set_timer(Timer::Wake, sleep),
+        }
     }
 
     fn fail(&mut self, failure: Failure, ctx: &mut Context<Self>) {

@@ -46,8 +46,8 @@ const SECTION: Section = Section {
     ],
 };
 
-fn list_consistency_levels(settings: &Settings) -> &'static [ConsistencyPromise] {
-    match MaelstromConfig::from_settings(settings).workload.model() {
+pub(super) fn list_consistency_levels(settings: &Settings) -> &'static [ConsistencyPromise] {
+    match MaelstromConfig::read(settings).workload.model() {
         HistoryModel::Objects => LINEARIZABLE,
         HistoryModel::Transactions(_) => {
             ConsistencyPromise::isolation(IsolationLevel::StrictSerializable)
@@ -80,15 +80,14 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
 
 fn declare_effects(config: &MaelstromConfig, runner: RunnerKind, effects: &mut Effects<'_>) {
     let workload = config.workload;
-    let other_workload = format!("the workload is `{workload}`");
-    let mut require = |is_met, keys: &[&'static str]| {
-        effects.require(is_met, &other_workload, keys.iter().copied());
-    };
+    declare_effects_of_workload(workload, effects);
 
-    require(workload == MaelstromWorkload::Broadcast, &["neighbours"]);
-    require(workload.has_final_reads(), &["recovery"]);
-    require(workload.has_transactions(), &["max_steps"]);
-    require(workload.has_key_pool(), &["writes_per_key", "clients.keys"]);
+    let has_neighbours = workload == MaelstromWorkload::Broadcast;
+    effects.require(
+        has_neighbours,
+        &format!("the workload is `{workload}`"),
+        ["neighbours"],
+    );
 
     effects.require(
         runner != RunnerKind::Wasm,
@@ -107,6 +106,20 @@ fn declare_effects(config: &MaelstromConfig, runner: RunnerKind, effects: &mut E
     );
     require(runner == RunnerKind::Wasm, &["temporary_files"]);
     require(runner != RunnerKind::LockStep, &["join_input"]);
+    require(runner != RunnerKind::Native, &["steady_clock"]);
+
+    effects.apply_to_cluster(MaelstromConfig::KEYS.iter().map(|key| key.name));
+}
+
+pub(super) fn declare_effects_of_workload(workload: MaelstromWorkload, effects: &mut Effects<'_>) {
+    let other_workload = format!("the workload is `{workload}`");
+    let mut require = |is_met, keys: &[&'static str]| {
+        effects.require(is_met, &other_workload, keys.iter().copied());
+    };
+
+    require(workload.has_final_reads(), &["recovery"]);
+    require(workload.has_transactions(), &["max_steps"]);
+    require(workload.has_key_pool(), &["writes_per_key", "clients.keys"]);
 
     effects.require(
         false,
@@ -127,7 +140,15 @@ fn declare_effects(config: &MaelstromConfig, runner: RunnerKind, effects: &mut E
             "clients.calm_share",
         ],
     );
-    effects.apply_to_cluster(MaelstromConfig::KEYS.iter().map(|key| key.name));
+}
+
+pub(super) fn create_client_pool(
+    scenario: &Scenario,
+    config: MaelstromConfig,
+) -> Rc<RefCell<ClientPool>> {
+    let phases = [scenario.end_of_workload(), scenario.start_of_recovery()];
+    let pool = ClientPool::new(config, &scenario.clients, scenario.nodes, phases);
+    Rc::new(RefCell::new(pool))
 }
 
 fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
@@ -141,13 +162,11 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         cluster: Rc::clone(&cluster),
     };
 
-    let phases = [scenario.end_of_workload(), scenario.start_of_recovery()];
-    let pool = ClientPool::new(config, &scenario.clients, nodes, phases);
-    let pool = Rc::new(RefCell::new(pool));
+    let pool = create_client_pool(scenario, config);
     let clients =
         (0..client_count).map(|_| MaelstromClient::new(Rc::clone(&cluster), Rc::clone(&pool)));
 
-    let records = Rc::new(RefCell::new(ProgramRecords::new(nodes)));
+    let records = Rc::new(RefCell::new(ProgramRecords::new(nodes, 0)));
     let monitor = ProgramMonitor::new(Rc::clone(&pool), Rc::clone(&records));
 
     let simulation = Simulation::<ProgramNode, _, _>::new(read_config(&scenario.protocol_settings))
@@ -157,7 +176,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
 
     let create_report = move || {
         let account = std::mem::take(&mut pool.borrow_mut().account);
-        let ProgramRecords { logs, refusal } = records.take();
+        let ProgramRecords { logs, refusal, .. } = records.take();
         ProgramReport::new(account, cluster.message_counts(), logs, refusal)
     };
     simulation

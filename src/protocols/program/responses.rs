@@ -8,6 +8,7 @@ use crate::history::Value;
 use crate::workload::MaelstromWorkload;
 
 pub(super) const NOT_SUPPORTED: i64 = 10;
+pub(super) const TEMPORARILY_UNAVAILABLE: i64 = 11;
 pub(super) const KEY_DOES_NOT_EXIST: i64 = 20;
 pub(super) const PRECONDITION_FAILED: i64 = 22;
 const TXN_CONFLICT: i64 = 30;

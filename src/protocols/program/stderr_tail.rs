@@ -6,6 +6,7 @@
 use std::collections::VecDeque;
 
 use crate::base::SimTime;
+use crate::base::long_text::escape_terminal_controls;
 
 const FIRST_LINES: usize = 6;
 const LAST_LINES: usize = 8;
@@ -52,7 +53,23 @@ impl StderrTail {
         self.last.push_back(line);
     }
 
-    pub(super) fn list_lines(&self) -> Vec<&str> {
+    pub(super) fn quote_after(&self, failure: &str) -> String {
+        let last_lines = self.list_lines();
+
+        let mut message = failure.to_owned();
+        if last_lines.is_empty() {
+            message += "\nits stderr is empty";
+        } else {
+            message += "\nits last lines of stderr:";
+        }
+        for line in last_lines {
+            message += &format!("\n| {line}");
+        }
+
+        escape_terminal_controls(&message)
+    }
+
+    fn list_lines(&self) -> Vec<&str> {
         let before_last = self.count.saturating_sub(LAST_LINES);
         let mut lines: Vec<&str> = self
             .first

@@ -255,6 +255,14 @@ const MESSAGES: &[DeclaredRow] = rows! {
     ["Access"];
     /// A connection is opened, acknowledged or reset, or asks for a lost message.
     ["Tcp"];
+    /// The handshake of TCP between real servers and their clients.
+    ["syn", "syn-ack"];
+    /// A segment of TCP with bytes of a real server or of its client.
+    ["data"];
+    /// A segment of TCP without bytes that acknowledges others, or asks for that.
+    ["ack", "probe"];
+    /// The orderly and the abrupt end of a TCP connection.
+    ["fin", "reset"];
     /// A client opens a session.
     ["OpenSession", "Open"];
     /// The response to `OpenSession` or `Open`.

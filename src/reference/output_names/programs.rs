@@ -40,6 +40,8 @@ pub(super) const TABLES: &[OutputTable] = &[
             ["median_stable_latency_ms", "max_stable_latency_ms"];
             /// responses of a program that the workload does not allow
             ["malformed_responses"];
+            /// with [servers](../servers.md): the restarts of processes that have failed
+            ["process_restarts"];
         },
     },
     OutputTable {

@@ -63,3 +63,16 @@ impl RequestCounts {
         self.ok + self.conflicts + self.refused + self.unknown + self.malformed
     }
 }
+
+/// What has happened on the hosts of real servers.
+#[derive(Clone, PartialEq, Eq, Default, Debug)]
+pub(crate) struct ServerAccount {
+    /// True once a client has answered `init`.
+    pub(crate) was_ready: bool,
+    /// The calls whose effect a crash has lost in whole or in part, on the hosts that have started again.
+    pub(crate) writes_lost: u64,
+    pub(crate) writes_torn: u64,
+    pub(crate) process_restarts: u64,
+    /// The warning about the first file with a shared writable mapping.
+    pub(crate) mapped_file: Option<String>,
+}

@@ -1,6 +1,6 @@
 //! The settings of the workloads of programs.
 
-use crate::base::keys::{KeyKind, choices, settings};
+use crate::base::keys::{Key, KeyKind, Settings, are_equal, choices, settings};
 use crate::base::{Probability, SimDuration};
 use crate::check::HistoryModel;
 use crate::workload::{TransactionConfig, TransactionWorkload};
@@ -94,6 +94,10 @@ settings! {
         /// If true, the `msg_id` of a response must be an integer or absent, and `topology_ok` has
         /// no other fields, as in Maelstrom.
         pub(crate) strict_responses: bool = false;
+        /// If true, a step of the clock moves neither the monotonic clock nor timers, as in Linux.
+        /// Otherwise timers fire early after a step ahead, and late after a step back. Native programs
+        /// always have a steady clock.
+        pub(crate) steady_clock: bool = const { false };
     }
     pub(crate) fn from_settings(settings: &Settings) -> Self;
 }
@@ -118,12 +122,36 @@ impl MaelstromWorkload {
 }
 
 impl MaelstromConfig {
+    /// The keys that do not depend on Maelstrom's protocol, which real servers have too.
+    pub(crate) const KEYS_OF_WORKLOAD: &[Key] = &[
+        Self::find_key("workload"),
+        Self::find_key("availability"),
+        Self::find_key("recovery"),
+        Self::find_key("max_steps"),
+        Self::find_key("writes_per_key"),
+        Self::find_key("verify_determinism"),
+    ];
+
     /// Maelstrom waits this long for `init_ok`.
     pub(crate) const SETUP_TIMEOUT: SimDuration = SimDuration::from_secs(10);
     /// The final read of a set or a counter is repeated if it fails.
     pub(crate) const FINAL_READ_ATTEMPTS: u64 = 3;
     /// The final polls of `kafka` end after this time.
     pub(crate) const FINAL_POLLS: SimDuration = SimDuration::from_secs(10);
+
+    /// Reads a section that can lack some keys.
+    pub(crate) fn read(settings: &Settings) -> Self {
+        let names: Vec<&str> = Self::KEYS.iter().map(|key| key.name).collect();
+        Self::from_settings(&settings.select_values(&names))
+    }
+
+    const fn find_key(name: &str) -> Key {
+        let mut index = 0;
+        while !are_equal(Self::KEYS[index].name, name) {
+            index += 1;
+        }
+        Self::KEYS[index]
+    }
 
     pub(crate) fn transactions(&self) -> Option<TransactionConfig> {
         let HistoryModel::Transactions(model) = self.workload.model() else {

@@ -4,5 +4,7 @@
 mod account;
 mod config;
 
-pub(crate) use account::{ClientAccount, MessageCounts, OperationClass, RequestCounts};
+pub(crate) use account::{
+    ClientAccount, MessageCounts, OperationClass, RequestCounts, ServerAccount,
+};
 pub(crate) use config::{MaelstromConfig, MaelstromWorkload, NeighbourLayout};

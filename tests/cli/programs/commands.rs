@@ -125,6 +125,19 @@ fn step_back_of_a_clock_spares_the_monotonic_clock() {
 }
 
 #[test]
+fn steady_clock_ignores_steps() {
+    for (step, wall) in [("back", 1_510), ("ahead", 2_510)] {
+        let fault = format!(
+            "[[faults]]\nkind = \"step_clock\"\ntarget = 0\nat = \"1s\"\n{step} = \"500ms\""
+        );
+        let folder = create_lock_step_folder(&format!("steady_clock = true\n{fault}"));
+
+        let last = list_observations(&folder, "n0").pop().unwrap();
+        assert_eq!(last, format!("timer 2010000000 176722560{wall}000000"));
+    }
+}
+
+#[test]
 fn two_leaders_of_one_term_are_a_violation() {
     let folder = create_lock_step_folder("arguments = [\"3\"]");
 

@@ -1,4 +1,4 @@
-//! `atropos maelstrom test`, and scenarios with `protocol = "program"`.
+//! `atropos maelstrom test`, and scenarios with the protocols `program` and `servers`.
 //!
 //! `node.py` is the program of most tests. Without its interpreter, a test says so and passes.
 #![cfg(unix)]
@@ -7,6 +7,7 @@ mod commands;
 mod failures;
 mod native;
 mod real_processes;
+mod servers;
 mod workloads;
 
 use std::io::Write;

@@ -18,7 +18,7 @@ static PROBE: LazyLock<String> = LazyLock::new(|| compile("cc -pthread -ldl", "p
 static THREADS: LazyLock<String> = LazyLock::new(|| compile("rustc --edition=2024", "ids.rs"));
 
 /// Returns the path of the executable. Rust needs `cc` as its linker, so both compilers exist.
-fn compile(compiler: &str, source: &str) -> String {
+pub(super) fn compile(compiler: &str, source: &str) -> String {
     let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cli/programs/native");
     let executable = Path::new(env!("CARGO_TARGET_TMPDIR"))
         .join(source)
@@ -86,7 +86,7 @@ fn nothing_of_the_machine_reaches_the_program() {
 
         // Containers can forbid fixed addresses.
         if log.contains("forbids `personality`") {
-            lines = vec![lines[1], "addresses: random", lines[3]];
+            lines.splice(..3, [lines[1], "addresses: random"]);
         }
 
         let texts = lines.iter().map(|line| line.split_once(": ").unwrap().1);
@@ -95,6 +95,13 @@ fn nothing_of_the_machine_reaches_the_program() {
 
     let first = read_sources(1, "a");
     assert_eq!(first[0], "1767225600 1767225600 localhost 3 0 unset yes 0");
+    assert!(
+        first[3].starts_with(
+            "/atropos/work/_/_/_/_/_/_ /atropos/program/_/_/_/_/_/_/node /atropos/tmp 1767225600 "
+        ),
+        "{}",
+        first[3]
+    );
 
     assert_eq!(read_sources(1, &"long".repeat(100)), first);
 
@@ -110,7 +117,6 @@ fn what_cannot_be_simulated_is_a_usage_error_in_every_command() {
     let folder = create_folder(&PROBE);
     let cases = [
         ("shares", "n0 calls `shmget`, which atropos cannot simulate"),
-        ("helper", "has a child process that waits"),
         ("io-uring", "after it had tried `io_uring_setup`"),
         ("--set program.turn_timeout=2s spins", "let the loop yield"),
         (
@@ -154,6 +160,7 @@ fn crash_and_missing_flush_are_violations() {
             "killed by the signal 11\nits last lines of stderr:\n| last words",
         ),
         ("no-flush", "needs a flush"),
+        ("fails-later", "exited with the code 4"),
     ];
 
     for (behaviour, reason) in cases {
@@ -172,9 +179,18 @@ fn wrapper_can_end_with_the_node() {
         "#!/bin/sh\nexec \"$(dirname \"$0\")/node\" \"$@\"",
         "#!/no/such/folder/sh\r\nsleep 1; ./node",
         "exec env -i ./node signals",
+        "sleep 60 & cat | ./node | cat",
+        "cd \"$(dirname \"$0\")/..\" && cd - >&2 && exec \"$PWD/inner\"",
         "GLIBC_TUNABLES=glibc.malloc.arena_max=1 ./node signals",
         "cd / && (cd \"$OLDPWD\" && env A=1 ./node) || echo ended >&2",
     ];
+
+    folder.write(
+        "inner",
+        "#!/bin/sh\ncd \"$(dirname \"$0\")\" && exec ./node",
+    );
+    let executable = std::os::unix::fs::PermissionsExt::from_mode(0o755);
+    fs::set_permissions(folder.0.join("inner"), executable).unwrap();
 
     for wrapper in wrappers {
         folder.write("run.sh", wrapper);
@@ -222,7 +238,16 @@ fn program_without_the_library_is_a_usage_error() {
         ),
         ("sanitized", "", "has a sanitizer"),
         ("A.class", "class", "name a jar"),
-        ("a.sh", "./node | cat", "without a pipe"),
+        (
+            "a.sh",
+            "echo no jar >&2; exit 1",
+            "exited with the code 1 before it had read any input",
+        ),
+        (
+            "a.sh",
+            "./node <&0 &",
+            "let the program run in the foreground",
+        ),
         ("a.sh", "exec ./none", "it lacks a command"),
         (
             "a.js",
@@ -309,6 +334,26 @@ fn threads_repeat_under_faults() {
 
     // A restarted node counts from 0 again.
     assert_eq!(out.matches("\"deterministic\":true").count(), 4, "{out}");
+}
+
+#[test]
+fn step_of_the_clock_moves_only_deadlines_on_the_wall_clock() {
+    let folder = create_folder(&PROBE);
+
+    for (step, expected) in [
+        ("back", "monotonic 2000, wall 2400"),
+        ("ahead", "monotonic 2000, wall 1600"),
+    ] {
+        let fault =
+            format!(r#"--set faults.0={{kind="step_clock",target=0,at="1500ms",{step}="400ms"}}"#);
+        let flags = "--bin node --set program.start_spread=0s --set clients.until=4s";
+        folder
+            .atropos(&format!("{ECHO} {flags} {fault} steps"))
+            .with(0);
+
+        let log = folder.read("results/maelstrom-echo/0x0/n0.log");
+        assert!(log.contains(expected), "{step}: {log}");
+    }
 }
 
 #[test]

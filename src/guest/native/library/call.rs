@@ -78,10 +78,19 @@ impl Call {
         self
     }
 
-    /// Replaces a pointer to a timeout by one to the time 0, which the kernel never overwrites.
-    pub(crate) fn with_zero_time(self, index: usize) -> Self {
-        static ZERO: [i64; 2] = [0; 2];
-        self.with(index, ZERO.as_ptr().expose_provenance())
+    /// The other call must use its arguments as this one does.
+    pub(crate) fn with_number(self, number: usize) -> Self {
+        Call { number, ..self }
+    }
+
+    /// Forwards the call with other paths, or with other bytes that the kernel only reads.
+    pub(crate) fn forward_with(&self, inputs: &[(usize, &[u8])]) -> Result {
+        let mut call = *self;
+        for (index, bytes) in inputs {
+            call.arguments[*index] = bytes.as_ptr().expose_provenance();
+        }
+
+        call.forward()
     }
 
     /// Lets the kernel execute the call. A signal's handler can run meanwhile.
@@ -95,6 +104,11 @@ impl Pointer {
     /// # Safety
     /// The program or the kernel must have passed this address to the library.
     pub(crate) unsafe fn new(address: usize) -> Self {
+        Pointer(address)
+    }
+
+    /// A thread must be waiting on this futex, so that its call is still in progress.
+    pub(crate) fn of_futex(address: usize) -> Self {
         Pointer(address)
     }
 
@@ -147,6 +161,12 @@ impl Pointer {
 
         // SAFETY: see the top of the file.
         Ok(unsafe { core::slice::from_raw_parts(self.check()?, size) })
+    }
+
+    /// Writes as many bytes as fit into `size`, and returns their number.
+    pub(crate) fn write_bytes(self, size: usize, bytes: &[u8]) -> Result {
+        let size = size.min(bytes.len());
+        self.fill(size, |target| target.copy_from_slice(&bytes[..size]))
     }
 
     /// Lets `fill` overwrite `size` bytes.

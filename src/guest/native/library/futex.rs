@@ -28,16 +28,29 @@ pub(crate) fn futex(call: &Call) -> Result {
     let count = |index| call.int(index).max(0) as usize;
 
     match operation {
-        WAIT => wait(call, mask, time::read_timeout(call.pointer(3), 1)?),
+        WAIT => wait(
+            call,
+            mask,
+            time::read_timeout(call.pointer(3), 1)?,
+            ClockKind::Monotonic,
+        ),
         WAIT_BITSET => {
             let clock = match call.int(1) & CLOCK_REALTIME {
                 0 => ClockKind::Monotonic,
                 _ => ClockKind::Wall,
             };
-            wait(call, mask, time::read_deadline(call.pointer(3), clock)?)
+            wait(
+                call,
+                mask,
+                time::read_deadline(call.pointer(3), clock)?,
+                clock,
+            )
         }
         WAKE | WAKE_BITSET => {
-            let woken = with(|process| wake(process, word, count(2).max(1), mask));
+            let woken = with(|process| {
+                process.node.family.changes += u64::from(call.int(1) & PRIVATE_FLAG == 0);
+                wake(process, word, count(2).max(1), mask)
+            });
             threads::pass_checkpoint(Checkpoint::SystemCall);
             Ok(woken)
         }
@@ -59,18 +72,40 @@ pub(crate) fn futex(call: &Call) -> Result {
 /// Returns the number of woken threads.
 pub(crate) fn wake(process: &mut Process, word: Pointer, limit: usize, bits: u32) -> usize {
     process.scheduler.wake(limit, |wait| {
-        matches!(*wait, Wait::Futex { address, mask } if address == word.address() && mask & bits != 0)
+        matches!(*wait, Wait::Futex { address, mask, .. } if address == word.address() && mask & bits != 0)
     })
 }
 
-fn wait(call: &Call, mask: u32, deadline: Option<u64>) -> Result {
+/// Another process cannot wake a thread of this one, but it changes the word before it tries.
+pub(crate) fn wake_changed(process: &mut Process) {
+    process.scheduler.wake(usize::MAX, |wait| match *wait {
+        Wait::Futex {
+            address,
+            shared_value: Some(value),
+            ..
+        } => Pointer::of_futex(address).read() != Ok(value),
+        _ => false,
+    });
+}
+
+fn wait(call: &Call, mask: u32, deadline: Option<u64>, clock: ClockKind) -> Result {
     let word = call.pointer(0);
     if word.read::<i32>()? != call.int(2) {
         return Err(Errno::AGAIN);
     }
 
     let address = word.address();
-    match threads::wait(Wait::Futex { address, mask }, deadline) {
+    let shared_value = (call.int(1) & PRIVATE_FLAG == 0).then(|| call.int(2));
+
+    match threads::wait_on_clock(
+        Wait::Futex {
+            address,
+            mask,
+            shared_value,
+        },
+        deadline,
+        clock,
+    ) {
         Wakeup::Event => Ok(0),
         Wakeup::Timeout => Err(Errno::TIMEDOUT),
         Wakeup::Signal if deadline.is_none() => Err(Errno::RESTART),

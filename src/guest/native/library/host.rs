@@ -1,24 +1,22 @@
-//! Hides the real machine: its processors, its memory, its random numbers and its network.
-
-use alloc::format;
+//! Hides the real machine: its processors, its memory, its limits and its random numbers.
 
 use crate::call::{Call, Pointer};
-use crate::dispatch::{deny, refuse_call};
+use crate::dispatch::refuse_call;
 use crate::kernel::{self, Errno, Result};
 use crate::model::clock::{ClockKind, SECOND};
-use crate::model::paths::{PathKind, classify_path};
 use crate::state::with;
-use crate::{descriptors, numbers, time};
+use crate::{numbers, time};
 
-/// Programs look up the name of their host, and every machine knows this one.
-const HOST_NAME: &[u8] = b"localhost";
 const MEMORY_BYTES: u64 = 8 << 30;
 
-const AF_UNIX: u16 = 1;
-const AF_INET: u16 = 2;
-const AF_INET6: u16 = 10;
+pub(crate) const RLIMIT_NOFILE: usize = 7;
+pub(crate) const USUAL_OPEN_FILES: u64 = 1_024;
+const MAX_OPEN_FILES: u64 = 65_536;
 
-pub(crate) const NO_NETWORK: &str = "nodes talk only through messages on stdin and stdout";
+/// True on a host with a network and a disk. A node of Maelstrom has neither.
+pub(crate) fn is_simulated() -> bool {
+    with(|process| process.node.settings.is_on_host)
+}
 
 pub(crate) fn getrandom(call: &Call) -> Result {
     let fill = |bytes: &mut [u8]| with(|process| process.node.entropy.fill(bytes));
@@ -29,9 +27,9 @@ pub(crate) fn uname(call: &Call) -> Result {
     const FIELD_BYTES: usize = 65;
     call.forward()?;
 
-    let mut name = [0; FIELD_BYTES];
-    name[..HOST_NAME.len()].copy_from_slice(HOST_NAME);
-    call.pointer(0).add(FIELD_BYTES).write(name)?;
+    let name = call.pointer(0).add(FIELD_BYTES);
+    name.write([0u8; FIELD_BYTES])?;
+    name.write(with(|process| process.node.settings.host_name))?;
     Ok(0)
 }
 
@@ -69,65 +67,33 @@ pub(crate) fn write_zeros(target: Pointer, size: usize) -> Result {
     Ok(0)
 }
 
-/// Serves `open` and `openat`.
-pub(crate) fn open(call: &Call) -> Result {
-    let path = call.pointer(usize::from(call.number() == numbers::OPENAT));
-
-    match classify_path(path.text()?.to_bytes()) {
-        PathKind::Real => call.forward(),
-        PathKind::Hidden => Err(Errno::NOENT),
-        PathKind::ProcessorList => {
-            let file = kernel::create_memory_file()?;
-            kernel::write_at(
-                file,
-                format!("0-{}\n", count_processors() - 1).as_bytes(),
-                0,
-            )?;
-            Ok(file as usize)
-        }
-    }
-}
-
-/// Runtimes create sockets only to learn which families exist.
-pub(crate) fn socket(call: &Call) -> Result {
-    const TYPE: i32 = 0xf;
-    const SOCK_STREAM: i32 = 1;
-    const SOCK_DGRAM: i32 = 2;
-
-    match (call.int(0) as u16, call.int(1) & TYPE) {
-        (AF_UNIX, _) | (AF_INET | AF_INET6, SOCK_STREAM | SOCK_DGRAM) => call.forward(),
-        _ => deny(format_args!("to inspect the network"), Errno::AFNOSUPPORT),
-    }
-}
-
-/// The C library looks for local services, asks name servers, and connects to the port 0 to sort
-/// addresses. It can do without all three.
-pub(crate) fn connect(call: &Call) -> Result {
-    const DNS_PORT: u16 = 53;
-
-    let [family, port] = call.pointer(1).read()?;
-    match (family, u16::from_be(port)) {
-        (AF_UNIX, _) => Err(Errno::NOENT),
-        (_, 0) => Err(Errno::NETUNREACH),
-        (_, DNS_PORT) => deny(
-            format_args!("to look up the name of a host"),
-            Errno::NETUNREACH,
-        ),
-        _ => refuse_call(call, NO_NETWORK),
-    }
-}
-
-/// Serves `sendto` and `sendmsg`, which can name a receiver.
-pub(crate) fn send(call: &Call) -> Result {
-    let receiver = match call.number() {
-        numbers::SENDTO => call.pointer(4),
-        _ => call.pointer(1).read()?,
+/// Serves `getrlimit`, `setrlimit` and `prlimit64`. Servers adapt to the number of open files.
+pub(crate) fn control_limit(call: &Call) -> Result {
+    let (resource, new, old) = match call.number() {
+        numbers::GETRLIMIT => (call.int(0), None, Some(call.pointer(1))),
+        numbers::SETRLIMIT => (call.int(0), Some(call.pointer(1)), None),
+        _ => (call.int(1), Some(call.pointer(2)), Some(call.pointer(3))),
     };
 
-    if !receiver.is_null() {
-        refuse_call(call, NO_NETWORK);
+    if resource as usize != RLIMIT_NOFILE {
+        return match call.number() {
+            numbers::PRLIMIT64 => call.with(0, 0).forward(),
+            _ => call.forward(),
+        };
     }
-    descriptors::send(call)
+
+    let new = new.and_then(Pointer::read_optional::<[u64; 2]>);
+    if let Some(old) = old {
+        old.write_optional([with(|process| process.node.max_open_files), MAX_OPEN_FILES]);
+    }
+
+    // The descriptors of the library must stay valid.
+    if let Some([limit, _]) = new {
+        let limit = limit.min(MAX_OPEN_FILES);
+        kernel::set_limit(RLIMIT_NOFILE, limit.max(USUAL_OPEN_FILES))?;
+        with(|process| process.node.max_open_files = limit);
+    }
+    Ok(0)
 }
 
 pub(crate) fn prctl(call: &Call) -> Result {
@@ -143,6 +109,6 @@ pub(crate) fn prctl(call: &Call) -> Result {
     }
 }
 
-fn count_processors() -> u32 {
+pub(crate) fn count_processors() -> u32 {
     with(|process| process.node.settings.cpus)
 }

@@ -5,35 +5,24 @@ use core::arch::global_asm;
 use core::ffi::CStr;
 use core::sync::atomic::AtomicU32;
 
+pub(crate) use crate::model::errno::Errno;
 use crate::model::scheduler::Interest;
+use crate::model::wire::Identity;
 use crate::numbers as nr;
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Errno(pub(crate) u16);
-
 pub(crate) type Result<T = usize> = core::result::Result<T, Errno>;
-
-impl Errno {
-    pub(crate) const NOENT: Errno = Errno(2);
-    pub(crate) const SRCH: Errno = Errno(3);
-    pub(crate) const INTR: Errno = Errno(4);
-    pub(crate) const BADF: Errno = Errno(9);
-    pub(crate) const CHILD: Errno = Errno(10);
-    pub(crate) const AGAIN: Errno = Errno(11);
-    pub(crate) const FAULT: Errno = Errno(14);
-    pub(crate) const INVAL: Errno = Errno(22);
-    pub(crate) const NOSPC: Errno = Errno(28);
-    pub(crate) const NOSYS: Errno = Errno(38);
-    pub(crate) const AFNOSUPPORT: Errno = Errno(97);
-    pub(crate) const NETUNREACH: Errno = Errno(101);
-    pub(crate) const TIMEDOUT: Errno = Errno(110);
-    /// As in the kernel, this means `INTR` unless the signal's handler has `SA_RESTART`.
-    pub(crate) const RESTART: Errno = Errno(512);
-}
 
 pub(crate) const O_WRONLY: usize = 1;
 pub(crate) const O_NONBLOCK: usize = 0o4000;
 pub(crate) const O_CLOEXEC: usize = 0o2_000_000;
+pub(crate) const O_PATH: usize = 0o10_000_000;
+
+pub(crate) const AT_FDCWD: i32 = -100;
+pub(crate) const AT_SYMLINK_NOFOLLOW: usize = 0x100;
+pub(crate) const SEEK_SET: usize = 0;
+pub(crate) const SEEK_CUR: usize = 1;
+
+const MAX_PATH_BYTES: usize = 4_096;
 
 /// The registers of a thread, in the order of `mcontext_t`.
 pub(crate) type Registers = [usize; 23];
@@ -48,12 +37,54 @@ pub(crate) struct SignalAction {
     pub(crate) mask: u64,
 }
 
-pub(crate) struct FileStatus {
-    /// The device and the inode.
-    pub(crate) identity: [u64; 2],
-    pub(crate) mode: u32,
-    /// The major and minor number of a device file.
-    pub(crate) special_device: u64,
+/// The words of `struct stat`.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct FileStatus(pub(crate) [u64; 18]);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum FileType {
+    Regular,
+    Folder,
+    Link,
+    Pipe,
+    Socket,
+    /// An event descriptor or an epoll set.
+    Anonymous,
+    /// With its major and minor number.
+    Device(u64),
+    Disk,
+}
+
+impl FileStatus {
+    pub(crate) fn identity(&self) -> Identity {
+        [self.0[0], self.0[1]]
+    }
+
+    pub(crate) fn mode(&self) -> u32 {
+        self.0[3] as u32
+    }
+
+    pub(crate) fn size(&self) -> u64 {
+        self.0[6]
+    }
+
+    /// The real time of the last change of the inode, in seconds.
+    pub(crate) fn changed(&self) -> u64 {
+        self.0[13]
+    }
+
+    pub(crate) fn kind(&self) -> FileType {
+        match self.mode() >> 12 {
+            0 => FileType::Anonymous,
+            1 => FileType::Pipe,
+            2 => FileType::Device(self.0[5]),
+            4 => FileType::Folder,
+            8 => FileType::Regular,
+            10 => FileType::Link,
+            12 => FileType::Socket,
+            _ => FileType::Disk,
+        }
+    }
 }
 
 global_asm!(
@@ -175,6 +206,12 @@ integer_calls! {
     fn set_cycle_counter(is_readable: bool) = PRCTL[26, if is_readable { 1 } else { 2 }];
     /// The child continues with a copy of the memory, and of the calling thread.
     fn fork() = FORK[];
+    fn kill(real_id: usize) = KILL[real_id, 9];
+    /// The descriptor becomes readable when the process has ended and has closed its files.
+    fn open_process(real_id: usize) = PIDFD_OPEN[real_id, 0];
+    fn create_unix_socket(kind: usize) = SOCKET[1, kind, 0];
+    fn seek(descriptor: i32, offset: u64, origin: usize) = LSEEK[descriptor, offset, origin];
+    fn resize_file(descriptor: i32, size: u64) = FTRUNCATE[descriptor, size];
 }
 
 /// Makes each later system call of this thread a SIGSYS (`PR_SET_SYSCALL_USER_DISPATCH`).
@@ -226,8 +263,14 @@ pub(crate) fn write_at(descriptor: i32, bytes: &[u8], offset: usize) -> Result {
 }
 
 pub(crate) fn open(path: &CStr, flags: usize) -> Result<i32> {
+    open_at(AT_FDCWD, path, flags, 0)
+}
+
+pub(crate) fn open_at(folder: i32, path: &CStr, flags: usize, mode: usize) -> Result<i32> {
+    let arguments = [folder as usize, address_of(path), flags, mode];
+
     // SAFETY: the kernel only reads `path`.
-    unsafe { syscall(nr::OPEN, [address_of(path), flags]) }.map(|opened| opened as i32)
+    unsafe { syscall(nr::OPENAT, arguments) }.map(|opened| opened as i32)
 }
 
 pub(crate) fn create_memory_file() -> Result<i32> {
@@ -249,36 +292,94 @@ pub(crate) fn get_file_status(descriptor: i32) -> Result<FileStatus> {
 
     // SAFETY: `struct stat` has 144 bytes.
     unsafe { syscall(nr::FSTAT, [descriptor as usize, address_of_mut(&mut words)]) }?;
-    Ok(FileStatus {
-        identity: [words[0], words[1]],
-        mode: words[3] as u32,
-        special_device: words[5],
-    })
+    Ok(FileStatus(words))
 }
 
-pub(crate) fn get_working_folder() -> Result<Vec<u8>> {
-    let mut path = alloc::vec![0; 4_096];
+pub(crate) fn get_status_at(folder: i32, path: &CStr, flags: usize) -> Result<FileStatus> {
+    let mut words = [0u64; 18];
+    let target = address_of_mut(&mut words);
 
-    // SAFETY: the kernel writes at most `path.len()` bytes.
-    let size = unsafe { syscall(nr::GETCWD, [address_of_mut(&mut path[..]), path.len()]) }?;
-    path.truncate(size - 1);
-    Ok(path)
+    // SAFETY: the kernel reads `path`, and `struct stat` has 144 bytes.
+    unsafe {
+        syscall(
+            nr::NEWFSTATAT,
+            [folder as usize, address_of(path), target, flags],
+        )
+    }?;
+    Ok(FileStatus(words))
 }
 
-/// Does not wait. An invalid descriptor counts as ready, so that its call can fail.
-pub(crate) fn is_any_ready(interests: &mut [Interest]) -> bool {
+pub(crate) fn read_link(folder: i32, path: &CStr) -> Result<Vec<u8>> {
+    let mut text = alloc::vec![0; MAX_PATH_BYTES];
+    let target = address_of_mut(&mut text[..]);
+    let arguments = [folder as usize, address_of(path), target, text.len()];
+
+    // SAFETY: the kernel reads `path`, and writes at most `text.len()` bytes.
+    let size = unsafe { syscall(nr::READLINKAT, arguments) }?;
+    text.truncate(size);
+    Ok(text)
+}
+
+/// Writes records of `getdents64`.
+pub(crate) fn read_folder(descriptor: i32, bytes: &mut [u8]) -> Result {
+    let arguments = [descriptor as usize, address_of_mut(bytes), bytes.len()];
+
+    // SAFETY: the kernel writes only to `bytes`.
+    unsafe { syscall(nr::GETDENTS64, arguments) }
+}
+
+/// Does not wait. Returns the number of ready descriptors, among which are the invalid ones.
+pub(crate) fn poll(interests: &mut [Interest]) -> usize {
     // SAFETY: `Interest` has the layout that the kernel reads and writes.
     let result = unsafe { syscall(nr::POLL, [address_of_mut(interests), interests.len(), 0]) };
-    result != Ok(0)
+    result.unwrap_or(interests.len())
 }
 
-/// Changes the soft limit of a resource.
+/// Waits in real time.
+pub(crate) fn wait_for_any(interests: &mut [Interest]) {
+    let arguments = [address_of_mut(interests), interests.len(), usize::MAX];
+
+    // SAFETY: `Interest` has the layout that the kernel reads and writes.
+    while unsafe { syscall(nr::POLL, arguments) } == Err(Errno::INTR) {}
+}
+
+/// Maps the first page of a file, which all processes of a node share.
+pub(crate) fn map_shared_words(descriptor: i32) -> Result<&'static [AtomicU32; 1_024]> {
+    const READ_AND_WRITE: usize = 3;
+    const SHARED: usize = 1;
+    let arguments = [0, 4_096, READ_AND_WRITE, SHARED, descriptor as usize, 0];
+
+    // SAFETY: a mapping without a fixed address replaces nothing. It has the size of the result, is
+    // never removed, and is only accessed atomically.
+    unsafe {
+        Ok(&*core::ptr::with_exposed_provenance(syscall(
+            nr::MMAP,
+            arguments,
+        )?))
+    }
+}
+
+/// Installs a seccomp filter, which this process and its children can never remove.
+pub(crate) fn install_filter(instructions: &[u64]) -> Result {
+    const PR_SET_SECCOMP: usize = 22;
+    const PR_SET_NO_NEW_PRIVS: usize = 38;
+    const FILTER: usize = 2;
+    let program = [instructions.len(), address_of(instructions)];
+
+    // SAFETY: `program` has the layout of `struct sock_fprog`, which the kernel only reads.
+    unsafe {
+        syscall(nr::PRCTL, [PR_SET_NO_NEW_PRIVS, 1])?;
+        syscall(nr::PRCTL, [PR_SET_SECCOMP, FILTER, address_of(&program)])
+    }
+}
+
+/// Changes the soft limit of a resource, as far as the hard limit allows.
 pub(crate) fn set_limit(resource: usize, limit: u64) -> Result {
     let mut limits = [0u64; 2];
 
     // SAFETY: `struct rlimit` has two words.
     unsafe { syscall(nr::GETRLIMIT, [resource, address_of_mut(&mut limits)]) }?;
-    limits[0] = limit;
+    limits[0] = limit.min(limits[1]);
 
     // SAFETY: the kernel only reads `limits`.
     unsafe { syscall(nr::SETRLIMIT, [resource, address_of(&limits)]) }

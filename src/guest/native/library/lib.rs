@@ -5,13 +5,15 @@
 //! inside the C library. So there is one way in, and no call reaches the kernel unseen:
 //!
 //! ```text
-//! program ─▶ traps ─▶ dispatch ─┬▶ simulated: threads, time, descriptors, signals, processes, host
-//!                               ├▶ forwarded to the kernel: memory and files
+//! program ─▶ traps ─▶ dispatch ─┬▶ simulated: threads, time, signals, processes, exec, host
+//!                               ├▶ passed to the simulator: sockets
+//!                               ├▶ forwarded, and reported to the simulator: files, folders
+//!                               ├▶ forwarded to the kernel: memory and pipes
 //!                               └▶ refused, which ends the run
 //! ```
 //!
-//! Threads are real, but only the one with the *baton* runs. When no thread can run, `link` ends the
-//! turn.
+//! Threads and processes are real, but only the thread with the *baton* runs. When no thread of a
+//! process can run, `turns` runs another process or ends the turn.
 //!
 //! * `model` has the scheduler, the clock and the other logic. It is safe code without system calls.
 //! * `start` prepares a process, and `state` holds what the library knows about it.
@@ -30,29 +32,38 @@ extern crate alloc;
 mod call;
 mod descriptors;
 mod dispatch;
+mod exec;
+mod files;
+mod folders;
 mod futex;
 #[allow(unsafe_code)]
 mod heap;
 #[allow(unsafe_code)]
 mod hooks;
 mod host;
+mod interfaces;
 #[allow(unsafe_code)]
 mod kernel;
 mod link;
+mod memory;
 #[forbid(unsafe_code)]
 mod model;
 mod numbers;
+mod paths;
 mod processes;
 mod readiness;
 mod signals;
+mod sockets;
 #[allow(unsafe_code)]
 mod start;
 #[allow(unsafe_code)]
 mod state;
+mod status;
 mod threads;
 mod time;
 #[allow(unsafe_code)]
 mod traps;
+mod turns;
 #[allow(unsafe_code)]
 mod vdso;
 

@@ -1,19 +1,22 @@
-//! The pipes to the simulator. Beside the lock-step protocol, they carry the lines that
-//! `src/guest/native/greeting.rs` describes.
+//! The pipes to the simulator. Beside the lock-step protocol, they carry the requests of
+//! `model/wire.rs`, and the lines that `src/guest/native/greeting.rs` describes.
 
 use alloc::vec::Vec;
 use core::fmt;
 use core::ops::RangeInclusive;
 
-use crate::kernel::{self, Errno};
-use crate::model::clock::Clock;
+use crate::kernel::{self, Errno, Result};
 use crate::model::output::Output;
-use crate::model::turn::{Input, Turn, format_stdin};
-use crate::state::Process;
-use crate::{processes, readiness, time};
+use crate::model::wire::{self, FileRequest, Reply, Request};
+use crate::readiness;
+use crate::state::{Process, with};
 
 /// The descriptors of the library. The program cannot use or close them.
-pub(crate) const RESERVED: RangeInclusive<i32> = FROM_SIMULATOR..=LIBRARY_FILE;
+pub(crate) const RESERVED: RangeInclusive<i32> = FIRST_ANCHOR..=LIBRARY_FILE;
+/// The three folders of `Anchor`.
+pub(crate) const FIRST_ANCHOR: i32 = 1_013;
+/// Another process returns the baton to the first one through this event descriptor.
+pub(crate) const RETURN_OF_BATON: i32 = 1_016;
 pub(crate) const FROM_SIMULATOR: i32 = 1_017;
 pub(crate) const TO_SIMULATOR: i32 = 1_018;
 /// Ends of the pipes that are the program's stdin and stdout.
@@ -82,45 +85,51 @@ impl Link {
         }
     }
 
-    /// Moves messages into the pipe of stdin, as far as they fit.
-    pub(crate) fn fill_stdin(&mut self) {
+    /// Moves messages into the pipe of stdin, as far as they fit. Returns true if some did.
+    pub(crate) fn fill_stdin(&mut self) -> bool {
         if self.backlog.is_empty() {
-            return;
+            return false;
         }
 
-        if let Ok(size) = kernel::write(STDIN_WRITER, &self.backlog) {
-            self.backlog.drain(..size);
-        }
+        let size = kernel::write(STDIN_WRITER, &self.backlog).unwrap_or(0);
+        self.backlog.drain(..size);
+        size > 0
     }
 }
 
-/// Ends the turn, because no thread can run. Returns in the next turn.
-pub(crate) fn take_next_turn(process: &mut Process) {
-    let deadlines = [
-        process.scheduler.find_next_deadline(),
-        process.timers.find_next_deadline(),
-    ];
-    let deadline = deadlines.into_iter().flatten().min();
-    processes::refuse_waiting_helper(process, deadline);
+impl Process {
+    /// Waits for the simulator's reply, which takes no simulated time.
+    pub(crate) fn request(&mut self, request: Request) -> Result<Reply> {
+        let lines = &mut self.link.output.unsent;
+        wire::append_line(wire::REQUEST, &(self.slot, request), lines);
+        self.link.flush();
 
-    match deadline {
-        Some(deadline) => {
-            let deadline = Clock::convert_for_simulator(deadline);
-            process.link.say(format_args!("idle {deadline}"));
+        let reply = wire::parse_line(wire::REPLY, &self.link.read_line());
+        let reply: Reply = reply.expect("the simulator replies");
+
+        self.accept_news(&reply);
+        if !reply.states.is_empty() {
+            readiness::wake_ready_threads(self);
         }
-        None => process.link.say(format_args!("idle")),
+        reply.into_result()
     }
 
-    let line = process.link.read_line();
-    let turn = Turn::parse(&line).expect("the simulator writes a turn");
-    process.node.clock.begin_turn(turn.monotonic, turn.wall);
-    process.scheduler.begin_turn(process.node.clock.now);
-    time::expire_timers(process);
-
-    if let Input::Messages(messages) = turn.input {
-        process.link.backlog.extend(format_stdin(messages));
-        readiness::on_change(process);
+    /// Sends a request that cannot fail.
+    pub(crate) fn announce(&mut self, request: Request) {
+        self.request(request).expect("the request cannot fail");
     }
+
+    pub(crate) fn accept_news(&mut self, reply: &Reply) {
+        let states = reply.states.iter().map(|state| (state.socket, *state));
+        self.descriptors.sockets.extend(states);
+
+        // Only a turn ends a sync, so no waiting thread misses this.
+        self.node.ended_syncs = reply.ended_syncs;
+    }
+}
+
+pub(crate) fn request_file(request: FileRequest) -> Result<Reply> {
+    with(|process| process.request(Request::File { request }))
 }
 
 /// Ends the run with a usage error. `reason` follows the name of the node.

@@ -1,46 +1,92 @@
-//! `poll`, `select` and `epoll_wait`.
+//! `poll`, `select` and `epoll`.
 //!
 //! Pipes, event descriptors and epoll sets are real, and the kernel knows if they are ready. Only the
-//! node changes them. So the library asks without waiting, and asks again after each change.
+//! node changes them. So the library asks without waiting, and asks again after each change. The
+//! simulator reports the state of each TCP socket.
 
 use alloc::vec::Vec;
 
 use crate::call::Call;
+use crate::descriptors::{Descriptors, Kind};
 use crate::kernel::{self, Errno, Result};
 use crate::model::clock::MICROSECOND;
+use crate::model::epoll::{self, Event};
 use crate::model::scheduler::{Interest, Wait, Wakeup};
+use crate::model::wire::events::{ERROR, HANGUP, IN, OUT};
 use crate::state::{Process, with};
-use crate::{numbers, signals, threads, time};
+use crate::{link, numbers, signals, threads, time};
 
-const POLLIN: i16 = 1;
-const POLLPRI: i16 = 2;
-const POLLOUT: i16 = 4;
+const POLLPRI: u32 = 0x2;
+const POLLNVAL: u32 = 0x20;
 /// Linux permits no more open files.
 const MAX_DESCRIPTORS: usize = 1 << 20;
+/// For each set of `select`, its position, the event that it asks for, and those that it reports.
+const SETS: [(usize, u32, u32); 3] = [
+    (1, IN, IN | ERROR | HANGUP),
+    (2, OUT, OUT | ERROR),
+    (3, POLLPRI, POLLPRI),
+];
 
 impl Interest {
     pub(crate) fn to_read(descriptor: i32) -> Self {
-        Interest::new(descriptor, POLLIN)
+        Interest::new(descriptor, IN)
     }
 
     pub(crate) fn to_write(descriptor: i32) -> Self {
-        Interest::new(descriptor, POLLOUT)
+        Interest::new(descriptor, OUT)
     }
 
-    fn new(descriptor: i32, events: i16) -> Self {
+    fn new(descriptor: i32, events: u32) -> Self {
         Interest {
             descriptor,
-            events,
+            events: events as i16,
             occurred: 0,
         }
     }
 }
 
-/// Call this function after anything that can make a descriptor ready.
+impl Descriptors {
+    /// Sets what has occurred, and returns the number of ready descriptors.
+    pub(crate) fn poll(&self, interests: &mut [Interest]) -> usize {
+        if self.sockets.is_empty() {
+            return kernel::poll(interests);
+        }
+
+        let is_socket = |one: &Interest| matches!(self.find(one.descriptor), Some(Kind::Socket(_)));
+        if !interests.iter().all(is_socket) {
+            kernel::poll(interests);
+        }
+
+        for interest in &mut *interests {
+            let wanted = interest.events as u32;
+            match self.find(interest.descriptor) {
+                Some(Kind::Socket(id)) => {
+                    interest.occurred =
+                        (self.sockets[&id].events & (wanted | ERROR | HANGUP)) as i16;
+                }
+                Some(Kind::Epoll(id)) if self.epoll_sets[&id].has_events(&self.sockets) => {
+                    interest.occurred |= (wanted & IN) as i16;
+                }
+                _ => {}
+            }
+        }
+
+        interests.iter().filter(|one| one.occurred != 0).count()
+    }
+}
+
+/// Call this function after anything that can make a real descriptor ready.
 pub(crate) fn on_change(process: &mut Process) {
-    process.link.fill_stdin();
+    process.node.family.changes += 1;
+    wake_ready_threads(process);
+}
+
+pub(crate) fn wake_ready_threads(process: &mut Process) {
+    process.node.family.changes += u64::from(process.link.fill_stdin());
+
     process.scheduler.wake(usize::MAX, |wait| match wait {
-        Wait::Descriptors(interests) => kernel::is_any_ready(interests),
+        Wait::Descriptors(interests) => process.descriptors.poll(interests) > 0,
+        Wait::Sync(sync) => *sync <= process.node.ended_syncs,
         _ => false,
     });
 }
@@ -52,34 +98,44 @@ pub(crate) fn forward_change(call: &Call) -> Result {
     result
 }
 
-/// Returns when a descriptor is ready or the deadline has come. Fails after a signal.
-pub(crate) fn wait_until_ready(interests: &mut [Interest], deadline: Option<u64>) -> Result<()> {
-    // Another thread can take what has woken this one.
-    while !kernel::is_any_ready(interests) {
-        match threads::wait(Wait::Descriptors(interests.to_vec()), deadline) {
-            Wakeup::Event => {}
-            Wakeup::Timeout => break,
-            Wakeup::Signal => return Err(Errno::INTR),
-        }
-    }
+/// Returns the number of ready descriptors, or 0 at the deadline. Fails after a signal.
+pub(crate) fn wait_until_ready(interests: &mut [Interest], deadline: Option<u64>) -> Result {
+    let mut wakeup = Wakeup::Event;
 
-    Ok(())
+    // Another thread can take what has woken this one.
+    loop {
+        match (with(|process| process.descriptors.poll(interests)), wakeup) {
+            (0, Wakeup::Event) => {}
+            (0, Wakeup::Signal) => return Err(Errno::INTR),
+            (count, _) => return Ok(count),
+        }
+
+        wakeup = threads::wait(Wait::Descriptors(interests.to_vec()), deadline);
+    }
 }
 
 pub(crate) fn poll(call: &Call) -> Result {
-    let deadline = time::convert_milliseconds(call.int(2));
-    wait_until_ready(&mut read_interests(call)?, deadline)?;
-    call.with(2, 0).forward()
+    poll_until(call, time::convert_milliseconds(call.int(2)))
 }
 
 pub(crate) fn ppoll(call: &Call) -> Result {
     let deadline = time::read_timeout(call.pointer(2), 1)?;
     signals::block_during_call(call.pointer(3));
 
-    let waited = wait_until_ready(&mut read_interests(call)?, deadline);
+    let result = poll_until(call, deadline);
     time::write_remaining_time(call.pointer(2), deadline, 1);
-    waited?;
-    call.with_zero_time(2).with(3, 0).forward()
+    result
+}
+
+fn poll_until(call: &Call, deadline: Option<u64>) -> Result {
+    let list = call.pointer(0);
+    let mut interests = list.read_list(check_count(call.int(1))?)?;
+    let count = wait_until_ready(&mut interests, deadline)?;
+
+    for (index, interest) in interests.into_iter().enumerate() {
+        list.add(index * size_of::<Interest>()).write(interest)?;
+    }
+    Ok(count)
 }
 
 /// Also serves `pselect6`, whose last argument points to the address of a signal mask.
@@ -92,52 +148,147 @@ pub(crate) fn select(call: &Call) -> Result {
         signals::block_during_call(mask);
     }
 
-    let waited = wait_until_ready(&mut read_descriptor_sets(call)?, deadline);
+    let size = check_count(call.int(0))?;
+    let mut interests = read_descriptor_sets(call, size);
+    let waited = wait_for_selection(&mut interests, deadline);
     time::write_remaining_time(call.pointer(4), deadline, unit);
     waited?;
-    call.with_zero_time(4).with(5, 0).forward()
+
+    interests.retain(is_selected);
+    for (index, events, _) in SETS {
+        // A null pointer is an empty set.
+        let _ = call.pointer(index).fill(size.div_ceil(8), |bits| {
+            bits.fill(0);
+            for interest in interests.iter().filter(|one| one.events as u32 == events) {
+                bits[interest.descriptor as usize / 8] |= 1 << (interest.descriptor % 8);
+            }
+        });
+    }
+    Ok(interests.len())
 }
 
-/// Serves all three forms. An epoll set is readable if it has an event.
-pub(crate) fn epoll_wait(call: &Call) -> Result {
-    let (deadline, immediate) = match call.number() {
-        numbers::EPOLL_PWAIT2 => (
-            time::read_timeout(call.pointer(3), 1)?,
-            call.with_zero_time(3),
-        ),
-        _ => (time::convert_milliseconds(call.int(3)), call.with(3, 0)),
-    };
-    if call.number() != numbers::EPOLL_WAIT {
-        signals::block_during_call(call.pointer(4));
+fn wait_for_selection(interests: &mut Vec<Interest>, deadline: Option<u64>) -> Result<()> {
+    while wait_until_ready(interests, deadline)? > 0 {
+        if interests
+            .iter()
+            .any(|one| one.occurred as u32 & POLLNVAL != 0)
+        {
+            return Err(Errno::BADF);
+        }
+        if interests.iter().any(is_selected) {
+            break;
+        }
+
+        // `select` ignores some hangups, which would end each further wait at once.
+        interests.retain(|one| one.occurred == 0);
     }
 
-    if call.int(0) >= 0 {
-        wait_until_ready(&mut [Interest::to_read(call.int(0))], deadline)?;
-    }
-    immediate.with(4, 0).forward()
+    Ok(())
 }
 
-fn read_interests(call: &Call) -> Result<Vec<Interest>> {
-    call.pointer(0).read_list(check_count(call.int(1))?)
+fn is_selected(interest: &Interest) -> bool {
+    SETS.iter().any(|(_, asked, reported)| {
+        interest.events as u32 == *asked && interest.occurred as u32 & reported != 0
+    })
 }
 
-fn read_descriptor_sets(call: &Call) -> Result<Vec<Interest>> {
-    let count = check_count(call.int(0))?;
+fn read_descriptor_sets(call: &Call, size: usize) -> Vec<Interest> {
     let mut interests = Vec::new();
 
-    for (index, events) in [(1, POLLIN), (2, POLLOUT), (3, POLLPRI)] {
-        let Ok(bits) = call.pointer(index).bytes(count.div_ceil(8)) else {
+    for (index, events, _) in SETS {
+        let Ok(bits) = call.pointer(index).bytes(size.div_ceil(8)) else {
             continue;
         };
 
-        for descriptor in 0..count {
-            if bits[descriptor / 8] & 1 << (descriptor % 8) != 0 {
+        for descriptor in 0..size {
+            if bits
+                .get(descriptor / 8)
+                .is_some_and(|byte| byte & 1 << (descriptor % 8) != 0)
+            {
                 interests.push(Interest::new(descriptor as i32, events));
             }
         }
     }
 
-    Ok(interests)
+    interests
+}
+
+/// Serves both forms.
+pub(crate) fn epoll_create(call: &Call) -> Result {
+    let descriptor = call.forward()?;
+
+    with(|process| process.descriptors.insert_epoll_set(descriptor as i32));
+    Ok(descriptor)
+}
+
+/// `epoll_ctl(set, operation, descriptor, event)`
+pub(crate) fn epoll_ctl(call: &Call) -> Result {
+    let (operation, descriptor) = (call.int(1), call.int(2));
+    let [set, member] = [call.int(0), descriptor].map(|one| with(|process| process.find_kind(one)));
+
+    match (set?, member?) {
+        (Kind::Epoll(set), Kind::Socket(socket)) => {
+            let wanted = match operation {
+                epoll::DELETE => Event::default(),
+                _ => call.pointer(3).read()?,
+            };
+            change_set(set, |set| {
+                set.control(operation, (descriptor, socket), wanted)
+            })
+        }
+        (_, Kind::Socket(_)) => Err(Errno::INVAL),
+        (_, Kind::Epoll(inner)) => {
+            forward_change(call)?;
+            change_set(inner, |set| {
+                set.is_nested = operation != epoll::DELETE;
+                Ok(())
+            })
+        }
+        _ => forward_change(call),
+    }
+}
+
+fn change_set(id: u64, change: impl FnOnce(&mut epoll::EpollSet) -> Result<()>) -> Result {
+    with(|process| {
+        let set = process.descriptors.epoll_sets.entry(id).or_default();
+        change(set)?;
+
+        if set.is_nested && !set.is_empty() {
+            link::refuse(format_args!(
+                "puts an epoll set with sockets into another one, which atropos cannot simulate: \
+                 select another event loop"
+            ));
+        }
+
+        wake_ready_threads(process);
+        Ok(0)
+    })
+}
+
+/// Serves all three forms. An epoll set is readable if it has an event.
+pub(crate) fn epoll_wait(call: &Call) -> Result {
+    let deadline = match call.number() {
+        numbers::EPOLL_PWAIT2 => time::read_timeout(call.pointer(3), 1)?,
+        _ => time::convert_milliseconds(call.int(3)),
+    };
+    if call.number() != numbers::EPOLL_WAIT {
+        signals::block_during_call(call.pointer(4));
+    }
+
+    let descriptor = call.int(0);
+    with(|process| process.find_kind(descriptor))?;
+    wait_until_ready(&mut [Interest::to_read(descriptor)], deadline)?;
+
+    let mut count = call.with_number(numbers::EPOLL_WAIT).with(3, 0).forward()?;
+    let room = call.int(2) as usize - count;
+
+    for event in with(|process| process.descriptors.take_socket_events(descriptor, room)) {
+        call.pointer(1)
+            .add(count * size_of::<Event>())
+            .write(event)?;
+        count += 1;
+    }
+    Ok(count)
 }
 
 fn check_count(count: i32) -> Result {

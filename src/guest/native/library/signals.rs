@@ -1,31 +1,34 @@
-//! Signals that a node sends to itself.
+//! Signals that the processes of a node send, and the SIGTERM of a shutdown.
 //!
 //! The kernel would run a handler at any time, in a thread without the baton. So a signal stays
 //! pending in the library until its thread ends a system call, and only then becomes real.
 
 use crate::call::{Call, Pointer};
 use crate::kernel::{self, Errno, Result, SignalAction};
+use crate::model::family::SIGCHLD;
 use crate::model::scheduler::{ThreadId, Wait, Wakeup};
 use crate::state::{Process, with};
 use crate::traps::Context;
-use crate::{threads, time};
+use crate::{link, threads, time};
 
 const SIGKILL: i32 = 9;
 pub(crate) const SIGSEGV: i32 = 11;
-pub(crate) const SIGCHLD: i32 = 17;
+pub(crate) const SIGPIPE: i32 = 13;
+const SIGSTOP: i32 = 19;
 pub(crate) const SIGSYS: i32 = 31;
 pub(crate) const MAX_SIGNAL: i32 = 64;
 
 pub(crate) const SIG_DFL: usize = 0;
 pub(crate) const SIG_IGN: usize = 1;
 const SA_RESTART: u64 = 0x1000_0000;
+pub(crate) const SA_RESETHAND: u64 = 0x8000_0000;
 
 /// A thread that blocked the signals of `traps` would die at its next system call.
 const UNBLOCKABLE: u64 = to_set(SIGKILL) | to_set(SIGSEGV) | to_set(SIGSYS);
 /// SIGCHLD, SIGCONT, SIGURG and SIGWINCH.
 const IGNORED_BY_DEFAULT: u64 = to_set(SIGCHLD) | to_set(18) | to_set(23) | to_set(28);
 
-const fn to_set(signal: i32) -> u64 {
+pub(crate) const fn to_set(signal: i32) -> u64 {
     1 << (signal - 1)
 }
 
@@ -33,18 +36,15 @@ pub(crate) fn rt_sigaction(call: &Call) -> Result {
     let signal = call.int(0);
     let new = call.pointer(1).read_optional::<SignalAction>();
 
-    let old = match signal {
-        SIGSEGV => with(|process| process.fault_action),
-        SIGSYS => SignalAction::default(),
-        _ => kernel::get_signal_action(signal)?,
-    };
+    let old = with(|process| find_action(process, signal))?;
 
-    match (signal, new) {
-        (SIGSEGV, Some(new)) => with(|process| process.fault_action = new),
-        (SIGSYS, _) | (_, None) => {}
-        (_, Some(mut new)) => {
-            new.mask &= !UNBLOCKABLE;
-            kernel::set_signal_action(signal, new)?;
+    if let Some(mut new) = new {
+        new.mask &= !UNBLOCKABLE;
+        match signal {
+            SIGSEGV => with(|process| process.fault_action = new),
+            SIGCHLD => with(|process| process.child_action = new),
+            SIGSYS => {}
+            _ => drop(kernel::set_signal_action(signal, new)?),
         }
     }
 
@@ -119,18 +119,27 @@ pub(crate) fn rt_sigtimedwait(call: &Call) -> Result {
     }
 }
 
-/// No other process exists for the program. A child has ended before its parent runs again.
+/// Only the processes of the node exist. A group has the caller, or the process with its id.
 pub(crate) fn kill(target: i32, signal: i32) -> Result {
+    if signal == SIGSTOP {
+        link::refuse(format_args!(
+            "sends SIGSTOP, which atropos cannot simulate: use the fault `pause`"
+        ));
+    }
+
     with(|process| {
         let target = target.unsigned_abs();
-
-        if target == 0 || target == process.node.process_id {
-            post(process, signal, None)
-        } else if process.ended_children.iter().any(|(id, _)| *id == target) {
-            Ok(0)
-        } else {
-            Err(Errno::SRCH)
+        if target == 0 || target == process.id {
+            return post(process, signal, None);
         }
+
+        let member = process.node.family.find(target).ok_or(Errno::SRCH)?;
+        match signal {
+            0 => {}
+            1..=MAX_SIGNAL => member.signals |= to_set(signal),
+            _ => return Err(Errno::INVAL),
+        }
+        Ok(0)
     })
 }
 
@@ -140,7 +149,7 @@ pub(crate) fn kill_thread(thread: i32, signal: i32) -> Result {
 
     with(|process| {
         let thread = match is_first {
-            true => process.node.process_id,
+            true => process.id,
             false => thread.cast_unsigned(),
         };
         post(process, signal, Some(thread))
@@ -149,6 +158,7 @@ pub(crate) fn kill_thread(thread: i32, signal: i32) -> Result {
 
 /// Makes `signal` pending for `thread`, or else for any thread.
 pub(crate) fn post(process: &mut Process, signal: i32, thread: Option<ThreadId>) -> Result {
+    let is_ignored = is_ignored(process, signal);
     let threads = &mut process.threads.by_id;
     let pending = match thread {
         Some(id) => &mut threads.get_mut(&id).ok_or(Errno::SRCH)?.pending_signals,
@@ -174,7 +184,7 @@ pub(crate) fn post(process: &mut Process, signal: i32, thread: Option<ThreadId>)
         .filter(|(id, _)| thread.is_none_or(|one| one == **id));
     match candidates.find(|(_, candidate)| candidate.blocked_signals & set == 0) {
         None => {}
-        Some((id, _)) if !is_ignored(signal) => process.scheduler.interrupt(*id),
+        Some((id, _)) if !is_ignored => process.scheduler.interrupt(*id),
         Some((_, receiver)) if thread.is_some() => receiver.pending_signals = earlier,
         Some(_) => process.pending_signals = earlier,
     }
@@ -194,12 +204,16 @@ pub(crate) fn deliver() -> bool {
 
         // The signal can end the process.
         process.link.flush();
-        Some((information, !unblocked))
+        let action = find_action(process, information[0]).unwrap_or_default();
+        Some((information, action, !unblocked))
     };
 
     let mut may_restart = true;
-    while let Some((information, blocked)) = with(take_due) {
-        let action = kernel::get_signal_action(information[0]).unwrap_or_default();
+    while let Some((information, action, blocked)) = with(take_due) {
+        if information[0] == SIGCHLD && action.handler > SIG_IGN {
+            admit_one_child_signal(action);
+        }
+
         may_restart &= action.handler <= SIG_IGN || action.flags & SA_RESTART != 0;
         let _ = kernel::raise(&information);
 
@@ -208,6 +222,25 @@ pub(crate) fn deliver() -> bool {
     }
 
     may_restart
+}
+
+/// The real SIGCHLD comes at any time, so it must reach no handler. Setting the default action also
+/// discards one that is pending.
+fn admit_one_child_signal(mut action: SignalAction) {
+    action.flags |= SA_RESETHAND;
+
+    for action in [SignalAction::default(), action] {
+        kernel::set_signal_action(SIGCHLD, action).expect("the signal is valid");
+    }
+}
+
+fn find_action(process: &Process, signal: i32) -> Result<SignalAction> {
+    match signal {
+        SIGSEGV => Ok(process.fault_action),
+        SIGCHLD => Ok(process.child_action),
+        SIGSYS => Ok(SignalAction::default()),
+        _ => kernel::get_signal_action(signal),
+    }
 }
 
 /// Returns the signals that are really blocked.
@@ -242,16 +275,13 @@ fn take_pending(process: &mut Process, set: u64) -> Option<[i32; 32]> {
     *pending &= !to_set(signal);
 
     let mut information = [0; 32];
-    information[..5].copy_from_slice(&[signal, 0, code, 0, process.node.process_id.cast_signed()]);
+    information[..5].copy_from_slice(&[signal, 0, code, 0, process.id.cast_signed()]);
     Some(information)
 }
 
-fn is_ignored(signal: i32) -> bool {
-    match kernel::get_signal_action(signal)
-        .unwrap_or_default()
-        .handler
-    {
-        SIG_DFL => IGNORED_BY_DEFAULT & to_set(signal) != 0,
-        handler => handler == SIG_IGN,
+fn is_ignored(process: &Process, signal: i32) -> bool {
+    match find_action(process, signal).map(|action| action.handler) {
+        Ok(SIG_DFL) => IGNORED_BY_DEFAULT & to_set(signal) != 0,
+        handler => handler == Ok(SIG_IGN),
     }
 }

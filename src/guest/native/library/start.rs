@@ -3,18 +3,21 @@
 //! The first process of a node connects to the simulator, fixes what it has inherited, and executes
 //! itself again. From then on, each program starts in the same way, also the last of a wrapper.
 
+use alloc::boxed::Box;
+use alloc::vec::Vec;
 use core::ffi::CStr;
 
 use crate::call::Pointer;
-use crate::descriptors::{self, Kind};
-use crate::kernel::{self, Errno, O_NONBLOCK, Result, SignalAction};
+use crate::exec::{self, LIBRARY_PATH, PADDING, PRELOAD};
+use crate::kernel::{self, Errno, O_NONBLOCK, O_PATH, Result, SignalAction};
 use crate::link::{self, Link};
-use crate::model::output::OutputStream;
+use crate::model::family::FIRST;
+use crate::model::paths::Anchor;
 use crate::model::random::Random;
-use crate::model::turn::{Input, Settings, Turn};
-use crate::processes::{self, LIBRARY_PATH, PADDING, PRELOAD};
+use crate::model::turn::{Input, Turn};
+use crate::model::wire::{self, Setup};
 use crate::state::{self, Node, Process};
-use crate::{signals, traps, vdso};
+use crate::{descriptors, host, memory, paths, readiness, signals, sockets, traps, vdso};
 
 // The entries of the auxiliary vector.
 const AT_RANDOM: usize = 25;
@@ -66,12 +69,11 @@ impl Startup {
     }
 
     fn start_program(&self) -> Result {
-        let mut process = Process::new(Node::load());
+        let mut node = Box::<Node>::default();
+        node.load();
 
-        let has_streams = process.find_kind(0) == Ok(Kind::Stdin)
-            && process.find_kind(1) == Ok(Kind::Output(OutputStream::Stdout));
-        process.may_take_turns =
-            !process.node.is_child || has_streams && !process.node.has_read_input;
+        let mut process = Process::new(node, kernel::map_shared_words(link::NODE_FILE)?);
+        (process.working_folder, process.link.backlog) = state::load_legacy()?;
 
         if let Some(random) = self.find_auxiliary_value(AT_RANDOM) {
             random.fill(16, |bytes| process.node.entropy.fill(bytes))?;
@@ -82,6 +84,14 @@ impl Startup {
 
         traps::install()?;
         process.link.say(format_args!("hello"));
+
+        // `execve` has closed some descriptors, and removed all mappings.
+        sockets::find_inherited_sockets(&mut process);
+        if process.node.has_mappings {
+            memory::announce_mappings(&mut process);
+        }
+        readiness::on_change(&mut process);
+
         state::install(process);
         Ok(0)
     }
@@ -92,7 +102,14 @@ impl Startup {
         connect_descriptors(library)?;
 
         let mut link = Link::default();
-        read_node(&mut link)?.save(&[]);
+        let setup = wire::parse_line(wire::SETUP, &link.read_line()).ok_or(Errno::INVAL)?;
+        open_anchors(&setup)?;
+        read_node(&setup, &mut link)?.save();
+        state::save_legacy(&name_working_folder(&setup)?, &[]);
+
+        if setup.settings.is_on_host {
+            sockets::forbid_real_network()?;
+        }
 
         if kernel::disable_address_randomization().is_err() {
             link.say(format_args!(
@@ -105,7 +122,7 @@ impl Startup {
         environment.retain(|variable| !variable.to_bytes().starts_with(PRELOAD));
 
         let arguments = self.arguments.read_texts()?;
-        Err(processes::execute(
+        Err(exec::execute(
             &mut link,
             path.text()?,
             &arguments,
@@ -149,7 +166,6 @@ impl Startup {
 fn fix_inherited_state() {
     const RLIMIT_STACK: usize = 3;
     const RLIMIT_CORE: usize = 4;
-    const RLIMIT_NOFILE: usize = 7;
 
     for signal in 1..=signals::MAX_SIGNAL {
         // The actions of SIGKILL and SIGSTOP cannot change.
@@ -161,7 +177,7 @@ fn fix_inherited_state() {
     for (resource, limit) in [
         (RLIMIT_STACK, 8 << 20),
         (RLIMIT_CORE, 0),
-        (RLIMIT_NOFILE, 1_024),
+        (host::RLIMIT_NOFILE, host::USUAL_OPEN_FILES),
     ] {
         let _ = kernel::set_limit(resource, limit);
     }
@@ -190,6 +206,10 @@ fn connect_descriptors(library: &CStr) -> Result {
         (stdin_writer, link::STDIN_WRITER),
         (stdout_reader, link::STDOUT_READER),
         (kernel::create_memory_file()?, link::NODE_FILE),
+        (
+            kernel::create_event_descriptor(0)? as i32,
+            link::RETURN_OF_BATON,
+        ),
         (kernel::open(library, 0)?, link::LIBRARY_FILE),
     ];
     for (from, to) in moves {
@@ -202,10 +222,35 @@ fn connect_descriptors(library: &CStr) -> Result {
     kernel::set_status_flags(link::STDIN_WRITER, O_NONBLOCK)
 }
 
-/// Reads the settings and the first turn. An unchanged program cannot use the records between them.
-fn read_node(link: &mut Link) -> Result<Node> {
+fn open_anchors(setup: &Setup) -> Result<()> {
+    let folders = [
+        (Anchor::Own, &setup.own_folder[..]),
+        (Anchor::Program, &setup.program_folder),
+        (Anchor::Working, b"."),
+    ];
+
+    for (anchor, path) in folders {
+        let folder = kernel::open(&paths::terminate(path), O_PATH)?;
+        kernel::duplicate(folder, anchor.descriptor())?;
+        kernel::close(folder)?;
+    }
+    Ok(())
+}
+
+/// On a host, a program starts within its own folder.
+fn name_working_folder(setup: &Setup) -> Result<Vec<u8>> {
+    match setup.settings.is_on_host {
+        true => paths::name_working_folder(),
+        false => Ok(Anchor::Working.name().to_vec()),
+    }
+}
+
+/// Reads the first turn. An unchanged program cannot use the records before it.
+fn read_node(setup: &Setup, link: &mut Link) -> Result<Node> {
     let mut node = Node {
-        settings: Settings::parse(&link.read_line()).ok_or(Errno::INVAL)?,
+        settings: setup.settings,
+        real_start: kernel::get_file_status(Anchor::Own.descriptor())?.changed(),
+        max_open_files: host::USUAL_OPEN_FILES,
         ..Node::default()
     };
 
@@ -215,16 +260,15 @@ fn read_node(link: &mut Link) -> Result<Node> {
         {
             node.clock.begin_turn(turn.monotonic, turn.wall);
             node.entropy = Random(seed);
-            node.started = node.clock.now;
             break;
         }
     }
 
     node.last_id = (MIN_PROCESS_ID + node.entropy.below(PROCESS_IDS)) as u32;
-    node.process_id = node.last_id;
+    node.family.members[FIRST].id = node.last_id;
 
     for (descriptor, identity) in (0..).zip(&mut node.streams) {
-        *identity = kernel::get_file_status(descriptor)?.identity;
+        *identity = kernel::get_file_status(descriptor)?.identity();
     }
     Ok(node)
 }

@@ -1,75 +1,115 @@
 //! What the library knows about its process. Only the thread with the baton may access it.
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::arch::asm;
 use core::cell::RefCell;
-use core::sync::atomic::{AtomicUsize, Ordering};
+use core::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
 
 use crate::descriptors::Descriptors;
 use crate::kernel::{self, SignalAction};
 use crate::link::{self, Link};
 use crate::model::clock::Clock;
+use crate::model::family::{Family, Member};
+use crate::model::mappings::Mappings;
 use crate::model::random::Random;
 use crate::model::scheduler::{Scheduler, ThreadId};
 use crate::model::timers::Timers;
-use crate::model::turn::Settings;
+use crate::model::wire::{self, Identity, Settings, Slot};
 use crate::numbers;
 use crate::threads::Threads;
 
+/// The file of a node has the batons of its processes, the `Node`, and what outlasts `execve`.
+const OFFSET_OF_NODE: usize = 4_096;
+const OFFSET_OF_LEGACY: usize = OFFSET_OF_NODE + size_of::<Node>();
+
 pub(crate) struct Process {
-    pub(crate) node: Node,
+    pub(crate) id: ThreadId,
+    pub(crate) slot: Slot,
+    pub(crate) node: Box<Node>,
     pub(crate) link: Link,
+    /// The futex on which each process waits until it may run.
+    pub(crate) batons: &'static [AtomicU32],
+    /// In the first process, the process that has had the baton last.
+    pub(crate) last_runner: Slot,
     pub(crate) scheduler: Scheduler,
     pub(crate) threads: Threads,
     pub(crate) descriptors: Descriptors,
+    pub(crate) mappings: Mappings,
     pub(crate) timers: Timers,
+    /// The offset of the wall clock for which the deadlines are right.
+    pub(crate) wall_offset: u64,
+    /// The name under which the program sees its working folder.
+    pub(crate) working_folder: Vec<u8>,
     /// The signals for any thread. Bit 0 is signal 1.
     pub(crate) pending_signals: u64,
-    /// The program's action for SIGSEGV, whose real handler belongs to the library.
+    /// The program's actions for SIGSEGV and SIGCHLD, whose real actions belong to the library.
     pub(crate) fault_action: SignalAction,
-    /// The id and the status of each child that the program has not waited for.
-    pub(crate) ended_children: Vec<(ThreadId, i32)>,
-    /// False in a child that would have to run beside its parent.
-    pub(crate) may_take_turns: bool,
+    pub(crate) child_action: SignalAction,
 }
 
-/// The part of the state that passes to a child and back, and outlasts `execve`.
+/// The part of the state that all processes of a node share. It passes on with the baton.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Node {
     pub(crate) settings: Settings,
     pub(crate) clock: Clock,
-    /// The monotonic time of the first turn.
-    pub(crate) started: u64,
     /// The random numbers that the program gets.
     pub(crate) entropy: Random,
-    /// The identities of the pipes that are stdin, stdout and stderr.
-    pub(crate) streams: [[u64; 2]; 3],
-    pub(crate) has_read_input: bool,
+    pub(crate) family: Family,
     pub(crate) last_id: ThreadId,
-    pub(crate) process_id: ThreadId,
-    pub(crate) is_child: bool,
-    /// Valid only in the file.
-    pub(crate) backlog_size: usize,
+    /// The pipes that are stdin, stdout and stderr.
+    pub(crate) streams: [Identity; 3],
+    /// The real time at which the node got its own folder, in seconds.
+    pub(crate) real_start: u64,
+    /// The soft limit that the program sees.
+    pub(crate) max_open_files: u64,
+    pub(crate) ended_syncs: u64,
+
+    pub(crate) has_read_input: bool,
+    /// True until the program makes progress after a denied call.
+    pub(crate) has_denied_call: bool,
+    pub(crate) is_asked_to_stop: bool,
+    pub(crate) has_sockets: bool,
+    pub(crate) has_mappings: bool,
+    /// The changes that the other programs of the host know of, since `begin_sharing`.
+    pub(crate) announced_changes: Option<u64>,
 }
 
 impl Process {
-    pub(crate) fn new((mut node, backlog): (Node, Vec<u8>)) -> Self {
+    pub(crate) fn new(mut node: Box<Node>, batons: &'static [AtomicU32]) -> Self {
         let seed = node.entropy.next();
-        let mut link = Link::default();
-        link.backlog = backlog;
+        let slot = node.family.running;
+        let id = node.family.members[slot].id;
 
         Process {
-            node,
-            link,
-            scheduler: Scheduler::new(node.process_id, seed, node.settings.has_preemption),
-            threads: Threads::new(node.process_id),
+            id,
+            slot,
+            link: Link::default(),
+            batons,
+            last_runner: slot,
+            scheduler: Scheduler::new(id, seed, node.settings.has_preemption),
+            threads: Threads::new(id),
             descriptors: Descriptors::default(),
+            mappings: Mappings::default(),
             timers: Timers::default(),
+            wall_offset: node.clock.wall_offset,
+            working_folder: Vec::new(),
             pending_signals: 0,
             fault_action: SignalAction::default(),
-            ended_children: Vec::new(),
-            may_take_turns: false,
+            child_action: SignalAction::default(),
+            node,
         }
+    }
+
+    /// From now on, a call can end a wait in another program of the host.
+    pub(crate) fn begin_sharing(&mut self) {
+        if self.node.settings.is_on_host {
+            self.node.announced_changes.get_or_insert(0);
+        }
+    }
+
+    pub(crate) fn member(&mut self) -> &mut Member {
+        &mut self.node.family.members[self.slot]
     }
 }
 
@@ -80,30 +120,41 @@ impl Node {
         self.last_id
     }
 
-    /// Writes the node and the messages that wait for room in stdin, for the next process.
-    pub(crate) fn save(mut self, backlog: &[u8]) {
-        self.backlog_size = backlog.len();
-        let address = (&raw const self).expose_provenance();
-        let arguments = [link::NODE_FILE as usize, address, size_of::<Node>(), 0];
+    pub(crate) fn save(&self) {
+        let address = (&raw const *self).expose_provenance();
+        let file = link::NODE_FILE as usize;
+        let arguments = [file, address, size_of::<Node>(), OFFSET_OF_NODE];
 
         // SAFETY: the kernel only reads `self`.
-        let saved = unsafe { kernel::syscall(numbers::PWRITE64, arguments) };
-        let saved = saved.and_then(|size| kernel::write_at(link::NODE_FILE, backlog, size));
-        saved.expect("the file is in memory");
+        unsafe { kernel::syscall(numbers::PWRITE64, arguments) }.expect("the file is in memory");
     }
 
-    pub(crate) fn load() -> (Node, Vec<u8>) {
-        let mut bytes = [0; size_of::<Node>()];
-        let size = kernel::read_at(link::NODE_FILE, &mut bytes, 0);
-        assert_eq!(size, Ok(bytes.len()), "a process has saved the node");
+    /// The stack of the program can be too small for a copy.
+    pub(crate) fn load(&mut self) {
+        let address = (&raw mut *self).expose_provenance();
+        let file = link::NODE_FILE as usize;
+        let arguments = [file, address, size_of::<Node>(), OFFSET_OF_NODE];
 
-        // SAFETY: only `save` writes the file, and a `Node` has no pointers.
-        let node: Node = unsafe { core::mem::transmute(bytes) };
-
-        let mut backlog = alloc::vec![0; node.backlog_size];
-        kernel::read_at(link::NODE_FILE, &mut backlog, bytes.len()).expect("the file is in memory");
-        (node, backlog)
+        // SAFETY: only `save` writes this part of the file, and a `Node` has no pointers.
+        let size = unsafe { kernel::syscall(numbers::PREAD64, arguments) };
+        assert_eq!(size, Ok(size_of::<Node>()), "a process has saved the node");
     }
+}
+
+/// Keeps the working folder and the messages that wait for room in stdin, for the next program.
+pub(crate) fn save_legacy(working_folder: &[u8], backlog: &[u8]) {
+    let bytes = wire::encode(&(working_folder.to_vec(), backlog.to_vec()));
+
+    let saved = kernel::write_at(link::NODE_FILE, &bytes, OFFSET_OF_LEGACY);
+    saved.expect("the file is in memory");
+}
+
+pub(crate) fn load_legacy() -> kernel::Result<(Vec<u8>, Vec<u8>)> {
+    let size = kernel::get_file_status(link::NODE_FILE)?.size() as usize;
+    let mut bytes = alloc::vec![0; size - OFFSET_OF_LEGACY];
+
+    kernel::read_at(link::NODE_FILE, &mut bytes, OFFSET_OF_LEGACY)?;
+    wire::decode(&bytes).ok_or(kernel::Errno::INVAL)
 }
 
 struct Guarded(RefCell<Option<Process>>);

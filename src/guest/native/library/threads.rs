@@ -7,12 +7,12 @@ use core::sync::atomic::{AtomicU32, Ordering};
 
 use crate::call::{Call, Pointer};
 use crate::kernel::{self, Result};
-use crate::model::clock::MICROSECOND;
+use crate::model::clock::{ClockKind, MICROSECOND};
 use crate::model::scheduler::{Checkpoint, Preemption, ThreadId, Wait, Wakeup};
 use crate::model::spin::{Poll, SpinDetector};
 use crate::state::{self, Process, with};
 use crate::traps::Context;
-use crate::{futex, link, processes, signals};
+use crate::{futex, processes, signals, turns};
 
 pub(crate) const CLONE_THREAD: usize = 0x0001_0000;
 const CLONE_PARENT_SETTID: usize = 0x0010_0000;
@@ -88,17 +88,22 @@ impl Process {
     /// The running thread has read or written a message.
     pub(crate) fn count_progress(&mut self) {
         self.running_thread().spin.on_progress();
+
+        if core::mem::take(&mut self.node.has_denied_call) {
+            self.link.output.add_line(format_args!("continues"));
+        }
     }
 
     fn suspend_running_thread(&mut self, wait: Wait, time: u64) {
         let deadline = self.node.clock.find_deadline_after(time);
-        self.scheduler.block(wait, Some(deadline));
+        self.scheduler
+            .block(wait, Some(deadline), ClockKind::Monotonic);
         self.choose_next_thread();
     }
 
     fn choose_next_thread(&mut self) {
         while !self.scheduler.choose() {
-            link::take_next_turn(self);
+            turns::wait_for_work(self);
         }
     }
 }
@@ -134,6 +139,11 @@ fn reschedule(decide: impl FnOnce(&mut Process)) {
 
 /// `deadline` is a monotonic time.
 pub(crate) fn wait(wait: Wait, deadline: Option<u64>) -> Wakeup {
+    wait_on_clock(wait, deadline, ClockKind::Monotonic)
+}
+
+/// A step of `clock` moves the deadline.
+pub(crate) fn wait_on_clock(wait: Wait, deadline: Option<u64>, clock: ClockKind) -> Wakeup {
     let (now, has_signal) = with(|process| (process.node.clock.now, signals::is_due(process)));
 
     if has_signal {
@@ -144,9 +154,14 @@ pub(crate) fn wait(wait: Wait, deadline: Option<u64>) -> Wakeup {
         return Wakeup::Timeout;
     }
 
+    block(wait, deadline, clock)
+}
+
+/// Also waits while a signal is due. Another signal still ends the wait.
+pub(crate) fn block(wait: Wait, deadline: Option<u64>, clock: ClockKind) -> Wakeup {
     reschedule(|process| {
         process.running_thread().spin.on_wait();
-        process.scheduler.block(wait, deadline);
+        process.scheduler.block(wait, deadline, clock);
         process.choose_next_thread();
     });
     with(|process| process.scheduler.wakeup())
@@ -161,7 +176,7 @@ pub(crate) fn pass_checkpoint(checkpoint: Checkpoint) {
         None => {}
         Some(Preemption::Switch) => reschedule(|process| process.scheduler.step_aside()),
         Some(Preemption::Stall(time)) => reschedule(|process| {
-            let thread = 1 + process.scheduler.running() - process.node.process_id;
+            let thread = 1 + process.scheduler.running() - process.id;
             let micros = time / MICROSECOND;
             process.link.output.add_line(format_args!(
                 "observe thread {thread} stalls for {micros}us"

@@ -79,28 +79,30 @@ pub(crate) fn write_remaining_time(target: Pointer, deadline: Option<u64>, unit:
 }
 
 pub(crate) fn nanosleep(call: &Call) -> Result {
-    sleep(read_timeout(call.pointer(0), 1)?, Some(call.pointer(1)))
+    sleep(call.pointer(0), call.pointer(1))
 }
 
 pub(crate) fn clock_nanosleep(call: &Call) -> Result {
     let clock = decode_clock(call.int(0))?;
 
     if call.int(1) & ABSOLUTE_TIME == 0 {
-        sleep(read_timeout(call.pointer(2), 1)?, Some(call.pointer(3)))
-    } else {
-        sleep(read_deadline(call.pointer(2), clock)?, None)
+        return sleep(call.pointer(2), call.pointer(3));
+    }
+
+    let deadline = read_deadline(call.pointer(2), clock)?.ok_or(Errno::FAULT)?;
+    match threads::wait_on_clock(Wait::Sleep, Some(deadline), clock) {
+        Wakeup::Timeout => Ok(0),
+        _ => Err(Errno::INTR),
     }
 }
 
-fn sleep(deadline: Option<u64>, remaining: Option<Pointer>) -> Result {
-    deadline.ok_or(Errno::FAULT)?;
-    if threads::wait(Wait::Sleep, deadline) == Wakeup::Timeout {
+fn sleep(duration: Pointer, remaining: Pointer) -> Result {
+    let deadline = read_timeout(duration, 1)?.ok_or(Errno::FAULT)?;
+    if threads::wait(Wait::Sleep, Some(deadline)) == Wakeup::Timeout {
         return Ok(0);
     }
 
-    if let Some(target) = remaining {
-        write_remaining_time(target, deadline, 1);
-    }
+    write_remaining_time(remaining, Some(deadline), 1);
     Err(Errno::INTR)
 }
 
@@ -121,7 +123,7 @@ pub(crate) fn timerfd_settime(call: &Call) -> Result {
     get_timer(id, call.pointer(3), 1)?;
 
     // Earlier expirations no longer count.
-    if kernel::is_any_ready(&mut [Interest::to_read(descriptor)]) {
+    if kernel::poll(&mut [Interest::to_read(descriptor)]) > 0 {
         kernel::read(descriptor, &mut [0; 8])?;
     }
     set_timer(id, call.pointer(2).read()?, call.int(1), 1)
@@ -237,6 +239,7 @@ fn set_timer(id: TimerId, [interval, first]: [[i64; 2]; 2], flags: i32, unit: u6
         let timer = process.timers.find(id).ok_or(Errno::INVAL)?;
 
         timer.interval = interval;
+        timer.is_absolute = flags & ABSOLUTE_TIME != 0;
         timer.deadline = match (first, flags & ABSOLUTE_TIME) {
             (0, _) => None,
             (_, 0) => Some(clock.find_deadline_after(first)),

@@ -6,7 +6,7 @@ use core::arch::asm;
 use crate::call::{Call, Pointer};
 use crate::kernel::{self, Registers, Result, SignalAction};
 use crate::model::clock::ClockKind;
-use crate::signals::{SIG_IGN, SIGSEGV, SIGSYS};
+use crate::signals::{SA_RESETHAND, SIG_IGN, SIGSEGV, SIGSYS};
 use crate::state::with;
 use crate::threads::Baton;
 use crate::{dispatch, link, time};
@@ -26,7 +26,6 @@ const RIP: usize = 16;
 const SA_SIGINFO: u64 = 4;
 const SA_ONSTACK: u64 = 0x0800_0000;
 const SA_NODEFER: u64 = 0x4000_0000;
-const SA_RESETHAND: u64 = 0x8000_0000;
 
 /// The state with which a thread continues after its trap. It has the layout of `ucontext_t`.
 #[repr(C)]

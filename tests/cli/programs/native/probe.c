@@ -1,6 +1,8 @@
 // An echo node. At its start, it does what its argument names, and exits with 3 if a check fails.
 #define _GNU_SOURCE
+#include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -13,7 +15,9 @@
 #include <string.h>
 #include <sys/auxv.h>
 #include <sys/epoll.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/timerfd.h>
 #include <sys/wait.h>
@@ -79,6 +83,22 @@ static void handle(int signal, int flags) {
     CHECK(sigaction(signal, &action, NULL) == 0);
 }
 
+static void print_files(void) {
+    char folder[256];
+    struct stat input, created, working;
+    CHECK(getcwd(folder, sizeof folder) && fstat(0, &input) == 0 && stat(".", &working) == 0);
+    CHECK(chdir(getenv("TMPDIR")) == 0 && fstat(creat("a", 0600), &created) == 0);
+
+    fprintf(stderr, "files: %s %s %s", folder, program_invocation_name, getenv("TMPDIR"));
+    for (struct stat *one = (struct stat[]){input, created, working, {0}}; one->st_mode; one++) {
+        fprintf(stderr, " %ld %ld %ld", one->st_mtime, one->st_atim.tv_nsec, one->st_ino);
+    }
+
+    DIR *listing = opendir(".");
+    for (struct dirent *entry; (entry = readdir(listing));) fprintf(stderr, " %ld", entry->d_ino);
+    fprintf(stderr, "\n");
+}
+
 static void print_sources(void) {
     struct timespec raw_time;
     long raw_random, from_device;
@@ -94,6 +114,7 @@ static void print_sources(void) {
     fprintf(stderr, "addresses: %p %p %p\n", (void *)host, malloc(1), (void *)stdout);
     fprintf(stderr, "seeded: %lx %lx %lx %d %llu\n", raw_random, from_device,
             *(long *)getauxval(AT_RANDOM), getpid(), __rdtsc());
+    print_files();
 }
 
 static void wait_in_all_ways(void) {
@@ -176,6 +197,27 @@ static void start_children(void) {
     FILE *child = popen("echo one | cat", "r");
     CHECK(fgets(line, sizeof line, child) && strcmp(line, "one\n") == 0 && pclose(child) == 0);
     CHECK(WEXITSTATUS(system("exit 7")) == 7);
+
+    // The child waits for its parent, and the parent for the end of the child.
+    int status;
+    handle(SIGCHLD, 0);
+    CHECK(pipe(ends) == 0);
+    pid_t helper = fork();
+    if (helper == 0 && read_byte(NULL) == NULL) __builtin_trap();
+
+    CHECK(usleep(10000) == 0 && waitpid(helper, &status, WNOHANG) == 0 && write(ends[1], "x", 1) == 1);
+    CHECK(waitpid(helper, &status, 0) == helper && WTERMSIG(status) == SIGILL && flag == SIGCHLD);
+
+    sem_t *shared = mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    CHECK(sem_init(shared, 1, 0) == 0);
+    if ((helper = fork()) == 0) sem_post(shared), pause();
+
+    CHECK(sem_wait(shared) == 0);
+    CHECK(kill(helper, SIGKILL) == 0 && wait(&status) == helper && WTERMSIG(status) == SIGKILL);
+
+    signal(SIGCHLD, SIG_IGN);
+    if (fork() == 0) _exit(0);
+    CHECK(wait(NULL) == -1 && errno == ECHILD);
 }
 
 static void *set_flag_later(void *unused) {
@@ -208,11 +250,35 @@ static void spin_without_calls(void) {
 
 static void bind_port(void) {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    CHECK(bind(socket(AF_INET, SOCK_STREAM, 0), (void *)&address, sizeof address) == -1);
+
+    address.sin_port = htons(7000);
     CHECK(bind(socket(AF_INET, SOCK_STREAM, 0), (void *)&address, sizeof address) == 0);
 }
 
-static void start_helper(void) {
-    if (fork() == 0) pause();
+// Both waits take 2 s without a step of the clock.
+static void wait_on_both_clocks(void) {
+    long start = read_ms();
+    struct timespec deadline;
+    clock_gettime(CLOCK_REALTIME, &deadline);
+    deadline.tv_sec += 2;
+
+    if (fork() == 0) {
+        clock_nanosleep(CLOCK_REALTIME, TIMER_ABSTIME, &deadline, NULL);
+        exit((read_ms() - start) / 100);
+    }
+
+    int status;
+    for (struct timespec left = {2, 0}; nanosleep(&left, &left) != 0;) continue;
+    long slept = read_ms() - start;
+    CHECK(wait(&status) > 0);
+    fprintf(stderr, "monotonic %ld, wall %d\n", slept / 100 * 100, WEXITSTATUS(status) * 100);
+}
+
+static void fail_after_harmless_denial(void) {
+    char line[1024];
+    CHECK(socket(AF_NETLINK, SOCK_RAW, 0) == -1 && fgets(line, sizeof line, stdin));
+    exit(4);
 }
 
 static void need_io_uring(void) { CHECK(call_kernel(425, 1, 0) != -ENOSYS); }
@@ -239,9 +305,10 @@ static const struct {
 } BEHAVIOURS[] = {
     {"sources", print_sources},  {"waits", wait_in_all_ways}, {"signals", send_signals},
     {"pipes", fill_pipes},       {"children", start_children}, {"polls", poll_in_loops},
-    {"spins", spin_without_calls}, {"binds", bind_port},       {"helper", start_helper},
+    {"spins", spin_without_calls}, {"binds", bind_port},       {"steps", wait_on_both_clocks},
     {"io-uring", need_io_uring}, {"shares", use_shared_memory}, {"crashes", crash},
     {"no-flush", omit_flush},    {"hangs", hang},           {"names", look_up_own_name},
+    {"fails-later", fail_after_harmless_denial},
 };
 
 // atropos prints the fields of a body in the order of the alphabet.

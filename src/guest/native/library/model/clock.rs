@@ -77,6 +77,11 @@ impl Clock {
     }
 }
 
+/// Moves the monotonic deadline of a time on the wall clock, which has jumped ahead by `step`.
+pub(crate) fn shift_deadline(deadline: &mut Option<u64>, step: i64) {
+    *deadline = deadline.map(|deadline| deadline.saturating_add_signed(step.saturating_neg()));
+}
+
 /// Converts seconds and a fraction in `unit`, as in a `timespec` or a `timeval`. Returns `None` for
 /// a time that the kernel rejects.
 pub(crate) fn join_time([seconds, fraction]: [i64; 2], unit: u64) -> Option<u64> {

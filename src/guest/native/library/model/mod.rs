@@ -1,6 +1,11 @@
 //! The logic of the library. It makes no system call, so `tests/native_model.rs` can test it.
 
 pub(crate) mod clock;
+pub(crate) mod epoll;
+pub(crate) mod errno;
+pub(crate) mod family;
+pub(crate) mod listing;
+pub(crate) mod mappings;
 pub(crate) mod output;
 pub(crate) mod paths;
 pub(crate) mod random;
@@ -8,3 +13,4 @@ pub(crate) mod scheduler;
 pub(crate) mod spin;
 pub(crate) mod timers;
 pub(crate) mod turn;
+pub(crate) mod wire;

@@ -9,7 +9,7 @@
 
 use alloc::vec::Vec;
 
-use super::clock::{MICROSECOND, MILLISECOND};
+use super::clock::{ClockKind, MICROSECOND, MILLISECOND, shift_deadline};
 use super::random::Random;
 
 /// A system call is preempted with a chance of one in this number.
@@ -43,8 +43,14 @@ pub(crate) enum Wait {
     Futex {
         address: usize,
         mask: u32,
+        /// The awaited value, if other processes can share the futex.
+        shared_value: Option<i32>,
     },
     Descriptors(Vec<Interest>),
+    /// The end of any child.
+    Child,
+    /// The end of the sync with this number.
+    Sync(u64),
     /// The thread takes one of these signals, which it has blocked. Bit 0 is signal 1.
     Signals(u64),
     /// The thread polls in a loop, so any work of another thread can be what it waits for.
@@ -95,7 +101,9 @@ pub(crate) struct Scheduler {
 struct Waiter {
     thread: ThreadId,
     wait: Wait,
+    /// A monotonic time, at which `clock` will show what the thread waits for.
     deadline: Option<u64>,
+    clock: ClockKind,
 }
 
 impl Scheduler {
@@ -131,12 +139,13 @@ impl Scheduler {
     }
 
     /// The caller must then [`choose`](Self::choose) the next thread.
-    pub(crate) fn block(&mut self, wait: Wait, deadline: Option<u64>) {
+    pub(crate) fn block(&mut self, wait: Wait, deadline: Option<u64>, clock: ClockKind) {
         self.has_worked |= wait != Wait::Spin;
         self.waiting.push(Waiter {
             thread: self.running(),
             wait,
             deadline,
+            clock,
         });
     }
 
@@ -246,6 +255,25 @@ impl Scheduler {
         count
     }
 
+    /// The wall clock has jumped ahead by `step`.
+    pub(crate) fn follow_wall_clock(&mut self, step: i64) {
+        for waiter in &mut self.waiting {
+            if waiter.clock == ClockKind::Wall {
+                shift_deadline(&mut waiter.deadline, step);
+            }
+        }
+    }
+
+    /// True if another process or the host can end a wait.
+    pub(crate) fn awaits_change(&self) -> bool {
+        let mut waits = self.waiting.iter().map(|waiter| &waiter.wait);
+        waits.any(|wait| match wait {
+            Wait::Futex { shared_value, .. } => shared_value.is_some(),
+            Wait::Descriptors(_) | Wait::Child | Wait::Sync(_) => true,
+            Wait::Sleep | Wait::Signals(_) | Wait::Spin | Wait::Stall => false,
+        })
+    }
+
     pub(crate) fn find_next_deadline(&self) -> Option<u64> {
         let deadlines = self.waiting.iter().filter_map(|waiter| waiter.deadline);
         deadlines.min()
@@ -295,6 +323,7 @@ mod tests {
     const FUTEX: Wait = Wait::Futex {
         address: 8,
         mask: u32::MAX,
+        shared_value: None,
     };
 
     /// The threads begin their waits in the order of their ids, from 1.
@@ -304,7 +333,7 @@ mod tests {
         for (thread, (wait, deadline)) in (1..).zip(waits) {
             scheduler.add_thread(thread);
             assert!(scheduler.choose());
-            scheduler.block(wait.clone(), *deadline);
+            scheduler.block(wait.clone(), *deadline, ClockKind::Monotonic);
         }
 
         scheduler.has_worked = false;
@@ -357,6 +386,17 @@ mod tests {
     }
 
     #[test]
+    fn step_of_the_wall_clock_moves_only_its_own_deadlines() {
+        let mut scheduler = create_waiters(0, &[(Wait::Sleep, Some(30))]);
+        scheduler.block(FUTEX, Some(20), ClockKind::Wall);
+
+        for (step, deadline) in [(5, 15), (-100, 30), (1_000, 0)] {
+            scheduler.follow_wall_clock(step);
+            assert_eq!(scheduler.find_next_deadline(), Some(deadline));
+        }
+    }
+
+    #[test]
     fn spinning_thread_looks_once_more_after_the_work_of_others() {
         let mut scheduler = create_waiters(0, &[(Wait::Spin, Some(50)), (Wait::Sleep, Some(10))]);
         assert!(!scheduler.choose());
@@ -365,7 +405,7 @@ mod tests {
         let expected = [(2, Wakeup::Timeout), (1, Wakeup::Event)];
         assert_eq!(run_all(&mut scheduler), expected);
 
-        scheduler.block(Wait::Spin, Some(50));
+        scheduler.block(Wait::Spin, Some(50), ClockKind::Monotonic);
         assert!(!scheduler.choose());
     }
 

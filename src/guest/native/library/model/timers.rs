@@ -3,7 +3,7 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use super::clock::ClockKind;
+use super::clock::{ClockKind, shift_deadline};
 use super::scheduler::ThreadId;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -31,6 +31,8 @@ pub(crate) struct Timer {
     effect: Effect,
     /// A monotonic time, or `None` if the timer is not armed.
     pub(crate) deadline: Option<u64>,
+    /// True if the program has named a time on `clock`, and no duration.
+    pub(crate) is_absolute: bool,
     /// 0 for a timer that expires once.
     pub(crate) interval: u64,
 }
@@ -45,6 +47,7 @@ impl Timers {
             clock,
             effect,
             deadline: None,
+            is_absolute: false,
             interval: 0,
         });
     }
@@ -63,6 +66,15 @@ impl Timers {
             TimerId::Descriptor(descriptor) => is_open(descriptor),
             TimerId::Posix(_) | TimerId::Alarm => true,
         });
+    }
+
+    /// The wall clock has jumped ahead by `step`.
+    pub(crate) fn follow_wall_clock(&mut self, step: i64) {
+        for timer in self.0.values_mut() {
+            if timer.is_absolute && timer.clock == ClockKind::Wall {
+                shift_deadline(&mut timer.deadline, step);
+            }
+        }
     }
 
     pub(crate) fn find_next_deadline(&self) -> Option<u64> {

@@ -17,14 +17,7 @@ pub(crate) enum Input<'a> {
     Start { seed: u64 },
     Messages(&'a [u8]),
     Timer,
-}
-
-/// The first line, which precedes the first turn: `native CPUS PREEMPTION`.
-#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub(crate) struct Settings {
-    /// From 1 to 64.
-    pub(crate) cpus: u32,
-    pub(crate) has_preemption: bool,
+    Signal(i32),
 }
 
 impl<'a> Turn<'a> {
@@ -41,6 +34,7 @@ impl<'a> Turn<'a> {
             },
             b"message" => Input::Messages(words.next()?),
             b"timer" => Input::Timer,
+            b"signal" => Input::Signal(parse_word(words.next()?)?),
             _ => return None,
         };
 
@@ -48,17 +42,6 @@ impl<'a> Turn<'a> {
             monotonic,
             wall,
             input,
-        })
-    }
-}
-
-impl Settings {
-    pub(crate) fn parse(line: &[u8]) -> Option<Self> {
-        let mut words = line.strip_prefix(b"native ")?.split(|byte| *byte == b' ');
-
-        Some(Settings {
-            cpus: parse_word(words.next()?)?,
-            has_preemption: parse_word(words.next()?)?,
         })
     }
 }
@@ -93,11 +76,8 @@ mod tests {
     }
 
     #[test]
-    fn settings_and_records_are_no_turns() {
-        let settings = Settings::parse(b"native 8 true").unwrap();
-        assert_eq!((settings.cpus, settings.has_preemption), (8, true));
-
-        for line in ["native 8 true", "record 1 2 3", "damaged"] {
+    fn records_are_no_turns() {
+        for line in ["record 1 2 3", "damaged"] {
             assert_eq!(Turn::parse(line.as_bytes()), None, "{line}");
         }
     }

@@ -1,0 +1,57 @@
+//! The bytes of a file on the disk. Holes take no memory.
+
+use std::collections::BTreeMap;
+
+pub(super) const PAGE_BYTES: u64 = 4_096;
+
+#[derive(Clone, Default)]
+pub(super) struct Content {
+    pub(super) size: u64,
+    /// By their offsets. All bytes from `size` on are 0.
+    pages: BTreeMap<u64, Vec<u8>>,
+}
+
+impl Content {
+    pub(super) fn write(&mut self, offset: u64, bytes: &[u8]) {
+        self.size = self.size.max(offset + bytes.len() as u64);
+
+        for (offset, piece) in split_at_units(offset, bytes, PAGE_BYTES) {
+            let start = offset % PAGE_BYTES;
+            let page = self.pages.entry(offset - start);
+            let page = page.or_insert_with(|| vec![0; PAGE_BYTES as usize]);
+            page[start as usize..][..piece.len()].copy_from_slice(piece);
+        }
+    }
+
+    pub(super) fn resize(&mut self, size: u64) {
+        self.size = size;
+        self.pages.split_off(&size);
+
+        if let Some(page) = self.pages.get_mut(&(size - size % PAGE_BYTES)) {
+            page[(size % PAGE_BYTES) as usize..].fill(0);
+        }
+    }
+
+    /// Lists the bytes outside holes, with their offsets.
+    pub(super) fn list_pages(&self) -> impl Iterator<Item = (u64, &[u8])> {
+        self.pages.iter().map(|(offset, page)| {
+            let size = PAGE_BYTES.min(self.size - offset);
+            (*offset, &page[..size as usize])
+        })
+    }
+}
+
+/// Splits the bytes of a write at each multiple of `unit`, and returns the offset of each piece.
+pub(super) fn split_at_units(
+    mut offset: u64,
+    mut bytes: &[u8],
+    unit: u64,
+) -> impl Iterator<Item = (u64, &[u8])> {
+    std::iter::from_fn(move || {
+        let size = bytes.len().min((unit - offset % unit) as usize);
+        let piece = bytes.split_off(..size).filter(|piece| !piece.is_empty())?;
+
+        offset += size as u64;
+        Some((offset - size as u64, piece))
+    })
+}

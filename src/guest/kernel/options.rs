@@ -1,0 +1,127 @@
+//! The options of a socket, with the defaults of Linux (`man 7 socket`, `man 7 tcp`).
+
+use std::collections::BTreeMap;
+
+use super::errno::Errno;
+use crate::base::SimDuration;
+
+/// A level and a name.
+pub(super) type OptionName = (u32, u32);
+
+pub(super) const REUSE_ADDRESS: OptionName = (1, 2);
+pub(super) const TYPE: OptionName = (1, 3);
+pub(super) const ERROR: OptionName = (1, 4);
+pub(super) const SEND_BUFFER: OptionName = (1, 7);
+pub(super) const RECEIVE_BUFFER: OptionName = (1, 8);
+pub(super) const KEEPALIVE: OptionName = (1, 9);
+const LINGER: OptionName = (1, 13);
+pub(super) const REUSE_PORT: OptionName = (1, 15);
+const TIMEOUTS: [OptionName; 2] = [(1, 20), (1, 21)];
+pub(super) const IS_LISTENING: OptionName = (1, 30);
+const PROTOCOL: OptionName = (1, 38);
+const DOMAIN: OptionName = (1, 39);
+const NO_DELAY: OptionName = (6, 1);
+const MAX_SEGMENT: OptionName = (6, 2);
+pub(super) const KEEPALIVE_IDLE: OptionName = (6, 4);
+pub(super) const KEEPALIVE_INTERVAL: OptionName = (6, 5);
+pub(super) const KEEPALIVE_PROBES: OptionName = (6, 6);
+pub(super) const SYN_RETRIES: OptionName = (6, 7);
+pub(super) const USER_TIMEOUT: OptionName = (6, 18);
+const IPV6: u32 = 41;
+
+/// Linux doubles a requested size, and keeps it between a minimum and twice `net.core.wmem_max`.
+const BUFFER_SIZES: [i32; 2] = [4_608, 425_984];
+
+/// Has the values that the program has set. Those that nothing reads have no effect.
+#[derive(Clone, Default)]
+pub(super) struct Options(BTreeMap<OptionName, Vec<u8>>);
+
+impl Options {
+    pub(super) fn set(&mut self, name: OptionName, mut value: Vec<u8>) -> Result<(), Errno> {
+        if name.0 == IPV6 || [TYPE, ERROR, IS_LISTENING, PROTOCOL, DOMAIN].contains(&name) {
+            return Err(Errno::NOPROTOOPT);
+        }
+        if value.len() < count_bytes(name) {
+            return Err(Errno::INVAL);
+        }
+
+        let number = read_integer(&value);
+        let stored = match name {
+            SEND_BUFFER | RECEIVE_BUFFER => number
+                .saturating_mul(2)
+                .clamp(BUFFER_SIZES[0], BUFFER_SIZES[1]),
+            REUSE_ADDRESS | REUSE_PORT | KEEPALIVE | NO_DELAY => i32::from(number != 0),
+            KEEPALIVE_IDLE | KEEPALIVE_INTERVAL | KEEPALIVE_PROBES | SYN_RETRIES if number < 1 => {
+                return Err(Errno::INVAL);
+            }
+            _ => number,
+        };
+
+        value[..4].copy_from_slice(&stored.to_le_bytes());
+        self.0.insert(name, value);
+        Ok(())
+    }
+
+    pub(super) fn get(&self, name: OptionName) -> Vec<u8> {
+        self.0.get(&name).cloned().unwrap_or_else(|| {
+            let mut value = find_default(name).to_le_bytes().to_vec();
+            value.resize(count_bytes(name), 0);
+            value
+        })
+    }
+
+    pub(super) fn number(&self, name: OptionName) -> u64 {
+        let value = self.0.get(&name).map(|value| read_integer(value));
+        value.unwrap_or_else(|| find_default(name)).max(0) as u64
+    }
+
+    pub(super) fn is_on(&self, name: OptionName) -> bool {
+        self.number(name) != 0
+    }
+
+    /// `SO_LINGER` with the time 0.
+    pub(super) fn resets_at_close(&self) -> bool {
+        self.is_on(LINGER) && read_integer(&self.0[&LINGER][4..]) == 0
+    }
+
+    /// Those of reads and writes, in nanoseconds.
+    pub(super) fn read_timeouts(&self) -> [u64; 2] {
+        TIMEOUTS.map(|name| {
+            let Some(time) = self.0.get(&name) else {
+                return 0;
+            };
+
+            let [seconds, micros] = [0, 8].map(|start| read_integer(&time[start..]).max(0) as u64);
+            (SimDuration::from_secs(seconds) + SimDuration::from_us(micros)).as_ns()
+        })
+    }
+}
+
+/// Linux begins with smaller buffers, and grows them under load to 4 and 6 MiB.
+fn find_default(name: OptionName) -> i32 {
+    match name {
+        TYPE => 1,
+        PROTOCOL => 6,
+        DOMAIN => 2,
+        SEND_BUFFER => 1 << 20,
+        RECEIVE_BUFFER => 512 << 10,
+        MAX_SEGMENT => 1_448,
+        KEEPALIVE_IDLE => 7_200,
+        KEEPALIVE_INTERVAL => 75,
+        KEEPALIVE_PROBES => 9,
+        SYN_RETRIES => 6,
+        _ => 0,
+    }
+}
+
+fn count_bytes(name: OptionName) -> usize {
+    match name {
+        LINGER => 8,
+        _ if TIMEOUTS.contains(&name) => 16,
+        _ => 4,
+    }
+}
+
+fn read_integer(bytes: &[u8]) -> i32 {
+    bytes.first_chunk().copied().map_or(0, i32::from_le_bytes)
+}

@@ -1,0 +1,146 @@
+//! The simulated sockets in an epoll set. The real set has all other descriptors.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+use super::errno::Errno;
+use super::wire::events::{END_OF_INPUT, ERROR, HANGUP, READABLE, WRITABLE};
+use super::wire::{SocketId, SocketState};
+
+const ADD: i32 = 1;
+pub(crate) const DELETE: i32 = 2;
+const MODIFY: i32 = 3;
+
+const ONE_SHOT: u32 = 1 << 30;
+const EDGE_TRIGGERED: u32 = 1 << 31;
+
+pub(crate) type SocketStates = BTreeMap<SocketId, SocketState>;
+/// Has the layout of `struct epoll_event`: the bits, and two words for the program.
+pub(crate) type Event = [u32; 3];
+
+#[derive(Default)]
+pub(crate) struct EpollSet {
+    /// A reported socket moves to the end, so that a short buffer starves no other.
+    watches: Vec<Watch>,
+    /// True if the set is in another one.
+    pub(crate) is_nested: bool,
+}
+
+struct Watch {
+    descriptor: i32,
+    socket: SocketId,
+    wanted: Event,
+    /// The edges at the last report since the program has set `wanted`.
+    reported: Option<[u64; 2]>,
+}
+
+impl EpollSet {
+    pub(crate) fn control(
+        &mut self,
+        operation: i32,
+        (descriptor, socket): (i32, SocketId),
+        wanted: Event,
+    ) -> Result<(), Errno> {
+        let is_same = |watch: &Watch| (watch.descriptor, watch.socket) == (descriptor, socket);
+        let watch = Watch {
+            descriptor,
+            socket,
+            wanted,
+            reported: None,
+        };
+
+        match (operation, self.watches.iter().position(is_same)) {
+            (ADD, None) => self.watches.push(watch),
+            (ADD, Some(_)) => return Err(Errno::EXIST),
+            (MODIFY, Some(index)) => self.watches[index] = watch,
+            (DELETE, Some(index)) => drop(self.watches.remove(index)),
+            (MODIFY | DELETE, None) => return Err(Errno::NOENT),
+            _ => return Err(Errno::INVAL),
+        }
+        Ok(())
+    }
+
+    pub(crate) fn remove(&mut self, socket: SocketId) {
+        self.watches.retain(|watch| watch.socket != socket);
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.watches.is_empty()
+    }
+
+    pub(crate) fn has_events(&self, states: &SocketStates) -> bool {
+        let mut watches = self.watches.iter();
+        watches.any(|watch| watch.find_events(&states[&watch.socket]) != 0)
+    }
+
+    pub(crate) fn take_events(&mut self, states: &SocketStates, limit: usize) -> Vec<Event> {
+        let is_ready = |watch: &mut Watch| watch.find_events(&states[&watch.socket]) != 0;
+        let ready: Vec<Watch> = self.watches.extract_if(.., is_ready).take(limit).collect();
+
+        let mut events = Vec::new();
+        for mut watch in ready {
+            let state = &states[&watch.socket];
+            events.push([watch.find_events(state), watch.wanted[1], watch.wanted[2]]);
+
+            watch.reported = Some(state.edges);
+            self.watches.push(watch);
+        }
+        events
+    }
+}
+
+impl Watch {
+    fn find_events(&self, state: &SocketState) -> u32 {
+        let wanted = self.wanted[0];
+        let events = state.events & (wanted | ERROR | HANGUP);
+
+        let has_edge = |reported: [u64; 2], index: usize, bits: u32| {
+            let matters = wanted & bits != 0 || events & (ERROR | HANGUP) != 0;
+            matters && reported[index] != state.edges[index]
+        };
+        let is_reported = match self.reported {
+            None => true,
+            Some(_) if wanted & ONE_SHOT != 0 => false,
+            Some(_) if wanted & EDGE_TRIGGERED == 0 => true,
+            Some(edges) => {
+                has_edge(edges, 0, READABLE | END_OF_INPUT) || has_edge(edges, 1, WRITABLE)
+            }
+        };
+
+        if is_reported { events } else { 0 }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::wire::events::IN;
+    use super::*;
+
+    #[test]
+    fn flags_decide_how_often_an_event_repeats() {
+        let mut set = EpollSet::default();
+        let mut states = SocketStates::new();
+
+        for (socket, flag) in [(1, 0), (2, EDGE_TRIGGERED), (3, ONE_SHOT)] {
+            let state = states.entry(socket).or_default();
+            state.events = READABLE | WRITABLE;
+            let wanted = [IN | flag, socket as u32, 0];
+            set.control(ADD, (0, socket), wanted).unwrap();
+        }
+
+        let mut take = |states: &SocketStates, limit| -> Vec<u32> {
+            let events = set.take_events(states, limit);
+            assert!(events.iter().all(|event| event[0] == IN));
+            events.iter().map(|event| event[1]).collect()
+        };
+        assert_eq!(take(&states, 1), [1]);
+        assert_eq!(take(&states, 9), [2, 3, 1]);
+
+        for (index, expected) in [(1, &[1][..]), (0, &[2, 1])] {
+            for state in states.values_mut() {
+                state.edges[index] += 1;
+            }
+            assert_eq!(take(&states, 9), expected);
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! Orders the entries of a folder by a fixed hash of their names. The real order depends on the file
+//! system. As on ext4, the hash is also the position, so removing a file skips no other.
+
+use alloc::vec::Vec;
+
+use super::random::Random;
+
+/// The position behind the last entry.
+pub(crate) const END: u64 = i32::MAX as u64;
+
+// The offsets in `struct linux_dirent64`, which begins with the inode and the next position.
+const SIZE: usize = 16;
+const NAME: usize = 19;
+
+/// `listing` has all records of `getdents64`. Returns those behind `position` that fit into `limit`
+/// bytes, and the next position. Returns `None` if the next record does not fit.
+pub(crate) fn select_records(
+    mut listing: &[u8],
+    position: u64,
+    limit: usize,
+) -> Option<(Vec<u8>, u64)> {
+    let mut records = Vec::new();
+    while !listing.is_empty() {
+        let size = u16::from_le_bytes([listing[SIZE], listing[SIZE + 1]]);
+        let (record, rest) = listing.split_at(size.into());
+        let name = record[NAME..].split(|byte| *byte == 0).next()?;
+
+        records.push((hash_name(name), name, record));
+        listing = rest;
+    }
+
+    records.retain(|(hash, ..)| *hash > position);
+    records.sort_unstable();
+
+    let mut selected = Vec::new();
+    let mut next = position;
+    for (hash, name, record) in records {
+        if selected.len() + record.len() > limit {
+            return (!selected.is_empty()).then_some((selected, next));
+        }
+
+        let end = selected.len() + record.len();
+        selected.extend([hash.to_le_bytes(); 2].as_flattened());
+        selected.extend(&record[SIZE..NAME + name.len()]);
+        selected.resize(end, 0);
+        next = hash;
+    }
+
+    Some((selected, END))
+}
+
+fn hash_name(name: &[u8]) -> u64 {
+    let mix = |hash: u64, byte: &u8| Random(hash ^ u64::from(*byte)).next();
+
+    match name {
+        b"." | b".." => name.len() as u64,
+        _ => 3 + name.iter().fold(0, mix) % (END - 3),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const RECORD_BYTES: usize = 24;
+
+    fn list(names: &[u8], inode: u8) -> Vec<u8> {
+        let create_record = |name: &u8| {
+            let mut record = [inode; RECORD_BYTES];
+            record[SIZE..=NAME + 1].copy_from_slice(&[RECORD_BYTES as u8, 0, 8, *name, 0]);
+            record
+        };
+        names.iter().flat_map(create_record).collect()
+    }
+
+    #[test]
+    fn real_order_and_inodes_are_hidden() {
+        let first = select_records(&list(b"ab.c", 1), 0, 999).unwrap();
+
+        assert_eq!(select_records(&list(b"cba.", 2), 0, 999).unwrap(), first);
+        assert_eq!((first.0[NAME], first.1), (b'.', END));
+        assert_eq!(select_records(&list(b"a", 1), 0, 23), None);
+    }
+
+    #[test]
+    fn removing_the_listed_files_skips_none() {
+        let mut names = b"abcde".to_vec();
+        let mut position = 0;
+
+        while position != END {
+            let (record, next) = select_records(&list(&names, 1), position, RECORD_BYTES).unwrap();
+            names.retain(|name| *name != record[NAME]);
+            position = next;
+        }
+        assert_eq!(names, []);
+    }
+}

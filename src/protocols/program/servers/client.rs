@@ -1,0 +1,328 @@
+//! Runs the user's client program on a host of its own.
+//!
+//! A [`MaelstromClient`] chooses the operations and records the history. The program stands where that
+//! client expects a node: it gets the body of each request as a line, and prints that of the response.
+
+use std::rc::Rc;
+
+use serde_json::json;
+
+use super::super::client::{MaelstromClient, TIMEOUT};
+use super::super::envelope::{Body, Endpoint, Envelope};
+use super::super::node::ProgramNode;
+use super::super::responses::TEMPORARILY_UNAVAILABLE;
+use super::super::stderr_tail::StderrTail;
+use super::deployment::{Deployment, refuse_after};
+use super::node::{NO_REQUEST, ServerNode};
+use crate::base::long_text::shorten_message;
+use crate::base::{Address, ClientId, Draw, NodeId, SimDuration, SimTime};
+use crate::guest::{
+    DiskEvent, Host, HostEvent, HostTime, Output, START_OF_RUN_NS, Segment, ServerConfig,
+    SyncOutcome, find_host, find_ip_address,
+};
+use crate::history::Event;
+use crate::process::{Client, ClientContext, ClientHost, ClientTimer, RequestId};
+
+const WAKE: ClientTimer = ClientTimer(TIMEOUT.0 + 1);
+/// The host has one program.
+const PROGRAM: usize = 0;
+
+type Context<'a> = ClientContext<'a, ServerNode>;
+
+pub(super) struct ServerClient {
+    config: Rc<ServerConfig>,
+    deployment: Rc<Deployment>,
+    workload: MaelstromClient,
+    /// `None` before the start, and after a failure, which ends the run.
+    host: Option<Host>,
+    stderr: StderrTail,
+
+    /// True once the current process has answered `init`.
+    is_ready: bool,
+    has_started_workload: bool,
+    /// The open request, and its line while it waits for `init_ok`.
+    request: Option<(RequestId, Option<String>)>,
+}
+
+/// Keeps the request of the workload from the network.
+struct Relay<'a, 'b> {
+    outer: &'a mut Context<'b>,
+    request: Option<(RequestId, Envelope)>,
+}
+
+impl Client<ServerNode> for ServerClient {
+    fn start(&mut self, ctx: &mut Context) {
+        match self.deployment.create_host(ctx.id().into(), &self.config) {
+            Ok(host) => self.host = Some(host),
+            Err(error) => return self.refuse(&refuse_after(&error).to_string(), ctx),
+        }
+
+        self.start_program(ctx);
+        self.run(ctx, |_| {});
+    }
+
+    fn on_response(&mut self, _: NodeId, _: RequestId, segment: Segment, ctx: &mut Context) {
+        self.run(ctx, |host| host.receive(segment));
+    }
+
+    fn on_timer(&mut self, timer: ClientTimer, ctx: &mut Context) {
+        match (timer, &self.request) {
+            (WAKE, _) => {}
+            // The program has never seen this request.
+            (TIMEOUT, Some((_, Some(_)))) => {
+                let text = "the client program has not answered `init` since its restart";
+                let error =
+                    json!({ "type": "error", "code": TEMPORARILY_UNAVAILABLE, "text": text });
+                self.accept_response(&error.to_string(), ctx);
+            }
+            // The driver may wait forever, and a late answer would belong to the next request.
+            (TIMEOUT, _) => {
+                self.log("atropos: the request has timed out", ctx);
+                self.request = None;
+                self.start_program(ctx);
+                self.relay(ctx, |workload, relay| workload.on_timer(timer, relay));
+            }
+            _ => self.relay(ctx, |workload, relay| workload.on_timer(timer, relay)),
+        }
+
+        self.run(ctx, |_| {});
+    }
+
+    fn on_connection_closed(&mut self, node: NodeId, ctx: &mut Context) {
+        let (own, deployment) = (ctx.id(), Rc::clone(&self.deployment));
+        self.run(ctx, |host| {
+            deployment.accept_notice_of_exit(node, own.into(), host);
+        });
+    }
+}
+
+impl ServerClient {
+    pub(super) fn new(
+        config: Rc<ServerConfig>,
+        deployment: Rc<Deployment>,
+        workload: MaelstromClient,
+    ) -> Self {
+        ServerClient {
+            config,
+            deployment,
+            workload,
+            host: None,
+            stderr: StderrTail::default(),
+            is_ready: false,
+            has_started_workload: false,
+            request: None,
+        }
+    }
+
+    fn start_program(&mut self, ctx: &mut Context) {
+        let Some(host) = &mut self.host else {
+            return;
+        };
+
+        let command = self
+            .config
+            .describe_client()
+            .expect("the scenario has a client");
+        host.set_time(read_time(ctx), false);
+        host.start(PROGRAM, &command, &self.config, ctx.random().next_u64());
+        self.is_ready = false;
+
+        let nodes = self.deployment.counts[0];
+        let addresses = (0..nodes).map(|node| find_ip_address(NodeId(node).into()).to_string());
+        let init = json!({
+            "type": "init",
+            "client": ctx.id().0,
+            "host": format!("n{}", ctx.id().0 % nodes),
+            "hosts": Vec::from_iter((0..nodes).map(|node| format!("n{node}"))),
+            "addresses": Vec::from_iter(addresses),
+        });
+        host.write_line(PROGRAM, init.to_string());
+        self.log("atropos: the client starts", ctx);
+    }
+
+    fn run(&mut self, ctx: &mut Context, act: impl FnOnce(&mut Host)) {
+        let Some(host) = &mut self.host else {
+            return;
+        };
+
+        host.set_time(read_time(ctx), false);
+        act(host);
+        for event in host.run() {
+            self.handle(event, ctx);
+        }
+
+        match self.host.as_ref().and_then(Host::find_sleep) {
+            Some(sleep) => ctx.set_timer(WAKE, sleep),
+            None => ctx.cancel_timer(WAKE),
+        }
+    }
+
+    fn handle(&mut self, event: HostEvent, ctx: &mut Context) {
+        match event {
+            HostEvent::Send(segment) => {
+                let receiver = self.deployment.route(ctx.id().into(), &segment);
+                if let Some(node) = receiver.and_then(Address::as_node) {
+                    ctx.send(node, NO_REQUEST, segment);
+                }
+            }
+            HostEvent::Output(_, Output::Log(text)) => self.log(&text, ctx),
+            HostEvent::Output(_, Output::Send(line)) if !line.trim().is_empty() => {
+                if let Err(why) = self.accept_line(&line, ctx) {
+                    self.refuse(&format!("printed `{}`: {why}", shorten_message(&line)), ctx);
+                }
+            }
+            HostEvent::Ended(_, failure, _) => self.refuse(&failure.to_string(), ctx),
+            HostEvent::Disk(DiskEvent::Sync(_)) => {
+                if let Some(host) = &mut self.host {
+                    host.end_sync(SyncOutcome::Durable);
+                }
+            }
+            HostEvent::Output(..)
+            | HostEvent::Disk(_)
+            | HostEvent::Listens(_)
+            | HostEvent::Note(_)
+            | HostEvent::Damage(_) => {}
+        }
+    }
+
+    fn accept_line(&mut self, line: &str, ctx: &mut Context) -> Result<(), String> {
+        let body = Body::parse(line);
+        let body = body.ok_or("expected one object in JSON; print everything else to stderr")?;
+
+        match body.get::<String>("type").as_deref() {
+            Some("leader") => {
+                let node = body
+                    .get::<String>("host")
+                    .and_then(|host| self.find_node(&host));
+                let node = node.ok_or("expected the name or the address of a node as `host`")?;
+                self.deployment.report_leader(node, body.get("term"));
+            }
+            Some("init_ok") if !self.is_ready => self.begin_requests(ctx),
+            _ if !self.is_ready => return Err("expected the type `init_ok`".to_owned()),
+            _ if self.request.is_none() => return Err("no request is open".to_owned()),
+            _ => self.accept_response(line, ctx),
+        }
+        Ok(())
+    }
+
+    fn find_node(&self, host: &str) -> Option<NodeId> {
+        let node = match Endpoint::parse(host) {
+            Some(Endpoint::Node(node)) => node,
+            _ => find_host(host.parse().ok()?)?.as_node()?,
+        };
+        (node.0 < self.deployment.counts[0]).then_some(node)
+    }
+
+    fn begin_requests(&mut self, ctx: &mut Context) {
+        self.is_ready = true;
+        self.deployment.account.borrow_mut().was_ready = true;
+
+        if !std::mem::replace(&mut self.has_started_workload, true) {
+            self.relay(ctx, |workload, relay| workload.start(relay));
+        }
+        self.pass_request_on();
+    }
+
+    fn accept_response(&mut self, body: &str, ctx: &mut Context) {
+        let (id, _) = self.request.take().expect("a request is open");
+        let own = Endpoint::Client(ctx.id());
+        let response = Envelope {
+            src: own,
+            dest: own,
+            kind: "response",
+            body: body.into(),
+        };
+
+        self.relay(ctx, |workload, relay| {
+            workload.on_response(NodeId(0), id, response, relay);
+        });
+    }
+
+    fn relay(
+        &mut self,
+        ctx: &mut Context,
+        act: impl FnOnce(&mut MaelstromClient, &mut Relay<'_, '_>),
+    ) {
+        let mut relay = Relay {
+            outer: ctx,
+            request: None,
+        };
+        act(&mut self.workload, &mut relay);
+
+        if let Some((id, request)) = relay.request {
+            self.request = Some((id, Some(request.body.to_string())));
+            self.pass_request_on();
+        }
+    }
+
+    fn pass_request_on(&mut self) {
+        if self.is_ready
+            && let Some(host) = &mut self.host
+            && let Some(line) = self.request.as_mut().and_then(|(_, line)| line.take())
+        {
+            host.write_line(PROGRAM, line);
+        }
+    }
+
+    fn log(&mut self, text: &str, ctx: &Context) {
+        let mut records = self.deployment.records.borrow_mut();
+        records.client_logs[ctx.id().index()].push(ctx.now(), text);
+        self.stderr.push(ctx.now(), text);
+    }
+
+    /// A broken client says nothing about the servers.
+    fn refuse(&mut self, reason: &str, ctx: &Context) {
+        self.host = None;
+
+        let reason = format!(
+            "at {}, the client program of c{} {reason}",
+            ctx.now(),
+            ctx.id().0
+        );
+        let refusal = &mut self.deployment.records.borrow_mut().refusal;
+        refusal.get_or_insert(self.stderr.quote_after(&reason));
+    }
+}
+
+fn read_time(ctx: &Context) -> HostTime {
+    let now = ctx.now();
+    HostTime {
+        steady: now,
+        wall_ns: START_OF_RUN_NS + now.as_ns(),
+        simulated: now,
+    }
+}
+
+impl ClientHost<ProgramNode> for Relay<'_, '_> {
+    fn now(&self) -> SimTime {
+        self.outer.now()
+    }
+
+    fn id(&self) -> ClientId {
+        self.outer.id()
+    }
+
+    fn send(&mut self, _: NodeId, id: RequestId, request: Envelope) {
+        self.request = Some((id, request));
+    }
+
+    fn set_timer(&mut self, timer: ClientTimer, after: SimDuration) {
+        self.outer.set_timer(timer, after);
+    }
+
+    fn cancel_timer(&mut self, timer: ClientTimer) {
+        self.outer.cancel_timer(timer);
+    }
+
+    fn draw_random_number(&mut self) -> u64 {
+        self.outer.draw_random_number()
+    }
+
+    fn draw_random_workload_number(&mut self) -> u64 {
+        self.outer.draw_random_workload_number()
+    }
+
+    fn record(&mut self, event: Event) {
+        self.outer.record(event);
+    }
+}

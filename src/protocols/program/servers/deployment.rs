@@ -1,0 +1,115 @@
+//! What the nodes and clients of a run share, and what outlasts the processes of a host.
+
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::rc::Rc;
+
+use super::super::monitor::ProgramRecords;
+use crate::base::{Address, NodeId, Probability};
+use crate::guest::{GuestFailure, Host, Segment, ServerConfig};
+use crate::workload::{MessageCounts, ServerAccount};
+
+pub(super) struct Deployment {
+    /// The numbers of nodes and of clients.
+    pub(super) counts: [u32; 2],
+    /// The key `disk.torn`.
+    torn: Probability,
+    pub(super) machines: Vec<RefCell<Machine>>,
+    /// The latest report of a client, with its term.
+    pub(super) leader: Cell<Option<(NodeId, u64)>>,
+    last_term: Cell<u64>,
+
+    pub(super) records: Rc<RefCell<ProgramRecords>>,
+    pub(super) account: RefCell<ServerAccount>,
+    pub(super) segments: Cell<MessageCounts>,
+}
+
+#[derive(Default)]
+pub(super) struct Machine {
+    /// `None` until the first start, and if that has failed.
+    pub(super) host: Option<Host>,
+    /// False while no process of the node runs.
+    pub(super) is_up: bool,
+    /// What the kernel still delivers after the last kill.
+    pub(super) last_segments: Vec<Segment>,
+
+    /// The faults whose damage the files already have.
+    pub(super) crashes: u64,
+    pub(super) lost_disks: u64,
+    pub(super) corrupt_records: usize,
+    /// The files as the scenario has them. The servers may have changed them since.
+    pub(super) installed: BTreeMap<&'static str, String>,
+    pub(super) mapped_files: BTreeSet<String>,
+}
+
+impl Deployment {
+    pub(super) fn new(
+        counts: [u32; 2],
+        torn: Probability,
+        records: Rc<RefCell<ProgramRecords>>,
+    ) -> Self {
+        Deployment {
+            counts,
+            torn,
+            machines: (0..counts[0]).map(|_| RefCell::default()).collect(),
+            leader: Cell::new(None),
+            last_term: Cell::new(0),
+            records,
+            account: RefCell::new(ServerAccount::default()),
+            segments: Cell::default(),
+        }
+    }
+
+    pub(super) fn create_host(&self, name: Address, config: &ServerConfig) -> io::Result<Host> {
+        Host::new(name, self.counts, config, self.torn)
+    }
+
+    /// Returns the host that gets `segment`, if it exists.
+    pub(super) fn route(&self, sender: Address, segment: &Segment) -> Option<Address> {
+        let receiver = segment.find_receiver()?;
+        let is_client = |host: Address| host.as_node().is_none();
+        if receiver.index() >= self.counts[usize::from(is_client(receiver))] as usize {
+            return None;
+        }
+
+        let mut counts = self.segments.get();
+        match is_client(sender) || is_client(receiver) {
+            true => counts.clients += 1,
+            false => counts.servers += 1,
+        }
+        self.segments.set(counts);
+        Some(receiver)
+    }
+
+    /// The notice of the engine stands for all that the host of the killed `peer` sends.
+    pub(super) fn accept_notice_of_exit(&self, peer: NodeId, receiver: Address, host: &mut Host) {
+        let mut machine = self.machines[peer.index()].borrow_mut();
+
+        let is_own = |segment: &mut Segment| segment.find_receiver() == Some(receiver);
+        for segment in machine.last_segments.extract_if(.., is_own) {
+            host.receive(segment);
+        }
+
+        if !machine.is_up {
+            host.accept_refusal(peer);
+        }
+    }
+
+    /// Without a term, each change of the leader counts as a new one.
+    pub(super) fn report_leader(&self, node: NodeId, term: Option<u64>) {
+        let last = self.last_term.get();
+        let is_same = self.leader.get().is_some_and(|(leader, _)| leader == node);
+        let term = term.unwrap_or(last.saturating_add(u64::from(!is_same)));
+
+        if term >= last && self.machines[node.index()].borrow().is_up {
+            self.last_term.set(term);
+            self.leader.set(Some((node, term)));
+        }
+    }
+}
+
+/// A failure of the real file system says nothing about the servers.
+pub(super) fn refuse_after(error: &io::Error) -> GuestFailure {
+    GuestFailure::CannotStart(format!("its real folder cannot be written: {error}"))
+}

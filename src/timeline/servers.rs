@@ -1,0 +1,180 @@
+//! Explains a failure of real servers by their segments, their files and their logs.
+
+use std::collections::BTreeSet;
+
+use super::explanation::{Explanation, Subject, format_time, quote};
+use super::operations::PlacedOperation;
+use super::recording::{Delivery, Message, Observation, Recording};
+use crate::base::{SimTime, pluralize};
+use crate::monitor::ObservationMeaning;
+
+/// The kind of a segment that carries bytes of a program.
+const DATA: &str = "data";
+const MAX_LOG_LINES: usize = 16;
+const MAX_LOSSES: usize = 6;
+
+impl Recording {
+    /// Returns the last data that the client of `operation` has received while it was open.
+    fn find_answer(&self, operation: &PlacedOperation) -> Option<(usize, &Message)> {
+        self.messages.iter().enumerate().rfind(|(_, message)| {
+            message.to == operation.lane
+                && is_delivered_data(message)
+                && operation.start <= message.sent
+                && Some(message.ended) <= operation.end
+        })
+    }
+
+    fn find_time(&self, observation: &Observation) -> SimTime {
+        self.steps[observation.origin.released_in].time
+    }
+}
+
+impl Explanation<'_> {
+    /// A driver can talk to several hosts for one operation. The sentences are about the last one.
+    pub(super) fn explain_exchange(&mut self, operation: &PlacedOperation) -> Option<()> {
+        let recording = self.recording;
+        let (index, answer) = recording.find_answer(operation)?;
+        let (host, name) = (answer.from, recording.label_lane(answer.from));
+
+        let mut messages = recording.messages[..index].iter().enumerate();
+        let (asked, request) = messages.rfind(|(_, message)| {
+            (message.from, message.to) == (operation.lane, host) && is_delivered_data(message)
+        })?;
+
+        let text = format!("The client sent {} to {name}.", quote(&request.text));
+        self.add(2, text, Some(Subject::Message(asked)));
+
+        let is_from_peer = |message: &Message| {
+            message.to == host
+                && message.from < recording.nodes
+                && is_delivered_data(message)
+                && (request.ended..=answer.sent).contains(&message.ended)
+        };
+        let is_alone = recording.nodes > 1 && !recording.messages.iter().any(is_from_peer);
+        let text = format!(
+            "{name} answered {} at {}{}.",
+            quote(&answer.text),
+            format_time(answer.sent),
+            if is_alone {
+                ", without waiting for another node"
+            } else {
+                ""
+            }
+        );
+        self.add(2, text, Some(Subject::Message(index)));
+
+        for peer in 0..recording.nodes {
+            self.explain_lost_data(host, peer, request.ended);
+        }
+        Some(())
+    }
+
+    /// Says what has happened to the files, and to the host that answered the first operation.
+    pub(super) fn explain_hosts(&mut self) {
+        let recording = self.recording;
+        let first = self.listed_operations.first();
+        let first = first.map(|index| &self.operations.list[*index]);
+        let since = first.map_or(SimTime::ZERO, |operation| operation.start);
+        let until = self.failed_at.unwrap_or(SimTime::MAX);
+
+        // A host reports only the damage to its files while it starts.
+        let is_damage = |observation: &&Observation| {
+            recording.steps[observation.origin.released_in].is_restart
+                && !matches!(observation.meaning, ObservationMeaning::Log)
+                && (since..=until).contains(&recording.find_time(observation))
+        };
+        let damage: Vec<_> = recording.observations.iter().filter(is_damage).collect();
+        self.list_observations("Damage to files:", &damage, MAX_LOSSES);
+
+        if let Some((_, answer)) = first.and_then(|operation| recording.find_answer(operation)) {
+            self.list_new_log_lines(answer.from, answer.sent, until);
+        }
+    }
+
+    /// TCP repeats a lost segment, so the sentence also says when data got through.
+    fn explain_lost_data(&mut self, host: usize, peer: usize, since: SimTime) -> Option<()> {
+        let recording = self.recording;
+        let mut later = recording
+            .messages
+            .iter()
+            .enumerate()
+            .filter(|(_, message)| {
+                (message.from, message.to) == (host, peer)
+                    && message.kind == DATA
+                    && message.sent >= since
+            });
+
+        let (index, next) = later.next()?;
+        let Delivery::Lost { why } = next.delivery else {
+            return None;
+        };
+
+        let arrival = later.find(|(_, message)| is_delivered_data(message));
+        let arrival = arrival.map_or(String::new(), |(_, message)| {
+            format!(" No data got through until {}.", format_time(message.ended))
+        });
+        let text = format!(
+            "Its next data for {} was lost ({why}): {}.{arrival}",
+            recording.label_lane(peer),
+            quote(&next.text)
+        );
+        self.add(2, text, Some(Subject::Message(index)));
+        Some(())
+    }
+
+    /// Lines of a form that the host has logged before are routine.
+    fn list_new_log_lines(&mut self, host: usize, since: SimTime, until: SimTime) {
+        let recording = self.recording;
+        let mut forms = BTreeSet::new();
+
+        let is_new = |line: &&Observation| {
+            let is_of_host = matches!(line.meaning, ObservationMeaning::Log)
+                && recording.find_observer(line) == host;
+            is_of_host
+                && forms.insert(find_form(&line.text))
+                && (since..=until).contains(&recording.find_time(line))
+        };
+        let lines: Vec<_> = recording.observations.iter().filter(is_new).collect();
+
+        let heading = format!(
+            "After {}, the log of {} has these new kinds of line:",
+            format_time(since),
+            recording.label_lane(host)
+        );
+        self.list_observations(&heading, &lines, MAX_LOG_LINES);
+    }
+
+    fn list_observations(&mut self, heading: &str, observations: &[&Observation], max: usize) {
+        let recording = self.recording;
+        if !observations.is_empty() {
+            self.add(0, heading.to_owned(), None);
+        }
+
+        for observation in observations.iter().take(max) {
+            let text = format!(
+                "{} at {}: {}",
+                recording.label_lane(recording.find_observer(observation)),
+                format_time(recording.find_time(observation)),
+                observation.text
+            );
+            self.add(1, text, Some(Subject::Step(observation.origin.released_in)));
+        }
+
+        if let Some(rest @ 1..) = observations.len().checked_sub(max) {
+            let rest = pluralize(rest as u64, "more line is", "more lines are");
+            self.add(1, format!("{rest} in the logs."), None);
+        }
+    }
+}
+
+fn is_delivered_data(message: &Message) -> bool {
+    message.kind == DATA && matches!(message.delivery, Delivery::Handled { .. })
+}
+
+/// Words with digits are times, ids and addresses.
+fn find_form(line: &str) -> String {
+    let words = line.split_whitespace();
+    words
+        .filter(|word| !word.contains(|c: char| c.is_ascii_digit()))
+        .collect()
+}
