@@ -248,6 +248,12 @@ fn file_loses_writes_again_after_its_mapping_has_ended() {
 }
 
 #[test]
+fn rename_survives_even_if_it_changes_its_own_path() {
+    let (_, log) = run_processes(&HOST, "['{{ bin }} rename']", CRASH);
+    assert!(log.contains("kept\n"), "{log}");
+}
+
+#[test]
 fn shutdown_sends_sigterm_and_waits() {
     let fault = describe_fault("shutdown", "target = 0; at = \"1s\"");
     let (folder, _) = run_processes(&HOST, "['{{ bin }} stop']", &fault);

@@ -3,6 +3,7 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::mem::swap;
 
 use crate::call::Call;
 use crate::dispatch::deny;
@@ -14,6 +15,7 @@ use crate::numbers as nr;
 use crate::paths::{Place, hide_real_path, locate, terminate};
 
 const AT_SYMLINK_FOLLOW: i32 = 0x400;
+const RENAME_EXCHANGE: i32 = 2;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Change {
@@ -22,6 +24,7 @@ pub(crate) enum Change {
     Link,
     Remove,
     Rename,
+    Exchange,
 }
 
 /// Serves `mkdir`, `symlink`, `link`, `unlink`, `rmdir`, `rename` and their variants.
@@ -48,7 +51,11 @@ pub(crate) fn change_names(call: &Call) -> Result {
         }
         nr::RENAME | nr::RENAMEAT | nr::RENAMEAT2 => {
             let second = Place::read(call, true)?;
-            change(Change::Rename, &[&first, &second], || forward_both(&second))
+            let kind = match call.number() {
+                nr::RENAMEAT2 if call.int(4) & RENAME_EXCHANGE != 0 => Change::Exchange,
+                _ => Change::Rename,
+            };
+            change(kind, &[&first, &second], || forward_both(&second))
         }
         _ => change(Change::Remove, &[&first], || {
             call.forward_with(&[first.as_input()])
@@ -83,16 +90,28 @@ pub(crate) fn change(kind: Change, places: &[&Place], execute: impl FnOnce() -> 
         folders.push(folder.identity());
     }
 
+    // After a rename, its paths can lead elsewhere, as when it moves a link that they pass through.
+    let read = |index: usize| read_entry(folders[index], places[index]);
+    let before = matches!(kind, Change::Rename | Change::Exchange).then(|| [0, 1].map(read));
     let result = execute()?;
 
-    let entries = folders.into_iter().zip(places);
     request_file(FileRequest::Link {
-        entries: entries
-            .map(|(folder, place)| read_entry(folder, place))
-            .collect(),
+        entries: before.map_or_else(|| [read(0)].into(), |entries| rename(entries, kind)),
         is_new_file: kind == Change::Create,
     })?;
     Ok(result)
+}
+
+fn rename([mut from, mut to]: [Entry; 2], kind: Change) -> Vec<Entry> {
+    // Two names of one file both stay.
+    if kind == Change::Rename && from.file != to.file {
+        to.mode = 0;
+    }
+
+    swap(&mut from.file, &mut to.file);
+    swap(&mut from.mode, &mut to.mode);
+    swap(&mut from.link, &mut to.link);
+    [from, to].into()
 }
 
 pub(crate) fn check_writable(file: Identity, needs_space: bool, place: &Place) -> Result {

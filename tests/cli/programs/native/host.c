@@ -188,6 +188,23 @@ static void write_after_mapping(void) {
     pause();
 }
 
+// The second start checks what the first has left.
+static void rename_through_link(void) {
+    char target[8];
+    if (mkdir("folder", 0700) != 0) {
+        CHECK(readlink("folder/moved", target, sizeof target) == 6);
+        CHECK(access("file/x", F_OK) == 0 && access("other/x", F_OK) != 0);
+        puts("kept");
+        return;
+    }
+
+    CHECK(symlink("folder", "link") == 0 && rename("link", "link/moved") == 0);
+
+    CHECK(creat("file", 0600) > 0 && mkdir("other", 0700) == 0 && creat("other/x", 0600) > 0);
+    CHECK(renameat2(AT_FDCWD, "file", AT_FDCWD, "other", RENAME_EXCHANGE) == 0);
+    sync();
+}
+
 static void wait_for_shutdown(void) {
     int taken;
     sigset_t all;
@@ -206,7 +223,7 @@ static const struct {
     {"echo", echo},          {"tcp", use_tcp},         {"network", reach_real_listener},
     {"files", change_real_files}, {"serve", serve_locally}, {"call", call_locally},
     {"map", map_file},       {"stop", wait_for_shutdown}, {"daemon", leave_child},
-    {"unmap", write_after_mapping},
+    {"unmap", write_after_mapping}, {"rename", rename_through_link},
 };
 
 int main(int count, char **arguments) {
