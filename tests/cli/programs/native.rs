@@ -97,7 +97,7 @@ fn nothing_of_the_machine_reaches_the_program() {
     assert_eq!(first[0], "1767225600 1767225600 localhost 3 0 unset yes 0");
     assert!(
         first[3].starts_with(
-            "/atropos/work/_/_/_/_/_/_ /atropos/program/_/_/_/_/_/_/node /atropos/tmp 1767225600 "
+            "/atropos/here/_/_/_/_/_/_ /atropos/program/_/_/_/_/_/_/node /atropos/tmp 1767225600 "
         ),
         "{}",
         first[3]

@@ -19,7 +19,7 @@ pub(crate) const REPLY: &[u8] = b"reply ";
 /// folder, so that `..` still works after a program has simplified a path.
 pub(crate) const OWN_FOLDER: &str = "/atropos";
 pub(crate) const PROGRAM_FOLDER: &str = "/atropos/program/_/_/_/_/_/_";
-pub(crate) const WORKING_FOLDER: &str = "/atropos/work/_/_/_/_/_/_";
+pub(crate) const WORKING_FOLDER: &str = "/atropos/here/_/_/_/_/_/_";
 
 /// The bits of `poll` and `epoll`.
 pub(crate) mod events {
