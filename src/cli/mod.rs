@@ -118,6 +118,7 @@ pub fn main() -> ExitCode {
 /// with the same signal, so that a calling shell script stops, too.
 pub fn run(registry: &Registry) -> ExitCode {
     crate::sweep::fit_arenas_into_address_space();
+    let _blocks = crate::sweep::KeptBlocks::begin();
 
     output::apply_color_option(std::env::args_os().map(|word| word.to_string_lossy().into_owned()));
     let args = match CommandLineArguments::try_parse() {

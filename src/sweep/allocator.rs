@@ -30,6 +30,8 @@ pub(crate) fn fit_arenas_into_address_space() {
 
 /// Returns the pages of freed blocks to the system.
 pub(super) fn release_free_memory() {
+    super::block_cache::release_blocks();
+
     // SAFETY: the function takes only an integer, and changes no block that is in use.
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     #[allow(unsafe_code)]

@@ -276,8 +276,17 @@ impl Watcher for EventDigestRecorder {
         let start = self.trail.len();
         let room = MAX_TRAIL_BYTES.saturating_sub(start) / BYTES_PER_EVENT;
         let recorded = &digests[..digests.len().min(room)];
-        let to_bytes = |digest: &Digest| (digest.value() as u16).to_le_bytes();
-        self.trail.extend(recorded.iter().flat_map(to_bytes));
+
+        self.trail
+            .resize(start + recorded.len() * BYTES_PER_EVENT, 0);
+        for (bytes, digest) in self.trail[start..]
+            .as_chunks_mut()
+            .0
+            .iter_mut()
+            .zip(recorded)
+        {
+            *bytes = (digest.value() as u16).to_le_bytes();
+        }
 
         if self.equal == start && start < self.earlier.len() {
             let [old, new] =

@@ -11,6 +11,7 @@
 //! * [`Statistics`] counts the verdicts of many runs.
 
 mod allocator;
+mod block_cache;
 mod check;
 mod coverage;
 mod determinism;
@@ -30,6 +31,9 @@ mod tests;
 mod watchdog;
 
 pub(crate) use allocator::{fit_arenas_into_address_space, keep_memory_between_runs};
+#[doc(hidden)]
+pub use block_cache::BlockCache;
+pub(crate) use block_cache::KeptBlocks;
 pub(crate) use check::check_consistency_within;
 pub use check::{
     CheckLimits, ConsistencyAnalysis, RequestedConsistency, check_consistency, check_history,

@@ -14,6 +14,7 @@ use std::sync::{Condvar, Mutex, MutexGuard, PoisonError, mpsc};
 use std::thread::{self, Builder, available_parallelism};
 use std::time::{Duration, Instant};
 
+use super::KeptBlocks;
 use super::memory::find_address_space_limit;
 
 /// The maximum number of undelivered results for each thread.
@@ -181,6 +182,8 @@ fn schedule_tasks(
     let next_index = || lock(&indices).recv().ok();
 
     let run_worker = || {
+        let _blocks = KeptBlocks::begin();
+
         while let Some(index) = next_index() {
             let result = catch_unwind(AssertUnwindSafe(|| work(index)));
             if send_result.send((index, result)).is_err() {
