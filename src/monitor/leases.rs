@@ -55,14 +55,15 @@ impl LeaseMonitor {
         }
     }
 
-    /// Call this function after each event, with the `leases` of all nodes.
+    /// Returns the lease of `node` as of the last `update`.
     #[inline]
-    pub(crate) fn check(
-        &mut self,
-        at: SimTime,
-        leases: impl Iterator<Item = (NodeId, SimTime)>,
-        inspect: &dyn Fn(NodeId) -> LeaseHolder,
-    ) {
+    pub(crate) fn find_lease(&self, node: NodeId) -> Option<SimTime> {
+        let (_, end) = self.leases.iter().find(|(holder, _)| *holder == node)?;
+        Some(*end)
+    }
+
+    /// Call this function with the `leases` of all nodes, after each event that has changed one.
+    pub(crate) fn update(&mut self, leases: impl Iterator<Item = (NodeId, SimTime)>) {
         self.leases.clear();
         self.leases.extend(leases);
         self.update_seniority();
@@ -70,15 +71,24 @@ impl LeaseMonitor {
         if !self.leases.is_empty() && self.violations.names.is_empty() {
             self.violations.add_check(EXCLUSIVE_LEASES);
         }
-
-        // Clocks are expensive to read, and most of the time only the leader reports a lease.
-        if self.leases.len() > 1 {
-            let result = self.check_overlap(inspect);
-            self.violations.record(at, EXCLUSIVE_LEASES, result);
-        }
     }
 
+    pub(crate) fn is_current(&self, leases: impl Iterator<Item = (NodeId, SimTime)>) -> bool {
+        leases.eq(self.leases.iter().copied())
+    }
+
+    /// Clocks are expensive to read, and most of the time only the leader reports a lease.
     #[inline]
+    pub(crate) fn needs_check(&self) -> bool {
+        self.leases.len() > 1
+    }
+
+    /// Call this function after each event for which `needs_check` is true.
+    pub(crate) fn check(&mut self, at: SimTime, inspect: &dyn Fn(NodeId) -> LeaseHolder) {
+        let result = self.check_overlap(inspect);
+        self.violations.record(at, EXCLUSIVE_LEASES, result);
+    }
+
     fn update_seniority(&mut self) {
         self.seniority
             .retain(|known| self.leases.iter().any(|(node, _)| node == known));

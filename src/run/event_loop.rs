@@ -182,12 +182,8 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
             }
         }
 
-        if observer.inspects_world {
-            cold_path();
-            observer.inspect_world(world);
-            if observer.has_overlapping_leases() {
-                return Some(RunEnd::Violation);
-            }
+        if observer.inspects_world && observer.inspect_world(world) {
+            return Some(RunEnd::Violation);
         }
 
         if observer.event.is_multiple_of(EVENTS_PER_MEASUREMENT) {

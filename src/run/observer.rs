@@ -37,21 +37,62 @@ impl<'w, M> DerefMut for RunObserver<'w, M> {
 }
 
 impl<M> RunObserver<'_, M> {
+    /// Returns true if two leases overlap.
+    #[inline(always)]
+    pub(super) fn inspect_world<P: Process, C: Client<P>>(&mut self, world: &World<P, C>) -> bool {
+        if self.needs_frequent_events {
+            self.inspect_nodes(world);
+        }
+
+        let log = &mut self.log;
+        let Some(leases) = &log.leases else {
+            return false;
+        };
+
+        // A frequent event changes only the node that handles it.
+        let has_changed =
+            |node| world.process(node).and_then(P::lease_end) != leases.find_lease(node);
+        if log.has_recorded || log.handling_node.take().is_some_and(has_changed) {
+            return self.check_leases(world, true);
+        }
+
+        debug_assert!(leases.is_current(world.list_leases()));
+        leases.needs_check() && self.check_leases(world, false)
+    }
+
+    /// Returns true if two leases overlap.
     #[inline(never)]
-    pub(super) fn inspect_world<P: Process, C: Client<P>>(&mut self, world: &World<P, C>) {
+    fn check_leases<P: Process, C: Client<P>>(
+        &mut self,
+        world: &World<P, C>,
+        has_changed: bool,
+    ) -> bool {
+        let log = &mut self.log;
+        let leases = log.leases.as_mut().expect("the run checks leases");
+
+        if has_changed {
+            log.has_recorded = false;
+            leases.update(world.list_leases());
+        }
+        if leases.needs_check() {
+            let inspect = |node| LeaseHolder {
+                clock: world.read_clock(node),
+                term: world.process(node).and_then(P::leads),
+            };
+            leases.check(world.now(), &inspect);
+        }
+
+        leases.is_violated()
+    }
+
+    #[inline(never)]
+    fn inspect_nodes<P: Process, C: Client<P>>(&mut self, world: &World<P, C>) {
         let log = &mut self.log;
 
         if let Some(leaders) = &mut log.leaders {
             for node in log.active_nodes.drain(..) {
                 leaders.observe(world.now(), node, world.process(node).and_then(P::leads));
             }
-        }
-        if let Some(leases) = &mut log.leases {
-            let inspect = |node| LeaseHolder {
-                clock: world.read_clock(node),
-                term: world.process(node).and_then(P::leads),
-            };
-            leases.check(world.now(), world.list_leases(), &inspect);
         }
         if let Some(states) = &mut log.states
             && states.has_pending_moments()
@@ -123,6 +164,7 @@ impl<M> RunObserver<'_, M> {
 }
 
 /// Returns the node that runs a handler for `happening`.
+#[inline(always)]
 fn find_handling_node<P: Process>(happening: &Happening<P>) -> Option<NodeId> {
     match *happening {
         Happening::Message { to, .. } | Happening::Request { to, .. } => Some(to),
@@ -164,6 +206,10 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
                 | Durable { .. }
                 | Moment { .. }
         );
+
+        if let Some(node) = find_handling_node(happening) {
+            self.handling_node = Some(node);
+        }
 
         if self.needs_frequent_events || !is_frequent {
             // With a reference to the original, the engine would store it for every event.

@@ -16,7 +16,7 @@ use crate::base::{Digest, NodeId, Seed, SimDuration, SimTime, cold_path};
 use crate::check::{Online, ReportedOperation};
 use crate::engine::LossCause;
 use crate::history::{self, Recorder};
-use crate::monitor::{DurableState, LeaderTracker, LeaseMonitor, Monitor, ObservationSummary};
+use crate::monitor::{DurableState, LeaderTracker, LeaseMonitor, ObservationSummary};
 use crate::scenario::{CheckSettings, Scenario, sections};
 
 /// Limits the memory of the consistency check during a run to a few tens of megabytes.
@@ -44,6 +44,10 @@ pub(super) struct RunLog<'w> {
     pub(super) active_nodes: Vec<NodeId>,
     /// `None` without `check.leases`.
     pub(super) leases: Option<Box<LeaseMonitor>>,
+    /// The node that has last run a handler, until `leases` has seen it.
+    pub(super) handling_node: Option<NodeId>,
+    /// Set by each recorded happening, such as a fault, until `leases` has seen all nodes.
+    pub(super) has_recorded: bool,
     /// What each node has reported since its last start. `None` without `check.restart`.
     pub(super) durable_states: Option<Vec<DurableState>>,
     /// True if `states`, `details`, `leaders` or `leases` need the state of the world after each
@@ -123,6 +127,8 @@ impl<'w> RunLog<'w> {
             leaders: tracks_leaders.then(create_tracker),
             active_nodes: Vec::new(),
             leases: checks_leases.then(|| Box::new(LeaseMonitor::new(&scenario.role_starts))),
+            handling_node: None,
+            has_recorded: true,
             durable_states: restarts_nodes.then(|| {
                 (0..scenario.nodes)
                     .map(|_| DurableState::default())
@@ -192,6 +198,8 @@ impl<'w> RunLog<'w> {
             leaders: None,
             active_nodes: Vec::new(),
             leases: None,
+            handling_node: None,
+            has_recorded: true,
             durable_states: None,
             inspects_world: false,
             forwards_observations: false,
@@ -249,6 +257,7 @@ impl<'w> RunLog<'w> {
     }
 
     pub(super) fn record_happening(&mut self, at: SimTime, happening: &ErasedHappening<'_>) {
+        self.has_recorded = true;
         self.faults.record_fault(at, happening);
         if let Some(states) = &mut self.states {
             states.on_happening(at, happening);
@@ -379,13 +388,6 @@ impl<'w> RunLog<'w> {
                 self.watcher.on_detail(self.event, world.now(), detail);
             });
         }
-    }
-
-    #[inline]
-    pub(super) fn has_overlapping_leases(&self) -> bool {
-        self.leases
-            .as_ref()
-            .is_some_and(|leases| leases.is_violated())
     }
 
     /// The monitor has already seen `observation`.
