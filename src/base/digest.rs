@@ -92,10 +92,14 @@ impl Hasher for Digest {
     #[inline]
     fn write(&mut self, bytes: &[u8]) {
         self.hash_u64(bytes.len() as u64);
-        for chunk in bytes.chunks(8) {
-            let mut word = [0; 8];
-            word[..chunk.len()].copy_from_slice(chunk);
-            self.hash_u64(u64::from_le_bytes(word));
+
+        let (words, rest) = bytes.as_chunks();
+        for word in words {
+            self.hash_u64(u64::from_le_bytes(*word));
+        }
+        if !rest.is_empty() {
+            let append = |word: u64, byte: &u8| word << 8 | u64::from(*byte);
+            self.hash_u64(rest.iter().rfold(0, append));
         }
     }
 

@@ -167,8 +167,11 @@ impl LinkFaults {
 
     #[inline(never)]
     pub(super) fn record_hits(&self, link: LinkId, effect: LinkEffect, hits: &mut FaultHits) {
-        for active in self.find_faults_on_link(link) {
-            if active.effect == effect {
+        for active in &self.active {
+            if !hits.contains(active.fault)
+                && active.effect == effect
+                && is_link_selected(&active.from, &active.to, link)
+            {
                 hits.insert(active.fault);
             }
         }

@@ -275,7 +275,15 @@ impl Network {
         is_stalled
     }
 
+    #[inline]
     pub(crate) fn measure_load(&mut self, node: NodeId, peer: NodeId, now: SimTime) -> LinkLoad {
+        let may_have_limit = self.config.links.bandwidth.is_some()
+            || !self.config.overrides.is_empty()
+            || !self.link_faults.is_empty();
+        if !may_have_limit {
+            return LinkLoad::default();
+        }
+
         let (bandwidth, send_queue) = self.measure_link(node, peer, now).unzip();
         let (receive_bandwidth, receive_queue) = self.measure_link(peer, node, now).unzip();
 

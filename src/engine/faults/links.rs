@@ -207,14 +207,18 @@ impl dyn FaultedWorld + '_ {
 
 impl<P: Process, C> World<P, C> {
     pub(super) fn release_stalled_messages(&mut self) {
-        for event in std::mem::take(&mut self.core.stalled_messages) {
+        let mut stalled = std::mem::take(&mut self.core.stalled_messages);
+        let network = &mut self.core.env.network;
+
+        let is_released = |event: &mut Event<P>| {
             let link = event.find_network_link();
-            if link.is_some_and(|link| self.core.env.network.stall_message(link)) {
-                self.core.stalled_messages.push(event);
-            } else {
-                self.core.schedule_event(self.core.env.now, event);
-            }
+            !link.is_some_and(|link| network.stall_message(link))
+        };
+        for event in Vec::from_iter(stalled.extract_if(.., is_released)) {
+            self.core.schedule_event(self.core.env.now, event);
         }
+
+        self.core.stalled_messages = stalled;
     }
 
     /// On FIFO links, a slow message would delay all later messages.

@@ -219,7 +219,17 @@ impl<Out: Clone, In> Connection<Out, In> {
     /// # Errors
     ///
     /// Returns [`Broken`] if this end gives up, because the peer has been silent for too long.
-    pub fn tick(&mut self, mut emit: impl FnMut(Segment<Out>)) -> Result<(), Broken> {
+    #[inline]
+    pub fn tick(&mut self, emit: impl FnMut(Segment<Out>)) -> Result<(), Broken> {
+        if self.early.is_empty() && self.unacknowledged.is_empty() && !self.owes_acknowledgement {
+            return Ok(());
+        }
+
+        self.tick_while_busy(emit)
+    }
+
+    #[inline(never)]
+    fn tick_while_busy(&mut self, mut emit: impl FnMut(Segment<Out>)) -> Result<(), Broken> {
         if !self.early.is_empty() && self.losses.on_tick_with_gap(self.received + 1) {
             self.request_missing_messages(&mut emit);
         } else if self.owes_acknowledgement {

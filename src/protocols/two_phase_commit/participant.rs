@@ -235,11 +235,15 @@ impl Participant {
     /// queue. Without the second rule, readers could starve a writer.
     fn grant_locks(&mut self, server: &mut Server) {
         let mut wanted = LockTable::default();
+        let queue = std::mem::take(&mut self.queue);
 
-        for txn in std::mem::take(&mut self.queue) {
+        for &txn in &queue {
             let branch = &self.unvoted[&txn];
             if self.must_wait(branch, server) || wanted.conflicts_with(&branch.locks) {
-                wanted.acquire(txn, &branch.locks, 0);
+                // Most queues have one branch, which nobody can overtake.
+                if queue.last() != Some(&txn) {
+                    wanted.acquire(txn, &branch.locks, 0);
+                }
                 self.queue.push(txn);
             } else {
                 server.origin = branch.origin;

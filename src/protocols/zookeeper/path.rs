@@ -15,6 +15,8 @@ pub struct Path(Arc<Parts>);
 #[derive(PartialEq, Eq)]
 struct Parts {
     digest: u64,
+    /// The first eight bytes of `text`, as a number with the same order. Most paths differ there.
+    prefix: u64,
     /// The key, if the znode belongs to the key-value clients.
     key: Option<u32>,
     text: Box<str>,
@@ -37,8 +39,11 @@ impl Path {
             "`{text}` is no path: write it as in `/locks/a`"
         );
 
+        let prefix = std::array::from_fn(|index| *text.as_bytes().get(index).unwrap_or(&0));
+
         Path(Arc::new(Parts {
             digest: Digest::of(text),
+            prefix: u64::from_be_bytes(prefix),
             key: text
                 .strip_prefix(KEY_PREFIX)
                 .and_then(|key| key.parse().ok()),
@@ -48,7 +53,8 @@ impl Path {
 
     /// Returns the path `/`.
     pub fn root() -> Self {
-        Path::new("/")
+        thread_local!(static ROOT: Path = Path::new("/"));
+        ROOT.with(Path::clone)
     }
 
     /// Returns the path as text.
@@ -64,7 +70,10 @@ impl Path {
 
     /// Returns `None` for the root.
     pub fn parent(&self) -> Option<Self> {
-        self.parent_text().map(Path::new)
+        self.parent_text().map(|text| match text {
+            "/" => Path::root(),
+            _ => Path::new(text),
+        })
     }
 
     /// Returns the text after the last slash.
@@ -107,7 +116,13 @@ impl Path {
 impl Ord for Path {
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
-        self.as_str().cmp(other.as_str())
+        self.0
+            .prefix
+            .cmp(&other.0.prefix)
+            .then_with(|| match Arc::ptr_eq(&self.0, &other.0) {
+                true => Ordering::Equal,
+                false => self.as_str().cmp(other.as_str()),
+            })
     }
 }
 

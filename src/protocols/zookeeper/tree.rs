@@ -45,15 +45,16 @@ impl Tree {
 
     /// Returns the first part of a fuzzy snapshot: all but the znodes.
     pub(super) fn copy_without_znodes(&self) -> Self {
-        let mut copy = Tree {
+        let empty = Tree::new();
+        let hashes = self.sessions.keys().map(Digest::of);
+
+        Tree {
+            sessions: self.sessions.clone(),
+            digest: hashes.fold(empty.digest, u64::wrapping_add),
             last: self.last,
             lineage: self.lineage.clone(),
-            ..Tree::new()
-        };
-        for (session, timeout) in self.sessions() {
-            copy.put_session(session, Some(timeout));
+            ..empty
         }
-        copy
     }
 
     pub(super) fn get(&self, path: &Path) -> Option<Znode> {
@@ -172,20 +173,23 @@ impl Tree {
 
     /// Replaces or removes a znode, and leaves its parent as it is.
     pub(super) fn put(&mut self, path: &Path, znode: Option<Znode>) {
-        if let Some((old, hash)) = self.znodes.remove(path) {
+        let replaced = match znode {
+            Some(znode) => {
+                let hash = Digest::of((path, znode));
+                self.digest = self.digest.wrapping_add(hash);
+                self.znodes.insert(path.clone(), (znode, hash))
+            }
+            None => self.znodes.remove(path),
+        };
+
+        if let Some((old, hash)) = replaced {
             self.digest = self.digest.wrapping_sub(hash);
             if let Some(owner) = old.owner {
                 self.ephemerals.remove(&(owner, path.clone()));
             }
         }
-
-        if let Some(znode) = znode {
-            let hash = Digest::of((path, znode));
-            self.digest = self.digest.wrapping_add(hash);
-            self.znodes.insert(path.clone(), (znode, hash));
-            if let Some(owner) = znode.owner {
-                self.ephemerals.insert((owner, path.clone()));
-            }
+        if let Some(owner) = znode.and_then(|znode| znode.owner) {
+            self.ephemerals.insert((owner, path.clone()));
         }
     }
 
