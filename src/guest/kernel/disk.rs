@@ -14,6 +14,7 @@ use super::mappings::Mappings;
 use super::wire::{Entry, FileRequest};
 use super::{Caller, ProgramIndex};
 use crate::base::{Draw, SimTime};
+use crate::guest::scratch::remove_folder;
 
 // The types of files, as in the upper bits of a mode.
 const FOLDER: u32 = 4;
@@ -451,13 +452,6 @@ impl Disk {
         let is_kept = |id: &FileId| restored.contains_key(id) || self.roots.contains(id);
         self.files.files.retain(|id, _| is_kept(id));
         Ok(())
-    }
-}
-
-fn remove_folder(path: &Path) -> io::Result<()> {
-    match fs::remove_dir_all(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        result => result,
     }
 }
 
