@@ -85,8 +85,14 @@ impl KernelLink {
         }
     }
 
-    /// Appends the reply. Returns false if `line` is no request.
+    /// Appends the reply. Returns false if `line` is no request and no notice.
     pub(super) fn serve(&self, line: &[u8], lines: &mut Vec<u8>) -> bool {
+        if let Some((process, request)) = wire::parse_line(wire::NOTICE, line) {
+            let mut kernel = self.kernel.borrow_mut();
+            kernel.accept_notice(self.program, process, request);
+            return true;
+        }
+
         let Some((process, request)) = wire::parse_line(wire::REQUEST, line) else {
             return false;
         };
@@ -151,6 +157,21 @@ impl Kernel {
         if let Some(devices) = &mut self.devices {
             devices.disk.end_processes(|(own, _)| own == program);
         }
+    }
+
+    fn accept_notice(&mut self, program: ProgramIndex, process: Slot, request: Request) {
+        // The process has changed its copy of the state, so the next reply must replace it.
+        if let Request::Socket {
+            socket,
+            request: wire::SocketRequest::Receive { .. },
+        } = request
+            && let Some(sockets) = self.holders.get_mut(&(program, process))
+        {
+            sockets.insert(socket, SocketState::default());
+        }
+
+        let result = self.execute(program, process, request);
+        debug_assert!(result.is_ok(), "the last reply has promised a success");
     }
 
     fn execute(
@@ -220,6 +241,7 @@ impl Kernel {
             if state != *known {
                 *known = state;
                 reply.states.push(state);
+                reply.previews.extend(devices.sockets.preview(*socket));
             }
         }
 

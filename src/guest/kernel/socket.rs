@@ -8,7 +8,7 @@ use super::errno::Errno;
 use super::options::{self, Options};
 use super::segment::{Body, Segment};
 use super::wire::events::{END_OF_INPUT, ERROR, HANGUP, READABLE, WRITABLE};
-use super::wire::{SocketAddress, SocketId};
+use super::wire::{MAX_NOTICED_BYTES, SocketAddress, SocketId};
 use crate::base::SimTime;
 
 #[derive(Default)]
@@ -26,6 +26,8 @@ pub(super) struct Socket {
     ends_input: bool,
     ends_output: bool,
     pub(super) edges: [u64; 2],
+    /// The edges that `Sockets::take_woken` has reported.
+    pub(super) reported_edges: [u64; 2],
 }
 
 #[derive(Default)]
@@ -268,13 +270,25 @@ impl Socket {
         self.edges = self.edges.map(|count| count + 1);
     }
 
+    /// True if `has_much_room` stays true after all sends that a process may give notice of.
+    pub(super) fn has_spare_room(&self) -> bool {
+        let can_send = self.phase() == Phase::Open && self.error.is_none() && !self.ends_output;
+        let room = self.measure_room().checked_sub(MAX_NOTICED_BYTES);
+
+        can_send && room.is_some_and(|room| self.is_much_room(room))
+    }
+
     fn measure_room(&self) -> usize {
         let queued = self.connection().map_or(0, |one| one.output.bytes.len());
         (self.options.number(options::SEND_BUFFER) as usize).saturating_sub(queued)
     }
 
-    /// Linux wakes a writer when a third of the buffer is free.
     fn has_much_room(&self) -> bool {
-        3 * self.measure_room() as u64 >= self.options.number(options::SEND_BUFFER)
+        self.is_much_room(self.measure_room())
+    }
+
+    /// Linux wakes a writer when a third of the buffer is free.
+    fn is_much_room(&self, room: usize) -> bool {
+        3 * room as u64 >= self.options.number(options::SEND_BUFFER)
     }
 }

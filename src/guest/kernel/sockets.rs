@@ -9,6 +9,7 @@ use super::errno::Errno;
 use super::options::{self, REUSE_ADDRESS, REUSE_PORT};
 use super::segment::{Body, Segment, is_loopback, name_address};
 use super::socket::{Owner, Role, Socket};
+use super::wire::events::{READABLE, WRITABLE};
 use super::wire::{self, Reply, SocketAddress, SocketId, SocketRequest, SocketState};
 use crate::base::{SimDuration, SimTime};
 
@@ -33,8 +34,6 @@ pub(in crate::guest) struct Sockets {
 
     unsent: Vec<Segment>,
     loopback: VecDeque<(SimTime, Segment)>,
-    /// The edges that `take_woken` has reported.
-    reported_edges: BTreeMap<SocketId, [u64; 2]>,
     /// What a trace should show beside the segments.
     pub(in crate::guest) notes: Vec<String>,
     /// Each has the form `0.0.0.0:80`.
@@ -52,7 +51,6 @@ impl Sockets {
             waiting_ports: BTreeMap::new(),
             unsent: Vec::new(),
             loopback: VecDeque::new(),
-            reported_edges: BTreeMap::new(),
             notes: Vec::new(),
             new_listeners: Vec::new(),
         }
@@ -80,15 +78,24 @@ impl Sockets {
             events: socket.list_events(),
             edges: socket.edges,
             timeouts: socket.options.read_timeouts(),
+            has_spare_room: socket.has_spare_room(),
         }
+    }
+
+    /// Returns the unread bytes if they are few, and nothing else has happened to the socket.
+    pub(super) fn preview(&self, id: SocketId) -> Option<(SocketId, Vec<u8>)> {
+        let socket = &self.by_id[&id];
+        let bytes = &socket.connection()?.input.bytes;
+
+        let is_plain = socket.list_events() == READABLE | WRITABLE;
+        (is_plain && bytes.len() <= wire::MAX_NOTICED_BYTES).then(|| (id, bytes.clone().into()))
     }
 
     /// Returns the sockets on which a waiting thread would have woken since the last call.
     pub(super) fn take_woken(&mut self) -> Vec<SocketId> {
         let mut woken = Vec::new();
-        for (id, socket) in &self.by_id {
-            let reported = self.reported_edges.entry(*id).or_default();
-            if std::mem::replace(reported, socket.edges) != socket.edges {
+        for (id, socket) in &mut self.by_id {
+            if std::mem::replace(&mut socket.reported_edges, socket.edges) != socket.edges {
                 woken.push(*id);
             }
         }
@@ -168,7 +175,7 @@ impl Sockets {
 
         // The port is free at once.
         if socket.phase() == Phase::Closed {
-            self.remove(id);
+            self.by_id.remove(&id);
             self.abort_unaccepted(id);
         }
     }
@@ -187,7 +194,6 @@ impl Sockets {
         }
 
         self.by_id.clear();
-        self.reported_edges.clear();
         self.waiting_ports.clear();
         self.loopback.clear();
         segments
@@ -245,7 +251,7 @@ impl Sockets {
         for id in Vec::from_iter(self.by_id.keys().copied()) {
             self.emit_from(id, now, &mut segments);
             if self.is_obsolete(id, now) {
-                self.remove(id);
+                self.by_id.remove(&id);
             }
         }
 
@@ -305,11 +311,6 @@ impl Sockets {
             }
             Owner::None => true,
         }
-    }
-
-    fn remove(&mut self, id: SocketId) {
-        self.by_id.remove(&id);
-        self.reported_edges.remove(&id);
     }
 
     fn bind(

@@ -7,7 +7,7 @@ use core::ops::RangeInclusive;
 
 use crate::kernel::{self, Errno, Result};
 use crate::model::output::Output;
-use crate::model::wire::{self, FileRequest, Reply, Request};
+use crate::model::wire::{self, FileRequest, Reply, Request, SocketId};
 use crate::readiness;
 use crate::state::{Process, with};
 
@@ -38,6 +38,10 @@ pub(crate) struct Link {
     received_size: usize,
     /// Messages that have not fit into the pipe of stdin.
     pub(crate) backlog: Vec<u8>,
+    /// From the last reply of this turn.
+    pub(crate) previews: Vec<(SocketId, Vec<u8>)>,
+    /// The bytes that the process has sent in notices since the last reply.
+    pub(crate) noticed_bytes: usize,
 }
 
 impl Link {
@@ -105,9 +109,9 @@ impl Process {
         self.link.flush();
 
         let reply = wire::parse_line(wire::REPLY, &self.link.read_line());
-        let reply: Reply = reply.expect("the simulator replies");
+        let mut reply: Reply = reply.expect("the simulator replies");
 
-        self.accept_news(&reply);
+        self.accept_news(&mut reply);
         if !reply.states.is_empty() {
             readiness::wake_ready_threads(self);
         }
@@ -119,7 +123,21 @@ impl Process {
         self.request(request).expect("the request cannot fail");
     }
 
-    pub(crate) fn accept_news(&mut self, reply: &Reply) {
+    /// The notice leaves with the next request, or at the end of the turn.
+    pub(crate) fn give_notice(&mut self, request: Request) {
+        let lines = &mut self.link.output.unsent;
+        wire::append_line(wire::NOTICE, &(self.slot, request), lines);
+    }
+
+    /// True if no other process can change what the last reply has said about a socket.
+    pub(crate) fn has_sockets_alone(&self) -> bool {
+        self.node.announced_changes.is_none() && self.node.family.list_others().next().is_none()
+    }
+
+    pub(crate) fn accept_news(&mut self, reply: &mut Reply) {
+        self.link.previews = core::mem::take(&mut reply.previews);
+        self.link.noticed_bytes = 0;
+
         let states = reply.states.iter().map(|state| (state.socket, *state));
         self.descriptors.sockets.extend(states);
 

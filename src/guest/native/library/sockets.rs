@@ -193,6 +193,10 @@ impl Socket {
 
     pub(crate) fn send(self, bytes: &[u8], flags: usize) -> Result {
         deny_urgent_data(flags)?;
+        if with(|process| self.send_without_reply(process, bytes)) {
+            return Ok(bytes.len());
+        }
+
         let deadline = self.find_deadline(Direction::Output);
         let mut sent = 0;
 
@@ -222,6 +226,12 @@ impl Socket {
 
     pub(crate) fn receive(self, limit: usize, flags: usize) -> Result<Vec<u8>> {
         deny_urgent_data(flags)?;
+        if flags & (MSG_PEEK | MSG_WAITALL) == 0
+            && let Some(bytes) = with(|process| self.take_preview(process, limit))
+        {
+            return Ok(bytes);
+        }
+
         let deadline = self.find_deadline(Direction::Input);
         let peeks = flags & MSG_PEEK != 0;
         let mut bytes = Vec::new();
@@ -255,6 +265,42 @@ impl Socket {
             }
             error.map_or(Ok(()), Err)?;
         }
+    }
+
+    /// Returns false if only the simulator knows the result.
+    fn send_without_reply(self, process: &mut Process, bytes: &[u8]) -> bool {
+        let state = process.descriptors.sockets.get(&self.id);
+        let noticed_bytes = process.link.noticed_bytes + bytes.len().max(1);
+        let fits = state.is_some_and(|state| state.has_spare_room)
+            && noticed_bytes <= wire::MAX_NOTICED_BYTES;
+        if !fits || !process.has_sockets_alone() {
+            return false;
+        }
+
+        process.link.noticed_bytes = noticed_bytes;
+        let bytes = bytes.to_vec();
+        self.give_notice(process, SocketRequest::Send { bytes });
+        true
+    }
+
+    /// Returns `None` unless the last reply has all that the call would read.
+    fn take_preview(self, process: &mut Process, limit: usize) -> Option<Vec<u8>> {
+        let mut previews = process.link.previews.iter();
+        let index = previews.position(|(id, bytes)| *id == self.id && bytes.len() <= limit)?;
+        if !process.has_sockets_alone() {
+            return None;
+        }
+
+        process.descriptors.sockets.get_mut(&self.id)?.events = WRITABLE;
+        let peeks = false;
+        self.give_notice(process, SocketRequest::Receive { limit, peeks });
+        Some(process.link.previews.swap_remove(index).1)
+    }
+
+    fn give_notice(self, process: &mut Process, request: SocketRequest) {
+        let socket = self.id;
+        process.give_notice(Request::Socket { socket, request });
+        process.count_progress();
     }
 
     fn connect(self, address: SocketAddress) -> Result {

@@ -140,9 +140,11 @@ fn take_next_turn(process: &mut Process, deadline: Option<u64>) {
         None => process.link.say(format_args!("idle")),
     }
 
+    process.link.previews.clear();
+
     let mut line = process.link.read_line();
-    if let Some(news) = wire::parse_line(wire::REPLY, &line) {
-        process.accept_news(&news);
+    if let Some(mut news) = wire::parse_line(wire::REPLY, &line) {
+        process.accept_news(&mut news);
         process.node.family.changes += 1;
         line = process.link.read_line();
     }

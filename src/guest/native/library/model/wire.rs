@@ -12,8 +12,13 @@ use super::errno::Errno;
 /// Precedes the first turn.
 pub(crate) const SETUP: &[u8] = b"setup ";
 pub(crate) const REQUEST: &[u8] = b"request ";
+/// A request whose result the process already knows. It has no reply, which saves two context switches.
+pub(crate) const NOTICE: &[u8] = b"notice ";
 /// Answers a request. Before a turn, it only has news.
 pub(crate) const REPLY: &[u8] = b"reply ";
+
+/// The most bytes that a process sends in notices between two replies, and the most in a preview.
+pub(crate) const MAX_NOTICED_BYTES: usize = 4_096;
 
 /// The names under which a program sees folders whose real names differ between runs. Each `_` is a
 /// folder, so that `..` still works after a program has simplified a path.
@@ -130,6 +135,8 @@ declare_structs! {
         edges: [u64; 2],
         /// `SO_RCVTIMEO` and `SO_SNDTIMEO` in nanoseconds, or 0.
         timeouts: [u64; 2],
+        /// True if sends of [`MAX_NOTICED_BYTES`] in all succeed, and change no event.
+        has_spare_room: bool,
     }
 
     /// A name in a folder, after a call has changed it.
@@ -150,6 +157,8 @@ declare_structs! {
         bytes: Vec<u8>,
         /// The sockets of the process that have changed since its last reply.
         states: Vec<SocketState>,
+        /// All unread bytes of some of these sockets. Without them, a socket is only writable.
+        previews: Vec<(SocketId, Vec<u8>)>,
         /// The syncs with the numbers up to this one have ended.
         ended_syncs: u64,
     }
