@@ -10,7 +10,8 @@ use crate::monitor::ObservationMeaning;
 
 /// The kind of a segment that carries bytes of a program.
 const DATA: &str = "data";
-const MAX_LOG_LINES: usize = 16;
+/// A failover of Redis takes about 20.
+const MAX_LOG_LINES: usize = 24;
 const MAX_LOSSES: usize = 6;
 
 impl Recording {
