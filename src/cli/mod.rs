@@ -163,6 +163,7 @@ pub fn run(registry: &Registry) -> ExitCode {
 
     let interrupt = session.interrupt;
     drop(out);
+    crate::guest::end_helper_processes();
     interrupt.end_process_by_signal();
     code
 }

@@ -5,21 +5,18 @@
     reason = "only the real time reveals an endless loop in another process"
 )]
 
-use std::io::{self, ErrorKind, Read, Write};
-use std::os::unix::process::CommandExt;
-use std::process::{Child, ChildStderr, ChildStdin, ChildStdout, Command, Stdio};
+use std::io::{self, ErrorKind, PipeReader, PipeWriter, Read, Write};
+use std::process::Command;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::io::ioctl_fionbio;
-use rustix::process::{
-    Pid, Signal, WaitId, WaitIdOptions, WaitIdStatus, kill_process_group, waitid,
-};
 
 use super::kernel::KernelLink;
 use super::lockstep::{Line, MAX_BYTES_PER_TURN, MAX_LINES_PER_TURN};
 use super::native::Greeting;
+use super::process_group::{EXIT_TIMEOUT, Pipes, ProcessGroup};
 use super::scratch::ScratchFolder;
 use super::{Guest, GuestFailure, Output, Turn};
 use crate::base::SimDuration;
@@ -29,8 +26,6 @@ const POLL_INTERVAL: Timespec = Timespec {
     tv_sec: 0,
     tv_nsec: 50_000_000,
 };
-/// A process closes its stdout shortly before it has an exit code.
-const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
 const CHUNK_BYTES: usize = 64 << 10;
 
 static INTERRUPTS: AtomicU64 = AtomicU64::new(0);
@@ -43,16 +38,22 @@ pub(crate) fn abandon_current_turns() {
 pub(super) struct Launch {
     pub(super) command: Command,
     /// Precedes the first turn on stdin.
-    pub(super) preamble: Vec<u8>,
-    /// Only for the runner `native`.
-    pub(super) native: Option<(Greeting, KernelLink)>,
+    pub(super) preamble: Arc<[u8]>,
+    pub(super) kind: LaunchKind,
+}
+
+pub(super) enum LaunchKind {
+    Plain,
+    /// The command can be a fork server.
+    Forked,
+    Native(Greeting, KernelLink),
 }
 
 pub(super) struct ChildGuest {
     process: ProcessGroup,
-    stdin: ChildStdin,
-    stdout: Inbound<ChildStdout>,
-    stderr: Inbound<ChildStderr>,
+    stdin: PipeWriter,
+    stdout: Inbound,
+    stderr: Inbound,
     unsent: Vec<u8>,
     turn_timeout: SimDuration,
     /// Both come after `process`, so that their folder is removed after the processes have ended.
@@ -60,18 +61,9 @@ pub(super) struct ChildGuest {
     _scratch: Option<ScratchFolder>,
 }
 
-/// A child and all processes that it has started. Dropping the group kills them.
-struct ProcessGroup {
-    child: Child,
-    /// Set by `describe_end`.
-    exit_code: Option<i32>,
-    #[cfg(target_os = "linux")]
-    lifeline: Option<super::lifeline::Lifeline>,
-}
-
 /// A pipe from the child, with the bytes that are not yet taken as lines.
-struct Inbound<R> {
-    pipe: R,
+struct Inbound {
+    pipe: PipeReader,
     chunk: Vec<u8>,
     bytes: Vec<u8>,
     /// `bytes[..line_start]` are taken, and `bytes[line_start..searched]` has no line break.
@@ -80,38 +72,65 @@ struct Inbound<R> {
     is_closed: bool,
 }
 
+impl Launch {
+    /// Returns `None` if the command must start by itself.
+    #[cfg_attr(not(target_os = "linux"), expect(unused_variables))]
+    fn fork(&self, scratch: Option<&ScratchFolder>) -> io::Result<Option<(ProcessGroup, Pipes)>> {
+        #[cfg(target_os = "linux")]
+        if let (LaunchKind::Forked, Some(scratch)) = (&self.kind, scratch) {
+            // A server that answers too late may still use these pipes, so no other start gets them.
+            let (pipes, streams) = Pipes::create()?;
+            let folder = scratch.path();
+
+            if let Some(leader) =
+                super::fork_server::fork(&self.command, &self.preamble, folder, &streams)
+            {
+                return Ok(Some((ProcessGroup::adopt(leader)?, pipes)));
+            }
+        }
+
+        Ok(None)
+    }
+}
+
 impl ChildGuest {
     pub(super) fn start(launch: Launch, turn_timeout: SimDuration) -> Result<Self, GuestFailure> {
         Self::spawn(launch, turn_timeout)
             .map_err(|error| GuestFailure::CannotStart(error.to_string()))
     }
 
-    fn spawn(mut launch: Launch, turn_timeout: SimDuration) -> io::Result<Self> {
-        let scratch = launch
-            .native
-            .is_none()
-            .then(ScratchFolder::create)
-            .transpose()?;
-        if let Some(scratch) = &scratch {
-            launch.command.env("TMPDIR", scratch.path());
+    fn spawn(launch: Launch, turn_timeout: SimDuration) -> io::Result<Self> {
+        let scratch = match launch.kind {
+            LaunchKind::Plain | LaunchKind::Forked => Some(ScratchFolder::create()?),
+            LaunchKind::Native(..) => None,
+        };
+
+        let mut unsent = Vec::new();
+        let (mut process, pipes) = match launch.fork(scratch.as_ref())? {
+            Some(forked) => forked,
+            None => {
+                unsent.extend_from_slice(&launch.preamble);
+
+                let mut command = launch.command;
+                command.envs(scratch.as_ref().map(|folder| ("TMPDIR", folder.path())));
+                ProcessGroup::spawn(command)?
+            }
+        };
+
+        if !matches!(launch.kind, LaunchKind::Plain) {
+            process.share_processor();
         }
-
-        let mut process = ProcessGroup::spawn(&mut launch.command)?;
-        let stdin = process.child.stdin.take().expect("stdin is a pipe");
-        let stdout = process.child.stdout.take().expect("stdout is a pipe");
-        let stderr = process.child.stderr.take().expect("stderr is a pipe");
-
-        ioctl_fionbio(&stdin, true)?;
-        ioctl_fionbio(&stdout, true)?;
-        ioctl_fionbio(&stderr, true)?;
 
         Ok(ChildGuest {
             process,
-            stdin,
-            stdout: Inbound::new(stdout),
-            stderr: Inbound::new(stderr),
-            unsent: launch.preamble,
-            native: launch.native,
+            stdin: pipes.stdin,
+            stdout: Inbound::new(pipes.stdout),
+            stderr: Inbound::new(pipes.stderr),
+            unsent,
+            native: match launch.kind {
+                LaunchKind::Native(greeting, kernel) => Some((greeting, kernel)),
+                LaunchKind::Plain | LaunchKind::Forked => None,
+            },
             turn_timeout,
             _scratch: scratch,
         })
@@ -190,7 +209,7 @@ impl ChildGuest {
         let has_errors = pipes.get(1).is_some_and(|pipe| !pipe.revents().is_empty());
 
         // If a signal kills the first process of a native program, the others keep stdout open.
-        if is_silent && self.native.is_some() && self.process.find_status().is_some() {
+        if is_silent && self.native.is_some() && self.process.has_ended() {
             let count = self.stdout.receive();
             self.stdout.is_closed = count == 0;
             return count;
@@ -263,78 +282,8 @@ impl Drop for ChildGuest {
     }
 }
 
-impl ProcessGroup {
-    /// In a group of its own, the child does not get the Ctrl-C of the terminal.
-    fn spawn(command: &mut Command) -> io::Result<Self> {
-        let child = command
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .process_group(0)
-            .spawn()?;
-
-        #[cfg(not(target_os = "linux"))]
-        let group = ProcessGroup {
-            child,
-            exit_code: None,
-        };
-
-        #[cfg(target_os = "linux")]
-        let group = {
-            let mut group = ProcessGroup {
-                child,
-                exit_code: None,
-                lifeline: None,
-            };
-            group.lifeline = Some(super::lifeline::Lifeline::attach(group.child.id())?);
-            group
-        };
-
-        Ok(group)
-    }
-
-    /// The child stays a zombie, so that no other process can get its id before the group is killed.
-    fn find_status(&self) -> Option<WaitIdStatus> {
-        let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
-        waitid(WaitId::Pid(Pid::from_child(&self.child)), options).ok()?
-    }
-
-    /// These calls fail only if the processes have ended. The child may have left its group.
-    fn kill(&mut self) {
-        let _ = kill_process_group(Pid::from_child(&self.child), Signal::KILL);
-        let _ = self.child.kill();
-    }
-
-    fn describe_end(&mut self) -> String {
-        let deadline = Instant::now() + EXIT_TIMEOUT;
-
-        while Instant::now() < deadline {
-            let Some(status) = self.find_status() else {
-                std::thread::sleep(Duration::from_millis(1));
-                continue;
-            };
-
-            self.exit_code = status.exit_status();
-            return match (self.exit_code, status.terminating_signal()) {
-                (Some(code), _) => format!("exited with the code {code}"),
-                (_, Some(signal)) => format!("was killed by the signal {signal}"),
-                (None, None) => "exited".to_owned(),
-            };
-        }
-
-        "closed its stdout".to_owned()
-    }
-}
-
-impl Drop for ProcessGroup {
-    fn drop(&mut self) {
-        self.kill();
-        let _ = self.child.wait();
-    }
-}
-
-impl<R: Read> Inbound<R> {
-    fn new(pipe: R) -> Self {
+impl Inbound {
+    fn new(pipe: PipeReader) -> Self {
         Inbound {
             pipe,
             chunk: vec![0; CHUNK_BYTES],

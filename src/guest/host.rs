@@ -13,11 +13,8 @@ use super::kernel::{
     SyncOutcome, find_ip_address,
 };
 use super::servers::CommandLine;
-use super::{Guest, GuestFailure, Input, Output, ServerConfig, Turn};
+use super::{Guest, GuestFailure, Input, MIN_SLEEP, Output, ServerConfig, Turn};
 use crate::base::{Address, ClientId, Draw, NodeId, Probability, SimDuration, SimTime};
-
-/// Even a program that always asks for a past deadline lets the time advance.
-const MIN_SLEEP: SimDuration = SimDuration::from_us(1);
 
 pub(crate) struct Host {
     name: Address,

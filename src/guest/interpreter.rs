@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
+use std::io::{self, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
-use super::child::Launch;
+use super::child::{Launch, LaunchKind};
 use super::language::find_interpreter_in_first_line;
 use super::runners::{NODE, PYTHON, Runner};
 use super::{GuestFailure, Program, RunnerKind, native};
@@ -19,15 +20,15 @@ struct Language {
     requirement: &'static str,
     default_commands: &'static [&'static str],
     /// With these arguments, an interpreter that is new enough prints the path of its executable.
-    probe: [&'static str; 2],
+    probe: &'static [&'static str],
 }
 
 const PYTHON_LANGUAGE: Language = Language {
     runner: &PYTHON,
     requirement: "Python 3.9 or later",
     default_commands: &["python3", "python"],
-    probe: [
-        "-c",
+    probe: &[
+        "-Sc",
         "import sys; sys.version_info >= (3, 9) and sys.stdout.write(sys.executable)",
     ],
 };
@@ -36,7 +37,7 @@ const NODE_LANGUAGE: Language = Language {
     runner: &NODE,
     requirement: "Node.js 18 or later",
     default_commands: &["node", "nodejs"],
-    probe: [
+    probe: &[
         "-e",
         "parseInt(process.versions.node) >= 18 && process.stdout.write(process.execPath)",
     ],
@@ -66,6 +67,10 @@ pub(super) fn plan_launch(
         if program.buffered_stdout {
             launch.command.env("ATROPOS_BUFFERED_STDOUT", "1");
         }
+        launch.kind = LaunchKind::Forked;
+    }
+    if program.poll_backoff && kind.has_short_pauses() {
+        launch.command.env("ATROPOS_POLL_BACKOFF", "1");
     }
 
     launch.command.args(&program.arguments);
@@ -110,8 +115,8 @@ fn plan_launch_without_runner(program: &Program, path: &Path) -> Result<Launch, 
 
     Ok(Launch {
         command,
-        preamble: Vec::new(),
-        native: None,
+        preamble: Arc::default(),
+        kind: LaunchKind::Plain,
     })
 }
 
@@ -157,21 +162,46 @@ impl Language {
     ) -> Result<Launch, GuestFailure> {
         let runner = self.runner;
 
-        let mut command = Command::new(self.find_interpreter(program, file)?);
+        let interpreter = self.find_interpreter(program, file)?;
+        let preamble = self.load_preamble(&interpreter).map_err(|error| {
+            let interpreter = interpreter.display();
+            GuestFailure::CannotStart(format!("`{interpreter}` cannot load the runner: {error}"))
+        })?;
+
+        let mut command = Command::new(interpreter);
         command.args(runner.flags);
         command.arg(runner.boot);
         command.args(runner.separator);
         command.arg(path);
         command.envs(runner.environment.iter().copied());
 
-        let files: BTreeMap<&str, &str> = runner.files.iter().copied().collect();
-        let preamble = serde_json::json!(files).to_string() + "\n";
-
         Ok(Launch {
             command,
-            preamble: preamble.into_bytes(),
-            native: None,
+            preamble,
+            kind: LaunchKind::Plain,
         })
+    }
+
+    /// Returns the files of the runner as its boot script reads them.
+    fn load_preamble(&self, interpreter: &Path) -> io::Result<Arc<[u8]>> {
+        static PREAMBLES: Mutex<BTreeMap<PathBuf, Arc<[u8]>>> = Mutex::new(BTreeMap::new());
+
+        let mut preambles = PREAMBLES.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(preamble) = preambles.get(interpreter) {
+            return Ok(Arc::clone(preamble));
+        }
+
+        let files: BTreeMap<&str, &str> = self.runner.files.iter().copied().collect();
+        let mut preamble = (serde_json::json!(files).to_string() + "\n").into_bytes();
+
+        if let Some(compiler) = self.runner.compiler {
+            let mut command = Command::new(interpreter);
+            let code = filter(command.args(self.runner.flags).arg(compiler), &preamble)?;
+            preamble = [format!("{}\n", code.len()).into_bytes(), code].concat();
+        }
+
+        let entry = preambles.entry(interpreter.to_owned());
+        Ok(Arc::clone(entry.or_insert(preamble.into())))
     }
 
     /// The first line of a stranger's program often names an interpreter that this machine lacks.
@@ -217,4 +247,30 @@ impl Language {
         let key = (self.requirement, command.to_owned());
         executables.entry(key).or_insert_with(ask).clone()
     }
+}
+
+/// Returns the output of a command that reads all its input first.
+fn filter(command: &mut Command, input: &[u8]) -> io::Result<Vec<u8>> {
+    let mut child = command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()?;
+
+    // If the command has ended, its stderr tells why.
+    let _ = child
+        .stdin
+        .take()
+        .expect("stdin is a pipe")
+        .write_all(input);
+    let output = child.wait_with_output()?;
+
+    if !output.status.success() {
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        let reason = stderr.lines().last().map(str::to_owned);
+        return Err(io::Error::other(
+            reason.unwrap_or(output.status.to_string()),
+        ));
+    }
+    Ok(output.stdout)
 }

@@ -7,6 +7,8 @@
 use std::io::{self, PipeReader, PipeWriter};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 
+use rustix::process::Pid;
+
 /// The crate `libc` lacks this constant.
 const F_SETSIG: libc::c_int = 10;
 
@@ -15,11 +17,11 @@ pub(super) struct Lifeline {
 }
 
 impl Lifeline {
-    pub(super) fn attach(group: u32) -> io::Result<Self> {
+    pub(super) fn attach(group: Pid) -> io::Result<Self> {
         let (reader, writer) = io::pipe()?;
 
         for end in [reader.as_fd(), writer.as_fd()] {
-            set_option(end, libc::F_SETOWN, -group.cast_signed())?;
+            set_option(end, libc::F_SETOWN, -group.as_raw_pid())?;
             set_option(end, F_SETSIG, libc::SIGKILL)?;
             set_option(end, libc::F_SETFL, libc::O_ASYNC)?;
         }

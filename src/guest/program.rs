@@ -30,25 +30,29 @@ settings! {
         /// WebAssembly module has a fixed number of instructions instead.
         pub(super) turn_timeout: SimDuration = "10s", KeyKind::TIMEOUT;
         /// Number of processors that a native program sees. Runtimes such as tokio start as many
-        /// threads. One thread runs at a time in any case.
-        pub(super) cpus: u32 = 8, KeyKind::count(1..=64, "processors");
-        /// If true, another thread of a native program can take over at each system call,
-        /// allocation or lock, and a thread can stall for up to 3 ms. Otherwise a thread runs until
+        /// threads. One thread runs at a time in any case. The default is 8.
+        pub(super) cpus: u32 = const { 8 }, KeyKind::count(1..=64, "processors");
+        /// By default, another thread of a native program can take over at each system call,
+        /// allocation or lock, and a thread can stall for up to 3 ms. If false, a thread runs until
         /// it waits or yields.
-        pub(super) preemption: bool = true;
-        /// Number of values of `PYTHONHASHSEED`, of which each process of Python draws one. With 1,
-        /// all nodes hash strings alike, which real processes do not.
-        pub(crate) hash_seeds: u64 = 1, KeyKind::count(1..=1_000, "seeds");
+        pub(super) preemption: bool = const { true };
+        /// Number of values of `PYTHONHASHSEED`, of which each process of Python draws one. With the
+        /// default 1, all nodes hash strings alike, which real processes do not.
+        pub(crate) hash_seeds: u64 = const { 1 }, KeyKind::count(1..=1_000, "seeds");
         /// If true, the stdout of a Python program keeps its output until a flush, as on a pipe.
-        pub(super) buffered_stdout: bool = false;
+        pub(super) buffered_stdout: bool = const { false };
         /// If true, a WebAssembly module has a file system in memory. It is empty at each start.
-        pub(super) temporary_files: bool = false;
+        pub(super) temporary_files: bool = const { false };
+        /// If true, a loop that only polls pauses for an eighth of the time since the last input or
+        /// output, from 1 to 8 ms. A loop of Python that reads no clock pauses for up to 100 ms.
+        /// Otherwise each pause takes 1 ms, which costs more real time.
+        pub(super) poll_backoff: bool = const { false };
     }
     pub(crate) fn from_settings(settings: &Settings) -> Self;
 }
 
 impl Program {
-    /// Each node is a process with five open files, and a program may usually open 1,024.
+    /// Each node is a process with five open files, and a system may permit only 1,024.
     pub(crate) const MAX_NODES: u32 = 200;
 
     /// Returns the file and its runner. The function starts nothing.
@@ -104,12 +108,7 @@ impl Program {
 
     #[cfg(feature = "wasm")]
     fn start_module(&self, file: &ProgramFile) -> Result<Box<dyn Guest>, GuestFailure> {
-        super::wasm::start(
-            file.path.as_ref(),
-            file.content,
-            &self.arguments,
-            self.temporary_files,
-        )
+        super::wasm::start(file, self)
     }
 
     #[cfg(not(feature = "wasm"))]

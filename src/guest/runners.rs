@@ -1,13 +1,15 @@
 //! The runners, which make unchanged Python and JavaScript programs speak the lock-step protocol.
 //!
 //! The interpreter gets a short boot script as an argument. The script reads the other files of the
-//! runner from the first line of stdin, so atropos installs no file.
+//! runner from stdin, so atropos installs no file.
 
 /// The source code of a runner, and the way to start it.
 pub(super) struct Runner {
     /// The arguments of the interpreter before the boot script.
     pub(super) flags: &'static [&'static str],
     pub(super) boot: &'static str,
+    /// A script that compiles `files` once. Without one, `boot` gets them as a line of JSON.
+    pub(super) compiler: Option<&'static str>,
     /// The arguments between the boot script and the path of the program.
     pub(super) separator: &'static [&'static str],
     pub(super) environment: &'static [(&'static str, &'static str)],
@@ -26,6 +28,7 @@ pub(super) const PYTHON: Runner = Runner {
     // `-B` writes no `__pycache__`. `-S` leaves `site` to the runner, which patches first.
     flags: &["-B", "-S", "-c"],
     boot: include_str!("runners/python/boot.py"),
+    compiler: Some(include_str!("runners/python/compile.py")),
     separator: &[],
     environment: &[("TZ", "UTC")],
     files: &[
@@ -37,6 +40,7 @@ pub(super) const PYTHON: Runner = Runner {
         python_file!("atropos_runner/event_loop.py"),
         python_file!("atropos_runner/executor.py"),
         python_file!("atropos_runner/files.py"),
+        python_file!("atropos_runner/fork_server.py"),
         python_file!("atropos_runner/host.py"),
         python_file!("atropos_runner/imports.py"),
         python_file!("atropos_runner/link.py"),
@@ -59,6 +63,7 @@ pub(super) const NODE: Runner = Runner {
     // background threads of V8, which can deadlock with the garbage collector (nodejs/node#54918).
     flags: &["--single-threaded", "-e"],
     boot: include_str!("runners/node/boot.js"),
+    compiler: None,
     separator: &["--"],
     environment: &[
         ("TZ", "UTC"),

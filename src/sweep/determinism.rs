@@ -7,6 +7,7 @@ use std::hash::Hasher;
 use super::memory::has_exhausted_memory;
 use super::{Interrupt, Interrupted, RunFunction, run_guarded};
 use crate::base::{Digest, Seed};
+use crate::guest::repeat_with_other_processes;
 use crate::run::{Outcome, TraceLine, Watcher};
 use crate::scenario::Scenario;
 
@@ -72,7 +73,7 @@ pub(crate) fn run_twice_and_record_digests(
         equal += usize::from(!differs);
         !differs
     });
-    let second = run(&mut watcher)?;
+    let second = repeat_with_other_processes(|| run(&mut watcher))?;
     let second_observations = watcher.observations;
 
     // If an event violates an invariant, the run ends without a call to the watcher.
@@ -103,7 +104,7 @@ pub(crate) fn run_twice_and_record_digests(
                 .as_ref()
                 .map_or(0, |_| MAX_EVENTS_UNTIL_HANDLED);
 
-        for lines in &mut traced {
+        for (lines, is_second) in traced.iter_mut().zip([false, true]) {
             let mut remaining = last;
             let on_event = |_| {
                 remaining -= 1;
@@ -114,7 +115,12 @@ pub(crate) fn run_twice_and_record_digests(
                     lines.push(line);
                 }
             };
-            run(&mut TraceWatcher { on_line, on_event })?;
+
+            let mut watcher = TraceWatcher { on_line, on_event };
+            match is_second {
+                true => repeat_with_other_processes(|| run(&mut watcher))?,
+                false => run(&mut watcher)?,
+            };
         }
 
         keep_first_different_event(&mut traced, event);

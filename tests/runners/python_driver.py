@@ -36,6 +36,8 @@ def read_runner():
 
 FLAGS, ENVIRONMENT, FILES = read_runner()
 BOOT = (GUEST / "runners" / "python" / "boot.py").read_text()
+COMPILE = (GUEST / "runners" / "python" / "compile.py").read_text()
+CODE = subprocess.check_output([INTERPRETER, *FLAGS, COMPILE], input=json.dumps(FILES).encode())
 
 
 class Node:
@@ -55,7 +57,8 @@ class Node:
         self.wall_offset_ns = WALL_OFFSET_NS
         self.deadline_ns = None
         self.exit_code = None
-        self.write(json.dumps(FILES))
+        self.write(len(CODE))
+        self.process.stdin.write(CODE)
 
     def start(self, seed=1, records=()):
         for record in records:

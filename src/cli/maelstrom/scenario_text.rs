@@ -21,7 +21,7 @@ const KEY_COUNT: u32 = 10;
 const SERVICE_TIME: SimDuration = SimDuration::from_us(100);
 /// Real processes start some milliseconds apart.
 const START_SPREAD: SimDuration = SimDuration::from_ms(20);
-/// Few enough that one interpreter for each seed could be started in advance.
+/// Each seed costs a start of the interpreter, from which the nodes are forked.
 const HASH_SEEDS: u32 = 8;
 
 struct ScenarioText(String);
@@ -150,6 +150,9 @@ fn write_traits_of_processes(file: &ProgramFile, runner: RunnerKind, text: &mut 
     }
     if runner != RunnerKind::LockStep {
         text.set_time("join_input", SERVICE_TIME);
+    }
+    if runner.has_short_pauses() {
+        text.set("poll_backoff", true);
     }
 
     match runner {

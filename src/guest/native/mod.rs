@@ -17,7 +17,7 @@ use std::rc::Rc;
 
 pub(super) use greeting::Greeting;
 
-use super::child::Launch;
+use super::child::{Launch, LaunchKind};
 use super::interpreter::{find_command, read_variable};
 use super::kernel::wire::{self, OWN_FOLDER, PROGRAM_FOLDER, Settings, Setup};
 use super::kernel::{DATA, Kernel, KernelLink, TEMPORARY};
@@ -169,8 +169,8 @@ fn complete_launch(
     wire::append_line(wire::SETUP, &setup, &mut preamble);
     Ok(Launch {
         command,
-        preamble,
-        native: Some((Greeting::new(&executable, settings.is_on_host), link)),
+        preamble: preamble.into(),
+        kind: LaunchKind::Native(Greeting::new(&executable, settings.is_on_host), link),
     })
 }
 

@@ -1,4 +1,4 @@
-//! Reads and writes the parts of WebAssembly's binary format that editing a function needs.
+//! Reads and writes the parts of WebAssembly's binary format that editing a module needs.
 //!
 //! A reader returns `None` for malformed input. The engine later rejects it with a precise error.
 
@@ -7,6 +7,9 @@ pub(super) const HEADER: &[u8] = b"\0asm\x01\0\0\0";
 
 pub(super) const CUSTOM_SECTION: u8 = 0;
 pub(super) const IMPORT_SECTION: u8 = 2;
+pub(super) const GLOBAL_SECTION: u8 = 6;
+pub(super) const EXPORT_SECTION: u8 = 7;
+pub(super) const START_SECTION: u8 = 8;
 pub(super) const CODE_SECTION: u8 = 10;
 
 /// A section of a module, or a subsection of the section `name`.
@@ -56,6 +59,41 @@ impl<'a> Reader<'a> {
     }
 }
 
+pub(super) fn find_section<'a>(sections: &[Section<'a>], id: u8) -> Option<&'a [u8]> {
+    let section = sections.iter().find(|section| section.id == id)?;
+    Some(section.content)
+}
+
+/// `list` is a count and its items, as most sections are.
+pub(super) fn extend_list(list: &[u8], items: &[&[u8]]) -> Option<Vec<u8>> {
+    let mut reader = Reader(list);
+    let count = reader.read_number()?.checked_add(items.len() as u32)?;
+
+    let mut extended = Vec::new();
+    write_number(&mut extended, count);
+    extended.extend_from_slice(reader.0);
+    extended.extend(items.concat());
+
+    Some(extended)
+}
+
+/// Returns the code section with new bodies. `edit` gets the position of each body in the section.
+pub(super) fn edit_functions(
+    code: &[u8],
+    edit: impl Fn(u32, &[u8]) -> Option<Vec<u8>>,
+) -> Option<Vec<u8>> {
+    let mut reader = Reader(code);
+    let count = reader.read_number()?;
+
+    let mut edited = Vec::new();
+    write_number(&mut edited, count);
+    for position in 0..count {
+        write_sized(&mut edited, &edit(position, reader.read_sized()?)?);
+    }
+
+    Some(edited)
+}
+
 /// Writes an unsigned number in LEB128.
 pub(super) fn write_number(bytes: &mut Vec<u8>, mut number: u32) {
     while number >= 0x80 {
@@ -86,16 +124,27 @@ pub(super) struct Code(pub(super) Vec<u8>);
 
 impl Code {
     pub(super) fn i32_const(&mut self, value: i32) -> &mut Self {
-        // Signed LEB128 may be padded, so five bytes fit each value.
-        self.0.push(0x41);
-        for shift in [0, 7, 14, 21] {
-            self.0.push((value >> shift) as u8 | 0x80);
-        }
-        self.push(&[(value >> 28) as u8 & 0x7f])
+        self.push(&[0x41]).push_signed_number(value)
     }
 
-    pub(super) fn i64_zero(&mut self) -> &mut Self {
-        self.push(&[0x42, 0])
+    pub(super) fn i64_const(&mut self, value: i32) -> &mut Self {
+        self.push(&[0x42]).push_signed_number(value)
+    }
+
+    pub(super) fn i64_lt_s(&mut self) -> &mut Self {
+        self.push(&[0x53])
+    }
+
+    pub(super) fn i64_sub(&mut self) -> &mut Self {
+        self.push(&[0x7d])
+    }
+
+    pub(super) fn i64_mul(&mut self) -> &mut Self {
+        self.push(&[0x7e])
+    }
+
+    pub(super) fn i64_div_u(&mut self) -> &mut Self {
+        self.push(&[0x80])
     }
 
     pub(super) fn i32_add(&mut self) -> &mut Self {
@@ -140,7 +189,11 @@ impl Code {
         self.push(&[0x0f])
     }
 
-    fn push(&mut self, bytes: &[u8]) -> &mut Self {
+    pub(super) fn unreachable(&mut self) -> &mut Self {
+        self.push(&[0x00])
+    }
+
+    pub(super) fn push(&mut self, bytes: &[u8]) -> &mut Self {
         self.0.extend_from_slice(bytes);
         self
     }
@@ -148,5 +201,14 @@ impl Code {
     fn push_number(&mut self, number: u32) -> &mut Self {
         write_number(&mut self.0, number);
         self
+    }
+
+    /// Appends signed LEB128.
+    fn push_signed_number(&mut self, mut number: i32) -> &mut Self {
+        while !(-64..64).contains(&number) {
+            self.0.push(number as u8 | 0x80);
+            number >>= 7;
+        }
+        self.push(&[number as u8 & 0x7f])
     }
 }

@@ -1,61 +1,152 @@
 //! Fuel measures the work of a program, and ends an endless loop at the same point in every run.
 //!
-//! One unit pays for a call, an iteration of a loop, a branch of an `if`, or 64 copied bytes.
+//! The module counts its fuel itself, in a global that this file adds. The waits of a program that
+//! polls depend on the count, so each price here is part of the digests. An engine's own fuel would
+//! change with its version.
+//!
+//! | work | fuel |
+//! | --- | --- |
+//! | a call | 1, and 1 for each 8 locals or a part of them |
+//! | an iteration of a loop, or a branch of an `if` | 1 |
+//! | 64 bytes that are copied, filled or added to the memory | 1 |
 
-use wasmi::{Config, CustomFuelCosts, OperatorCost};
+use wasmparser::{BinaryReader, FunctionBody, Operator};
 
-/// The fuel that typical Go code uses in one second. An empty loop uses six times as much.
+use super::binary::{
+    self, CODE_SECTION, Code, EXPORT_SECTION, GLOBAL_SECTION, Reader, Section, find_section,
+};
+
+/// The detection of polling counts this much work as a second. Compiled Go is about ten times faster.
 const FUEL_PER_SECOND: u64 = 20_000_000;
 
 pub(super) const FUEL_PER_TURN: u64 = 10 * FUEL_PER_SECOND;
 pub(super) const FUEL_PER_MILLISECOND: u64 = FUEL_PER_SECOND / 1_000;
-pub(super) const BYTES_PER_FUEL: u32 = 64;
 
-pub(super) fn enable(config: &mut Config) {
-    config.consume_fuel(true);
-    config.operator_cost(free_operators());
+/// The name of the exported `i64` with the fuel that the turn has left. Below 0, the module traps.
+pub(super) const EXPORT: &str = "atropos.fuel";
 
-    // Only the first instance that calls a function translates it. If that cost fuel, a run would
-    // depend on the earlier runs of the process.
-    config.fuel_cost(CustomFuelCosts {
-        bytes_copied_per_fuel: BYTES_PER_FUEL,
-        fuel_per_bytes_translated: 0,
-        fuel_per_bytes_validated: 0,
-    });
-}
+const BYTES_PER_FUEL: i32 = 64;
+const BYTES_PER_PAGE: i32 = 65_536;
+const LOCALS_PER_FUEL: u32 = 8;
 
-/// wasmi charges all operators of a loop at each iteration, also those that do not run. Go compiles
-/// a whole function to one loop, so a short loop in a long function would pay far too much.
-fn free_operators() -> OperatorCost {
-    macro_rules! free {
-        ($($operator:ident)+) => {
-            OperatorCost { $($operator: 0,)+ ..OperatorCost::default() }
-        };
+/// Returns `None` for a malformed module, and for one without code or exports.
+pub(super) fn add_meter(module: &[u8]) -> Option<Vec<u8>> {
+    const MUTABLE_I64: &[u8] = b"\x7e\x01\x42\x00\x0b";
+    const MUTABLE_I32: &[u8] = b"\x7f\x01\x41\x00\x0b";
+    const GLOBAL_EXPORT: u8 = 3;
+
+    let mut sections = Reader(&module[binary::HEADER.len()..]).read_sections()?;
+
+    // A module that imports a global cannot start, so the own globals are all.
+    let globals = find_section(&sections, GLOBAL_SECTION).unwrap_or(&[0]);
+    let fuel = Reader(globals).read_number()?;
+    let meter = Meter {
+        fuel,
+        size: fuel.checked_add(1)?,
+    };
+    let globals = binary::extend_list(globals, &[MUTABLE_I64, MUTABLE_I32])?;
+
+    let mut export = Vec::new();
+    binary::write_sized(&mut export, EXPORT.as_bytes());
+    export.push(GLOBAL_EXPORT);
+    binary::write_number(&mut export, fuel);
+    let exports = binary::extend_list(find_section(&sections, EXPORT_SECTION)?, &[&export])?;
+
+    let code = find_section(&sections, CODE_SECTION)?;
+    let code = binary::edit_functions(code, |_, body| meter.edit_function(body).ok())?;
+
+    sections.retain(|section| section.id != GLOBAL_SECTION);
+    let mut edited = Vec::new();
+    for Section { id, content } in sections {
+        match id {
+            EXPORT_SECTION => edited.extend([(GLOBAL_SECTION, &globals[..]), (id, &exports)]),
+            CODE_SECTION => edited.push((id, &code)),
+            _ => edited.push((id, content)),
+        }
     }
 
-    free! {
-        if_ br br_if br_table call call_indirect select local_get local_set local_tee global_get
-        global_set i32_load i64_load f32_load f64_load i32_load8_s i32_load8_u i32_load16_s
-        i32_load16_u i64_load8_s i64_load8_u i64_load16_s i64_load16_u i64_load32_s i64_load32_u
-        i32_store i64_store f32_store f64_store i32_store8 i32_store16 i64_store8 i64_store16
-        i64_store32 memory_size memory_grow i32_const i64_const f32_const f64_const i32_eqz i32_eq
-        i32_ne i32_lt_s i32_lt_u i32_gt_s i32_gt_u i32_le_s i32_le_u i32_ge_s i32_ge_u i64_eqz
-        i64_eq i64_ne i64_lt_s i64_lt_u i64_gt_s i64_gt_u i64_le_s i64_le_u i64_ge_s i64_ge_u
-        f32_eq f32_ne f32_lt f32_gt f32_le f32_ge f64_eq f64_ne f64_lt f64_gt f64_le f64_ge
-        i32_clz i32_ctz i32_popcnt i32_add i32_sub i32_mul i32_div_s i32_div_u i32_rem_s i32_rem_u
-        i32_and i32_or i32_xor i32_shl i32_shr_s i32_shr_u i32_rotl i32_rotr i64_clz i64_ctz
-        i64_popcnt i64_add i64_sub i64_mul i64_div_s i64_div_u i64_rem_s i64_rem_u i64_and i64_or
-        i64_xor i64_shl i64_shr_s i64_shr_u i64_rotl i64_rotr f32_abs f32_neg f32_ceil f32_floor
-        f32_trunc f32_nearest f32_sqrt f32_add f32_sub f32_mul f32_div f32_min f32_max
-        f32_copysign f64_abs f64_neg f64_ceil f64_floor f64_trunc f64_nearest f64_sqrt f64_add
-        f64_sub f64_mul f64_div f64_min f64_max f64_copysign i32_wrap_i64 i32_trunc_f32_s
-        i32_trunc_f32_u i32_trunc_f64_s i32_trunc_f64_u i64_extend_i32_s i64_extend_i32_u
-        i64_trunc_f32_s i64_trunc_f32_u i64_trunc_f64_s i64_trunc_f64_u f32_convert_i32_s
-        f32_convert_i32_u f32_convert_i64_s f32_convert_i64_u f32_demote_f64 f64_convert_i32_s
-        f64_convert_i32_u f64_convert_i64_s f64_convert_i64_u f64_promote_f32 i32_reinterpret_f32
-        i64_reinterpret_f64 f32_reinterpret_i32 f64_reinterpret_i64 i32_extend8_s i32_extend16_s
-        i64_extend8_s i64_extend16_s i64_extend32_s i32_trunc_sat_f32_s i32_trunc_sat_f32_u
-        i32_trunc_sat_f64_s i32_trunc_sat_f64_u i64_trunc_sat_f32_s i64_trunc_sat_f32_u
-        i64_trunc_sat_f64_s i64_trunc_sat_f64_u typed_select memory_copy memory_fill
+    let edited = edited
+        .into_iter()
+        .map(|(id, content)| Section { id, content });
+    Some(binary::write_module(&Vec::from_iter(edited)))
+}
+
+/// The indices of two globals.
+struct Meter {
+    fuel: u32,
+    /// Holds the last operand of an instruction, because WebAssembly cannot duplicate it.
+    size: u32,
+}
+
+impl Meter {
+    fn edit_function(&self, body: &[u8]) -> wasmparser::Result<Vec<u8>> {
+        let function = FunctionBody::new(BinaryReader::new(body, 0));
+        let mut operators = function.get_operators_reader()?;
+
+        let mut locals = 0u32;
+        for group in function.get_locals_reader()? {
+            locals = locals.saturating_add(group?.0);
+        }
+
+        let mut code = Code(body[..operators.original_position()].to_vec());
+        self.charge(&mut code, 1 + locals.div_ceil(LOCALS_PER_FUEL));
+        self.check(&mut code);
+
+        let mut copied = operators.original_position();
+        let mut copy_up_to = |code: &mut Code, end: usize| {
+            code.push(&body[std::mem::replace(&mut copied, end)..end]);
+        };
+
+        while !operators.eof() {
+            let start = operators.original_position();
+
+            match operators.read()? {
+                Operator::MemoryCopy { .. }
+                | Operator::MemoryFill { .. }
+                | Operator::MemoryInit { .. } => {
+                    copy_up_to(&mut code, start);
+                    self.charge_for_size(&mut code, 1);
+                }
+                Operator::MemoryGrow { .. } => {
+                    copy_up_to(&mut code, start);
+                    self.charge_for_size(&mut code, BYTES_PER_PAGE);
+                }
+                Operator::If { .. } | Operator::Else => {
+                    copy_up_to(&mut code, operators.original_position());
+                    self.charge(&mut code, 1);
+                }
+                // Only calls and loops repeat code, so only they need a check.
+                Operator::Loop { .. } => {
+                    copy_up_to(&mut code, operators.original_position());
+                    self.charge(&mut code, 1);
+                    self.check(&mut code);
+                }
+                _ => {}
+            }
+        }
+
+        copy_up_to(&mut code, body.len());
+        Ok(code.0)
+    }
+
+    fn charge(&self, code: &mut Code, price: u32) {
+        code.global_get(self.fuel).i64_const(price as i32).i64_sub();
+        code.global_set(self.fuel);
+    }
+
+    /// The size is on top of the stack, and stays there.
+    fn charge_for_size(&self, code: &mut Code, bytes_per_unit: i32) {
+        code.global_set(self.size).global_get(self.fuel);
+
+        code.global_get(self.size).i64_extend_i32_u();
+        code.i64_const(bytes_per_unit).i64_mul();
+        code.i64_const(BYTES_PER_FUEL).i64_div_u();
+
+        code.i64_sub().global_set(self.fuel).global_get(self.size);
+    }
+
+    fn check(&self, code: &mut Code) {
+        code.global_get(self.fuel).i64_const(0).i64_lt_s();
+        code.if_().unreachable().end();
     }
 }

@@ -13,7 +13,9 @@
 //! Arguments and results lie above the return address. The WebAssembly parameter is the block at
 //! which the function resumes, and the result says whether it has switched goroutines.
 
-use super::binary::{self, CODE_SECTION, CUSTOM_SECTION, Code, IMPORT_SECTION, Reader, Section};
+use super::binary::{
+    self, CODE_SECTION, CUSTOM_SECTION, Code, IMPORT_SECTION, Reader, Section, find_section,
+};
 
 /// `runtime.Gosched` reads this clock, which WASI lacks. A new import would renumber all functions.
 pub(super) const GOSCHED_CLOCK: u32 = 0x676f;
@@ -37,15 +39,12 @@ pub(super) enum Adaptation {
     Adapted(Vec<u8>),
 }
 
-pub(super) fn adapt(module: &[u8]) -> Adaptation {
-    let sections = Reader(&module[binary::HEADER.len()..])
-        .read_sections()
-        .unwrap_or_default();
-    if !is_produced_by_go(&sections) {
+pub(super) fn adapt(sections: &[Section<'_>]) -> Adaptation {
+    if !is_produced_by_go(sections) {
         return Adaptation::NotGo;
     }
 
-    edit_functions(&sections).map_or(Adaptation::Stripped, Adaptation::Adapted)
+    edit_functions(sections).map_or(Adaptation::Stripped, Adaptation::Adapted)
 }
 
 fn is_produced_by_go(sections: &[Section<'_>]) -> bool {
@@ -102,12 +101,14 @@ fn build_poll_of_stdin(clock_time_get: u32, netpoll: u32, injectglist: u32) -> C
     const FIRST_RESULT: i32 = 16;
     let mut code = Code::default();
 
-    code.i32_const(GOSCHED_CLOCK as i32).i64_zero().i32_const(0);
+    code.i32_const(GOSCHED_CLOCK as i32)
+        .i64_const(0)
+        .i32_const(0);
     code.call(clock_time_get).if_();
     move_stack_pointer(&mut code, -FRAME_SIZE);
 
     move_stack_pointer(&mut code, -RETURN_ADDRESS_SIZE);
-    code.global_get(STACK_POINTER).i64_zero();
+    code.global_get(STACK_POINTER).i64_const(0);
     code.i64_store(ARGUMENT);
     code.i32_const(0).call(netpoll).drop();
 
@@ -139,25 +140,16 @@ fn move_stack_pointer(code: &mut Code, distance: i32) {
 
 /// Returns the code section with each prologue before the instructions of its function.
 fn insert_prologues(code: &[u8], import_count: u32, prologues: &[(u32, Code)]) -> Option<Vec<u8>> {
-    let mut reader = Reader(code);
-    let function_count = reader.read_number()?;
-
-    let mut edited = Vec::new();
-    binary::write_number(&mut edited, function_count);
-
-    for function in import_count..import_count.checked_add(function_count)? {
-        let body = reader.read_sized()?;
+    binary::edit_functions(code, |position, body| {
+        let function = import_count.checked_add(position)?;
         let Some((_, prologue)) = prologues.iter().find(|(index, _)| *index == function) else {
-            binary::write_sized(&mut edited, body);
-            continue;
+            return Some(body.to_vec());
         };
 
         let instructions = skip_locals(body)?;
         let locals = &body[..body.len() - instructions.len()];
-        binary::write_sized(&mut edited, &[locals, &prologue.0, instructions].concat());
-    }
-
-    Some(edited)
+        Some([locals, &prologue.0, instructions].concat())
+    })
 }
 
 fn skip_locals(body: &[u8]) -> Option<&[u8]> {
@@ -201,11 +193,6 @@ fn read_function_names(section: &[u8]) -> Option<Vec<(u32, &[u8])>> {
     }
 
     Some(names)
-}
-
-fn find_section<'a>(sections: &[Section<'a>], id: u8) -> Option<&'a [u8]> {
-    let section = sections.iter().find(|section| section.id == id)?;
-    Some(section.content)
 }
 
 fn find_custom_section<'a>(sections: &[Section<'a>], name: &str) -> Option<&'a [u8]> {

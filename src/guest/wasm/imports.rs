@@ -1,24 +1,50 @@
 //! Connects the imports of a module to the [`System`] of its instance.
 
-use wasmi::{Caller, Error, ExternType, ImportType, Linker, Module, StoreLimits, Val, ValType};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::task::Poll;
 
+use wasmtime::{
+    Caller, Error, ExternType, Global, ImportType, InstancePre, Linker, Module, Result, Val,
+    ValType,
+};
+
+use super::super::GuestFailure;
+use super::limits::Limits;
 use super::memory::Memory;
-use super::system::{CallError, CallResult, Errno, Interrupt, System};
+use super::system::{CallError, CallResult, Errno, Interrupt, System, Wait};
 
 pub(super) const WASI: &str = "wasi_snapshot_preview1";
 
 /// The state of an instance outside of its linear memory.
 pub(super) struct Host {
-    pub(super) system: System,
-    /// Set as soon as the instance exists.
-    pub(super) memory: Option<wasmi::Memory>,
-    pub(super) limits: StoreLimits,
-    /// The reason why the last WASI call has stopped the interpreter.
-    pub(super) interrupt: Option<Interrupt>,
+    pub(super) system: SharedSystem,
+    /// Set before any code of the module runs.
+    pub(super) exports: Option<Exports>,
+    pub(super) limits: Limits,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Exports {
+    pub(super) memory: wasmtime::Memory,
+    pub(super) fuel: Global,
+}
+
+/// A suspended program owns its [`Host`], but the simulator needs the system between two turns.
+#[derive(Clone)]
+pub(super) struct SharedSystem(Arc<Mutex<System>>);
+
+impl SharedSystem {
+    pub(super) fn new(system: System) -> Self {
+        SharedSystem(Arc::new(Mutex::new(system)))
+    }
+
+    pub(super) fn lock(&self) -> MutexGuard<'_, System> {
+        self.0.lock().expect("no WASI call has panicked")
+    }
 }
 
 /// Defines each import of the module, or says why an import cannot exist.
-pub(super) fn link(module: &Module) -> Result<Linker<Host>, Error> {
+pub(super) fn link(module: &Module) -> Result<InstancePre<Host>> {
     let mut linker = Linker::new(module.engine());
     linker.allow_shadowing(true);
 
@@ -27,28 +53,28 @@ pub(super) fn link(module: &Module) -> Result<Linker<Host>, Error> {
     }
     define_supported_calls(&mut linker)?;
 
-    Ok(linker)
+    linker.instantiate_pre(module)
 }
 
-fn define_as_unsupported(linker: &mut Linker<Host>, import: &ImportType) -> Result<(), Error> {
+fn define_as_unsupported(linker: &mut Linker<Host>, import: &ImportType) -> Result<()> {
     let name = import.name();
     let signature = match (import.module(), import.ty()) {
         (WASI, ExternType::Func(signature)) => signature,
         ("gojs" | "go", _) => {
-            return Err(Error::new(
+            return Err(Error::msg(
                 "the module is built for JavaScript: build it with GOOS=wasip1 GOARCH=wasm",
             ));
         }
         (module, _) => {
-            return Err(Error::new(format!(
+            return Err(Error::msg(format!(
                 "the module imports `{name}` from `{module}`, but only the functions of `{WASI}` \
                  are available"
             )));
         }
     };
 
-    let returns_errno = signature.results() == [ValType::I32];
-    linker.func_new(WASI, name, signature.clone(), move |_, _, results| {
+    let returns_errno = matches!(Vec::from_iter(signature.results())[..], [ValType::I32]);
+    linker.func_new(WASI, name, signature, move |_, _, results| {
         if returns_errno {
             results[0] = Val::I32(Errno::NotSupported as i32);
         }
@@ -58,14 +84,14 @@ fn define_as_unsupported(linker: &mut Linker<Host>, import: &ImportType) -> Resu
     Ok(())
 }
 
-fn define_supported_calls(linker: &mut Linker<Host>) -> Result<(), Error> {
+fn define_supported_calls(linker: &mut Linker<Host>) -> Result<()> {
     // Each call is the method of `System` with the same name.
     macro_rules! define {
         ($($name:ident($($parameter:ident: $type:ty),*);)+) => {$(
-            let function = |caller: Caller<'_, Host>, $($parameter: $type),*| {
-                call(caller, |system, memory| system.$name(memory, $($parameter),*))
-            };
-            linker.func_wrap(WASI, stringify!($name), function)?;
+            linker.func_wrap_async(WASI, stringify!($name), |mut caller, ($($parameter,)*): ($($type,)*)| {
+                let result = execute(&mut caller, |system, memory| system.$name(memory, $($parameter),*));
+                Box::new(finish(caller, result))
+            })?;
         )+};
     }
 
@@ -91,13 +117,13 @@ fn define_supported_calls(linker: &mut Linker<Host>) -> Result<(), Error> {
     // Each call is the method of `Files` with the same name.
     macro_rules! define_for_files {
         ($($name:ident($($parameter:ident: $type:ty),*);)+) => {$(
-            let function = |caller: Caller<'_, Host>, $($parameter: $type),*| {
-                call(caller, |system, memory| {
+            linker.func_wrap_async(WASI, stringify!($name), |mut caller, ($($parameter,)*): ($($type,)*)| {
+                let result = execute(&mut caller, |system, memory| {
                     let files = system.files.as_mut().ok_or(Errno::NotSupported)?;
                     files.$name(memory, $($parameter),*)
-                })
-            };
-            linker.func_wrap(WASI, stringify!($name), function)?;
+                });
+                Box::new(finish(caller, result))
+            })?;
         )+};
     }
 
@@ -119,36 +145,70 @@ fn define_supported_calls(linker: &mut Linker<Host>) -> Result<(), Error> {
     }
 
     // The only call without a result.
-    linker.func_wrap(WASI, "proc_exit", |caller: Caller<'_, Host>, code: u32| {
-        call(caller, |_, _| Err(Interrupt::Exit(code).into())).map(|_| ())
+    linker.func_wrap(WASI, "proc_exit", |code: u32| -> Result<()> {
+        Err(Error::msg(super::describe_exit(code)))
     })?;
 
     Ok(())
 }
 
-/// Runs a WASI call, and returns its error number. An [`Error`] suspends the interpreter.
-fn call(
-    mut caller: Caller<'_, Host>,
+/// Runs a WASI call up to its wait.
+fn execute(
+    caller: &mut Caller<'_, Host>,
     body: impl FnOnce(&mut System, &mut Memory<'_>) -> CallResult,
-) -> Result<i32, Error> {
-    let fuel = caller.get_fuel()?;
-    let Some(memory) = caller.data().memory else {
-        return Ok(Errno::BadAddress as i32);
-    };
-    let (bytes, host) = memory.data_and_store_mut(&mut caller);
+) -> CallResult {
+    let exports = caller.data().exports.expect("the instance exists");
+    let fuel = exports.fuel.get(&mut *caller).unwrap_i64();
+    let fuel = u64::try_from(fuel).map_err(|_| Interrupt::OutOfFuel)?;
 
-    host.system.fuel = fuel;
-    let result = match body(&mut host.system, &mut bytes.into()) {
+    access_system(caller, |system, memory| {
+        system.fuel = fuel;
+        body(system, memory)
+    })
+}
+
+/// Returns the error number of a call. An [`Error`] ends the program, and holds a `GuestFailure`.
+async fn finish(mut caller: Caller<'_, Host>, result: CallResult) -> Result<i32> {
+    match result {
         Ok(()) => Ok(0),
         Err(CallError::Errno(errno)) => Ok(errno as i32),
-        Err(CallError::Interrupt(interrupt)) => {
-            host.interrupt = Some(interrupt);
-            Err(Error::new("interrupted"))
+        Err(CallError::Interrupt(Interrupt::Wait(wait))) => Ok(suspend(&mut caller, wait).await),
+        Err(CallError::Interrupt(Interrupt::Flood)) => Err(Error::msg(GuestFailure::Flood)),
+        Err(CallError::Interrupt(Interrupt::OutOfFuel)) => {
+            Err(Error::msg(super::describe_endless_loop()))
         }
-    };
+    }
+}
 
-    let fuel = host.system.fuel;
-    caller.set_fuel(fuel)?;
+/// Ends turns until the wait is over. Each poll of the future is a turn.
+async fn suspend(caller: &mut Caller<'_, Host>, wait: Wait) -> i32 {
+    caller.data().system.lock().deadline_ns = wait.deadline_ns();
+    let mut is_first_turn = true;
 
+    std::future::poll_fn(|_| {
+        if std::mem::take(&mut is_first_turn) {
+            return Poll::Pending;
+        }
+
+        access_system(caller, |system, memory| system.finish_wait(memory, &wait))
+            .map_or(Poll::Pending, Poll::Ready)
+    })
+    .await
+}
+
+/// Afterwards, the module has the fuel of the system.
+fn access_system<T>(
+    caller: &mut Caller<'_, Host>,
+    access: impl FnOnce(&mut System, &mut Memory<'_>) -> T,
+) -> T {
+    let exports = caller.data().exports.expect("the instance exists");
+    let (bytes, host) = exports.memory.data_and_store_mut(&mut *caller);
+
+    let mut system = host.system.lock();
+    let result = access(&mut system, &mut bytes.into());
+    let fuel = Val::I64(system.fuel.cast_signed());
+    drop(system);
+
+    exports.fuel.set(caller, fuel).expect("the fuel is an i64");
     result
 }

@@ -1,14 +1,13 @@
 //! Runs a WebAssembly program for WASI preview 1, such as a Go program, inside the simulator.
 //!
 //! The program gets arguments, clocks, random numbers, stdin, stdout and stderr. It gets no real
-//! files and no network. A WASI call that has to wait suspends the interpreter, which ends the turn.
+//! files and no network. It runs as a future on a stack of its own, and each turn polls it once.
 //!
-//! * [`program`] compiles a module, once for each process.
+//! * [`program`] compiles a module with Wasmtime, after two edits with [`binary`].
 //! * [`go_runtime`] adapts the scheduler of Go, so that a spinning goroutine does not starve stdin.
-//!   It edits the module with [`binary`].
+//! * [`fuel`] limits the work of a turn, and [`limits`] the memory.
 //! * [`imports`] connects the WASI calls to the [`System`] of an instance.
 //! * [`system`] implements the calls, with [`clock`], [`poll`], [`stdio`], [`files`] and [`memory`].
-//! * [`fuel`] limits the work of a turn.
 
 mod binary;
 mod clock;
@@ -16,6 +15,7 @@ mod files;
 mod fuel;
 mod go_runtime;
 mod imports;
+mod limits;
 mod memory;
 mod poll;
 mod program;
@@ -24,130 +24,97 @@ mod system;
 #[cfg(test)]
 mod tests;
 
-use std::path::Path;
+use std::pin::{Pin, pin};
+use std::task::{Context, Poll, Waker};
 
-use wasmi::{
-    Error, Memory, Store, StoreLimitsBuilder, TrapCode, TypedFunc, TypedResumableCall,
-    TypedResumableCallHostTrap, Val,
-};
+use wasmtime::{Error, Store, TypedFunc};
 
 use super::lockstep::{Guest, GuestFailure, Output, Turn};
-use crate::base::Digest;
-use imports::Host;
+use crate::base::keys::ProgramFile;
+use fuel::FUEL_PER_TURN;
+use imports::{Exports, Host, SharedSystem};
+use limits::Limits;
 use program::Program;
-use system::{Interrupt, System, Wait};
+use system::System;
 
-const MAX_MEMORY_MIB: usize = 512;
-const MAX_TABLE_ELEMENTS: usize = 10_000_000;
-
-/// Creates an instance of the module at `path`. Its code begins to run in the first turn.
+/// Creates an instance of the module. Its code begins to run in the first turn.
 ///
-/// `content` identifies the bytes of the file. Only the first call with a digest reads the file.
+/// Only the first call with the same content reads the file.
 pub(super) fn start(
-    path: &Path,
-    content: Digest,
-    arguments: &[String],
-    has_files: bool,
+    file: &ProgramFile,
+    settings: &super::Program,
 ) -> Result<Box<dyn Guest>, GuestFailure> {
-    let program = Program::load(path, content).map_err(GuestFailure::CannotStart)?;
-    let mut guest = WasmGuest::new(&program, arguments, fuel::FUEL_PER_TURN)
-        .map_err(|error| GuestFailure::CannotStart(error.to_string()))?;
+    let program = Program::load(file.path.as_ref(), file.content);
+    let program = program.map_err(GuestFailure::CannotStart)?;
 
-    if has_files {
-        guest.store.data_mut().system.add_files();
+    let mut system = System::new(&settings.arguments, program.is_stripped_go);
+    if settings.temporary_files {
+        system.add_files();
     }
-    Ok(Box::new(guest))
+    if settings.poll_backoff {
+        system.back_off_from_polling();
+    }
+
+    match WasmGuest::new(&program, system) {
+        Ok(guest) => Ok(Box::new(guest)),
+        Err(error) => Err(GuestFailure::CannotStart(format!("{error:#}"))),
+    }
 }
 
 struct WasmGuest {
-    store: Store<Host>,
-    memory: Memory,
-    fuel_per_turn: u64,
-    state: State,
-}
-
-enum State {
-    /// Holds the entry point.
-    New(TypedFunc<(), ()>),
-    /// The program is inside a WASI call.
-    Waiting(TypedResumableCallHostTrap<()>, Wait),
-    Ended,
+    system: SharedSystem,
+    /// `None` after the program has ended.
+    execution: Option<Pin<Box<dyn Future<Output = GuestFailure>>>>,
 }
 
 impl WasmGuest {
-    fn new(program: &Program, arguments: &[String], fuel_per_turn: u64) -> Result<Self, Error> {
-        let limits = StoreLimitsBuilder::new()
-            .memory_size(MAX_MEMORY_MIB << 20)
-            .table_elements(MAX_TABLE_ELEMENTS)
-            .memories(1)
-            .trap_on_grow_failure(true)
-            .build();
+    fn new(program: &Program, system: System) -> Result<Self, Error> {
+        let system = SharedSystem::new(system);
         let host = Host {
-            system: System::new(arguments, program.is_stripped_go),
-            memory: None,
-            limits,
-            interrupt: None,
+            system: system.clone(),
+            exports: None,
+            limits: Limits,
         };
-        let mut store = Store::new(program.module.engine(), host);
+        let mut store = Store::new(program.linked.module().engine(), host);
         store.limiter(|host| &mut host.limits);
 
-        let instance = program
-            .linker
-            .instantiate_and_start(&mut store, &program.module)?;
-        let entry = instance.get_typed_func(&store, "_start").map_err(|_| {
-            Error::new("the module exports no function `_start`: build a command, not a library")
+        let instance = match poll_once(pin!(program.linked.instantiate_async(&mut store))) {
+            Poll::Ready(instance) => instance?,
+            Poll::Pending => unreachable!("the module has no start function"),
+        };
+
+        let entry = instance.get_typed_func(&mut store, "_start").map_err(|_| {
+            Error::msg("the module exports no function `_start`: build a command, not a library")
         })?;
         let memory = instance
-            .get_memory(&store, "memory")
-            .ok_or_else(|| Error::new("the module exports no `memory`, which WASI requires"))?;
-        store.data_mut().memory = Some(memory);
+            .get_memory(&mut store, "memory")
+            .ok_or_else(|| Error::msg("the module exports no `memory`, which WASI requires"))?;
+        let fuel = instance
+            .get_global(&mut store, fuel::EXPORT)
+            .ok_or_else(|| Error::msg("the module has no code"))?;
+
+        fuel.set(&mut store, FUEL_PER_TURN.cast_signed().into())?;
+        store.data_mut().exports = Some(Exports { memory, fuel });
 
         Ok(WasmGuest {
-            store,
-            memory,
-            fuel_per_turn,
-            state: State::New(entry),
+            system,
+            execution: Some(Box::pin(run_to_end(store, entry))),
         })
     }
 
     /// Runs the program until it waits, and returns the deadline of the wait.
     fn run(&mut self) -> Result<Option<u64>, GuestFailure> {
-        self.store
-            .set_fuel(self.fuel_per_turn)
-            .map_err(|error| describe_trap(&error))?;
-
-        let outcome = match std::mem::replace(&mut self.state, State::Ended) {
-            State::New(entry) => entry.call_resumable(&mut self.store, ()),
-            State::Waiting(call, wait) => {
-                let (bytes, host) = self.memory.data_and_store_mut(&mut self.store);
-                let Some(errno) = host.system.finish_wait(&mut bytes.into(), &wait) else {
-                    return Ok(self.suspend(call, wait));
-                };
-                call.resume(&mut self.store, &[Val::I32(errno)])
-            }
-            State::Ended => return Err(GuestFailure::Ended("has already ended".to_owned())),
+        let Some(execution) = &mut self.execution else {
+            return Err(GuestFailure::Ended("has already ended".to_owned()));
         };
 
-        match outcome.map_err(|error| describe_trap(&error))? {
-            TypedResumableCall::Finished(()) => Err(describe_exit(0)),
-            TypedResumableCall::OutOfFuel(_) => Err(GuestFailure::NeverIdle(format!(
-                "{} WebAssembly calls and branches (about 10s of computation)",
-                self.fuel_per_turn
-            ))),
-            TypedResumableCall::HostTrap(call) => match self.store.data_mut().interrupt.take() {
-                Some(Interrupt::Wait(wait)) => Ok(self.suspend(call, wait)),
-                Some(Interrupt::Exit(code)) => Err(describe_exit(code)),
-                Some(Interrupt::Flood) => Err(GuestFailure::Flood),
-                None => Err(describe_trap(call.host_error())),
-            },
+        match poll_once(execution.as_mut()) {
+            Poll::Pending => Ok(self.system.lock().deadline_ns),
+            Poll::Ready(failure) => {
+                self.execution = None;
+                Err(failure)
+            }
         }
-    }
-
-    /// Returns the deadline of the wait.
-    fn suspend(&mut self, call: TypedResumableCallHostTrap<()>, wait: Wait) -> Option<u64> {
-        let deadline = wait.deadline_ns();
-        self.state = State::Waiting(call, wait);
-        deadline
     }
 }
 
@@ -157,10 +124,10 @@ impl Guest for WasmGuest {
         turn: &Turn<'_>,
         output: &mut Vec<Output>,
     ) -> Result<Option<u64>, GuestFailure> {
-        self.store.data_mut().system.begin_turn(turn);
+        self.system.lock().begin_turn(turn);
         let result = self.run();
 
-        let stdio = &mut self.store.data_mut().system.stdio;
+        let stdio = &mut self.system.lock().stdio;
         if result.is_err() {
             stdio.end_last_log_line();
         }
@@ -170,15 +137,28 @@ impl Guest for WasmGuest {
     }
 }
 
+/// Nothing wakes a program but the next turn.
+fn poll_once<F: Future + ?Sized>(future: Pin<&mut F>) -> Poll<F::Output> {
+    future.poll(&mut Context::from_waker(Waker::noop()))
+}
+
+async fn run_to_end(mut store: Store<Host>, entry: TypedFunc<(), ()>) -> GuestFailure {
+    let Err(error) = entry.call_async(&mut store, ()).await else {
+        return describe_exit(0);
+    };
+
+    let exports = store.data().exports.expect("the instance exists");
+    match error.downcast::<GuestFailure>() {
+        Ok(failure) => failure,
+        Err(_) if exports.fuel.get(&mut store).unwrap_i64() < 0 => describe_endless_loop(),
+        Err(trap) => GuestFailure::Ended(format!("stopped with a {trap}")),
+    }
+}
+
 fn describe_exit(code: u32) -> GuestFailure {
     GuestFailure::Ended(format!("exited with the code {code}"))
 }
 
-fn describe_trap(error: &Error) -> GuestFailure {
-    GuestFailure::Ended(match error.as_trap_code() {
-        Some(TrapCode::GrowthOperationLimited) => {
-            format!("exceeded the memory limit of {MAX_MEMORY_MIB} MiB")
-        }
-        _ => format!("stopped with a WebAssembly trap: {error}"),
-    })
+fn describe_endless_loop() -> GuestFailure {
+    GuestFailure::NeverIdle(format!("{FUEL_PER_TURN} WebAssembly calls and branches"))
 }

@@ -5,6 +5,7 @@
 use super::super::lockstep::{Input, Turn};
 use super::clock::{Clock, ClockId, MIN_WAIT_NS, READING_NS, SpinDetector};
 use super::files::{Files, ROOT};
+use super::fuel::FUEL_PER_TURN;
 use super::go_runtime::{GOSCHED_CLOCK, STRIPPED_HINT};
 use super::memory::{Memory, Vector};
 use super::poll::Poll;
@@ -49,8 +50,8 @@ pub(super) enum Errno {
 
 pub(super) enum Interrupt {
     Wait(Wait),
-    Exit(u32),
     Flood,
+    OutOfFuel,
 }
 
 /// A call that returns in a later turn.
@@ -92,8 +93,10 @@ pub(super) struct System {
     pub(super) stdio: Stdio,
     /// `None` without the key `temporary_files`.
     pub(super) files: Option<Files>,
-    /// The fuel that the turn has left. It is valid only during a call.
+    /// The fuel that the turn had left at the last call.
     pub(super) fuel: u64,
+    /// The deadline of the call that waits.
+    pub(super) deadline_ns: Option<u64>,
     /// Each text of both lists ends with a zero byte.
     arguments: Vec<String>,
     environment: Vec<String>,
@@ -119,6 +122,7 @@ impl System {
             stdio: Stdio::default(),
             files: None,
             fuel: 0,
+            deadline_ns: None,
             arguments,
             environment: Vec::new(),
             clock: Clock::default(),
@@ -136,7 +140,12 @@ impl System {
         self.environment.push("HOME=/tmp\0".to_owned());
     }
 
+    pub(super) fn back_off_from_polling(&mut self) {
+        self.spin.backs_off = true;
+    }
+
     pub(super) fn begin_turn(&mut self, turn: &Turn<'_>) {
+        self.fuel = FUEL_PER_TURN;
         self.clock.begin_turn(turn.monotonic_ns, turn.wall_ns);
 
         match turn.input {
@@ -261,7 +270,7 @@ impl System {
             return self.count_poll(None);
         }
 
-        let min_deadline_ns = self.min_deadline_ns();
+        let min_deadline_ns = clock.peek(ClockId::Monotonic).saturating_add(MIN_WAIT_NS);
         let deadline_ns = poll
             .deadline_ns()
             .map(|deadline_ns| deadline_ns.max(min_deadline_ns));
@@ -450,9 +459,10 @@ impl System {
             self.stdio.log(STRIPPED_HINT);
         }
 
+        let now_ns = self.clock.peek(ClockId::Monotonic);
         let wait = Wait::Spin {
             errno: errno.map_or(0, |errno| errno as i32),
-            deadline_ns: self.min_deadline_ns(),
+            deadline_ns: self.spin.find_end_of_wait(now_ns),
         };
         Err(Interrupt::Wait(wait).into())
     }
@@ -460,11 +470,6 @@ impl System {
     fn block(&mut self, wait: Wait) -> CallResult {
         self.spin.on_block();
         Err(Interrupt::Wait(wait).into())
-    }
-
-    fn min_deadline_ns(&self) -> u64 {
-        let now_ns = self.clock.peek(ClockId::Monotonic);
-        now_ns.saturating_add(MIN_WAIT_NS)
     }
 }
 

@@ -3,11 +3,11 @@
 use super::super::lockstep::{Input, MAX_LINES_PER_TURN};
 use super::binary::{self, CODE_SECTION, Code, IMPORT_SECTION, Section};
 use super::imports::WASI;
+use super::limits::MAX_MEMORY_MIB;
 use super::*;
 
 const I32: u8 = 0x7f;
 const I64: u8 = 0x7e;
-const FUEL: u64 = 1_000_000;
 const SECOND: u64 = 1_000_000_000;
 
 /// The imports of each test module: name, parameters and results.
@@ -35,7 +35,7 @@ impl Code {
         let index = CALLS.iter().position(|call| call.0 == name).unwrap();
         for (argument, kind) in arguments.iter().zip(CALLS[index].1) {
             match *kind {
-                I64 => self.i64_zero(),
+                I64 => self.i64_const(0),
                 _ => self.i32_const(*argument),
             };
         }
@@ -45,6 +45,15 @@ impl Code {
 
     fn exit_with_top_of_stack(&mut self) {
         self.wasi("proc_exit", &[]);
+    }
+
+    fn i32_load(&mut self, address: i32) -> &mut Self {
+        self.i32_const(address).push(&[0x28, 2, 0])
+    }
+
+    fn store_byte(&mut self, address: i32, byte: u8) {
+        self.i32_const(address).i32_const(byte.into());
+        self.push(&[0x3a, 0, 0]);
     }
 
     fn forever(&mut self, body: impl FnOnce(&mut Code)) {
@@ -105,18 +114,23 @@ struct Node {
 impl Node {
     /// `buffer` is the content of the memory at [`BUFFER`], to which [`VECTOR`] points.
     fn new(buffer: &[u8], write_code: impl FnOnce(&mut Code)) -> Node {
-        let program = Program::compile(&assemble(WASI, write_code)).unwrap();
-        Node::of(&program, buffer)
-    }
+        let size = (buffer.len() as u32).to_le_bytes();
+        let contents = [
+            (VECTOR, &[BUFFER as u8][..]),
+            (VECTOR_SIZE, &size),
+            (BUFFER, buffer),
+        ];
 
-    fn of(program: &Program, buffer: &[u8]) -> Node {
-        let mut guest = WasmGuest::new(program, &[], FUEL).unwrap();
-
-        let mut memory = memory::Memory::from(guest.memory.data_mut(&mut guest.store));
-        let size = buffer.len() as u32;
-        memory.write_u32(VECTOR as u32, BUFFER as u32).unwrap();
-        memory.write_u32(VECTOR_SIZE as u32, size).unwrap();
-        memory.write(BUFFER as u32, buffer).unwrap();
+        let module = assemble(WASI, |code| {
+            for (start, bytes) in contents {
+                for (address, byte) in (start..).zip(bytes) {
+                    code.store_byte(address, *byte);
+                }
+            }
+            write_code(code);
+        });
+        let program = Program::compile(&module, None).unwrap();
+        let guest = WasmGuest::new(&program, System::new(&[], false)).unwrap();
 
         Node {
             guest,
@@ -136,11 +150,6 @@ impl Node {
             input,
         };
         self.guest.take_turn(&turn, &mut self.output)
-    }
-
-    fn read_u64(&self, address: i32) -> u64 {
-        let bytes = self.guest.memory.data(&self.guest.store);
-        u64::from_le_bytes(memory::field(bytes, address as usize))
     }
 }
 
@@ -182,27 +191,28 @@ fn sleep_ends_at_its_deadline_and_not_at_a_message() {
     let mut subscription = [0; 48];
     subscription[24..32].copy_from_slice(&(5 * SECOND).to_le_bytes());
     let mut node = Node::new(&subscription, |code| {
-        code.wasi("poll_oneoff", &[BUFFER, EVENTS, 1, RESULT]);
-        code.exit_with_top_of_stack();
+        code.wasi("poll_oneoff", &[BUFFER, EVENTS, 1, RESULT])
+            .drop();
+        code.i32_load(RESULT).exit_with_top_of_stack();
     });
 
     let deadline = Ok(Some(6 * SECOND));
     assert_eq!(node.start(0), deadline);
     assert_eq!(node.turn(2 * SECOND, Input::Message("{}")), deadline);
-    assert_eq!(node.turn(6 * SECOND, Input::Timer), exit(0));
-    assert_eq!(node.read_u64(RESULT), 1);
+    assert_eq!(node.turn(6 * SECOND, Input::Timer), exit(1));
 }
 
 #[test]
 fn each_reading_advances_both_clocks() {
-    let mut node = Node::new(&[], |code| {
-        code.wasi("clock_time_get", &[1, 0, RESULT]).drop();
-        code.wasi("clock_time_get", &[0, 0, BUFFER]).drop();
-    });
+    for (address, time) in [(RESULT, SECOND + 1_000), (BUFFER, 101 * SECOND + 2_000)] {
+        let mut node = Node::new(&[], |code| {
+            code.wasi("clock_time_get", &[1, 0, RESULT]).drop();
+            code.wasi("clock_time_get", &[0, 0, BUFFER]).drop();
+            code.i32_load(address).exit_with_top_of_stack();
+        });
 
-    assert_eq!(node.start(0), exit(0));
-    assert_eq!(node.read_u64(RESULT), SECOND + 1_000);
-    assert_eq!(node.read_u64(BUFFER), 101 * SECOND + 2_000);
+        assert_eq!(node.start(0), exit(time as u32));
+    }
 }
 
 #[test]
@@ -221,13 +231,36 @@ fn loop_that_polls_the_clock_waits() {
 }
 
 #[test]
+fn waits_of_a_polling_loop_grow_until_its_next_input() {
+    const MS: u64 = 1_000_000;
+    let mut node = Node::new(&[0; 9], |code| {
+        code.wasi("fd_fdstat_set_flags", &[0, 4]).drop();
+        code.forever(|code| {
+            code.wasi("fd_read", &[0, VECTOR, 1, RESULT]).drop();
+        });
+    });
+    node.guest.system.lock().back_off_from_polling();
+
+    assert_eq!(node.start(0), Ok(Some(SECOND + MS)));
+    for (idle, input, wait) in [
+        (4, Input::Timer, 1),
+        (24, Input::Timer, 3),
+        (500, Input::Timer, 8),
+        (501, Input::Message("{}"), 1),
+    ] {
+        let now = SECOND + idle * MS;
+        assert_eq!(node.turn(now, input), Ok(Some(now + wait * MS)));
+    }
+}
+
+#[test]
 fn seed_determines_random_bytes() {
     let draw = |seed| {
         let mut node = Node::new(&[], |code| {
             code.wasi("random_get", &[BUFFER, 8]).drop();
+            code.i32_load(BUFFER).exit_with_top_of_stack();
         });
-        assert_eq!(node.start(seed), exit(0));
-        node.read_u64(BUFFER)
+        node.start(seed)
     };
 
     assert_eq!(draw(1), draw(1));
@@ -241,21 +274,65 @@ fn endless_loop_runs_out_of_fuel() {
     assert!(matches!(node.start(0), Err(GuestFailure::NeverIdle(_))));
 }
 
+/// Stored runs depend on these prices.
 #[test]
-fn first_instance_pays_no_fuel_for_translation() {
-    let program = Program::compile(&assemble(WASI, |_| {})).unwrap();
-    let find_fuel_left = || {
-        let mut node = Node::of(&program, &[]);
+fn each_kind_of_work_has_its_price() {
+    const LOOP: &[u8] = &[0x03, 0x40, 0x0b];
+    const BLOCK: &[u8] = &[0x02, 0x40, 0x0b];
+    const IF: &[u8] = &[0x04, 0x40, 0x0b];
+    const IF_AND_ELSE: &[u8] = &[0x04, 0x40, 0x05, 0x0b];
+    const COPY: &[u8] = &[0xfc, 10, 0, 0];
+    const FILL: &[u8] = &[0xfc, 11, 0];
+    const GROW_AND_DROP: &[u8] = &[0x40, 0, 0x1a];
+
+    let cases: [(&[i32], &[u8], u64); 8] = [
+        (&[], BLOCK, 0),
+        (&[], LOOP, 1),
+        (&[0], IF, 0),
+        (&[1], IF, 1),
+        (&[0], IF_AND_ELSE, 1),
+        (&[0, 0, 191], COPY, 2),
+        (&[0, 0, 6_400], FILL, 100),
+        (&[2], GROW_AND_DROP, 2_048),
+    ];
+
+    for (operands, instruction, price) in cases {
+        let mut node = Node::new(&[], |code| {
+            for operand in operands {
+                code.i32_const(*operand);
+            }
+            code.push(instruction);
+            code.wasi("clock_time_get", &[1, 0, RESULT]).drop();
+        });
         assert_eq!(node.start(0), exit(0));
-        node.guest.store.get_fuel().unwrap()
+
+        let price_of_call = 1;
+        let used = FUEL_PER_TURN - node.guest.system.lock().fuel;
+        assert_eq!(used, price_of_call + price, "{instruction:?}");
+    }
+}
+
+#[test]
+fn traps_end_the_program_with_their_reason() {
+    let recurse = |code: &mut Code| {
+        code.call(CALLS.len() as u32);
+    };
+    let read_beyond_memory = |code: &mut Code| {
+        code.i32_load(65_536).drop();
     };
 
-    assert_eq!(find_fuel_left(), find_fuel_left());
+    for (mut node, reason) in [
+        (Node::new(&[], recurse), "call stack exhausted"),
+        (Node::new(&[], read_beyond_memory), "out of bounds memory"),
+    ] {
+        let failure = node.start(0).unwrap_err().to_string();
+        assert!(failure.contains(reason), "{failure}");
+    }
 }
 
 #[test]
 fn flood_ends_the_turn() {
-    let mut node = Node::new(&[b'\n'; 10_000], |code| {
+    let mut node = Node::new(&[b'\n'; 100], |code| {
         code.forever(|code| {
             code.wasi("fd_write", &[2, VECTOR, 1, RESULT]).drop();
         });
@@ -321,7 +398,7 @@ fn other_kinds_of_files_are_refused_with_a_reason() {
         (&valid[..valid.len() - 1], "invalid or unsupported"),
         (b"\x7fELF", "not a WebAssembly module"),
     ] {
-        let error = Program::compile(bytes).err().unwrap();
+        let error = Program::compile(bytes, None).err().unwrap();
 
         assert!(error.contains(reason), "{error}");
     }

@@ -12,7 +12,7 @@ use super::storm::StormDetector;
 use crate::base::keys::Moment;
 use crate::base::long_text::shorten_message;
 use crate::base::{ClientId, Draw, NodeId, SimDuration, SimTime, mix_bits};
-use crate::guest::{Guest, GuestFailure, Input, Output, Program, START_OF_RUN_NS, Turn};
+use crate::guest::{Guest, GuestFailure, Input, MIN_SLEEP, Output, Program, START_OF_RUN_NS, Turn};
 use crate::process::{
     Boot, BootKind, Context, DiskError, JournalId, Payload, Process, RequestId, StateDescription,
     Ticket,
@@ -28,8 +28,6 @@ pub(super) const WROTE: Moment = Moment {
     doc: "A program starts a write to its disk.",
 };
 
-/// Even a program that always asks for a past deadline lets the time advance.
-const MIN_SLEEP: SimDuration = SimDuration::from_us(1);
 /// A timer that is later has waited for more than a busy node.
 const MAX_DELAY_OF_TIMER: SimDuration = SimDuration::from_ms(100);
 /// About as many fit into a pipe. The answers to more could exceed the limits of one turn.

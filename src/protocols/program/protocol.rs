@@ -105,6 +105,7 @@ fn declare_effects(config: &MaelstromConfig, runner: RunnerKind, effects: &mut E
         &["hash_seeds", "buffered_stdout"],
     );
     require(runner == RunnerKind::Wasm, &["temporary_files"]);
+    require(runner.has_short_pauses(), &["poll_backoff"]);
     require(runner != RunnerKind::LockStep, &["join_input"]);
     require(runner != RunnerKind::Native, &["steady_clock"]);
 

@@ -315,3 +315,19 @@ fn compare_reports_the_measured_time_of_a_program() {
     let json = parse_results(&folder.atropos(&format!("{compare} --json")).with(0));
     assert_eq!(json["duration_s"], 2.0);
 }
+
+/// Otherwise its stored results and shards would count as those of other settings.
+#[test]
+fn new_keys_keep_the_fingerprint_of_an_earlier_release() {
+    let Some(folder) = create_folder() else {
+        return;
+    };
+    folder.write("node.py", "input()");
+    folder.write(
+        "old.toml",
+        "protocol = \"program\"\nnodes = 1\nprogram = { bin = \"node.py\", workload = \"echo\" }",
+    );
+
+    let results = parse_results(&folder.atropos("run old.toml --json").with(1));
+    assert_eq!(results["settings"], "15e5e47b482597e8");
+}

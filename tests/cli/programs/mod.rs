@@ -8,6 +8,7 @@ mod failures;
 mod native;
 mod real_processes;
 mod servers;
+mod shortcuts;
 mod workloads;
 
 use std::io::Write;

@@ -31,7 +31,7 @@ def answer(request, body):
 const ECHO: &str = "-w echo --node-count 1 --time-limit 3";
 
 /// `changes` can define `send` and `answer` again.
-fn create_python_folder(changes: &str) -> Option<Folder> {
+pub(super) fn create_python_folder(changes: &str) -> Option<Folder> {
     create_folder(
         "python3",
         "node.py",
@@ -39,7 +39,7 @@ fn create_python_folder(changes: &str) -> Option<Folder> {
     )
 }
 
-fn create_folder(interpreter: &str, name: &str, source: &str) -> Option<Folder> {
+pub(super) fn create_folder(interpreter: &str, name: &str, source: &str) -> Option<Folder> {
     has_interpreter(interpreter).then(|| {
         let folder = Folder::new("real");
         folder.write(name, source);
@@ -47,7 +47,7 @@ fn create_folder(interpreter: &str, name: &str, source: &str) -> Option<Folder> 
     })
 }
 
-fn test(folder: &Folder, flags: &str) -> Ended {
+pub(super) fn test(folder: &Folder, flags: &str) -> Ended {
     let name = if folder.0.join("node.js").exists() {
         "node.js"
     } else {

@@ -9,6 +9,7 @@
 
 const { setImmediate: setRealImmediate } = require("node:timers");
 const clock = require("./clock.js");
+const lockstep = require("./lockstep.js");
 const { intercept } = require("./patch.js");
 const stdin = require("./stdin.js");
 const timers = require("./timers.js");
@@ -18,9 +19,15 @@ const FREE_ROUNDS = 1000;
 /** From then on, the loop waits for `POLL_WAIT_NS` or a message once in this many rounds. */
 const ROUNDS_PER_WAIT = 10;
 const POLL_WAIT_NS = clock.NS_PER_MS;
+/** With the key `poll_backoff`, a wait is a share of the time since the last message. */
+const BACKOFF_DIVISOR = 8n;
+const MAX_POLL_WAIT_NS = (process.env.ATROPOS_POLL_BACKOFF ? 8n : 1n) * POLL_WAIT_NS;
+delete process.env.ATROPOS_POLL_BACKOFF;
 
 /** The number of consecutive rounds in which an immediate kept the loop from waiting. */
 let busyRounds = 0;
+/** The count of messages at the last wait of a chain, and the time since which it is the same. */
+let idle = { messages: -1, sinceNs: 0n };
 
 /** @param {() => void} loadProgram */
 function start(loadProgram) {
@@ -82,17 +89,31 @@ function waitForInput() {
       return;
     }
 
-    const pollEndNs = clock.peekNs() + POLL_WAIT_NS;
+    const pollEndNs = clock.peekNs() + findPollWaitNs();
     if (deadlineNs === undefined || pollEndNs < deadlineNs) {
       deadlineNs = pollEndNs;
     }
   } else {
     busyRounds = 0;
+    idle.messages = -1;
   }
 
   if (deadlineNs === undefined || deadlineNs > clock.peekNs()) {
     clock.waitForTurn(deadlineNs);
   }
+}
+
+function findPollWaitNs() {
+  const messages = lockstep.countMessages();
+  if (messages !== idle.messages) {
+    idle = { messages, sinceNs: clock.peekNs() };
+  }
+
+  const shareNs = (clock.peekNs() - idle.sinceNs) / BACKOFF_DIVISOR;
+  if (shareNs < POLL_WAIT_NS) {
+    return POLL_WAIT_NS;
+  }
+  return shareNs < MAX_POLL_WAIT_NS ? shareNs : MAX_POLL_WAIT_NS;
 }
 
 module.exports = { start };

@@ -23,6 +23,7 @@ const readBuffer = Buffer.allocUnsafe(BUFFER_SIZE);
 /** @type {Buffer} */
 let unread = Buffer.alloc(0);
 let unwritten = "";
+let messages = 0;
 
 /**
  * Returns the first turn.
@@ -48,11 +49,19 @@ function endTurn(deadlineNs) {
   writeLine(deadlineNs === undefined ? "idle" : `idle ${deadlineNs}`);
   flush();
 
-  return parseTurn(readLine());
+  const turn = parseTurn(readLine());
+  messages += Number(turn.kind === "message");
+  return turn;
+}
+
+/** Counts the turns with input, and the lines of stdout. */
+function countMessages() {
+  return messages;
 }
 
 /** @param {string} line */
 function writeLine(line) {
+  messages += Number(line.startsWith("send "));
   unwritten += `${line}\n`;
   if (unwritten.length >= BUFFER_SIZE) {
     flush();
@@ -115,4 +124,4 @@ function parseTurn(line) {
   };
 }
 
-module.exports = { open, endTurn, writeLine, flush };
+module.exports = { open, endTurn, countMessages, writeLine, flush };

@@ -1,4 +1,4 @@
-"""Loads the runner from the first line of stdin, and starts it. Python gets this text with `-c`."""
+"""Loads the compiled runner from stdin, and starts it. Python gets this text with `-c`."""
 
 import sys
 
@@ -6,16 +6,18 @@ import sys
 if sys.path[0] == "":
     del sys.path[0]
 
-import json
+# Nearly every program needs `json`, which a fork server thus imports only once.
+import json  # noqa: F401
+import marshal
 import os
 from importlib.machinery import ModuleSpec
-from types import ModuleType
+from types import CodeType, ModuleType
 
 
 class Importer:
     """Imports the files of the runner from memory."""
 
-    def __init__(self, files: "dict[str, str]") -> None:
+    def __init__(self, files: "dict[str, CodeType]") -> None:
         self.files = files
 
     def find_spec(self, name: str, path: object, target: object = None) -> "ModuleSpec | None":
@@ -34,18 +36,13 @@ class Importer:
 
     def exec_module(self, module: ModuleType) -> None:
         assert module.__spec__ and module.__spec__.origin
-        file = module.__spec__.origin
-        exec(compile(self.files[file], f"<{file}>", "exec"), vars(module))  # noqa: S102
+        exec(self.files[module.__spec__.origin], vars(module))  # noqa: S102
 
 
 def boot() -> None:
     events = os.fdopen(os.dup(0), "rb")
-    files = json.loads(events.readline())
-
-    if sys.implementation.name != "cpython" or sys.hexversion < 0x03090000:
-        sys.exit(f"atropos needs CPython 3.9 or later, but this is {sys.version.split()[0]}")
-
-    sys.meta_path.insert(0, Importer(files))
+    size = int(events.readline())
+    sys.meta_path.insert(0, Importer(marshal.loads(events.read(size))))
 
     from atropos_runner import program
 

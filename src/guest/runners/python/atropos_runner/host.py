@@ -43,6 +43,8 @@ def install() -> None:
         cpu_count=lambda: CPU_COUNT,
         process_cpu_count=lambda: CPU_COUNT,
         sched_getaffinity=lambda pid: set(range(CPU_COUNT)),
+        # The program cannot fork, and must not notice the fork that starts it.
+        register_at_fork=lambda **handlers: None,
     )
     imports.replace(os, **dict.fromkeys(PROCESS_FUNCTIONS, refuse_process))
 

@@ -39,7 +39,7 @@ def after_import(name: str, patch: Patch) -> None:
 
 
 def after_import_load(name: str, runner_module: str, function: str) -> None:
-    """Like `after_import`, for a function in a module of the runner that is not yet compiled."""
+    """Like `after_import`, for a function in a module of the runner that is not yet loaded."""
 
     def patch(module: ModuleType) -> None:
         loaded = __import__(f"{__package__}.{runner_module}", fromlist=[function])

@@ -18,17 +18,21 @@ MAX_LINE_BYTES = 65 * 1024 * 1024
 # The records that survived on the disk. A damaged record is None.
 records: list[bytes | None] = []
 
-_events: BinaryIO
-_output_fd = -1
+events: BinaryIO
+output_fd = -1
+
 _output = bytearray()
 
 
-def connect(events: BinaryIO) -> list[bytes]:
-    """Takes over stdout, and reads the records. Returns the words of the `start` event."""
-    global _events, _output_fd
-    _events = events
-    _output_fd = os.dup(1)
+def connect(stdin: BinaryIO) -> None:
+    """Takes over stdout."""
+    global events, output_fd
+    events = stdin
+    output_fd = os.dup(1)
 
+
+def read_start() -> list[bytes]:
+    """Reads the records. Returns the words of the `start` event."""
     while True:
         line = _read_line()
         if line.startswith(b"record "):
@@ -61,7 +65,7 @@ def flush() -> None:
 
     try:
         while _output:
-            del _output[: real_write(_output_fd, _output)]
+            del _output[: real_write(output_fd, _output)]
     except BrokenPipeError:
         real_exit(0)
 
@@ -72,7 +76,7 @@ def exit_process(code: int) -> NoReturn:
 
 
 def _read_line() -> bytes:
-    line = _events.readline()
+    line = events.readline()
     if not line:
         real_exit(0)
 

@@ -102,6 +102,7 @@ class Lines:
 
         if self is stdout:
             scheduler.is_line_open = bool(self.open_line)
+            scheduler.active_ns = scheduler.now_ns
             scheduler.count_progress()
 
     def close(self) -> None:
@@ -117,13 +118,17 @@ sources: dict[int, Pipe] = {0: stdin}
 sinks: dict[int, Pipe | Lines] = {1: stdout, 2: stderr}
 
 
-def install() -> None:
-    # Native code must not reach the simulator's pipes. It finds an empty stdin and a broken stdout.
+def hide_real_streams() -> None:
+    """Native code must not reach the simulator. It finds an empty stdin and a broken stdout."""
     for fd in (0, 1):
         ends = real_pipe()
         real_dup2(ends[fd], fd)
         for end in ends:
             real_close(end)
+
+
+def install() -> None:
+    hide_real_streams()
 
     scheduler.handlers[b"message"] = lambda text: stdin.write(text.replace(SEPARATOR, b"\n"))
     imports.replace(

@@ -15,6 +15,7 @@ from . import (
     clocks,
     entropy,
     files,
+    fork_server,
     host,
     imports,
     link,
@@ -39,11 +40,20 @@ def run(events: BinaryIO) -> NoReturn:
     folder = os.path.dirname(path)
 
     gc.disable()
-    _, monotonic_ns, wall_ns, seed = link.connect(events)
+    link.connect(events)
     _install(folder)
+    resources = fork_server.IS_REQUESTED and fork_server.describe_resources()
 
     # Python was started without `site`, whose start-up files can import `threading` or `random`.
     site.main()
+
+    if fork_server.IS_REQUESTED:
+        # The simulator then starts each node by itself.
+        if fork_server.describe_resources() != resources:
+            _exit(1)
+        fork_server.serve()
+
+    _, monotonic_ns, wall_ns, seed = link.read_start()
     sys.path.insert(0, folder)
 
     scheduler.start(int(monotonic_ns), int(wall_ns), int(seed))

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import _imp
 import gc
+import os
 from _contextvars import Context
 from _heapq import heappop, heappush
 from _random import Random
@@ -29,6 +30,12 @@ SWITCH_PROBABILITY = 0.125
 # A thread that polls this often without input, output or a real wait must pause.
 POLLS_PER_PAUSE = 1000
 PAUSE_NS = 1_000_000
+# With the key `poll_backoff`, a pause is a share of the time that the node has been idle.
+BACKS_OFF = os.environ.pop("ATROPOS_POLL_BACKOFF", None) is not None
+BACKOFF_DIVISOR = 8
+# A loop that reads a clock can count short periods, which longer pauses would stretch.
+MAX_PAUSE_WITH_CLOCK_NS = 8 * PAUSE_NS
+MAX_PAUSE_NS = 100 * PAUSE_NS
 # After this many pauses the thread is in a busy loop, and fewer polls save real time.
 PAUSES_OF_BUSY_LOOP = 20
 POLLS_PER_PAUSE_IN_BUSY_LOOP = 20
@@ -77,6 +84,8 @@ runnable: list[Thread] = []
 # The program's monotonic clock. Readings advance it, so `now_ns >= _turn_ns`.
 now_ns = 0
 wall_offset_ns = 0
+# The time of the last input, output or timeout.
+active_ns = 0
 
 # The receivers of all events except `timer`. Each gets the rest of the line, and must not block.
 handlers: dict[bytes, Callable[[bytes], None]] = {}
@@ -96,8 +105,9 @@ _due_generation = 0
 
 
 def start(monotonic_ns: int, wall_ns: int, seed: int) -> None:
-    global now_ns, wall_offset_ns, _turn_ns
+    global now_ns, wall_offset_ns, active_ns, _turn_ns
     now_ns = monotonic_ns
+    active_ns = monotonic_ns
     _turn_ns = monotonic_ns
     wall_offset_ns = wall_ns - monotonic_ns
 
@@ -209,7 +219,7 @@ def count_poll(polls: int = 1) -> None:
         return
 
     pauses = thread.pauses + 1
-    wait(_paused, now_ns + PAUSE_NS)
+    wait(_paused, now_ns + _find_pause_ns())
     thread.pauses = pauses
     count_progress()
 
@@ -218,6 +228,15 @@ def count_progress() -> None:
     """Notes that the current thread does more than poll."""
     is_busy_loop = current.pauses >= PAUSES_OF_BUSY_LOOP
     current.polls_left = POLLS_PER_PAUSE_IN_BUSY_LOOP if is_busy_loop else POLLS_PER_PAUSE
+
+
+def _find_pause_ns() -> int:
+    if not BACKS_OFF:
+        return PAUSE_NS
+
+    has_read_clock = now_ns > _turn_ns
+    limit_ns = MAX_PAUSE_WITH_CLOCK_NS if has_read_clock else MAX_PAUSE_NS
+    return min(max(PAUSE_NS, (now_ns - active_ns) // BACKOFF_DIVISOR), limit_ns)
 
 
 def _can_switch() -> bool:
@@ -263,7 +282,7 @@ def _choose_next() -> Thread:
 
 
 def _take_turn() -> None:
-    global now_ns, wall_offset_ns, _turn_ns, _turns, _due_generation
+    global now_ns, wall_offset_ns, active_ns, _turn_ns, _turns, _due_generation
     while _timers and _timers[0][1] != _timers[0][2].timer_id:
         heappop(_timers)
 
@@ -283,7 +302,13 @@ def _take_turn() -> None:
             thread.has_timed_out = True
             wake(thread)
 
+            # A thread that polls may wait for the work of this one.
+            if BACKS_OFF and _paused and thread not in _paused:
+                active_ns = now_ns
+                wake_all(_paused)
+
     if event[0] != b"timer":
+        active_ns = now_ns
         handlers[event[0]](event[3] if len(event) > 3 else b"")
         if _paused:
             wake_all(_paused)
