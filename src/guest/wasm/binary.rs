@@ -172,6 +172,10 @@ impl Code {
         self.push(&[0x10]).push_number(function)
     }
 
+    pub(super) fn br(&mut self, depth: u32) -> &mut Self {
+        self.push(&[0x0c]).push_number(depth)
+    }
+
     pub(super) fn drop(&mut self) -> &mut Self {
         self.push(&[0x1a])
     }

@@ -15,6 +15,7 @@ use wasmparser::{BinaryReader, FunctionBody, Operator};
 use super::binary::{
     self, CODE_SECTION, Code, EXPORT_SECTION, GLOBAL_SECTION, Reader, Section, find_section,
 };
+use super::jumps::JumpFinder;
 
 /// The detection of polling counts this much work as a second. Compiled Go is about ten times faster.
 const FUEL_PER_SECOND: u64 = 20_000_000;
@@ -92,40 +93,46 @@ impl Meter {
         self.charge(&mut code, 1 + locals.div_ceil(LOCALS_PER_FUEL));
         self.check(&mut code);
 
+        let mut jumps = JumpFinder::default();
         let mut copied = operators.original_position();
-        let mut copy_up_to = |code: &mut Code, end: usize| {
-            code.push(&body[std::mem::replace(&mut copied, end)..end]);
-        };
 
         while !operators.eof() {
-            let start = operators.original_position();
+            let (operator, start) = operators.read_with_offset()?;
+            let end = operators.original_position();
 
-            match operators.read()? {
-                Operator::MemoryCopy { .. }
-                | Operator::MemoryFill { .. }
-                | Operator::MemoryInit { .. } => {
-                    copy_up_to(&mut code, start);
-                    self.charge_for_size(&mut code, 1);
+            match (jumps.follow(&operator), operator) {
+                // The jump costs as much as the iteration that it saves.
+                (Some(depth), _) => {
+                    self.charge(code.push(&body[copied..start]), 1);
+                    code.br(depth);
                 }
-                Operator::MemoryGrow { .. } => {
-                    copy_up_to(&mut code, start);
-                    self.charge_for_size(&mut code, BYTES_PER_PAGE);
+                (
+                    _,
+                    Operator::MemoryCopy { .. }
+                    | Operator::MemoryFill { .. }
+                    | Operator::MemoryInit { .. },
+                ) => {
+                    self.charge_for_size(code.push(&body[copied..start]), 1);
+                    code.push(&body[start..end]);
                 }
-                Operator::If { .. } | Operator::Else => {
-                    copy_up_to(&mut code, operators.original_position());
-                    self.charge(&mut code, 1);
+                (_, Operator::MemoryGrow { .. }) => {
+                    self.charge_for_size(code.push(&body[copied..start]), BYTES_PER_PAGE);
+                    code.push(&body[start..end]);
+                }
+                (_, Operator::If { .. } | Operator::Else) => {
+                    self.charge(code.push(&body[copied..end]), 1);
                 }
                 // Only calls and loops repeat code, so only they need a check.
-                Operator::Loop { .. } => {
-                    copy_up_to(&mut code, operators.original_position());
-                    self.charge(&mut code, 1);
+                (_, Operator::Loop { .. }) => {
+                    self.charge(code.push(&body[copied..end]), 1);
                     self.check(&mut code);
                 }
-                _ => {}
+                _ => continue,
             }
+            copied = end;
         }
 
-        copy_up_to(&mut code, body.len());
+        code.push(&body[copied..]);
         Ok(code.0)
     }
 

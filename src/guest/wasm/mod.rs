@@ -5,7 +5,7 @@
 //!
 //! * [`program`] compiles a module with Wasmtime, after two edits with [`binary`].
 //! * [`go_runtime`] adapts the scheduler of Go, so that a spinning goroutine does not starve stdin.
-//! * [`fuel`] limits the work of a turn, and [`limits`] the memory.
+//! * [`fuel`] limits the work of a turn, and shortens the [`jumps`] of Go. [`limits`] limits the memory.
 //! * [`imports`] connects the WASI calls to the [`System`] of an instance.
 //! * [`system`] implements the calls, with [`clock`], [`poll`], [`stdio`], [`files`] and [`memory`].
 
@@ -15,6 +15,7 @@ mod files;
 mod fuel;
 mod go_runtime;
 mod imports;
+mod jumps;
 mod limits;
 mod memory;
 mod poll;
@@ -151,7 +152,7 @@ async fn run_to_end(mut store: Store<Host>, entry: TypedFunc<(), ()>) -> GuestFa
     match error.downcast::<GuestFailure>() {
         Ok(failure) => failure,
         Err(_) if exports.fuel.get(&mut store).unwrap_i64() < 0 => describe_endless_loop(),
-        Err(trap) => GuestFailure::Ended(format!("stopped with a {trap}")),
+        Err(trap) => GuestFailure::Ended(format!("stopped with a {}", trap.root_cause())),
     }
 }
 

@@ -5,6 +5,7 @@ use super::binary::{self, CODE_SECTION, Code, IMPORT_SECTION, Section};
 use super::imports::WASI;
 use super::limits::MAX_MEMORY_MIB;
 use super::*;
+use crate::base::{Draw, RandomStream, RandomStreamId, Seed, check_property};
 
 const I32: u8 = 0x7f;
 const I64: u8 = 0x7e;
@@ -85,8 +86,8 @@ fn assemble(namespace: &str, write_code: impl FnOnce(&mut Code)) -> Vec<u8> {
     }
     types.extend([FUNCTION_TYPE, 0, 0]);
 
-    let no_locals = vec![0];
-    let mut body = Code(no_locals);
+    let one_local = vec![1, 1, I32];
+    let mut body = Code(one_local);
     write_code(&mut body);
     let mut code = vec![1];
     binary::write_sized(&mut code, &body.end().0);
@@ -306,10 +307,60 @@ fn each_kind_of_work_has_its_price() {
         });
         assert_eq!(node.start(0), exit(0));
 
-        let price_of_call = 1;
+        let price_of_call = 2;
         let used = FUEL_PER_TURN - node.guest.system.lock().fuel;
         assert_eq!(used, price_of_call + price, "{instruction:?}");
     }
+}
+
+/// Each block prints its number, and jumps as Go does. The oracle follows the list of jumps.
+#[test]
+fn jumps_reach_their_blocks_at_the_price_of_an_iteration() {
+    const BLOCKS: u8 = 5;
+    const LOOP: [u8; 2] = [0x03, 0x40];
+    const BLOCK: [u8; 2] = [0x02, 0x40];
+    const GET_LOCAL: [u8; 2] = [0x20, 0];
+    const SET_LOCAL: [u8; 2] = [0x21, 0];
+    const BR_TABLE: u8 = 0x0e;
+
+    fn property(seed: u64) {
+        let mut draws = RandomStream::new(Seed(seed), RandomStreamId::Network);
+        let mut path: Vec<u8> = (0..BLOCKS).collect();
+        for index in 1..path.len() {
+            path.swap(index, 1 + draws.below(index as u64) as usize);
+        }
+
+        let mut node = Node::new(b" \n", |code| {
+            code.push(&LOOP).push(&BLOCK.repeat(BLOCKS.into()));
+            code.push(&GET_LOCAL).push(&[BR_TABLE, BLOCKS]);
+            code.push(&Vec::from_iter(0..BLOCKS)).push(&[0]);
+
+            for block in 0..BLOCKS {
+                code.end().store_byte(BUFFER, b'0' + block);
+                code.wasi("fd_write", &[1, VECTOR, 1, RESULT]).drop();
+
+                match path.windows(2).find(|step| step[0] == block) {
+                    Some(step) => {
+                        code.i32_const(1).if_();
+                        code.i32_const(step[1].into()).push(&SET_LOCAL);
+                        code.br(u32::from(BLOCKS - block)).end()
+                    }
+                    None => code.return_(),
+                };
+            }
+            code.end();
+        });
+
+        assert_eq!(node.start(0), exit(0));
+        let lines = path.iter().map(|block| Output::Send(block.to_string()));
+        assert_eq!(node.output, Vec::from_iter(lines));
+
+        let (call, iterations, branches) = (2, u64::from(BLOCKS), u64::from(BLOCKS - 1));
+        let used = FUEL_PER_TURN - node.guest.system.lock().fuel;
+        assert_eq!(used, call + iterations + branches);
+    }
+
+    check_property(20, property as fn(_));
 }
 
 #[test]
