@@ -45,7 +45,7 @@ settings! {
         pub(super) temporary_files: bool = const { false };
         /// If true, a loop that only polls pauses for an eighth of the time since the last input or
         /// output, from 1 to 8 ms. A loop of Python that reads no clock pauses for up to 100 ms.
-        /// Otherwise each pause takes 1 ms, which costs more real time.
+        /// If false, each pause takes 1 ms, so a run takes more real time.
         pub(super) poll_backoff: bool = const { false };
     }
     pub(crate) fn from_settings(settings: &Settings) -> Self;
