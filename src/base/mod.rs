@@ -31,6 +31,11 @@ mod properties;
 mod quantile;
 mod sample;
 mod sort;
+#[cfg_attr(
+    not(all(feature = "two-phase-commit", feature = "zookeeper")),
+    allow(dead_code, reason = "each protocol uses only some methods")
+)]
+mod sorted_map;
 mod stream;
 mod table;
 mod text_file;
@@ -59,6 +64,8 @@ pub(crate) use quantile::{find_quantile, nearest_rank};
 pub(crate) use sample::RandomSource;
 pub use sample::{Draw, Probability, SkipAhead};
 pub(crate) use sort::SortIndirectly;
+#[cfg(any(feature = "two-phase-commit", feature = "zookeeper"))]
+pub(crate) use sorted_map::SortedMap;
 pub use stream::{RandomStream, RandomStreamId, Seed};
 pub use table::HashTable;
 pub use text_file::decode_text;

@@ -154,7 +154,7 @@ pub(super) fn guess_transaction_model(history: &History) -> Option<TransactionMo
             return Some(TransactionModel::Bank);
         }
 
-        list_recorded_steps(&event.value).find_map(|step| match (step.f, step.value) {
+        list_recorded_steps(&event.value).find_map(|step| match (step.f.as_str(), step.value) {
             ("append", _) | ("r", Value::List(_)) => Some(TransactionModel::ListAppend),
             ("r" | "w", _) if matches!(event.f.name(), "read" | "write") => {
                 Some(TransactionModel::LongFork)

@@ -19,8 +19,8 @@ use crate::report::{
 use crate::run::{LIVENESS, NodeRoles, Outcome, TraceLine};
 use crate::scenario::Scenario;
 use crate::sweep::{
-    EventDigestRecorder, Interrupt, Interrupted, Record, RunDifference, RunFunction, Stopwatch,
-    has_exhausted_memory, has_panicked, run_guarded, run_twice_and_record_digests,
+    DigestTrail, EventDigestRecorder, Interrupt, Interrupted, Record, RunDifference, RunFunction,
+    Stopwatch, has_exhausted_memory, has_panicked, run_guarded, run_twice_and_record_digests,
 };
 use crate::timeline::{MAX_EVENTS, PageNotes, Timeline};
 
@@ -28,7 +28,7 @@ pub(super) struct FinishedRun {
     pub(super) outcome: Outcome,
     pub(super) operations: Vec<HistoryOperation>,
     pub(super) results: RunResults,
-    pub(super) trail: Vec<u8>,
+    pub(super) trail: DigestTrail,
     pub(super) mismatch: Option<RunDifference>,
     pub(super) code: ExitCode,
     /// [`FinishedRun::add_timeline`] sets the explanation of the failure, the time of its cause,
@@ -138,7 +138,7 @@ impl FinishedRun {
             outcome,
             operations,
             results,
-            trail: Vec::new(),
+            trail: DigestTrail::default(),
             mismatch: None,
             code,
             explanation: Vec::new(),
@@ -205,7 +205,7 @@ impl FinishedRun {
                 program.client_logs = Vec::new();
             }
             self.operations = Vec::new();
-            self.trail = Vec::new();
+            self.trail = DigestTrail::default();
         }
         self
     }

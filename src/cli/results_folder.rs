@@ -398,7 +398,7 @@ pub(super) fn write_run_files(
         draft.write(&name, |file| file.write_all(text.as_bytes()))?;
     }
 
-    draft.write(TRAIL, |file| file.write_all(trail))?;
+    draft.write(TRAIL, |file| file.write_all(&trail.clone().into_bytes()))?;
     draft.save_files()
 }
 

@@ -278,7 +278,7 @@ impl dyn ClusterView + '_ {
     pub(crate) fn list_available_members(&self, leader: Option<NodeId>) -> Vec<NodeId> {
         let mut available = self.list_available_nodes();
         let voters = leader.map_or(Vec::new(), |leader| self.electorates(leader).concat());
-        if voters.is_empty() {
+        if voters.is_empty() || available.iter().all(|node| voters.contains(node)) {
             return available;
         }
 
@@ -314,10 +314,9 @@ impl dyn ClusterView + '_ {
     }
 
     pub(super) fn filter_nodes(&self, condition: &dyn Fn(NodeId) -> bool) -> Vec<NodeId> {
-        self.list_all_nodes()
-            .into_iter()
-            .filter(|node| condition(*node))
-            .collect()
+        let mut nodes = self.list_all_nodes();
+        nodes.retain(|node| condition(*node));
+        nodes
     }
 
     fn list_available_nodes(&self) -> Vec<NodeId> {

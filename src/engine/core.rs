@@ -1,5 +1,6 @@
 //! Schedules events, and decides when messages arrive.
 
+use std::collections::BTreeSet;
 use std::mem::ManuallyDrop;
 
 use super::config::EnvironmentConfig;
@@ -35,6 +36,8 @@ pub(super) struct EngineState<P: Process> {
     pub(super) corrupted_originals: Slab<Event<P>>,
     /// Messages on stalled links, in the order of arrival.
     pub(super) stalled_messages: Vec<Event<P>>,
+    /// The links of `stalled_messages`.
+    pub(super) stalled_links: BTreeSet<LinkId>,
 }
 
 /// Tells the sender where to move its payload.
@@ -52,6 +55,7 @@ impl<P: Process> EngineState<P> {
             nodes: (0..config.nodes).map(|_| NodeState::new()).collect(),
             corrupted_originals: Slab::new(),
             stalled_messages: Vec::new(),
+            stalled_links: BTreeSet::new(),
             env: Environment::new(config, clients),
         };
         core.initialize_node_clocks();
@@ -147,6 +151,30 @@ impl<P: Process> EngineState<P> {
     pub(super) fn is_node_idle(&self, node: NodeId) -> bool {
         let flags = &self.nodes[node.index()].flags;
         !(flags.is_down | flags.may_be_busy)
+    }
+
+    /// Returns true if no fault concerns the message between nodes that `entry` stands for.
+    #[inline(always)]
+    pub(super) fn can_message_arrive(&self, entry: Entry) -> bool {
+        self.env.all_node_links_open || self.can_arrive_despite_faults(entry.slot, entry.sequence)
+    }
+
+    /// Like `can_message_arrive`, for a request or a response.
+    #[inline(always)]
+    pub(super) fn can_client_message_arrive(&self, entry: Entry) -> bool {
+        self.env.all_client_links_open || self.can_arrive_despite_faults(entry.slot, entry.sequence)
+    }
+
+    #[inline(never)]
+    fn can_arrive_despite_faults(&self, slot: u32, sequence: u64) -> bool {
+        let event = self.events.get(slot);
+        let link = event.find_network_link().expect("the event is a message");
+
+        if self.env.held.is_idle() {
+            return self.env.network.is_link_open(link);
+        }
+        self.env
+            .is_link_open_despite_holds(link, event.kind(), slot, sequence)
     }
 
     /// `event` equals the event of `entry`. The caller knows its kind, which saves a second dispatch.

@@ -46,9 +46,9 @@ pub(super) struct Environment {
     /// The path of requests and responses, which most faults of links do not affect.
     pub(super) client_send_path: SendPath,
     /// True if no link between nodes is blocked or stalled, and no fault holds messages.
-    all_node_links_open: bool,
+    pub(super) all_node_links_open: bool,
     /// True if no link of a client is blocked, and no fault holds messages.
-    all_client_links_open: bool,
+    pub(super) all_client_links_open: bool,
     pub(super) message_faults: Vec<ActiveMessageFault>,
     pub(super) held: HeldMessages,
     /// True if the observer needs each sent message. All messages then take the slow path.
@@ -236,21 +236,16 @@ impl Environment {
         self.client_send_path = choose_path(separates_clients);
     }
 
-    /// Returns true if no fault stops a message that arrives on `link`.
-    #[inline(always)]
-    pub(super) fn is_node_link_open(&self, link: LinkId) -> bool {
-        self.all_node_links_open || self.is_link_open_despite_faults(link)
-    }
-
-    /// Returns true if no fault stops a request or a response that arrives on `link`.
-    #[inline(always)]
-    pub(super) fn is_client_link_open(&self, link: LinkId) -> bool {
-        self.all_client_links_open || self.is_link_open_despite_faults(link)
-    }
-
+    /// Returns true if no fault stops or counts the message in `slot`, which arrives on `link`.
     #[inline(never)]
-    fn is_link_open_despite_faults(&self, link: LinkId) -> bool {
-        self.held.is_idle() && self.network.is_link_open(link)
+    pub(super) fn is_link_open_despite_holds(
+        &self,
+        link: LinkId,
+        kind: &str,
+        slot: u32,
+        sequence: u64,
+    ) -> bool {
+        self.held.ignores(link, kind, slot, sequence) && self.network.is_link_open(link)
     }
 
     #[inline(always)]

@@ -3,7 +3,7 @@
 //! The content of a held message stays in the slab of events, so this code is the same for all
 //! protocols.
 
-use std::collections::BTreeSet;
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::pins::Pinner;
@@ -18,10 +18,11 @@ pub(super) struct HeldMessages {
     active: Vec<ActiveHold>,
     /// In the order of their first arrival.
     held: Vec<HeldMessage>,
-    /// The sequence numbers of the released messages in the event queue. No fault holds them again.
-    released: BTreeSet<u64>,
+    /// True once any of `held` has waited for its successor.
+    has_awaited_successor: bool,
+    released: ReleasedSlots,
     /// The FIFO links with a held or released message.
-    blocked_links: Vec<LinkId>,
+    blocked_links: Vec<BlockedLink>,
     /// The number of occurrences of all hold faults so far.
     occurrences: u64,
     /// The messages that a fault has released since the last report, with their first arrival.
@@ -48,6 +49,67 @@ impl ActiveHold {
     fn is_like(&self, entry: u32, fault: &HoldFault) -> bool {
         self.entry == entry && *self.fault == *fault
     }
+
+    /// If the fault counts the message, returns the node whose change would release it.
+    #[inline]
+    fn select(&self, link: LinkId, kind: &str, sequence: u64) -> Option<NodeId> {
+        let is_end = |nodes: &[NodeId], end: Address| {
+            nodes.is_empty() || end.as_node().is_some_and(|node| nodes.contains(&node))
+        };
+        let is_selected = self.fault.message.as_ref().is_none_or(|own| own == kind)
+            && self.changed_at.is_none_or(|change| sequence < change)
+            && is_end(&self.ends[0], link.from)
+            && is_end(&self.ends[1], link.to);
+        if !is_selected {
+            return None;
+        }
+
+        // Clients never change, so nothing would release a message that waits for one.
+        if self.fault.release.is_of_sender() {
+            link.from.as_node()
+        } else {
+            link.to.as_node()
+        }
+    }
+}
+
+#[derive(Clone, Debug)]
+struct BlockedLink {
+    link: LinkId,
+    /// The slots of the messages that wait for their turn, in the order of their arrival.
+    waiting: VecDeque<u32>,
+}
+
+/// The slots of the released messages in the event queue. No fault holds them again.
+#[derive(Clone, Default, Debug)]
+struct ReleasedSlots {
+    is_released: Vec<bool>,
+    count: usize,
+}
+
+impl ReleasedSlots {
+    #[inline]
+    fn contains(&self, slot: u32) -> bool {
+        self.is_released.get(slot as usize) == Some(&true)
+    }
+
+    /// Schedules the arrival of the message in `slot`.
+    fn add(&mut self, slot: u32, arrival: SimTime, queue: &mut EventQueue) {
+        let sequence = queue.take_sequence_number();
+        queue.push(arrival, sequence, slot);
+
+        let index = slot as usize;
+        if index >= self.is_released.len() {
+            self.is_released.resize(2 * index + 1, false);
+        }
+        self.is_released[index] = true;
+        self.count += 1;
+    }
+
+    fn remove(&mut self, slot: u32) {
+        self.is_released[slot as usize] = false;
+        self.count -= 1;
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -55,8 +117,7 @@ struct HeldMessage {
     slot: u32,
     message: Arriving,
     wait: Wait,
-    /// `None` for a message that only waits for its turn.
-    hold: Option<Hold>,
+    hold: Hold,
 }
 
 /// A message at the end of its link.
@@ -84,8 +145,6 @@ enum Wait {
     Change,
     /// The message waits for the next message of its kind on its link.
     Successor,
-    /// The message waits for an earlier message on its FIFO link.
-    Predecessor,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -115,7 +174,18 @@ impl HeldMessages {
     /// Returns true if arriving messages need no inspection.
     #[inline]
     pub(super) fn is_idle(&self) -> bool {
-        self.active.is_empty() && self.held.is_empty() && self.released.is_empty()
+        self.active.is_empty() && self.held.is_empty() && self.released.count == 0
+    }
+
+    /// Returns true if [`HeldMessages::admit`] would deliver the message, and would change nothing.
+    #[inline]
+    pub(super) fn ignores(&self, link: LinkId, kind: &str, slot: u32, sequence: u64) -> bool {
+        let is_counted = |active: &ActiveHold| active.select(link, kind, sequence).is_some();
+
+        !self.released.contains(slot)
+            && self.find_blocked_link(link).is_none()
+            && self.find_overtaking(link, kind).is_none()
+            && !self.active.iter().any(is_counted)
     }
 
     /// Returns the number of the occurrence. A repeated fault replaces its previous occurrence
@@ -147,28 +217,25 @@ impl HeldMessages {
         Some(active.match_count)
     }
 
-    /// `sequence` is the number of the message's event in the queue.
+    /// `slot` and `sequence` are those of the message's event in the queue.
     pub(super) fn admit(
         &mut self,
         message: Arriving,
+        slot: u32,
         sequence: u64,
         queue: &mut EventQueue,
     ) -> Admission {
-        if self.released.remove(&sequence) {
+        if self.released.contains(slot) {
+            self.released.remove(slot);
             self.continue_fifo_link(message, queue);
             return Admission::Deliver;
         }
 
-        if self.blocked_links.contains(&message.link) {
+        if self.find_blocked_link(message.link).is_some() {
             return Admission::Wait;
         }
 
-        let overtaking = self.held.iter().position(|held| {
-            held.wait == Wait::Successor
-                && held.message.link == message.link
-                && held.message.kind == message.kind
-        });
-        if let Some(index) = overtaking {
+        if let Some(index) = self.find_overtaking(message.link, message.kind) {
             let held = self.held.remove(index);
             self.release(&held, message.at, queue);
             return Admission::Wait;
@@ -180,34 +247,33 @@ impl HeldMessages {
         }
     }
 
+    #[inline]
+    fn find_blocked_link(&self, link: LinkId) -> Option<usize> {
+        let mut all = self.blocked_links.iter();
+        all.position(|blocked| blocked.link == link)
+    }
+
+    /// Finds the held message that must arrive just before the next one of `kind` on `link`.
+    #[inline]
+    fn find_overtaking(&self, link: LinkId, kind: &str) -> Option<usize> {
+        if !self.has_awaited_successor {
+            return None;
+        }
+
+        self.held.iter().position(|held| {
+            held.wait == Wait::Successor && held.message.link == link && held.message.kind == kind
+        })
+    }
+
     /// All matching faults count the message, and the first one that affects it holds it.
     fn find_hold(&mut self, message: Arriving, sequence: u64) -> Option<Hold> {
-        let LinkId { from, to } = message.link;
-        let is_end = |nodes: &[NodeId], end: Address| {
-            nodes.is_empty() || end.as_node().is_some_and(|node| nodes.contains(&node))
-        };
-
         let mut hold = None;
         self.active.retain_mut(|active| {
-            let fault = &active.fault;
-            let is_selected = is_end(&active.ends[0], from)
-                && is_end(&active.ends[1], to)
-                && active.changed_at.is_none_or(|change| sequence < change)
-                && fault
-                    .message
-                    .as_ref()
-                    .is_none_or(|kind| kind == message.kind);
-
-            // Clients never change, so nothing would release a message that waits for one.
-            let end = if fault.release.is_of_sender() {
-                from
-            } else {
-                to
-            };
-            let Some(node) = end.as_node().filter(|_| is_selected) else {
+            let Some(node) = active.select(message.link, message.kind, sequence) else {
                 return true;
             };
 
+            let fault = &active.fault;
             active.match_count += 1;
             if active.match_count >= fault.nth && hold.is_none() {
                 self.hits.insert(active.entry);
@@ -234,20 +300,21 @@ impl HeldMessages {
         timing: &mut ReleaseTiming<'_>,
     ) {
         if message.is_fifo {
-            self.blocked_links.push(message.link);
+            self.blocked_links.push(BlockedLink {
+                link: message.link,
+                waiting: VecDeque::new(),
+            });
         }
 
-        let is_released = hold.is_released;
-        let held = HeldMessage {
+        let mut held = HeldMessage {
             slot,
             message,
             wait: Wait::Change,
-            hold: Some(hold),
+            hold,
         };
 
-        if is_released {
-            self.continue_after_change(held, message.at, timing);
-        } else {
+        let stays_held = !held.hold.is_released || self.pass_change(&mut held, message.at, timing);
+        if stays_held {
             self.held.push(held);
         }
     }
@@ -259,33 +326,21 @@ impl HeldMessages {
         message: Arriving,
         queue: &mut EventQueue,
     ) {
-        let held = HeldMessage {
-            slot,
-            message,
-            wait: Wait::Predecessor,
-            hold: None,
-        };
-
-        if message.is_fifo {
-            self.held.push(held);
-        } else {
-            self.release(&held, message.at, queue);
+        match self.find_blocked_link(message.link) {
+            Some(index) => self.blocked_links[index].waiting.push_back(slot),
+            None => self.released.add(slot, message.at, queue),
         }
     }
 
     /// Call this function when the released `message` arrives.
     fn continue_fifo_link(&mut self, message: Arriving, queue: &mut EventQueue) {
-        if !message.is_fifo {
+        let Some(index) = self.find_blocked_link(message.link) else {
             return;
-        }
+        };
 
-        let is_next = |held: &HeldMessage| held.message.link == message.link;
-        match self.held.iter().position(is_next) {
-            Some(index) => {
-                let next = self.held.remove(index);
-                self.release(&next, message.at, queue);
-            }
-            None => self.blocked_links.retain(|link| *link != message.link),
+        match self.blocked_links[index].waiting.pop_front() {
+            Some(next) => self.released.add(next, message.at, queue),
+            None => drop(self.blocked_links.swap_remove(index)),
         }
     }
 
@@ -307,26 +362,26 @@ impl HeldMessages {
             }
         }
 
-        let is_awaited = |hold: &Hold| hold.node == node && hold.fault.release.change() == change;
-        for held in std::mem::take(&mut self.held) {
-            if held.wait == Wait::Change && held.hold.as_ref().is_some_and(is_awaited) {
-                self.continue_after_change(held, now, timing);
-            } else {
-                self.held.push(held);
-            }
-        }
+        let is_awaited = |HeldMessage { wait, hold, .. }: &HeldMessage| {
+            hold.node == node && *wait == Wait::Change && hold.fault.release.change() == change
+        };
+        let mut all = std::mem::take(&mut self.held);
+        all.retain_mut(|held| !is_awaited(held) || self.pass_change(held, now, timing));
+        self.held = all;
     }
 
-    fn continue_after_change(
+    /// The change that `held` has waited for is over. Returns true if the message stays held.
+    fn pass_change(
         &mut self,
-        mut held: HeldMessage,
+        held: &mut HeldMessage,
         now: SimTime,
         timing: &mut ReleaseTiming<'_>,
-    ) {
-        let Hold { entry, fault, .. } = held.hold.as_ref().expect("a fault holds the message");
+    ) -> bool {
+        let Hold { entry, fault, .. } = &held.hold;
         if fault.overtakes && !held.message.is_fifo {
             held.wait = Wait::Successor;
-            return self.held.push(held);
+            self.has_awaited_successor = true;
+            return true;
         }
 
         let mut draws = timing
@@ -338,7 +393,8 @@ impl HeldMessages {
             after = pinner.pin_release(link, kind, now, after);
         }
 
-        self.release(&held, now + after, timing.queue);
+        self.release(held, now + after, timing.queue);
+        false
     }
 
     /// Ends one occurrence of a fault, or with `None` all faults, and releases their messages.
@@ -351,34 +407,19 @@ impl HeldMessages {
         let is_ending = |number: u64| occurrence.is_none_or(|ending| ending == number);
         self.active.retain(|active| !is_ending(active.occurrence));
 
-        let is_released = |held: &mut HeldMessage| {
-            let hold = held.hold.as_ref();
-            hold.is_some_and(|hold| is_ending(hold.occurrence))
-        };
-        let released: Vec<HeldMessage> = self.held.extract_if(.., is_released).collect();
-        for held in &released {
-            self.release(held, now, queue);
+        let mut all = std::mem::take(&mut self.held);
+        for held in all.extract_if(.., |held| is_ending(held.hold.occurrence)) {
+            self.release(&held, now, queue);
         }
-    }
-
-    /// Call this function if the queue gives a pending event a new sequence number.
-    pub(super) fn renumber(&mut self, old: u64, new: u64) {
-        if self.released.remove(&old) {
-            self.released.insert(new);
-        }
+        self.held = all;
     }
 
     fn release(&mut self, held: &HeldMessage, arrival: SimTime, queue: &mut EventQueue) {
-        let sequence = queue.take_sequence_number();
-        queue.push(arrival, sequence, held.slot);
-        self.released.insert(sequence);
-
-        if let Some(hold) = &held.hold {
-            self.unreported.push(LateMessage {
-                first: held.message,
-                arrival,
-                is_copy: hold.fault.holds_copy,
-            });
-        }
+        self.released.add(held.slot, arrival, queue);
+        self.unreported.push(LateMessage {
+            first: held.message,
+            arrival,
+            is_copy: held.hold.fault.holds_copy,
+        });
     }
 }

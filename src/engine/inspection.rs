@@ -102,13 +102,12 @@ impl<P: Process, C> World<P, C> {
     /// Returns true if the protocol tolerates damage to the disk of `node`.
     pub(super) fn tolerates_disk_damage(&self, node: NodeId) -> bool {
         let disks = &self.core.env.damaged_disks;
-        let intact = self
-            .view()
-            .filter_nodes(&|other| other != node && !disks.is_disk_damaged(other));
+        let is_intact = |other| other != node && !disks.is_disk_damaged(other);
+        let list_intact = || self.view().filter_nodes(&is_intact);
         let is_damaged =
             disks.is_disk_damaged(node) && !(P::RECOVERS && disks.has_lost_records(node));
         disks.is_disk_damage_allowed(node)
-            && (is_damaged || self.view().is_majority_of_voters(&intact))
+            && (is_damaged || self.view().is_majority_of_voters(&list_intact()))
     }
 
     #[doc(hidden)]

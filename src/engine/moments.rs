@@ -92,9 +92,9 @@ impl Environment {
     }
 
     pub(super) fn has_fault_at_moment(&self, moment: &str) -> bool {
-        self.moment_faults
-            .iter()
-            .any(|state| state.trigger.condition.moment == moment)
+        let awaits = |state: &CriticalMomentFault| state.trigger.condition.moment == moment;
+        self.awaited_moments & select_moment_bit(moment) != 0
+            && self.moment_faults.iter().any(awaits)
     }
 
     pub(super) fn list_unreached_moments(&self) -> Vec<String> {

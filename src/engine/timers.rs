@@ -90,8 +90,30 @@ impl<T: Copy + Eq + Hash> Timers<T> {
 
     #[inline(never)]
     fn find_or_allocate_timer_slot(&mut self, timer: T) -> u32 {
-        self.find_timer_slot(timer)
-            .unwrap_or_else(|| self.allocate_timer_slot(timer))
+        if let Some(lookup) = &mut self.lookup {
+            let index = lookup.find_or_allocate_slot(timer, self.slots.len() as u32);
+            match self.slots.get_mut(index as usize) {
+                Some(slot) => slot.timer = timer,
+                None => self.slots.push(TimerSlot::new(timer)),
+            }
+            return index;
+        }
+
+        // The search ends with the first free slot.
+        let mut free = self.slots.len();
+        for (index, slot) in self.slots.iter().enumerate().rev() {
+            if !slot.is_timer_slot_used() {
+                free = index;
+            } else if slot.timer == timer {
+                return index as u32;
+            }
+        }
+
+        match self.slots.get_mut(free) {
+            Some(slot) => slot.timer = timer,
+            None => self.add_scanned_slot(timer),
+        }
+        free as u32
     }
 
     /// Returns true if the timer needs a new queue entry.
@@ -201,48 +223,23 @@ impl<T: Copy + Eq + Hash> Timers<T> {
         }
     }
 
-    #[inline(always)]
-    fn allocate_timer_slot(&mut self, timer: T) -> u32 {
-        if self.lookup.is_none() {
-            let mut slots = self.slots.iter_mut().enumerate();
-            if let Some((index, slot)) = slots.find(|(_, slot)| !slot.is_timer_slot_used()) {
-                slot.timer = timer;
-                return index as u32;
-            }
+    #[cold]
+    fn add_scanned_slot(&mut self, timer: T) {
+        if self.slots.is_empty() {
+            self.slots.reserve_exact(1); // Most nodes have one or two timers.
         }
+        self.slots.push(TimerSlot::new(timer));
 
-        self.allocate_timer_slot_without_scan(timer)
-    }
-
-    #[inline(never)]
-    fn allocate_timer_slot_without_scan(&mut self, timer: T) -> u32 {
-        let free = self.lookup.as_mut().and_then(|lookup| lookup.free.pop());
-        let index = free.unwrap_or(self.slots.len() as u32);
-        if let Some(slot) = self.slots.get_mut(index as usize) {
-            slot.timer = timer;
-        } else {
-            if self.slots.is_empty() {
-                self.slots.reserve_exact(1); // Most nodes have one or two timers.
+        if self.slots.len() > MAX_SCANNED {
+            let mut lookup = TimerSlotMap {
+                index: HashTable::new(),
+                free: Vec::new(),
+            };
+            for (index, slot) in (0..).zip(&self.slots) {
+                lookup.index.insert(slot.timer, index);
             }
-
-            self.slots.push(TimerSlot::new(timer));
-
-            if self.slots.len() == MAX_SCANNED + 1 {
-                let mut lookup = TimerSlotMap {
-                    index: HashTable::new(),
-                    free: Vec::new(),
-                };
-                for (index, slot) in (0..).zip(&self.slots) {
-                    lookup.index.insert(slot.timer, index);
-                }
-                self.lookup = Some(Box::new(lookup));
-            }
+            self.lookup = Some(Box::new(lookup));
         }
-
-        if let Some(lookup) = &mut self.lookup {
-            lookup.index.insert(timer, index);
-        }
-        index
     }
 
     #[inline]
@@ -307,6 +304,13 @@ impl<T: Copy + Eq + Hash> TimerSlotMap<T> {
     #[inline(never)]
     fn find_slot(&self, timer: T) -> Option<u32> {
         self.index.get(&timer).copied()
+    }
+
+    /// Returns `new_slot` if the timer has no slot, and no slot is free.
+    #[inline(never)]
+    fn find_or_allocate_slot(&mut self, timer: T, new_slot: u32) -> u32 {
+        let allocate = || self.free.pop().unwrap_or(new_slot);
+        *self.index.get_or_insert_with(timer, allocate)
     }
 
     #[inline(never)]

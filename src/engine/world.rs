@@ -420,9 +420,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
         let event = core.events.get(entry.slot);
         match *event {
             Event::Message { from, to, .. }
-                if FAST
-                    && core.is_node_idle(to)
-                    && core.env.is_node_link_open(LinkId::new(from, to)) =>
+                if FAST && core.is_node_idle(to) && core.can_message_arrive(entry) =>
             {
                 event.report_arrival(entry.time, &mut core.env.digest, observer);
                 core.env.count_delivery(entry.time);
@@ -438,9 +436,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
                 self.finish_node_event(to, observer);
             }
             Event::Request { client, to, id, .. }
-                if FAST
-                    && core.is_node_idle(to)
-                    && core.env.is_client_link_open(LinkId::new(client, to)) =>
+                if FAST && core.is_node_idle(to) && core.can_client_message_arrive(entry) =>
             {
                 event.report_arrival(entry.time, &mut core.env.digest, observer);
                 core.env.count_delivery(entry.time);
@@ -457,7 +453,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
             }
             Event::Response {
                 from, client, id, ..
-            } if FAST && core.env.is_client_link_open(LinkId::new(from, client)) => {
+            } if FAST && core.can_client_message_arrive(entry) => {
                 event.report_arrival(entry.time, &mut core.env.digest, observer);
                 core.env.count_delivery(entry.time);
 
@@ -540,7 +536,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
 
         if let Some(link) = event.find_network_link() {
             if !self.core.env.held.is_idle() {
-                match self.pass_hold_faults(event, link, sequence, observer) {
+                match self.pass_hold_faults(event, link, slot, sequence, observer) {
                     Some(passed) => event = passed,
                     None => return,
                 }
@@ -554,6 +550,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
 
             if self.core.env.network.stall_message(link) {
                 self.core.env.counters.messages_clogged += 1;
+                self.core.stalled_links.insert(link);
                 return self.core.stalled_messages.push(event);
             }
 

@@ -418,6 +418,17 @@ impl FaultAction {
         }
     }
 
+    /// If the result is false, `resolve_link_endpoints` changes nothing.
+    pub(crate) fn has_link_endpoints(&self) -> bool {
+        matches!(
+            self,
+            FaultAction::Links { .. }
+                | FaultAction::Hold(_)
+                | FaultAction::TargetedMessages(_)
+                | FaultAction::Partition(PartitionShape::OneWay(..))
+        )
+    }
+
     /// Returns true if the action crashes nodes, or causes disk errors, after which most nodes stop.
     pub(crate) fn takes_nodes_down(&self) -> bool {
         matches!(

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 use std::ops::Range;
+use std::sync::LazyLock;
 
 use super::conditions::Conditions;
 use super::themes::{Theme, choose_item};
@@ -202,22 +203,27 @@ const VALUES_OF_CONDITIONS: u32 = MOMENTS + 8;
 pub fn list_random_fault_kinds() -> Vec<&'static FaultKind> {
     let mut seen = BTreeSet::new();
     list_fault_generators()
-        .into_iter()
-        .map(|(kind, _)| kind)
+        .iter()
+        .map(|(kind, _)| *kind)
         .filter(|kind| seen.insert(kind.name))
         .collect()
 }
 
-fn list_fault_generators() -> Vec<(&'static FaultKind, &'static FaultGenerator)> {
-    let mut generators = Vec::new();
-    for kind in KINDS {
-        for generator in kind.generators {
-            generators.push((kind, generator));
+/// The generators are in the order of their streams.
+fn list_fault_generators() -> &'static [(&'static FaultKind, &'static FaultGenerator)] {
+    static SORTED: LazyLock<Vec<(&FaultKind, &FaultGenerator)>> = LazyLock::new(|| {
+        let mut generators = Vec::new();
+        for kind in KINDS {
+            for generator in kind.generators {
+                generators.push((kind, generator));
+            }
         }
-    }
 
-    generators.sort_unstable_by_key(|(_, generator)| generator.stream);
-    generators
+        generators.sort_unstable_by_key(|(_, generator)| generator.stream);
+        generators
+    });
+
+    &SORTED
 }
 
 /// Unless the scenario sets `kinds`, a seed omits each group of faults with the probability 1/3.
@@ -244,6 +250,14 @@ struct BurstPlan {
     keeps_latencies: bool,
     /// The faults last for this share of the usual time. Short runs test more combinations.
     time_share: f64,
+}
+
+/// What a seed has decided before it selects faults and settings.
+struct SeedPlan {
+    seed: Seed,
+    usable_generators: Vec<(&'static FaultKind, &'static FaultGenerator)>,
+    bursts: Option<BurstPlan>,
+    has_faults_at_moments: bool,
 }
 
 struct SelectedFaultsAndSettings {
@@ -284,27 +298,40 @@ impl Swarm {
             mut kinds,
             excluded,
             ..
-        } = self.select_faults_and_settings(seed);
+        } = self.select_faults_and_settings(&self.plan_seed(seed));
         kinds.retain(|kind| !excluded.contains(kind));
         kinds
     }
 
     /// Returns true if `seed` injects additional faults at critical moments of the protocol.
     pub fn selects_faults_at_moments(&self, seed: Seed) -> bool {
-        let mut stream = RandomStream::new(seed, RandomStreamId::Swarm(MOMENTS));
-        stream.chance(self.settings.moment_chance)
-            && !self.moments.is_empty()
-            && self
-                .plan_bursts(seed)
-                .is_none_or(|plan| plan.has_single_faults)
+        self.plan_seed(seed).has_faults_at_moments
     }
 
     /// Returns true if `seed` injects bursts of faults.
     pub fn selects_bursts(&self, seed: Seed) -> bool {
-        self.plan_bursts(seed).is_some()
+        self.plan_seed(seed).bursts.is_some()
     }
 
-    fn plan_bursts(&self, seed: Seed) -> Option<BurstPlan> {
+    fn plan_seed(&self, seed: Seed) -> SeedPlan {
+        let usable_generators = self.list_usable_fault_generators();
+        let is_usable = |name: &str| usable_generators.iter().any(|(kind, _)| kind.name == name);
+        let bursts = self.plan_bursts(seed, &is_usable);
+
+        let mut stream = RandomStream::new(seed, RandomStreamId::Swarm(MOMENTS));
+        let has_faults_at_moments = stream.chance(self.settings.moment_chance)
+            && !self.moments.is_empty()
+            && bursts.as_ref().is_none_or(|plan| plan.has_single_faults);
+
+        SeedPlan {
+            seed,
+            usable_generators,
+            bursts,
+            has_faults_at_moments,
+        }
+    }
+
+    fn plan_bursts(&self, seed: Seed, is_allowed: &dyn Fn(&str) -> bool) -> Option<BurstPlan> {
         if self.settings.burst_chance.is_zero() || self.select_conditions(seed).has_large_data() {
             return None;
         }
@@ -314,8 +341,6 @@ impl Swarm {
             return None;
         }
 
-        let usable = self.list_usable_fault_generators();
-        let is_allowed = |name: &str| usable.iter().any(|(kind, _)| kind.name == name);
         let can_change_members = !self.list_commands_that_change_members().is_empty();
         let theme = Theme::choose(
             &mut stream,
@@ -337,7 +362,7 @@ impl Swarm {
 
     /// Returns the time at which the faults of `seed` end, if that is usually the time `healing`.
     pub(crate) fn find_end_of_faults(&self, seed: Seed, healing: SimTime) -> SimTime {
-        match self.plan_bursts(seed) {
+        match self.plan_seed(seed).bursts {
             Some(plan) => {
                 let ms = libm::ceil(healing.as_ns() as f64 * plan.time_share / 1e6);
                 healing.min(SimTime::ZERO + SimDuration::from_ms(ms as u64))
@@ -380,7 +405,7 @@ impl Swarm {
     }
 
     fn list_usable_fault_generators(&self) -> Vec<(&'static FaultKind, &'static FaultGenerator)> {
-        let mut generators = list_fault_generators();
+        let mut generators = list_fault_generators().to_vec();
         generators.retain(|(kind, generator)| {
             self.meets_needs_of(generator) && self.kinds.contains(&kind.name)
         });
@@ -395,9 +420,9 @@ impl Swarm {
         }
     }
 
-    fn select_faults_and_settings(&self, seed: Seed) -> SelectedFaultsAndSettings {
-        let selection = self.select_faults_and_settings_including(seed, Vec::new());
-        if !self.selects_faults_at_moments(seed) {
+    fn select_faults_and_settings(&self, plan: &SeedPlan) -> SelectedFaultsAndSettings {
+        let selection = self.select_faults_and_settings_including(plan, Vec::new());
+        if !plan.has_faults_at_moments {
             return selection;
         }
 
@@ -408,29 +433,30 @@ impl Swarm {
             }
         }
 
-        let mut stream = RandomStream::new(seed, RandomStreamId::Swarm(ADDED_FAULTS));
+        let mut stream = RandomStream::new(plan.seed, RandomStreamId::Swarm(ADDED_FAULTS));
         added.retain(|_| stream.below(2) == 0);
 
         // The added faults can require other settings, so the selection starts again.
         if added.is_empty() {
             selection
         } else {
-            self.select_faults_and_settings_including(seed, added)
+            self.select_faults_and_settings_including(plan, added)
         }
     }
 
     fn select_faults_and_settings_including(
         &self,
-        seed: Seed,
+        plan: &SeedPlan,
         added: Vec<&'static str>,
     ) -> SelectedFaultsAndSettings {
+        let seed = plan.seed;
         let stream = |number| RandomStream::new(seed, RandomStreamId::Swarm(number));
-        let (chance, in_bursts) = match self.plan_bursts(seed) {
-            Some(plan) => (plan.chance, plan.theme.kinds),
+        let (chance, in_bursts) = match &plan.bursts {
+            Some(bursts) => (bursts.chance, bursts.theme.kinds.clone()),
             None => (self.chance, Vec::new()),
         };
 
-        let mut generators = self.list_usable_fault_generators();
+        let mut generators = plan.usable_generators.clone();
         generators
             .retain(|(kind, one)| added.contains(&kind.name) || stream(one.stream).chance(chance));
 
@@ -497,7 +523,8 @@ impl Swarm {
         baseline: &ScenarioSettings<'_>,
     ) -> GeneratedSettings {
         let mut drawn = GeneratedSettings::default();
-        let selection = self.select_without_unsafe_leases(seed, baseline.protocol);
+        let plan = self.plan_seed(seed);
+        let selection = self.select_without_unsafe_leases(&plan, baseline.protocol);
         let stream = |number| RandomStream::new(seed, RandomStreamId::Swarm(number));
         let mut sampler = SettingsSampler::new(stream(ENVIRONMENT), self, &mut drawn);
 
@@ -538,8 +565,8 @@ impl Swarm {
 
         // With a high latency, a storm leaves a cluster too little time to elect leaders and to commit.
         let needs_fast_cluster = selection.excluded.contains(&SLOW_ROUND_TRIPS);
-        let plan = self.plan_bursts(seed);
-        if needs_fast_cluster || plan.as_ref().is_some_and(|plan| plan.keeps_latencies) {
+        let keeps_latencies = plan.bursts.as_ref().is_some_and(|own| own.keeps_latencies);
+        if needs_fast_cluster || keeps_latencies {
             drawn.network.remove_setting("latency");
             drawn.disk.remove_setting("sync");
         }
@@ -563,7 +590,7 @@ impl Swarm {
             overwrite_settings(&mut drawn.protocol, &varied);
         }
 
-        for (kind, generator) in self.list_usable_fault_generators() {
+        for (kind, generator) in plan.usable_generators {
             let mut sampler = SettingsSampler::new(stream(generator.stream), self, &mut drawn);
             let is_selected =
                 sampler.stream.chance(selection.chance) || selection.added.contains(&kind.name);
@@ -575,17 +602,15 @@ impl Swarm {
         }
 
         let mut sampler = SettingsSampler::new(stream(MOMENTS), self, &mut drawn);
-        if sampler.stream.chance(self.settings.moment_chance)
-            && self.selects_faults_at_moments(seed)
-        {
+        if sampler.stream.chance(self.settings.moment_chance) && plan.has_faults_at_moments {
             moments::add_faults_at_critical_moments(&mut sampler, |kind| {
                 self.can_add_fault(&selection, kind)
             });
         }
 
-        if let Some(plan) = plan {
+        if let Some(bursts) = plan.bursts {
             let mut sampler = SettingsSampler::new(stream(BURSTS), self, &mut drawn);
-            plan.theme.add_faults(&mut sampler, &selection.excluded);
+            bursts.theme.add_faults(&mut sampler, &selection.excluded);
         }
 
         let mut sampler = SettingsSampler::new(stream(VALUES_OF_CONDITIONS), self, &mut drawn);
@@ -614,7 +639,7 @@ impl Swarm {
             return None;
         }
 
-        let selection = self.select_without_unsafe_leases(seed, baseline.protocol);
+        let selection = self.select_without_unsafe_leases(&self.plan_seed(seed), baseline.protocol);
         let can_use = |kind: &str| self.can_add_fault(&selection, kind);
 
         let mut end = None;
@@ -631,10 +656,10 @@ impl Swarm {
     /// Leases are unsafe if clocks drift by more than `drift_bound`.
     fn select_without_unsafe_leases(
         &self,
-        seed: Seed,
+        plan: &SeedPlan,
         protocol: &Settings,
     ) -> SelectedFaultsAndSettings {
-        let mut selection = self.select_faults_and_settings(seed);
+        let mut selection = self.select_faults_and_settings(plan);
         let unsafe_faults = find_unsafe_clock_faults(self.variations, protocol);
         if unsafe_faults
             .iter()
@@ -668,7 +693,7 @@ impl Swarm {
             protocol: Settings::default(),
             ..drawn
         };
-        let selection = self.select_without_unsafe_leases(seed, baseline.protocol);
+        let selection = self.select_without_unsafe_leases(&self.plan_seed(seed), baseline.protocol);
 
         for (variation, drawn) in selection.settings {
             let candidates = baseline.list_candidate_settings(variation, drawn);
@@ -765,12 +790,11 @@ pub(crate) fn find_unsafe_clock_faults(
 ) -> Vec<&'static str> {
     let mut kinds = Vec::new();
     for variation in variations {
-        if !settings.is_set_by_scenario(variation.key) || has_scenario_value(variation, settings) {
-            continue;
-        }
-
         for &kind in variation.requiring_faults {
-            if is_clock_fault(kind) {
+            if settings.is_set_by_scenario(variation.key)
+                && is_clock_fault(kind)
+                && !has_scenario_value(variation, settings)
+            {
                 kinds.push(kind);
             }
         }

@@ -73,6 +73,10 @@ impl LeaseMonitor {
         }
     }
 
+    pub(crate) fn has_leases(&self) -> bool {
+        !self.leases.is_empty()
+    }
+
     pub(crate) fn is_current(&self, leases: impl Iterator<Item = (NodeId, SimTime)>) -> bool {
         leases.eq(self.leases.iter().copied())
     }

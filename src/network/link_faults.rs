@@ -4,8 +4,7 @@ use std::fmt;
 
 use super::links::{Arrival, Delivery, Loss, draws};
 use crate::base::{
-    FaultHits, LinkId, NodeId, Probability, SimDuration, SimTime, SkipAhead, SortIndirectly,
-    pluralize,
+    FaultHits, LinkId, NodeId, Probability, SimDuration, SimTime, SkipAhead, pluralize,
 };
 
 /// The effect of a link fault.
@@ -97,17 +96,24 @@ impl LinkFaults {
         let id = LinkFaultId(self.next_id);
         self.next_id += 1;
         self.active.retain(|other| other.fault != fault);
-        self.active.push(LinkFault {
+
+        // Duplication comes first, because the other faults must affect both copies of a message.
+        let duplicates = |effect| matches!(effect, LinkEffect::Duplicate(_));
+        let position = if duplicates(effect) {
+            self.active
+                .partition_point(|other| duplicates(other.effect))
+        } else {
+            self.active.len()
+        };
+
+        let begun = LinkFault {
             id,
             fault,
             from,
             to,
             effect,
-        });
-
-        // Duplication comes first, because the other faults must affect both copies of a message.
-        self.active
-            .sort_indirectly_by_key(|active| !matches!(active.effect, LinkEffect::Duplicate(_)));
+        };
+        self.active.insert(position, begun);
         self.update_affected_senders();
         id
     }
@@ -128,22 +134,20 @@ impl LinkFaults {
     }
 
     fn update_affected_senders(&mut self) {
-        self.has_stalled_link = self
-            .active
-            .iter()
-            .any(|active| active.effect == LinkEffect::Clog);
-        self.affects_all_senders = self.active.iter().any(|active| active.from.is_empty());
+        self.has_stalled_link = false;
+        self.affects_all_senders = false;
+        self.affected_senders.clear();
 
-        let senders = self.active.iter().flat_map(|active| &active.from);
-        let count = senders
-            .clone()
-            .map(|node| node.index() + 1)
-            .max()
-            .unwrap_or(0);
-        self.affected_senders = vec![false; count];
+        for active in &self.active {
+            self.has_stalled_link |= matches!(active.effect, LinkEffect::Clog);
+            self.affects_all_senders |= active.from.is_empty();
 
-        for node in senders {
-            self.affected_senders[node.index()] = true;
+            for node in &active.from {
+                if node.index() >= self.affected_senders.len() {
+                    self.affected_senders.resize(node.index() + 1, false);
+                }
+                self.affected_senders[node.index()] = true;
+            }
         }
     }
 

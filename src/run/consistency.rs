@@ -137,8 +137,9 @@ impl<'a> HistoryChecker<'a> {
 
     /// Checks only the writes, because reads may return stale values.
     fn check_linearizable_writes(&mut self, model: &Specification) -> CheckReport {
-        let writes =
-            expect_valid_history(LinearizableWritesCheck::new(&self.outcome.history, model));
+        let history = &self.outcome.history;
+        let writes = LinearizableWritesCheck::of_operations(history, self.case.operations(), model);
+        let writes = expect_valid_history(writes);
         let report = search_for_linearization(&writes.case, self.start_search());
         let Some(first) = report.first_impossible else {
             return CheckReport::new(report.verdict, report.note);

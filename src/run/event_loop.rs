@@ -171,7 +171,7 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
             }
         }
 
-        observer.event += 1;
+        observer.event = observer.event.wrapping_add(1);
         match world.execute_next_event([end, hard_end], observer) {
             Step::Event => {}
             // Trails count the timers that empty the queue as one event.
@@ -182,7 +182,7 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
             }
         }
 
-        if observer.inspects_world && observer.inspect_world(world) {
+        if observer.inspect_world(world) {
             return Some(RunEnd::Violation);
         }
 

@@ -7,7 +7,7 @@ use std::ops::{Deref, DerefMut};
 
 use super::details::{RecordDetail, RunDetail};
 use super::erased::{ErasedHappening, TypedMonitor};
-use super::run_log::RunLog;
+use super::run_log::{NO_NODE, RunLog};
 use crate::base::{JournalId, LinkId, NodeId, SimDuration, SimTime};
 use crate::engine::{Happening, LossCause, Observer, ResumedCause, World};
 use crate::faults::{FaultAction, MessageEffect};
@@ -40,6 +40,15 @@ impl<M> RunObserver<'_, M> {
     /// Returns true if two leases overlap.
     #[inline(always)]
     pub(super) fn inspect_world<P: Process, C: Client<P>>(&mut self, world: &World<P, C>) -> bool {
+        // For a protocol without leases, the compiler removes the second condition.
+        let find_lease = |node| world.process(node).and_then(P::lease_end);
+        let is_needed = self.inspects_world
+            || (self.leases.is_some() && find_lease(self.handling_node).is_some());
+        if !is_needed {
+            debug_assert!(self.leases.is_none() || world.list_leases().next().is_none());
+            return false;
+        }
+
         if self.needs_frequent_events {
             self.inspect_nodes(world);
         }
@@ -50,9 +59,8 @@ impl<M> RunObserver<'_, M> {
         };
 
         // A frequent event changes only the node that handles it.
-        let has_changed =
-            |node| world.process(node).and_then(P::lease_end) != leases.find_lease(node);
-        if log.has_recorded || log.handling_node.take().is_some_and(has_changed) {
+        let node = std::mem::replace(&mut log.handling_node, NO_NODE);
+        if log.has_recorded || find_lease(node) != leases.find_lease(node) {
             return self.check_leases(world, true);
         }
 
@@ -73,6 +81,7 @@ impl<M> RunObserver<'_, M> {
         if has_changed {
             log.has_recorded = false;
             leases.update(world.list_leases());
+            log.inspects_world = log.needs_frequent_events || leases.has_leases();
         }
         if leases.needs_check() {
             let inspect = |node| LeaseHolder {
@@ -208,7 +217,7 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
         );
 
         if let Some(node) = find_handling_node(happening) {
-            self.handling_node = Some(node);
+            self.handling_node = node;
         }
 
         if self.needs_frequent_events || !is_frequent {

@@ -22,6 +22,8 @@ use crate::scenario::{CheckSettings, Scenario, sections};
 /// Limits the memory of the consistency check during a run to a few tens of megabytes.
 const MAX_STATES: usize = 1 << 16;
 const MAX_EVENTS_PER_CALL: usize = 64;
+/// With an `Option`, each event would store two words.
+pub(super) const NO_NODE: NodeId = NodeId(u32::MAX);
 
 pub(super) struct RunLog<'w> {
     pub(super) recorder: Recorder,
@@ -44,14 +46,14 @@ pub(super) struct RunLog<'w> {
     pub(super) active_nodes: Vec<NodeId>,
     /// `None` without `check.leases`.
     pub(super) leases: Option<Box<LeaseMonitor>>,
-    /// The node that has last run a handler, until `leases` has seen it.
-    pub(super) handling_node: Option<NodeId>,
+    /// The node that has last run a handler, or [`NO_NODE`] once `leases` has seen it.
+    pub(super) handling_node: NodeId,
     /// Set by each recorded happening, such as a fault, until `leases` has seen all nodes.
     pub(super) has_recorded: bool,
     /// What each node has reported since its last start. `None` without `check.restart`.
     pub(super) durable_states: Option<Vec<DurableState>>,
-    /// True if `states`, `details`, `leaders` or `leases` need the state of the world after each
-    /// event.
+    /// True if `states`, `details`, `leaders` or `leases` need the state of the world after the
+    /// current event. `leases` does not while no node reports a lease.
     pub(super) inspects_world: bool,
     /// True if `durable_states` or the watcher needs observations, or their trace lines.
     pub(super) forwards_observations: bool,
@@ -127,7 +129,7 @@ impl<'w> RunLog<'w> {
             leaders: tracks_leaders.then(create_tracker),
             active_nodes: Vec::new(),
             leases: checks_leases.then(|| Box::new(LeaseMonitor::new(&scenario.role_starts))),
-            handling_node: None,
+            handling_node: NO_NODE,
             has_recorded: true,
             durable_states: restarts_nodes.then(|| {
                 (0..scenario.nodes)
@@ -198,7 +200,7 @@ impl<'w> RunLog<'w> {
             leaders: None,
             active_nodes: Vec::new(),
             leases: None,
-            handling_node: None,
+            handling_node: NO_NODE,
             has_recorded: true,
             durable_states: None,
             inspects_world: false,
@@ -258,6 +260,7 @@ impl<'w> RunLog<'w> {
 
     pub(super) fn record_happening(&mut self, at: SimTime, happening: &ErasedHappening<'_>) {
         self.has_recorded = true;
+        self.inspects_world |= self.leases.is_some();
         self.faults.record_fault(at, happening);
         if let Some(states) = &mut self.states {
             states.on_happening(at, happening);

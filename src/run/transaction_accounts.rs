@@ -12,20 +12,24 @@ use crate::workload::{is_abort, is_read_only, list_accounts, list_recorded_steps
 
 /// Returns one read or write for each key of each transaction, in the order of the invocations. A
 /// transaction that writes any key counts as a write of all its keys, because it fails as a whole.
-/// A read of a bank has the keys below `accounts`.
+/// A read of a bank has the keys below `accounts`. The accesses have no input and no output.
 pub(super) fn split_by_key(
     history: &History,
     transactions: &[HistoryOperation],
     accounts: u32,
 ) -> Vec<HistoryOperation> {
-    let mut accesses = Vec::new();
+    let mut accesses = Vec::with_capacity(2 * transactions.len());
+    let mut keys: Vec<Value> = Vec::new();
+
     for transaction in transactions {
         let input = &transaction.input;
-        let mut keys: BTreeSet<Value> = list_accounts(input).cloned().collect();
+        keys.extend(list_accounts(input).cloned());
         keys.extend(list_recorded_steps(input).map(|step| step.key.clone()));
         if keys.is_empty() {
             keys.extend((0..i64::from(accounts)).map(Value::Int));
         }
+        keys.sort_unstable();
+        keys.dedup();
 
         let completion = transaction.returned.map(|event| &history.events[event]);
         let outcome = match transaction.outcome {
@@ -33,12 +37,15 @@ pub(super) fn split_by_key(
             outcome => outcome,
         };
 
-        for key in keys {
+        let f = classify(&transaction.f, input);
+        for key in keys.drain(..) {
             accesses.push(HistoryOperation {
-                f: classify(&transaction.f, input),
+                f: f.clone(),
                 key: Some(key),
+                input: Value::Nil,
+                output: Value::Nil,
                 outcome,
-                ..transaction.clone()
+                ..*transaction
             });
         }
     }
@@ -56,7 +63,7 @@ pub(super) fn remove_lost_conflicts(
 ) {
     let find_end = |access: &HistoryOperation| history.events[access.returned?].time;
 
-    let mut commits: BTreeMap<&Option<Value>, BTreeSet<SimTime>> = BTreeMap::new();
+    let mut commits: BTreeMap<&Option<Value>, Vec<SimTime>> = BTreeMap::new();
     for access in accesses.iter() {
         if access.outcome == Completion::Ok && access.f == Function::Write {
             commits
@@ -64,6 +71,10 @@ pub(super) fn remove_lost_conflicts(
                 .or_default()
                 .extend(find_end(access));
         }
+    }
+
+    for times in commits.values_mut() {
+        times.sort_unstable();
     }
 
     // The accesses of a transaction share the position of its invocation.
@@ -77,9 +88,9 @@ pub(super) fn remove_lost_conflicts(
             continue;
         };
 
-        let has_winner = commits
-            .get(&access.key)
-            .is_some_and(|times| times.range(start..=start + min_outage).next().is_some());
+        let times = commits.get(&access.key).map_or(&[][..], Vec::as_slice);
+        let next_commit = times.get(times.partition_point(|time| *time < start));
+        let has_winner = next_commit.is_some_and(|time| *time <= start + min_outage);
         if has_winner && end.since(start) < min_outage {
             losers.insert(access.invoked);
         }
@@ -125,15 +136,15 @@ pub(super) fn count_lost_steps(
 /// The steps that write or append, whatever the outcome of their transaction.
 struct TransactionWrites {
     keys: BTreeSet<u32>,
-    /// Maps the key and the value of each write to true if the surviving state contains it.
-    survives: HashTable<(u32, i64), bool>,
+    /// The key and the value of each write.
+    writes: HashTable<(u32, i64), ()>,
 }
 
 impl TransactionWrites {
     /// Returns `None` unless an integer key and value identify each write.
     fn of(transactions: &[HistoryOperation]) -> Option<Self> {
         let mut keys = BTreeSet::new();
-        let mut survives = HashTable::new();
+        let mut writes = HashTable::with_capacity(transactions.len());
 
         for transaction in transactions {
             if transaction.f != Function::Txn {
@@ -143,22 +154,23 @@ impl TransactionWrites {
             for step in list_recorded_steps(&transaction.input).filter(|step| !step.is_read()) {
                 let write = identify_write(step.key, step.value)?;
                 keys.insert(write.0);
-                if survives.insert(write, false).is_some() {
+                if writes.insert(write, ()).is_some() {
                     return None;
                 }
             }
         }
 
-        Some(TransactionWrites { keys, survives })
+        Some(TransactionWrites { keys, writes })
     }
 
     fn count_losses(mut self, survivors: &[Lineage], all: &[HistoryOperation]) -> LossAccount {
         for write in survivors.iter().flat_map(Lineage::writes) {
-            self.survives.insert(write, true);
+            self.writes.remove(&write);
         }
 
+        let gone = self.writes;
         let is_gone = |key: &Value, value: &Value| {
-            identify_write(key, value).is_some_and(|id| self.survives.get(&id) == Some(&false))
+            identify_write(key, value).is_some_and(|id| gone.contains(&id))
         };
         let mut account = LossAccount {
             is_exact: true,

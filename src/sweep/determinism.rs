@@ -1,10 +1,10 @@
 //! Finds the first event in which two runs of a seed differ.
-//! The digest trail of a run contains the lowest 16 bits of the digest after each event.
 
 use std::fmt::{self, Write as _};
 use std::hash::Hasher;
 
 use super::memory::has_exhausted_memory;
+use super::trail::{DigestTrail, EventDigestRecorder};
 use super::{Interrupt, Interrupted, RunFunction, run_guarded};
 use crate::base::{Digest, Seed};
 use crate::guest::repeat_with_other_processes;
@@ -50,7 +50,7 @@ pub(crate) fn run_twice_and_record_digests(
     seed: Seed,
     interrupt: &Interrupt,
     must_repeat: &dyn Fn(&Outcome) -> bool,
-) -> Result<(Outcome, Option<RunDifference>, Vec<u8>), Interrupted> {
+) -> Result<(Outcome, Option<RunDifference>, DigestTrail), Interrupted> {
     let run = |watcher: &mut dyn Watcher| run_guarded(runner, scenario, seed, watcher, interrupt);
 
     let mut recorded = Vec::new();
@@ -235,76 +235,6 @@ impl<L: FnMut(TraceLine), E: FnMut(Digest) -> bool> Watcher for TraceWatcher<L, 
     }
 }
 
-const MAX_TRAIL_BYTES: usize = 1 << 25;
-const BYTES_PER_EVENT: usize = 2;
-
-/// Records 16 bits of the digest after each event, and finds the first difference from an earlier
-/// run.
-#[derive(Clone, Debug, Default)]
-#[doc(hidden)]
-pub struct EventDigestRecorder {
-    earlier: Vec<u8>,
-    /// Contains two bytes of the run's digest after each event, in little-endian order.
-    pub trail: Vec<u8>,
-    /// Length of the common prefix of `earlier` and `trail`, in bytes.
-    equal: usize,
-}
-
-impl EventDigestRecorder {
-    pub fn new(earlier: Vec<u8>) -> Self {
-        EventDigestRecorder {
-            earlier,
-            ..EventDigestRecorder::default()
-        }
-    }
-
-    pub fn has_equal_events(&self) -> bool {
-        self.equal == self.trail.len()
-    }
-
-    /// If both runs have the same events, returns the number of events plus one.
-    pub fn find_first_different_event(&self) -> Option<u64> {
-        (!self.earlier.is_empty() && self.equal < MAX_TRAIL_BYTES)
-            .then_some((self.equal / BYTES_PER_EVENT) as u64 + 1)
-    }
-}
-
-impl Watcher for EventDigestRecorder {
-    fn on_event(&mut self, digest: Digest) -> bool {
-        self.on_events(&[digest])
-    }
-
-    fn events_per_call(&self) -> usize {
-        usize::MAX
-    }
-
-    fn on_events(&mut self, digests: &[Digest]) -> bool {
-        let start = self.trail.len();
-        let room = MAX_TRAIL_BYTES.saturating_sub(start) / BYTES_PER_EVENT;
-        let recorded = &digests[..digests.len().min(room)];
-
-        self.trail
-            .resize(start + recorded.len() * BYTES_PER_EVENT, 0);
-        for (bytes, digest) in self.trail[start..]
-            .as_chunks_mut()
-            .0
-            .iter_mut()
-            .zip(recorded)
-        {
-            *bytes = (digest.value() as u16).to_le_bytes();
-        }
-
-        if self.equal == start && start < self.earlier.len() {
-            let [old, new] =
-                [&self.earlier, &self.trail].map(|trail| trail[start..].chunks(BYTES_PER_EVENT));
-            self.equal +=
-                BYTES_PER_EVENT * old.zip(new).take_while(|(old, new)| old == new).count();
-        }
-
-        true
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::sync::atomic::{AtomicU64, Ordering};
@@ -358,13 +288,6 @@ mod tests {
         assert_eq!(mismatch.to_string(), "two runs differ first in event 3");
     }
 
-    fn create_digests(words: &[u64]) -> impl Iterator<Item = Digest> {
-        words.iter().scan(Digest::new(), |digest, &word| {
-            digest.hash_u64(word);
-            Some(*digest)
-        })
-    }
-
     #[test]
     fn batches_of_events_give_the_trail_of_single_events() {
         let scenario = read_test_scenario();
@@ -381,45 +304,9 @@ mod tests {
                 })
                 .unwrap();
 
-            assert_eq!(batched.trail, single);
+            let single = single.into_bytes();
+            assert_eq!(batched.trail.into_bytes(), single);
             assert_eq!(single.len() as u64, 2 * outcome.counters.events);
         }
-    }
-
-    #[test]
-    fn batch_shows_first_different_event() {
-        let mut first = EventDigestRecorder::default();
-        first.on_events(&Vec::from_iter(create_digests(&[1, 2, 3, 4, 5])));
-
-        let mut second = EventDigestRecorder::new(first.trail);
-        second.on_events(&Vec::from_iter(create_digests(&[1, 2, 9])));
-        second.on_events(&Vec::from_iter(create_digests(&[1, 2, 3, 4, 5]).skip(3)));
-
-        assert_eq!(second.find_first_different_event(), Some(3));
-    }
-
-    #[test]
-    fn digest_trail_shows_first_different_event() {
-        let mut recorder = EventDigestRecorder::default();
-        assert!(create_digests(&[1, 2, 3, 4, 5]).all(|digest| recorder.on_event(digest)));
-
-        let earlier = recorder.trail;
-        assert_eq!(earlier.len(), 10);
-
-        let find_first_difference = |earlier: &[u8], words: &[u64]| {
-            let mut recorder = EventDigestRecorder::new(earlier.to_vec());
-            assert!(create_digests(words).all(|digest| recorder.on_event(digest)));
-            recorder.find_first_different_event()
-        };
-
-        assert_eq!(find_first_difference(&earlier, &[1, 2, 9, 4, 5]), Some(3));
-        assert_eq!(find_first_difference(&earlier, &[9]), Some(1));
-        assert_eq!(find_first_difference(&earlier, &[1, 2, 3]), Some(4));
-        assert_eq!(
-            find_first_difference(&earlier, &[1, 2, 3, 4, 5, 6]),
-            Some(6)
-        );
-        assert_eq!(find_first_difference(&earlier, &[1, 2, 3, 4, 5]), Some(6));
-        assert_eq!(find_first_difference(&[], &[1]), None);
     }
 }

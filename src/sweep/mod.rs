@@ -28,6 +28,7 @@ mod statistics;
 mod summary;
 #[cfg(test)]
 mod tests;
+mod trail;
 mod watchdog;
 
 pub(crate) use allocator::{fit_arenas_into_address_space, keep_memory_between_runs};
@@ -41,8 +42,6 @@ pub use check::{
 #[doc(hidden)]
 pub use coverage::{EventCoverage, FaultCoverage, is_expected_violation};
 pub(crate) use coverage::{FeatureUse, UnusedFeature};
-#[doc(hidden)]
-pub use determinism::EventDigestRecorder;
 pub(crate) use determinism::run_twice_and_record_digests;
 pub use determinism::{RunDifference, run_twice};
 #[doc(hidden)]
@@ -65,6 +64,9 @@ pub use statistics::Statistics;
 #[doc(hidden)]
 pub use statistics::{ElectionStatistics, MeasurementStatistics};
 pub(crate) use summary::SweepSummary;
+pub(crate) use trail::DigestTrail;
+#[doc(hidden)]
+pub use trail::EventDigestRecorder;
 
 use std::ops::Range;
 

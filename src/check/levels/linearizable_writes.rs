@@ -24,30 +24,41 @@ pub struct LinearizableWritesCheck {
 
 impl LinearizableWritesCheck {
     pub fn new(history: &History, specification: &Specification) -> Result<Self, HistoryError> {
-        let operations = history.operations()?;
+        Self::of_operations(history, &history.operations()?, specification)
+    }
+
+    /// `operations` are those of `history`.
+    pub(crate) fn of_operations(
+        history: &History,
+        operations: &[HistoryOperation],
+        specification: &Specification,
+    ) -> Result<Self, HistoryError> {
         let is_read = |operation: &&HistoryOperation| {
             operation.f.is_read() && operation.outcome == Completion::Ok
         };
         let reads = || operations.iter().filter(is_read);
-        let mut events = history.events.clone();
+        let events = &history.events;
 
         // The moved reads are all open at the same time, so each read needs its own process.
-        let first = events
-            .iter()
-            .map(|event| event.process)
-            .max()
-            .map_or(0, |last| last + 1);
+        let mut processes: Vec<u64> = events.iter().map(|event| event.process).collect();
+        let first = processes.iter().max().map_or(0, |last| last + 1);
 
         for (process, read) in (first..).zip(reads()) {
             for at in [read.invoked].into_iter().chain(read.returned) {
-                events[at].process = process;
+                processes[at] = process;
             }
         }
 
-        let is_moved = |event: &Event| event.kind == Kind::Invoke && event.process >= first;
-        let others = (0..events.len()).filter(|&at| !is_moved(&events[at]));
-        let original: Vec<usize> = reads().map(|read| read.invoked).chain(others).collect();
-        let moved = History::new(original.iter().map(|&at| events[at].clone()).collect());
+        let is_moved = |at: &usize| events[*at].kind == Kind::Invoke && processes[*at] >= first;
+        let mut original = Vec::with_capacity(events.len());
+        original.extend(reads().map(|read| read.invoked));
+        original.extend((0..events.len()).filter(|at| !is_moved(at)));
+
+        let copy = |&at: &usize| Event {
+            process: processes[at],
+            ..events[at].clone()
+        };
+        let moved = History::new(original.iter().map(copy).collect());
         Ok(LinearizableWritesCheck {
             case: specification.case(&moved, moved.operations()?)?,
             original,

@@ -207,18 +207,29 @@ impl dyn FaultedWorld + '_ {
 
 impl<P: Process, C> World<P, C> {
     pub(super) fn release_stalled_messages(&mut self) {
-        let mut stalled = std::mem::take(&mut self.core.stalled_messages);
-        let network = &mut self.core.env.network;
-
-        let is_released = |event: &mut Event<P>| {
-            let link = event.find_network_link();
-            !link.is_some_and(|link| network.stall_message(link))
-        };
-        for event in Vec::from_iter(stalled.extract_if(.., is_released)) {
-            self.core.schedule_event(self.core.env.now, event);
+        let core = &mut self.core;
+        if core.stalled_messages.is_empty() {
+            return;
         }
 
-        self.core.stalled_messages = stalled;
+        let mut links = std::mem::take(&mut core.stalled_links);
+        let count = links.len();
+        links.retain(|link| core.env.network.stall_message(*link));
+
+        if links.len() < count {
+            let is_released = |event: &mut Event<P>| {
+                let link = event.find_network_link();
+                !link.is_some_and(|link| links.contains(&link))
+            };
+
+            let mut stalled = std::mem::take(&mut core.stalled_messages);
+            for event in stalled.extract_if(.., is_released) {
+                core.schedule_event(core.env.now, event);
+            }
+            core.stalled_messages = stalled;
+        }
+
+        core.stalled_links = links;
     }
 
     /// On FIFO links, a slow message would delay all later messages.
@@ -237,9 +248,7 @@ impl<P: Process, C> World<P, C> {
 
             if link.is_some_and(|link| self.core.env.network.is_fifo_link(link)) {
                 time = self.core.env.now;
-                let old = sequence;
                 sequence = self.core.env.queue.take_sequence_number();
-                self.core.env.held.renumber(old, sequence);
             }
 
             self.core.env.queue.push(time, sequence, slot);

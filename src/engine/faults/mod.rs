@@ -178,13 +178,17 @@ impl dyn FaultedWorld + '_ {
         let misses_before = self.env().counters.misses;
         let mut attempts = 1;
 
-        let mut action = action.into_owned();
-        action.resolve_link_endpoints(|word, _| self.select_fault_targets(word, fault));
-        self.continue_burst(fault, &action, &targets);
+        if action.has_link_endpoints() {
+            let select = |word: &Target, _| self.select_fault_targets(word, fault);
+            action.to_mut().resolve_link_endpoints(select);
+        }
+
+        let action = &*action;
+        self.continue_burst(fault, action, &targets);
         targets.hash(&mut self.env_mut().digest);
-        self.report_replaced_link_fault(fault, &action);
+        self.report_replaced_link_fault(fault, action);
         self.report(FaultReport::Fault {
-            action: &action,
+            action: action,
             targets: &targets,
             lasts,
         });
@@ -195,14 +199,14 @@ impl dyn FaultedWorld + '_ {
                 | FaultAction::CrashLoop { .. }
                 | FaultAction::RollingRestart { .. }
         ) {
-            self.log_injection(fault, (&action, &targets, lasts), None);
+            self.log_injection(fault, (action, &targets, lasts), None);
         }
 
-        match &action {
+        match action {
             FaultAction::Partition(shape) => {
                 let shape = self.choose_partition_shape(fault, shape, &targets);
                 if shape.is_some() {
-                    self.log_injection(fault, (&action, &targets, lasts), shape.as_ref());
+                    self.log_injection(fault, (action, &targets, lasts), shape.as_ref());
                 }
 
                 let partitions = &mut self.env_mut().network.partitions;
@@ -268,7 +272,7 @@ impl dyn FaultedWorld + '_ {
                         attempts -= 1;
                     }
 
-                    self.inject_node_fault(fault, node, &action, lasts);
+                    self.inject_node_fault(fault, node, action, lasts);
                 }
             }
         }
@@ -363,9 +367,10 @@ impl dyn FaultedWorld + '_ {
 
         // A fault without a node of its own, such as `heal`, stands for the first node.
         let nodes = self.env().schedule.moment.unwrap_or_else(|| {
-            let selected = [targets, &action.list_node_ids()].concat();
+            let first = targets.first().copied();
+            let first = first.or_else(|| action.list_node_ids().first().copied());
             CriticalMomentNodes {
-                node: selected.first().copied().unwrap_or_default(),
+                node: first.unwrap_or_default(),
                 peer: None,
             }
         });
@@ -482,7 +487,23 @@ impl dyn FaultedWorld + '_ {
     }
 
     fn select_fault_targets(&mut self, target: &Target, fault: u32) -> Vec<NodeId> {
-        self.choose_targets_from_candidates(self.view().list_all_nodes(), target, fault)
+        match target {
+            Target::Nodes(nodes) | Target::Place { nodes, .. } => nodes.clone(),
+            Target::Itself | Target::Peer => self.find_node_of_moment(target).into_iter().collect(),
+            _ => self.choose_targets_from_candidates(self.view().list_all_nodes(), target, fault),
+        }
+    }
+
+    /// `target` is `itself` or `peer`.
+    fn find_node_of_moment(&self, target: &Target) -> Option<NodeId> {
+        let CriticalMomentNodes { node, peer } = self.env().schedule.moment?;
+        let selected = if matches!(target, Target::Peer) {
+            peer?
+        } else {
+            node
+        };
+
+        (selected.0 < self.view().count_nodes()).then_some(selected)
     }
 
     /// Returns the senders and the receivers that a fault affects. An empty list selects all
@@ -515,6 +536,8 @@ impl dyn FaultedWorld + '_ {
                 candidates.retain(|node| nodes.contains(node));
                 (nodes.clone(), &**target)
             }
+            // These targets need no group.
+            Target::Random | Target::Some(_) => (Vec::new(), target),
             _ => (self.view().list_all_nodes(), target),
         };
 
@@ -525,19 +548,9 @@ impl dyn FaultedWorld + '_ {
             }
             Target::Leader => return self.view().find_leader(&group).into_iter().collect(),
             Target::Itself | Target::Peer => {
-                let Some(CriticalMomentNodes { node, peer }) = self.env().schedule.moment else {
-                    return Vec::new();
-                };
-
-                let node = if *target == Target::Peer {
-                    peer
-                } else {
-                    Some(node)
-                };
-                return node
-                    .filter(|node| candidates.contains(node))
-                    .into_iter()
-                    .collect();
+                let node = self.find_node_of_moment(target);
+                candidates.retain(|candidate| node == Some(*candidate));
+                return candidates;
             }
             Target::Follower => {
                 let followers = self.view().list_followers(&group);

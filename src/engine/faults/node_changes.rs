@@ -21,6 +21,7 @@ impl<P: Process, C> World<P, C> {
         core.env
             .held
             .end_faults(core.env.now, occurrence, &mut core.env.queue);
+        core.env.update_link_fault_flags();
         self.report_released_messages(observer);
     }
 
@@ -31,6 +32,7 @@ impl<P: Process, C> World<P, C> {
         &mut self,
         event: Event<P>,
         link: LinkId,
+        slot: u32,
         sequence: u64,
         observer: &mut impl Observer<P>,
     ) -> Option<Event<P>> {
@@ -47,7 +49,8 @@ impl<P: Process, C> World<P, C> {
             is_fifo: core.env.network.is_fifo_link(link),
         };
 
-        let passed = match core.env.held.admit(message, sequence, &mut core.env.queue) {
+        let queue = &mut core.env.queue;
+        let passed = match core.env.held.admit(message, slot, sequence, queue) {
             Admission::Deliver => Some(event),
             Admission::Wait => {
                 let slot = core.events.insert(event);
@@ -71,6 +74,10 @@ impl<P: Process, C> World<P, C> {
                 on_time
             }
         };
+
+        if self.core.env.held.is_idle() {
+            self.core.env.update_link_fault_flags();
+        }
 
         self.report_released_messages(observer);
         passed
@@ -138,7 +145,11 @@ impl<P: Process, C> World<P, C> {
 
     fn report_released_messages(&mut self, observer: &mut impl Observer<P>) {
         let core = &mut self.core;
-        for late in std::mem::take(&mut core.env.held.unreported) {
+        if core.env.held.unreported.is_empty() {
+            return;
+        }
+
+        for late in core.env.held.unreported.drain(..) {
             let LateMessage {
                 first,
                 arrival,
@@ -161,8 +172,6 @@ impl<P: Process, C> World<P, C> {
             let delay = MessageEffect::Delay(arrival.since(first.at));
             observer.on_message_fault(core.env.now, first.link, first.kind, delay);
         }
-
-        core.env.update_link_fault_flags();
     }
 
     /// Observers learn only of the built-in moments that a fault waits for.

@@ -44,15 +44,25 @@ impl Tournament {
         (slot as usize) < self.slots
     }
 
-    /// Adds leaves up to `slot`, which must be below [`MAX_SLOTS`].
+    /// Adds leaves up to `slot`, which must have no leaf yet, and must be below [`MAX_SLOTS`].
     pub(super) fn grow(&mut self, slot: u32) {
-        let entries: Vec<u128> = self.entries().collect();
-        self.tree = Tree::EMPTY;
+        let old_slots = self.slots;
         self.slots = (slot as usize + 1).next_power_of_two();
-        self.vacated = NO_SLOT;
 
-        for entry in entries {
-            self.push(entry);
+        // The old tree becomes the leftmost subtree of the new one, level by level.
+        for half in [&mut self.tree.times, &mut self.tree.rests] {
+            let (mut from, mut to) = (old_slots, self.slots);
+            while from >= ROOT {
+                half.copy_within(from..2 * from, to);
+                half[from..2 * from].fill(u64::MAX);
+                (from, to) = (from / 2, to / 2);
+            }
+
+            let first = half[2 * to];
+            while to >= ROOT {
+                half[to] = first;
+                to /= 2;
+            }
         }
     }
 

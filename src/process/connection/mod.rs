@@ -166,6 +166,12 @@ impl<Out: Clone, In> Connection<Out, In> {
         self.is_established
     }
 
+    /// If the result is false, [`postpone_resend`](Self::postpone_resend) has no effect.
+    #[cfg(feature = "zookeeper")]
+    pub(crate) fn awaits_acknowledgement(&self) -> bool {
+        !self.unacknowledged.is_empty()
+    }
+
     /// Sends `message`. Without a connection, the message waits for the handshake of a new one.
     #[inline]
     pub fn send(&mut self, message: Out, mut emit: impl FnMut(Segment<Out>)) {
@@ -417,14 +423,20 @@ impl<Out: Clone, In> Connection<Out, In> {
         self.resends = 0;
     }
 
+    /// The queues keep their memory, because the next connection usually follows soon.
     fn forget_connection(&mut self) {
-        *self = Connection {
-            own_id: self.own_id + 1,
-            peer_id: self.peer_id,
-            max_resends: self.max_resends,
-            losses: self.losses.for_next_connection(),
-            ..Connection::new(0)
-        };
+        self.own_id += 1;
+        self.is_established = false;
+        self.losses = self.losses.for_next_connection();
+
+        self.acknowledged = 0;
+        self.unacknowledged.clear();
+        self.restart_wait();
+
+        self.received = 0;
+        self.inbox.clear();
+        self.early.clear();
+        self.owes_acknowledgement = false;
     }
 }
 

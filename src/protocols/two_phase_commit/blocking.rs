@@ -4,10 +4,10 @@
 //! outcome, even if that participant has crashed. It is *blocked* if this lasts longer than
 //! `decision_timeout`. The whole period then counts, from the first vote on.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::ids::{BranchId, TxnId};
-use crate::base::{SimDuration, SimTime};
+use crate::base::{SimDuration, SimTime, SortedMap};
 
 const NS_PER_MS: u128 = 1_000_000;
 
@@ -15,7 +15,7 @@ const NS_PER_MS: u128 = 1_000_000;
 pub(super) struct BlockingMeter {
     /// A transaction is blocked if it is in doubt for longer than this.
     threshold: SimDuration,
-    in_doubt: BTreeMap<TxnId, Doubt>,
+    in_doubt: SortedMap<TxnId, Doubt>,
     /// The figures of the periods that have ended.
     totals: Totals,
 }
@@ -46,14 +46,14 @@ impl BlockingMeter {
     pub(super) fn new(threshold: SimDuration) -> Self {
         BlockingMeter {
             threshold,
-            in_doubt: BTreeMap::new(),
+            in_doubt: SortedMap::default(),
             totals: Totals::default(),
         }
     }
 
     /// Ignores a branch that is already prepared.
     pub(super) fn add_branch(&mut self, at: SimTime, txn: TxnId, branch: BranchId, locks: u32) {
-        let doubt = self.in_doubt.entry(txn).or_insert(Doubt {
+        let doubt = self.in_doubt.get_or_insert_with(txn, || Doubt {
             since: at,
             branches: Vec::new(),
             locks: 0,

@@ -6,7 +6,6 @@
 //!
 //! Before the decision, a restart or a failover aborts the transaction.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::config::{self, Bug, DeadlockHandling, Isolation, Variant};
@@ -14,7 +13,7 @@ use super::ids::{BranchId, Decision, Epoch, Site, Timestamp, TxnId};
 use super::ledger::Record;
 use super::message::{AbortReason, Event, Message, Request, Response, Timer};
 use super::server::Server;
-use crate::base::{ClientId, NodeId, pluralize};
+use crate::base::{ClientId, NodeId, SortedMap, pluralize};
 use crate::process::OpenWork;
 use crate::process::RequestId;
 use crate::workload::{Step, StoredValue, Transaction, TransactionId, TransactionReply};
@@ -26,16 +25,17 @@ pub(super) struct Coordinator {
     /// Under snapshot isolation, the highest timestamp that the coordinator has seen.
     clock: Timestamp,
     /// The transactions of this epoch without a decision.
-    undecided: BTreeMap<TxnId, Undecided>,
+    undecided: SortedMap<TxnId, Undecided>,
     /// The decided transactions that lack an acknowledgement. None of them is in `undecided`.
-    finishing: BTreeMap<TxnId, Finishing>,
+    finishing: SortedMap<TxnId, Finishing>,
     /// The highest request of each client and lane in this epoch, and its reply if it is decided.
-    requests: BTreeMap<(ClientId, u32), (RequestId, Option<TransactionReply>)>,
+    requests: SortedMap<(ClientId, u32), (RequestId, Option<TransactionReply>)>,
 }
 
 #[derive(Clone, Debug)]
 struct Undecided {
     request: TransactionId,
+    steps: Arc<[Step]>,
     /// One branch for each participant of the transaction, in ascending order.
     branches: Vec<Branch>,
     /// The result of each step whose branch has been executed.
@@ -52,8 +52,6 @@ struct Undecided {
 struct Branch {
     participant: u32,
     steps: Arc<[Step]>,
-    /// The position of each of `steps` in the transaction.
-    positions: Vec<usize>,
     /// False if the participant votes read-only instead of yes.
     may_prepare: bool,
     state: BranchState,
@@ -93,9 +91,9 @@ impl Coordinator {
         let mut coordinator = Coordinator {
             last_id,
             clock: 0,
-            undecided: BTreeMap::new(),
-            finishing: BTreeMap::new(),
-            requests: BTreeMap::new(),
+            undecided: SortedMap::default(),
+            finishing: SortedMap::default(),
+            requests: SortedMap::default(),
         };
 
         let open = server.ledger.open.clone();
@@ -107,7 +105,7 @@ impl Coordinator {
             return coordinator;
         }
 
-        for (txn, open) in open {
+        for (&txn, open) in open.iter() {
             // A collecting record alone means abort.
             let decision = open.decision.unwrap_or(Decision::Abort);
             server.report(match open.decision {
@@ -119,7 +117,8 @@ impl Coordinator {
                 let message = Message::from_decision(txn, decision, true);
                 server.send(Site::Participant(participant), message);
             }
-            coordinator.wait_for_acknowledgements(txn, decision, open.participants, server);
+            let awaited = open.participants.clone();
+            coordinator.wait_for_acknowledgements(txn, decision, awaited, server);
         }
 
         coordinator
@@ -255,6 +254,7 @@ impl Coordinator {
 
         let mut undecided = Undecided {
             request: transaction.id,
+            steps: transaction.steps.clone(),
             branches: split_into_branches(&transaction.steps, server),
             results: vec![StoredValue::Nil; transaction.steps.len()],
             snapshot: self.clock,
@@ -289,13 +289,17 @@ impl Coordinator {
         };
 
         branch.state = BranchState::Executed(id);
-        for (position, result) in branch.positions.iter().zip(results) {
-            undecided.results[*position] = result.clone();
+
+        let is_own = |step: &Step| server.layout.find_participant(step.key()) == id.participant;
+        let all = undecided.steps.iter().zip(&mut undecided.results);
+        for ((_, stored), result) in all.filter(|(step, _)| is_own(step)).zip(results) {
+            *stored = result.clone();
         }
+
         undecided.commit_at = undecided.commit_at.max(min_commit);
         let votes_early = !branch.may_prepare && server.config.has_bug(Bug::ReadOnlyVotesEarly);
 
-        if undecided.list_branch_ids().len() == undecided.branches.len() {
+        if undecided.is_executed() {
             return undecided.request_votes(txn, server);
         }
 
@@ -555,25 +559,36 @@ fn answer_request_of_other_epoch(id: TransactionId, epoch: Epoch, server: &mut S
     server.reply(id, response);
 }
 
-fn split_into_branches(steps: &[Step], server: &Server) -> Vec<Branch> {
-    let mut positions: BTreeMap<u32, Vec<usize>> = BTreeMap::new();
-    for (position, step) in steps.iter().enumerate() {
-        let participant = server.layout.find_participant(step.key());
-        positions.entry(participant).or_default().push(position);
+fn split_into_branches(steps: &Arc<[Step]>, server: &Server) -> Vec<Branch> {
+    let find_participant = |step: &Step| server.layout.find_participant(step.key());
+
+    let mut counts: SortedMap<u32, usize> = SortedMap::default();
+    for step in steps.iter() {
+        *counts.get_or_insert_with(find_participant(step), || 0) += 1;
     }
 
-    let create_branch = |(participant, positions): (u32, Vec<usize>)| {
-        let steps: Arc<[Step]> = positions.iter().map(|position| steps[*position]).collect();
+    let create_branch = |(&participant, &count): (&u32, &usize)| {
+        let is_own = |step: &&Step| find_participant(step) == participant;
+        let mut own = steps.iter().filter(is_own);
+
+        // With a known length, the list needs only one allocation.
+        let steps: Arc<[Step]> = if count == steps.len() {
+            steps.clone()
+        } else {
+            (0..count)
+                .map(|_| *own.next().expect("the step was counted"))
+                .collect()
+        };
+
         let is_read_only = steps.iter().all(|step| step.is_read());
         Branch {
             participant,
             steps,
-            positions,
             may_prepare: !(is_read_only && server.config.read_only_votes),
             state: BranchState::Unsent,
         }
     };
-    positions.into_iter().map(create_branch).collect()
+    counts.iter().map(create_branch).collect()
 }
 
 fn forget(txn: TxnId, server: &mut Server) {
@@ -607,11 +622,7 @@ impl Undecided {
     /// All branches hold their locks, so a read-only participant may release its locks at the vote.
     fn request_votes(&mut self, txn: TxnId, server: &mut Server) {
         assert!(!self.is_voting, "the voting begins once");
-        debug_assert_eq!(
-            self.list_branch_ids().len(),
-            self.branches.len(),
-            "all branches have been executed"
-        );
+        debug_assert!(self.is_executed(), "all branches have been executed");
 
         self.is_voting = true;
 
@@ -623,13 +634,18 @@ impl Undecided {
             server.force(Record::Collecting { txn, participants });
         }
 
+        let branches = self.list_branch_ids();
         server.report(Event::VotesRequested {
             txn,
             request: self.request,
-            branches: self.list_branch_ids(),
+            branches: branches.clone(),
         });
 
-        let message = self.create_vote_request(txn);
+        let message = Message::VoteRequest {
+            txn,
+            branches,
+            commit_at: self.commit_at,
+        };
         for branch in &self.branches {
             if matches!(branch.state, BranchState::Executed(_)) {
                 server.send(branch.site(), message.clone());
@@ -661,13 +677,14 @@ impl Undecided {
         self.branches.iter().all(has_voted)
     }
 
+    fn is_executed(&self) -> bool {
+        let mut branches = self.branches.iter();
+        branches.all(|branch| branch.find_id().is_some())
+    }
+
     /// Lists the branches that have been executed.
     fn list_branch_ids(&self) -> Arc<[BranchId]> {
-        let find_id = |branch: &Branch| match branch.state {
-            BranchState::Executed(id) | BranchState::Voted(id) => Some(id),
-            _ => None,
-        };
-        self.branches.iter().filter_map(find_id).collect()
+        self.branches.iter().filter_map(Branch::find_id).collect()
     }
 
     fn list_possibly_prepared(&self) -> Vec<u32> {
@@ -687,6 +704,14 @@ impl Undecided {
 impl Branch {
     fn site(&self) -> Site {
         Site::Participant(self.participant)
+    }
+
+    /// A branch has an id from its execution on, unless it has aborted.
+    fn find_id(&self) -> Option<BranchId> {
+        match self.state {
+            BranchState::Executed(id) | BranchState::Voted(id) => Some(id),
+            _ => None,
+        }
     }
 
     fn may_hold_locks(&self) -> bool {

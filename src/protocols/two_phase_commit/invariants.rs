@@ -1,12 +1,12 @@
 //! The invariants of atomic commitment.
 
-use std::collections::BTreeMap;
+use std::ops::Index;
 use std::sync::Arc;
 
 use super::ids::{BranchId, Decision, TxnId};
 use super::message::Event;
 use crate::base::keys::CheckSpec;
-use crate::base::{NodeId, SimTime};
+use crate::base::{HashTable, NodeId, SimTime};
 use crate::monitor::{Evidence, ObservationId, Observations, Violations};
 
 const SAME_DECISION: CheckSpec = CheckSpec {
@@ -38,8 +38,55 @@ pub(super) const CHECKS: &[CheckSpec] = &[
 
 #[derive(Default)]
 pub(super) struct CommitInvariants {
-    transactions: BTreeMap<TxnId, TransactionState>,
+    transactions: Transactions,
     earlier: Observations<Event>,
+}
+
+#[derive(Default)]
+struct Transactions {
+    states: Vec<TransactionState>,
+    positions: HashTable<TxnId, usize>,
+    /// The result of the latest `find_or_add`. An event needs its transaction several times.
+    latest: Option<(TxnId, usize)>,
+}
+
+impl Transactions {
+    #[inline]
+    fn find(&self, txn: TxnId) -> Option<&TransactionState> {
+        let position = match self.latest {
+            Some((latest, position)) if latest == txn => position,
+            _ => *self.positions.get(&txn)?,
+        };
+        Some(&self.states[position])
+    }
+
+    #[inline]
+    fn find_or_add(&mut self, txn: TxnId) -> &mut TransactionState {
+        let position = match self.latest {
+            Some((latest, position)) if latest == txn => position,
+            _ => self.make_latest(txn),
+        };
+        &mut self.states[position]
+    }
+
+    fn make_latest(&mut self, txn: TxnId) -> usize {
+        let position = *self.positions.get_or_insert_with(txn, || {
+            self.states.push(TransactionState::default());
+            self.states.len() - 1
+        });
+
+        self.latest = Some((txn, position));
+        position
+    }
+}
+
+impl Index<TxnId> for Transactions {
+    type Output = TransactionState;
+
+    #[inline]
+    fn index(&self, txn: TxnId) -> &TransactionState {
+        self.find(txn).expect("an event has named the transaction")
+    }
 }
 
 #[derive(Default)]
@@ -49,8 +96,8 @@ struct TransactionState {
     requested: Arc<[BranchId]>,
     /// The first decision of the coordinator, and its node.
     decision: Option<(Decision, NodeId)>,
-    /// The outcomes that a site has decided, presumed, or passed on to a peer.
-    announced: Vec<Decision>,
+    /// True for each [`Decision`] that a site has decided, presumed, or passed on to a peer.
+    announced: [bool; 2],
     branches: Vec<BranchState>,
 }
 
@@ -149,7 +196,7 @@ impl CommitInvariants {
         branch: BranchId,
         node: NodeId,
     ) -> Result<(), Evidence> {
-        if !self.find_transaction(txn).announced.is_empty() {
+        if self.find_transaction(txn).announced.contains(&true) {
             return Ok(());
         }
 
@@ -175,19 +222,19 @@ impl CommitInvariants {
 
     /// Counts the transactions that their coordinator or a participant has committed.
     pub(super) fn count_commits(&self) -> u64 {
-        let transactions = self.transactions.values();
+        let transactions = self.transactions.states.iter();
         let is_committed = |state: &&TransactionState| state.find_node(Decision::Commit).is_some();
         transactions.filter(is_committed).count() as u64
     }
 
     /// Returns true if the coordinator has reported a decision.
     pub(super) fn is_decided(&self, txn: TxnId) -> bool {
-        let state = self.transactions.get(&txn);
+        let state = self.transactions.find(txn);
         state.is_some_and(|state| state.decision.is_some())
     }
 
     fn find_transaction(&mut self, txn: TxnId) -> &mut TransactionState {
-        self.transactions.entry(txn).or_default()
+        self.transactions.find_or_add(txn)
     }
 
     fn find_branch(&mut self, txn: TxnId, id: BranchId, node: NodeId) -> &mut BranchState {
@@ -304,7 +351,7 @@ impl CommitInvariants {
         node: NodeId,
     ) -> Result<(), Evidence> {
         let has_voted_yes = self.find_branch(txn, id, node).vote == Some(Vote::Yes);
-        if !has_voted_yes || self.transactions[&txn].announced.contains(&decision) {
+        if !has_voted_yes || self.transactions[txn].announced[decision as usize] {
             return Ok(());
         }
 
@@ -319,7 +366,7 @@ impl CommitInvariants {
 
     /// `node` has committed.
     fn check_votes(&self, txn: TxnId, node: NodeId) -> Result<(), Evidence> {
-        let state = &self.transactions[&txn];
+        let state = &self.transactions[txn];
         let has_voted = |id: &BranchId| {
             let mut branches = state.branches.iter();
             branches.any(|branch| branch.id == *id && branch.vote.is_some())
@@ -341,7 +388,7 @@ impl CommitInvariants {
     }
 
     fn check_agreement(&self, txn: TxnId) -> Result<(), Evidence> {
-        let state = &self.transactions[&txn];
+        let state = &self.transactions[txn];
         let Some(committer) = state.find_node(Decision::Commit) else {
             return Ok(());
         };
@@ -376,9 +423,7 @@ impl CommitInvariants {
 
 impl TransactionState {
     fn announce(&mut self, decision: Decision) {
-        if !self.announced.contains(&decision) {
-            self.announced.push(decision);
-        }
+        self.announced[decision as usize] = true;
     }
 
     /// Returns a node that has decided `decision`.

@@ -1,6 +1,6 @@
 //! The log records of a site, and the state that they build.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use super::config::{Config, Isolation};
 use super::ids::{BranchId, Decision, Epoch, Timestamp, TxnId};
 use super::locks::LockSet;
 use super::message::{BRANCH_BYTES, HEADER_BYTES, STEP_BYTES, count_value_bytes};
-use crate::base::{ClientId, Digest};
+use crate::base::{ClientId, Digest, HashTable, SortedMap};
 use crate::process::{Lineage, Payload, RequestId};
 use crate::replication::{LogResponse, StateMachine, payload_sizes};
 use crate::workload::{Step, StoredValue, TransactionId};
@@ -119,6 +119,20 @@ pub(super) struct OpenTransaction {
     pub(super) participants: Vec<u32>,
 }
 
+type Version = (Timestamp, StoredValue);
+
+/// Without snapshot isolation, a key has only one version, which then needs no allocation.
+#[derive(Clone)]
+struct Versions {
+    /// The oldest first.
+    earlier: Vec<Version>,
+    latest: Version,
+}
+
+fn count_version_bytes((_, value): &Version) -> u64 {
+    u64::from(HEADER_BYTES + count_value_bytes([value]))
+}
+
 /// The state of a site that survives a restart or a failover.
 #[derive(Clone, Default)]
 pub(super) struct Ledger {
@@ -127,28 +141,29 @@ pub(super) struct Ledger {
     term: u64,
     /// The number of entries of `term` that the ledger has applied.
     applied: u64,
-    /// A hash of all applied entries.
+    /// In a group, a hash of all applied entries. A single server names only its checkpoints.
     digest: u64,
     /// The latest epoch of the site, or 0 before its first start.
     pub(super) epoch: Epoch,
 
     // The state of a coordinator.
     /// The transactions with a collecting record or a decision, until they are acknowledged.
-    pub(super) open: BTreeMap<TxnId, OpenTransaction>,
+    pub(super) open: SortedMap<TxnId, OpenTransaction>,
     /// The committed request with the highest id for each client and lane, and its results.
-    pub(super) latest_commits: BTreeMap<(ClientId, u32), (RequestId, Results)>,
+    pub(super) latest_commits: SortedMap<(ClientId, u32), (RequestId, Results)>,
     /// The highest id in a collecting record or a decision. Only a planted bug reads it.
     pub(super) max_logged_id: Option<TxnId>,
 
     // The state of a participant.
     /// The value of each key that `versions` lacks.
     initial_value: StoredValue,
-    /// The committed versions of each key, the oldest first. No list is empty or longer than
-    /// `max_versions`.
-    versions: BTreeMap<u32, Vec<(Timestamp, StoredValue)>>,
+    /// The committed versions of each key. No key has more than `max_versions`.
+    versions: HashTable<u32, Versions>,
     max_versions: usize,
+    /// The size of `versions` in a checkpoint.
+    version_bytes: u64,
     /// The branches that have voted yes, and have no outcome.
-    pub(super) prepared: BTreeMap<TxnId, Arc<PreparedBranch>>,
+    pub(super) prepared: SortedMap<TxnId, Arc<PreparedBranch>>,
     /// The latest finished branches, the oldest first. There are at most `max_outcomes`.
     outcomes: VecDeque<(TxnId, BranchId, Decision)>,
     max_outcomes: usize,
@@ -175,21 +190,28 @@ impl Ledger {
     }
 
     /// Applies the entries of a term in order and without gaps. Multi-Paxos can choose an entry of
-    /// a deposed leader although an earlier entry of that leader is lost.
-    pub(super) fn apply_entry(&mut self, entry: &Entry) {
+    /// a deposed leader although an earlier entry of that leader is lost. Returns false if the
+    /// entry has no effect.
+    pub(super) fn apply_entry(&mut self, entry: &Entry) -> bool {
         if entry.sequence == 0 && entry.term > self.term {
             self.term = entry.term;
             self.applied = 0;
         }
         if entry.term != self.term || entry.sequence != self.applied {
-            return;
+            return false;
         }
 
         self.applied += 1;
-        self.digest = Digest::of((self.digest, entry));
         for record in entry.records.iter() {
             self.apply_record(record);
         }
+        true
+    }
+
+    /// A single server writes each entry of a term once, so the position identifies its state.
+    pub(super) fn into_checkpoint(mut self) -> Arc<Self> {
+        self.digest = Digest::of((self.term, self.applied));
+        Arc::new(self)
     }
 
     pub(super) fn apply_record(&mut self, record: &Record) {
@@ -264,19 +286,34 @@ impl Ledger {
     }
 
     fn add_version(&mut self, key: u32, at: Timestamp, value: StoredValue) {
-        let versions = self.versions.entry(key).or_default();
+        let new = (at, value);
+        self.version_bytes += count_version_bytes(&new);
+
+        let Some(Versions { earlier, latest }) = self.versions.get_mut(&key) else {
+            let first = Versions {
+                earlier: Vec::new(),
+                latest: new,
+            };
+            self.versions.insert(key, first);
+            return;
+        };
 
         // A transaction can write a key several times.
-        versions.pop_if(|(latest, _)| *latest == at);
-        versions.push((at, value));
-        if versions.len() > self.max_versions {
-            versions.remove(0);
+        let old = std::mem::replace(latest, new);
+        if old.0 == at || self.max_versions <= 1 {
+            self.version_bytes -= count_version_bytes(&old);
+            return;
+        }
+
+        earlier.push(old);
+        if earlier.len() == self.max_versions {
+            self.version_bytes -= count_version_bytes(&earlier.remove(0));
         }
     }
 
     /// Returns the latest committed version of `key`.
     pub(super) fn read_latest(&self, key: u32) -> (Timestamp, &StoredValue) {
-        match self.versions.get(&key).and_then(|versions| versions.last()) {
+        match self.versions.get(&key).map(|versions| &versions.latest) {
             Some((at, value)) => (*at, value),
             None => (0, &self.initial_value),
         }
@@ -284,10 +321,14 @@ impl Ledger {
 
     /// Returns `None` if the version of `snapshot` may have been discarded.
     pub(super) fn read_snapshot(&self, key: u32, snapshot: Timestamp) -> Option<&StoredValue> {
-        let versions = self.versions.get(&key).map_or(&[][..], Vec::as_slice);
-        match versions.iter().rfind(|(at, _)| *at <= snapshot) {
+        let Some(Versions { earlier, latest }) = self.versions.get(&key) else {
+            return Some(&self.initial_value);
+        };
+
+        let mut versions = earlier.iter().chain([latest]);
+        match versions.rfind(|(at, _)| *at <= snapshot) {
             Some((_, value)) => Some(value),
-            None => (versions.len() < self.max_versions).then_some(&self.initial_value),
+            None => (earlier.len() + 1 < self.max_versions).then_some(&self.initial_value),
         }
     }
 
@@ -311,7 +352,9 @@ impl StateMachine for Ledger {
 
     /// The leader learns from [`Ledger::count_applied_entries`] that its entry is committed.
     fn apply(&mut self, entry: &Entry) -> Option<LogResponse<()>> {
-        self.apply_entry(entry);
+        if self.apply_entry(entry) {
+            self.digest = Digest::of((self.digest, entry));
+        }
         None
     }
 
@@ -322,16 +365,14 @@ impl StateMachine for Ledger {
     }
 
     fn size(&self) -> u64 {
-        let versions = self.versions.values().flatten();
-        let version_count = versions.clone().count();
         let results = self.latest_commits.values().flat_map(|(_, all)| all.iter());
-        let values = count_value_bytes(versions.map(|(_, value)| value).chain(results));
+        let results = u64::from(count_value_bytes(results));
 
         let prepared: u32 = self.prepared.values().map(|branch| branch.size()).sum();
-        let rows =
-            version_count + self.open.len() + self.latest_commits.len() + self.outcomes.len();
+        let rows = self.open.len() + self.latest_commits.len() + self.outcomes.len();
+        let headers = u64::from(HEADER_BYTES) * (rows as u64 + 2);
 
-        u64::from(values) + u64::from(prepared) + u64::from(HEADER_BYTES) * (rows as u64 + 2)
+        self.version_bytes + results + u64::from(prepared) + headers
     }
 }
 

@@ -1,10 +1,10 @@
 //! The lock table of a participant.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::config::Isolation;
 use super::ids::{Timestamp, TxnId};
+use crate::base::SortedMap;
 use crate::process::OpenWork;
 use crate::workload::Step;
 
@@ -18,27 +18,28 @@ pub(super) enum LockMode {
 pub(super) type LockSet = Arc<[(u32, LockMode)]>;
 
 pub(super) fn list_needed_locks(steps: &[Step], isolation: Isolation) -> LockSet {
-    let mut locks = BTreeMap::new();
+    let mut locks = SortedMap::default();
     for step in steps {
         if !step.is_read() {
             locks.insert(step.key(), LockMode::Exclusive);
         } else if isolation == Isolation::Serializable {
-            locks.entry(step.key()).or_insert(LockMode::Shared);
+            locks.get_or_insert_with(step.key(), || LockMode::Shared);
         }
     }
 
-    locks.into_iter().collect()
+    locks.iter().map(|(key, mode)| (*key, *mode)).collect()
 }
 
 #[derive(Clone, Default, Debug)]
 pub(super) struct LockTable {
-    /// The holders of each locked key. No list is empty.
-    holders: BTreeMap<u32, Vec<Holder>>,
+    /// Sorted by key. The locks of a key are in the order of their grants.
+    locks: Vec<Lock>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Holder {
-    txn: TxnId,
+struct Lock {
+    key: u32,
+    holder: TxnId,
     mode: LockMode,
     /// Under snapshot isolation, the holder commits with at least this timestamp.
     min_commit: Timestamp,
@@ -47,49 +48,43 @@ struct Holder {
 impl LockTable {
     pub(super) fn conflicts_with(&self, locks: &LockSet) -> bool {
         locks.iter().any(|&(key, mode)| {
-            let conflicts = |holder: &Holder| mode.max(holder.mode) == LockMode::Exclusive;
-            self.list_holders(key).iter().any(conflicts)
+            let conflicts = |lock: &Lock| mode.max(lock.mode) == LockMode::Exclusive;
+            self.list_locks(key).any(conflicts)
         })
     }
 
     /// Returns true if a holder of `key` may still commit a version that `snapshot` contains.
     pub(super) fn may_change_snapshot(&self, key: u32, snapshot: Timestamp) -> bool {
-        let holders = self.list_holders(key);
-        holders.iter().any(|holder| holder.min_commit <= snapshot)
+        self.list_locks(key).any(|lock| lock.min_commit <= snapshot)
     }
 
     pub(super) fn acquire(&mut self, txn: TxnId, locks: &LockSet, min_commit: Timestamp) {
         for &(key, mode) in locks.iter() {
-            let holder = Holder {
-                txn,
+            let lock = Lock {
+                key,
+                holder: txn,
                 mode,
                 min_commit,
             };
-            self.holders.entry(key).or_default().push(holder);
+            let position = self.locks.partition_point(|other| other.key <= key);
+            self.locks.insert(position, lock);
         }
     }
 
-    /// Ignores the locks that `txn` does not hold.
-    pub(super) fn release(&mut self, txn: TxnId, locks: &LockSet) {
-        for (key, _) in locks.iter() {
-            let Some(holders) = self.holders.get_mut(key) else {
-                continue;
-            };
-
-            holders.retain(|holder| holder.txn != txn);
-            if holders.is_empty() {
-                self.holders.remove(key);
-            }
-        }
+    /// Releases all locks that `txn` holds.
+    pub(super) fn release(&mut self, txn: TxnId) {
+        self.locks.retain(|lock| lock.holder != txn);
     }
 
-    fn list_holders(&self, key: u32) -> &[Holder] {
-        self.holders.get(&key).map_or(&[], Vec::as_slice)
+    fn list_locks(&self, key: u32) -> impl Iterator<Item = &Lock> {
+        let first = self.locks.partition_point(|lock| lock.key < key);
+        let later = self.locks[first..].iter();
+        later.take_while(move |lock| lock.key == key)
     }
 
     pub(super) fn list_open_work(&self, work: &mut OpenWork) {
-        for Holder { txn, .. } in self.holders.values().flatten() {
-            work.add("transaction", format_args!("{txn:?}"));
+        for Lock { holder, .. } in &self.locks {
+            work.add("transaction", format_args!("{holder:?}"));
         }
     }
 }

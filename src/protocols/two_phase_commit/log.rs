@@ -239,7 +239,9 @@ impl Journal {
         let length = recovered.records.len() as u64;
         for record in recovered.records {
             match record {
-                NodeRecord::Entry(entry) => ledger.apply_entry(&entry),
+                NodeRecord::Entry(entry) => {
+                    ledger.apply_entry(&entry);
+                }
                 NodeRecord::Checkpoint(checkpoint) => ledger = Arc::unwrap_or_clone(checkpoint),
                 NodeRecord::Group(_) => unreachable!("a single server is in no group"),
             }
@@ -269,7 +271,7 @@ impl Journal {
         self.pending.pop_front();
 
         if self.length >= self.max_length {
-            let checkpoint = Arc::new(self.apply_pending_entries());
+            let checkpoint = self.apply_pending_entries().into_checkpoint();
             ctx.compact(vec![NodeRecord::Checkpoint(checkpoint)]);
             self.length = 0;
         }

@@ -1,8 +1,6 @@
 //! Checks the invariants and the progress of transactions, counts the figures of a run, and runs
 //! the monitor of each group.
 
-use std::collections::BTreeMap;
-
 use super::blocking::BlockingMeter;
 use super::config::{Config, GroupKind};
 use super::ids::{BranchId, Epoch, Site, TxnId};
@@ -10,7 +8,7 @@ use super::invariants::{self, CommitInvariants};
 use super::layout::Layout;
 use super::message::{AbortReason, Event};
 use super::node::Observation;
-use crate::base::{NodeId, SimTime, name_nodes_of_role};
+use crate::base::{NodeId, SimTime, SortedMap, name_nodes_of_role};
 use crate::monitor::{
     LogEvent, LogMonitors, Monitor, ObservationSummary, ProtocolEvents, SlotEvent, SlotMonitors,
     Subject, Violations,
@@ -40,10 +38,10 @@ pub(super) struct CommitMonitor {
     /// Has the prepared branches.
     blocking: BlockingMeter,
     /// The branches of `servers` that have locks and no vote, each with the time of its locks.
-    unvoted: BTreeMap<BranchId, (TxnId, SimTime)>,
+    unvoted: SortedMap<BranchId, (TxnId, SimTime)>,
     /// The transactions that a coordinator in `servers` has not forgotten, each with the time at
     /// which it requested the votes.
-    open: BTreeMap<TxnId, SimTime>,
+    open: SortedMap<TxnId, SimTime>,
     /// The number of transactions that a coordinator has aborted, by `AbortReason`.
     aborts: [u64; ABORT_COUNTERS.len()],
     coordinator_forces: u64,
@@ -81,8 +79,8 @@ impl CommitMonitor {
             servers: vec![None; sites],
             invariants: CommitInvariants::default(),
             blocking: BlockingMeter::new(config.decision_timeout),
-            unvoted: BTreeMap::new(),
-            open: BTreeMap::new(),
+            unvoted: SortedMap::default(),
+            open: SortedMap::default(),
             aborts: Default::default(),
             coordinator_forces: 0,
             participant_forces: 0,
@@ -139,7 +137,7 @@ impl CommitMonitor {
                 self.open
                     .retain(|txn, _| txn.site() != site || open.contains(txn));
                 for txn in open {
-                    self.open.entry(*txn).or_insert(at);
+                    self.open.get_or_insert_with(*txn, || at);
                 }
             }
             Event::ParticipantStarted { ref prepared, .. } => {
@@ -287,7 +285,7 @@ impl Monitor<Observation> for CommitMonitor {
 
         if self.servers[position].is_some_and(|(server, _)| server == node) {
             let site = self.layout.find_site(node);
-            for (branch, (txn, _)) in &self.unvoted {
+            for (branch, (txn, _)) in self.unvoted.iter() {
                 if branch.site() == site {
                     self.invariants.lose_branch(*txn, *branch, node);
                 }

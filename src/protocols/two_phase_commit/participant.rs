@@ -12,7 +12,6 @@
 //! A later read waits for the outcome if its snapshot is not below that bound. A snapshot therefore
 //! contains a transaction at all participants or at none, whatever the clocks show.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::config::{self, Bug, DeadlockHandling, Isolation};
@@ -21,7 +20,7 @@ use super::ledger::{PreparedBranch, Record};
 use super::locks::{LockSet, LockTable, list_needed_locks};
 use super::message::{AbortReason, Event, Message, Timer};
 use super::server::{Origin, Server};
-use crate::base::{NodeId, pluralize};
+use crate::base::{NodeId, SortedMap, pluralize};
 use crate::process::OpenWork;
 use crate::workload::{Step, StoredValue};
 
@@ -35,7 +34,7 @@ pub(super) struct Participant {
     /// Under snapshot isolation, at least as high as every snapshot that the site has served.
     clock: Timestamp,
     /// The branches that have not voted. Prepared branches are in the ledger instead.
-    unvoted: BTreeMap<TxnId, Branch>,
+    unvoted: SortedMap<TxnId, Branch>,
     /// The branches of `unvoted` that wait for locks, in the order of their arrival.
     queue: Vec<TxnId>,
     /// The locks of the executed and the prepared branches.
@@ -62,7 +61,7 @@ impl Participant {
         let mut locks = LockTable::default();
         let mut prepared = Vec::new();
 
-        for (txn, branch) in server.ledger.prepared.clone() {
+        for (&txn, branch) in server.ledger.prepared.clone().iter() {
             if !server.config.has_bug(Bug::RecoversWithoutLocks) {
                 locks.acquire(txn, &branch.locks, branch.commit_at);
             }
@@ -81,7 +80,7 @@ impl Participant {
                 number: 0,
             },
             clock: server.ledger.clock_bound,
-            unvoted: BTreeMap::new(),
+            unvoted: SortedMap::default(),
             queue: Vec::new(),
             locks,
         }
@@ -206,9 +205,9 @@ impl Participant {
         let mut branch = Branch {
             id: self.last_id,
             locks: list_needed_locks(&steps, server.config.isolation),
+            results: Vec::with_capacity(steps.len()),
             steps,
             snapshot,
-            results: Vec::new(),
             min_commit: None,
             origin: server.origin,
         };
@@ -234,22 +233,27 @@ impl Participant {
     /// Executes each waiting branch that conflicts with no lock and with no earlier branch in the
     /// queue. Without the second rule, readers could starve a writer.
     fn grant_locks(&mut self, server: &mut Server) {
-        let mut wanted = LockTable::default();
-        let queue = std::mem::take(&mut self.queue);
+        let Some(&last) = self.queue.last() else {
+            return;
+        };
 
-        for &txn in &queue {
+        let mut wanted = LockTable::default();
+        let mut queue = std::mem::take(&mut self.queue);
+
+        queue.retain(|&txn| {
             let branch = &self.unvoted[&txn];
-            if self.must_wait(branch, server) || wanted.conflicts_with(&branch.locks) {
-                // Most queues have one branch, which nobody can overtake.
-                if queue.last() != Some(&txn) {
-                    wanted.acquire(txn, &branch.locks, 0);
-                }
-                self.queue.push(txn);
-            } else {
+            let waits = self.must_wait(branch, server) || wanted.conflicts_with(&branch.locks);
+
+            if !waits {
                 server.origin = branch.origin;
                 self.execute(txn, server);
+            } else if txn != last {
+                wanted.acquire(txn, &branch.locks, 0);
             }
-        }
+            waits
+        });
+
+        self.queue = queue;
     }
 
     fn must_wait(&self, branch: &Branch, server: &Server) -> bool {
@@ -311,7 +315,7 @@ impl Participant {
         );
 
         let branch = self.take_unvoted(txn, server);
-        self.locks.release(txn, &branch.locks);
+        self.locks.release(txn);
 
         let branch = branch.id;
         let decision = Decision::Abort;
@@ -365,7 +369,7 @@ impl Participant {
         let steps = branch.steps.iter().copied().zip(branch.results);
         let writes: Vec<_> = steps.filter(|(step, _)| !step.is_read()).collect();
         if writes.is_empty() && server.config.read_only_votes {
-            self.locks.release(txn, &branch.locks);
+            self.locks.release(txn);
             return vote_read_only(txn, id, server);
         }
 
@@ -414,7 +418,7 @@ impl Participant {
 
         self.clock = self.clock.max(prepared.commit_at);
         if server.config.has_bug(Bug::UnlocksAtVote) {
-            self.locks.release(txn, &prepared.locks);
+            self.locks.release(txn);
         }
 
         let record = Record::Prepare(Arc::new(prepared));
@@ -477,7 +481,7 @@ impl Participant {
             server.write(record);
         }
 
-        self.locks.release(txn, &prepared.locks);
+        self.locks.release(txn);
         server.cancel_timer(Timer::Retry(txn));
         server.report(Event::Finished {
             txn,

@@ -1,7 +1,7 @@
 //! A server's connections with its clients: it answers reads from its own tree, passes writes to
 //! the leader, and keeps the order of each session (`CommitProcessor`).
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::watches::Watches;
@@ -9,7 +9,7 @@ use super::{
     Body, Bug, Call, Caller, Config, Ctx, Error, Message, Origin, Outcome, Packet, Path, Query,
     Request, Response, SessionId, Transaction, Tree, WatchEvent, WatchKind, Write, Zxid,
 };
-use crate::base::NodeId;
+use crate::base::{NodeId, SortedMap};
 use crate::process::{Broken, Connection, RequestId, Segment};
 
 #[derive(Clone, Debug)]
@@ -17,7 +17,7 @@ pub(super) struct ClientPort {
     config: Config,
     id: NodeId,
     incarnation: u64,
-    links: BTreeMap<Caller, Link>,
+    links: SortedMap<Caller, Link>,
     watches: Watches,
     /// The number of the latest request to the leader. The upper 32 bits are the incarnation.
     last_number: u64,
@@ -47,7 +47,7 @@ impl ClientPort {
             config: *config,
             id,
             incarnation,
-            links: BTreeMap::new(),
+            links: SortedMap::default(),
             watches: Watches::default(),
             last_number: incarnation << 32,
             active_sessions: Vec::new(),
@@ -64,7 +64,7 @@ impl ClientPort {
         forwarded: &mut VecDeque<Packet>,
         ctx: &mut Ctx,
     ) {
-        let link = self.links.entry(caller).or_insert_with(|| Link {
+        let link = self.links.get_or_insert_with(caller, || Link {
             connection: Connection::new(self.incarnation),
             session: None,
             queue: VecDeque::new(),
@@ -141,7 +141,7 @@ impl ClientPort {
         // A client that has asked for the end closes its connection itself, after the response.
         if let Body::CloseSession(_) = transaction.body {
             let asker = transaction.origin.map(|own| (own.server, own.caller));
-            for (caller, link) in &mut self.links {
+            for (caller, link) in self.links.iter_mut() {
                 if link.session == Some(session) && asker != Some((self.id, *caller)) {
                     link.close(*caller, &mut self.watches, ctx);
                 }
@@ -182,14 +182,14 @@ impl ClientPort {
     }
 
     pub(super) fn close_all(&mut self, ctx: &mut Ctx) {
-        for (caller, link) in &mut self.links {
+        for (caller, link) in self.links.iter_mut() {
             link.close(*caller, &mut self.watches, ctx);
         }
         self.active_sessions.clear();
     }
 
     pub(super) fn tick_connections(&mut self, ctx: &mut Ctx) {
-        for (caller, link) in &mut self.links {
+        for (caller, link) in self.links.iter_mut() {
             if link.connection.tick(emit_to(*caller, ctx)) == Err(Broken) {
                 link.forget_session(*caller, &mut self.watches);
             }

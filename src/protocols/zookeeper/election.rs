@@ -3,6 +3,7 @@
 //! The election only proposes a leader. Safety comes from the epochs, which the leader and its
 //! followers agree on afterwards. So votes are not stored.
 
+use super::replica::connect_to_servers;
 use super::{Config, Ctx, Message, Notification, PeerState, Timer, Vote};
 use crate::base::{NodeId, SimDuration};
 use crate::process::{Broken, Connection, Segment};
@@ -38,7 +39,7 @@ impl Election {
         Election {
             config: *config,
             id,
-            connections: vec![Connection::new(incarnation); config.servers() as usize],
+            connections: connect_to_servers(config, incarnation),
             own: Notification {
                 vote,
                 round: 0,

@@ -11,16 +11,25 @@ use crate::base::Digest;
 #[derive(Clone, PartialEq, Eq)]
 pub struct Path(Arc<Parts>);
 
-/// Every server needs the hash and the key for every write, so they are computed once.
-#[derive(PartialEq, Eq)]
+/// Every server needs the hash, the key and the parent for its writes, so they are computed once.
 struct Parts {
     digest: u64,
     /// The first eight bytes of `text`, as a number with the same order. Most paths differ there.
     prefix: u64,
     /// The key, if the znode belongs to the key-value clients.
     key: Option<u32>,
+    /// `None` for the root.
+    parent: Option<Path>,
     text: Box<str>,
 }
+
+impl PartialEq for Parts {
+    fn eq(&self, other: &Self) -> bool {
+        self.digest == other.digest && self.text == other.text
+    }
+}
+
+impl Eq for Parts {}
 
 /// The znodes of the key-value clients are `/key-0`, `/key-1`, …
 const KEY_PREFIX: &str = "/key-";
@@ -39,6 +48,15 @@ impl Path {
             "`{text}` is no path: write it as in `/locks/a`"
         );
 
+        let parent = match text.rsplit_once('/') {
+            None | Some((_, "")) => None,
+            Some(("", _)) => Some(Path::root()),
+            Some((parent, _)) => Some(Path::new(parent)),
+        };
+        Path::with_parent(text, parent)
+    }
+
+    fn with_parent(text: &str, parent: Option<Path>) -> Self {
         let prefix = std::array::from_fn(|index| *text.as_bytes().get(index).unwrap_or(&0));
 
         Path(Arc::new(Parts {
@@ -47,6 +65,7 @@ impl Path {
             key: text
                 .strip_prefix(KEY_PREFIX)
                 .and_then(|key| key.parse().ok()),
+            parent,
             text: text.into(),
         }))
     }
@@ -70,10 +89,7 @@ impl Path {
 
     /// Returns `None` for the root.
     pub fn parent(&self) -> Option<Self> {
-        self.parent_text().map(|text| match text {
-            "/" => Path::root(),
-            _ => Path::new(text),
-        })
+        self.0.parent.clone()
     }
 
     /// Returns the text after the last slash.
@@ -88,15 +104,12 @@ impl Path {
     }
 
     pub(super) fn with_sequence_number(&self, number: u32) -> Self {
-        Path::new(&format!("{}{number:0SEQUENCE_DIGITS$}", self.as_str()))
+        let text = format!("{}{number:0SEQUENCE_DIGITS$}", self.as_str());
+        Path::with_parent(&text, Some(self.parent().unwrap_or_else(Path::root)))
     }
 
-    pub(super) fn parent_text(&self) -> Option<&str> {
-        match self.as_str().rsplit_once('/')? {
-            (_, "") => None,
-            ("", _) => Some("/"),
-            (parent, _) => Some(parent),
-        }
+    pub(super) fn borrow_parent(&self) -> Option<&Path> {
+        self.0.parent.as_ref()
     }
 
     pub(super) fn of_key(key: u32) -> Self {

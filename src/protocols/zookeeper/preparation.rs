@@ -166,7 +166,7 @@ impl Preparation {
             } => self.check_create(path, data, mode, session)?,
             Update::Delete { ref path, version } => {
                 self.find_with_version(path, version)?;
-                if path.parent_text().is_none() || self.proposed.children(path).next().is_some() {
+                if path.borrow_parent().is_none() || self.proposed.children(path).next().is_some() {
                     return Err(Error::NotEmpty);
                 }
                 Change::Delete { path: path.clone() }

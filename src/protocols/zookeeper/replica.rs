@@ -92,6 +92,15 @@ fn concerns_ephemerals(transaction: &Transaction) -> bool {
         || transaction.changes().iter().any(is_ephemeral)
 }
 
+/// Returns this server's end of the connection with each server.
+pub(super) fn connect_to_servers<M: Clone>(
+    config: &Config,
+    incarnation: u64,
+) -> Vec<Connection<M>> {
+    let servers = 0..config.servers();
+    servers.map(|_| Connection::new(incarnation)).collect()
+}
+
 pub(super) fn emit_to(peer: NodeId, ctx: &mut Ctx) -> impl FnMut(Segment<Packet>) {
     move |segment| ctx.send(peer, Message::Quorum(segment))
 }

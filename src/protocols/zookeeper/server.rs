@@ -8,14 +8,14 @@ use super::database::Database;
 use super::election::Election;
 use super::leader::Leader;
 use super::learner::Learner;
-use super::replica::{Replica, RoleEnd, emit_to};
+use super::replica::{Replica, RoleEnd, connect_to_servers, emit_to};
 use super::{
     Bug, Caller, Config, Ctx, Event, Notification, Packet, Record, Request, Timer, Tree, Vote,
     moments,
 };
 use crate::base::{NodeId, Ticket};
 use crate::monitor::{LogEvent, Role as ReportedRole};
-use crate::process::{AbstractState, Boot, BootKind, Broken, Connection, Segment};
+use crate::process::{AbstractState, Boot, BootKind, Broken, Segment};
 
 #[derive(Clone, Debug)]
 pub(super) struct Server {
@@ -46,7 +46,7 @@ impl Server {
             database: Database::recover(config, &mut boot, ctx)?,
             election: Election::new(config, id, incarnation),
             clients: ClientPort::new(config, id, incarnation),
-            peers: vec![Connection::new(incarnation); config.servers() as usize],
+            peers: connect_to_servers(config, incarnation),
         };
 
         let mut server = Server {
@@ -262,7 +262,9 @@ impl Server {
 
         for peer in (0..self.replica.config.servers()).map(NodeId) {
             let connection = &mut self.replica.peers[peer.index()];
-            if ctx.link_load(peer).send_queue >= self.replica.config.connection_tick() {
+            if connection.awaits_acknowledgement()
+                && ctx.link_load(peer).send_queue >= self.replica.config.connection_tick()
+            {
                 connection.postpone_resend();
             }
 

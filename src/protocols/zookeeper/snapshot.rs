@@ -1,5 +1,6 @@
 //! Copies the tree while the server goes on to change it.
 
+use super::tree::HashedZnode;
 use super::{Path, Tree};
 use crate::base::SimDuration;
 
@@ -7,9 +8,9 @@ use crate::base::SimDuration;
 /// when the copy reached it.
 #[derive(Clone, Debug)]
 pub(super) struct FuzzySnapshot {
-    copy: Tree,
-    /// The last znode that has been copied.
-    cursor: Option<Path>,
+    without_znodes: Tree,
+    /// The copies so far, in the order of their paths.
+    znodes: Vec<(Path, HashedZnode)>,
     znodes_per_step: usize,
     /// The time between two steps.
     pub(super) step_time: SimDuration,
@@ -22,8 +23,8 @@ impl FuzzySnapshot {
     pub(super) fn begin(tree: &Tree, time_per_znode: SimDuration) -> Self {
         let znodes_per_step = MIN_STEP_TIME.as_ns().div_ceil(time_per_znode.as_ns());
         FuzzySnapshot {
-            copy: tree.copy_without_znodes(),
-            cursor: None,
+            without_znodes: tree.copy_without_znodes(),
+            znodes: Vec::with_capacity(tree.count_znodes()),
             znodes_per_step: znodes_per_step as usize,
             step_time: time_per_znode * znodes_per_step,
         }
@@ -36,15 +37,16 @@ impl FuzzySnapshot {
 
     /// Returns true if the snapshot is complete.
     pub(super) fn copy_znodes(&mut self, tree: &Tree, count: usize) -> bool {
-        let mut remaining = tree.znodes_after(self.cursor.as_ref());
+        let cursor = self.znodes.last().map(|(path, _)| path);
+        let mut remaining = tree.znodes_after(cursor);
         for (path, znode) in remaining.by_ref().take(count) {
-            self.copy.put(path, Some(znode));
-            self.cursor = Some(path.clone());
+            self.znodes.push((path.clone(), *znode));
         }
         remaining.next().is_none()
     }
 
+    /// The snapshot must be complete.
     pub(super) fn into_tree(self) -> Tree {
-        self.copy
+        self.without_znodes.with_znodes(self.znodes)
     }
 }

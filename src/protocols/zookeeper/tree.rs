@@ -16,8 +16,7 @@ use crate::process::Lineage;
 /// of a fuzzy snapshot turn the snapshot into the exact state, whichever of them it contains.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Tree {
-    /// Each znode with the hash of its path and its content.
-    znodes: BTreeMap<Path, (Znode, u64)>,
+    znodes: BTreeMap<Path, HashedZnode>,
     /// The open sessions with their timeouts.
     sessions: BTreeMap<SessionId, SimDuration>,
     /// An index of the znodes with an owner.
@@ -28,6 +27,9 @@ pub struct Tree {
     pub(super) last: Position,
     pub(super) lineage: Lineage,
 }
+
+/// A znode with the hash of its path and its content.
+pub(super) type HashedZnode = (Znode, u64);
 
 impl Tree {
     pub(super) fn new() -> Self {
@@ -45,16 +47,33 @@ impl Tree {
 
     /// Returns the first part of a fuzzy snapshot: all but the znodes.
     pub(super) fn copy_without_znodes(&self) -> Self {
-        let empty = Tree::new();
         let hashes = self.sessions.keys().map(Digest::of);
 
         Tree {
+            znodes: BTreeMap::new(),
             sessions: self.sessions.clone(),
-            digest: hashes.fold(empty.digest, u64::wrapping_add),
+            ephemerals: BTreeSet::new(),
+            digest: hashes.fold(0, u64::wrapping_add),
             last: self.last,
             lineage: self.lineage.clone(),
-            ..empty
         }
+    }
+
+    /// Completes the result of `copy_without_znodes`. No path occurs twice in `znodes`.
+    pub(super) fn with_znodes(mut self, znodes: Vec<(Path, HashedZnode)>) -> Self {
+        for (path, (znode, hash)) in &znodes {
+            self.digest = self.digest.wrapping_add(*hash);
+            if let Some(owner) = znode.owner {
+                self.ephemerals.insert((owner, path.clone()));
+            }
+        }
+
+        self.znodes = BTreeMap::from_iter(znodes);
+        self
+    }
+
+    pub(super) fn count_znodes(&self) -> usize {
+        self.znodes.len()
     }
 
     pub(super) fn get(&self, path: &Path) -> Option<Znode> {
@@ -65,17 +84,16 @@ impl Tree {
     pub(super) fn znodes_after(
         &self,
         cursor: Option<&Path>,
-    ) -> impl Iterator<Item = (&Path, Znode)> + use<'_> {
+    ) -> impl Iterator<Item = (&Path, &HashedZnode)> + use<'_> {
         let start = cursor.map_or(Bound::Unbounded, Bound::Excluded);
-        let range = self.znodes.range((start, Bound::Unbounded));
-        range.map(|(path, (znode, _))| (path, *znode))
+        self.znodes.range((start, Bound::Unbounded))
     }
 
     pub(super) fn children<'a>(&'a self, parent: &'a Path) -> impl Iterator<Item = &'a Path> {
         self.znodes_after(Some(parent))
             .map(|(path, _)| path)
             .take_while(|path| path.as_str().starts_with(parent.as_str()))
-            .filter(|path| path.parent_text() == Some(parent.as_str()))
+            .filter(move |path| path.borrow_parent() == Some(parent))
     }
 
     pub(super) fn sessions(&self) -> impl Iterator<Item = (SessionId, SimDuration)> {
@@ -213,8 +231,8 @@ impl Tree {
     }
 
     fn modify_parent(&mut self, child: &Path, change: impl FnOnce(&mut Znode)) {
-        if let Some(parent) = child.parent() {
-            self.modify(&parent, change);
+        if let Some(parent) = child.borrow_parent() {
+            self.modify(parent, change);
         }
     }
 

@@ -123,6 +123,8 @@ struct Attempt {
     /// The index of the completion in the history, or 0 for a pending operation.
     completion: usize,
     result: AttemptResult,
+    /// True if the operation was unanswered, or took at least [`OutageMeter::min_duration`].
+    is_delayed: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -132,6 +134,27 @@ enum AttemptResult {
     Unanswered,
     /// The run ended first.
     Pending,
+}
+
+/// Most keys are small integers, for which an array is faster than a hash table.
+#[derive(Default)]
+struct KeyNumbers<'a> {
+    of_small_keys: [Option<u32>; 32],
+    of_other_keys: HashTable<Option<&'a Value>, Option<u32>>,
+}
+
+impl<'a> KeyNumbers<'a> {
+    #[inline]
+    fn find(&mut self, key: Option<&'a Value>) -> &mut Option<u32> {
+        if let Some(Value::Int(small)) = key
+            && let Ok(index) = usize::try_from(*small)
+            && let Some(number) = self.of_small_keys.get_mut(index)
+        {
+            return number;
+        }
+
+        self.of_other_keys.get_or_insert_with(key, || None)
+    }
 }
 
 /// The owner of a series of attempts.
@@ -173,7 +196,7 @@ impl OutageMeter<'_> {
     ) -> Option<(OutageAccount, Vec<OutagePeriod>, PartialOutages)> {
         let mut attempts = Vec::with_capacity(operations.len());
         let mut keys: Vec<Option<&Value>> = Vec::new();
-        let mut key_numbers: HashTable<Option<&Value>, u32> = HashTable::new();
+        let mut key_numbers = KeyNumbers::default();
         let mut keys_of_part: HashTable<u32, u64> = HashTable::new();
         for (index, operation) in operations.iter().enumerate() {
             if operation.process >= self.first_tool_process {
@@ -181,11 +204,13 @@ impl OutageMeter<'_> {
             }
 
             let part = self.parts.get(index).copied().unwrap_or(0);
-            let key = *key_numbers.get_or_insert_with(operation.key.as_ref(), || {
-                *keys_of_part.get_or_insert_with(part, || 0) += 1;
-                keys.push(operation.key.as_ref());
-                keys.len() as u32 - 1
-            });
+            let key = *key_numbers
+                .find(operation.key.as_ref())
+                .get_or_insert_with(|| {
+                    *keys_of_part.get_or_insert_with(part, || 0) += 1;
+                    keys.push(operation.key.as_ref());
+                    keys.len() as u32 - 1
+                });
             attempts.push(self.describe_attempt(history, operation, part, key)?);
         }
 
@@ -256,6 +281,8 @@ impl OutageMeter<'_> {
             ended,
             completion: operation.returned.unwrap_or(0),
             result,
+            is_delayed: result == AttemptResult::Unanswered
+                || ended.since(invoked) >= self.min_duration,
         })
     }
 
@@ -263,7 +290,7 @@ impl OutageMeter<'_> {
         let since = answers
             .first()
             .map_or(SimTime::ZERO, |at| self.first_fault.unwrap_or(*at).min(*at));
-        let delayed = attempts.iter().filter(|attempt| self.is_delayed(attempt));
+        let delayed = attempts.iter().filter(|attempt| attempt.is_delayed);
 
         let last_delayed = delayed
             .clone()
@@ -331,7 +358,7 @@ impl OutageMeter<'_> {
         let mut affected: BTreeSet<u32> =
             of_parts.iter().filter_map(|outage| outage.part).collect();
         if affected.is_empty() {
-            let waiting = attempts.iter().filter(|attempt| self.is_delayed(attempt));
+            let waiting = attempts.iter().filter(|attempt| attempt.is_delayed);
             let waiting = waiting.filter(|one| overlaps(&during_outages, (one.invoked, one.ended)));
             affected.extend(waiting.map(|attempt| attempt.part));
         }
@@ -388,11 +415,6 @@ impl OutageMeter<'_> {
         failures
     }
 
-    fn is_delayed(&self, attempt: &Attempt) -> bool {
-        attempt.result == AttemptResult::Unanswered
-            || attempt.ended.since(attempt.invoked) >= self.min_duration
-    }
-
     /// `attempts` are in the order of their invocations.
     fn find_outages(
         &self,
@@ -406,7 +428,7 @@ impl OutageMeter<'_> {
             Scope::Cluster | Scope::KeyOrClient(_) => None,
         };
 
-        let waits = self.find_waits(attempts, cluster.since);
+        let waits = find_waits(attempts, cluster.since);
         if waits.is_empty() {
             return Vec::new();
         }
@@ -417,6 +439,12 @@ impl OutageMeter<'_> {
         let mut outages = Vec::new();
         for streak in pieces.chunk_by(|one, other| one.0 == other.0) {
             let next_answer = answers.get(streak[0].0);
+            let (_, (first_start, _)) = streak[0];
+            let (_, (_, last_end)) = streak[streak.len() - 1];
+            if last_end.since(first_start) < self.min_duration {
+                continue;
+            }
+
             let streak: Vec<Period> = streak.iter().map(|(_, wait)| *wait).collect();
             let waited = streak.iter().fold(SimDuration::ZERO, |sum, (start, end)| {
                 sum + end.since(*start)
@@ -477,22 +505,27 @@ impl OutageMeter<'_> {
         let last_delay = cluster.delays.last().map_or(end, |delay| delay.1);
         !has_recovered && self.run_end <= last_delay + estimate_usual_pause(during_outage)
     }
+}
 
-    /// Returns the disjoint periods in which a delayed operation waited.
-    fn find_waits(&self, attempts: &[Attempt], since: SimTime) -> Vec<Period> {
-        let mut waits = Vec::new();
-        let mut next_answer = SimTime::MAX;
-        for attempt in attempts.iter().rev() {
-            next_answer = next_answer.min(attempt.find_time_of_answer().unwrap_or(SimTime::MAX));
-            let start = attempt.invoked.max(since);
-            let end = attempt.ended.min(next_answer);
-            if self.is_delayed(attempt) && start < end {
-                waits.push((start, end));
-            }
+/// Returns the disjoint periods in which a delayed operation waited.
+fn find_waits(attempts: &[Attempt], since: SimTime) -> Vec<Period> {
+    let mut waits = Vec::new();
+    let mut next_answer = SimTime::MAX;
+    for attempt in attempts.iter().rev() {
+        next_answer = next_answer.min(attempt.find_time_of_answer().unwrap_or(SimTime::MAX));
+        if !attempt.is_delayed {
+            continue;
         }
 
-        merge_periods(waits)
+        let start = attempt.invoked.max(since);
+        let end = attempt.ended.min(next_answer);
+        if start < end {
+            waits.push((start, end));
+        }
     }
+
+    waits.reverse();
+    merge_periods(waits)
 }
 
 impl Attempt {
@@ -515,10 +548,8 @@ fn estimate_usual_pause(waits: &[Period]) -> SimDuration {
 }
 
 fn list_answers(attempts: &[Attempt]) -> Vec<SimTime> {
-    let mut answers: Vec<SimTime> = attempts
-        .iter()
-        .filter_map(Attempt::find_time_of_answer)
-        .collect();
+    let mut answers = Vec::with_capacity(attempts.len());
+    answers.extend(attempts.iter().filter_map(Attempt::find_time_of_answer));
     answers.sort_unstable();
     answers
 }
@@ -550,7 +581,10 @@ fn has_answer(answers: &[SimTime], (start, end): Period) -> bool {
 
 /// Returns sorted, disjoint periods that cover the same time.
 fn merge_periods(mut periods: Vec<Period>) -> Vec<Period> {
-    periods.sort_unstable();
+    if !periods.is_sorted_by_key(|(start, _)| *start) {
+        periods.sort_unstable();
+    }
+
     periods.dedup_by(|later, earlier| {
         let is_joined = later.0 <= earlier.1;
         if is_joined {
@@ -569,7 +603,7 @@ fn overlaps(periods: &[Period], (start, end): Period) -> bool {
 
 /// Cuts the waits at each answer. Returns each piece with the number of answers up to its start.
 fn split_at_answers(waits: &[Period], answers: &[SimTime]) -> Vec<(usize, Period)> {
-    let mut pieces = Vec::new();
+    let mut pieces = Vec::with_capacity(waits.len());
     for &(mut start, end) in waits {
         while start < end {
             let earlier_answers = answers.partition_point(|answer| *answer <= start);

@@ -154,7 +154,13 @@ impl OutageMeter<'_> {
             return outages;
         }
 
-        let mut by_subject = vec![Vec::new(); subjects];
+        let mut counts = vec![0; subjects];
+        for attempt in attempts {
+            counts[find_subject(attempt)] += 1;
+        }
+
+        let mut by_subject: Vec<Vec<Attempt>> =
+            counts.into_iter().map(Vec::with_capacity).collect();
         for attempt in attempts {
             by_subject[find_subject(attempt)].push(*attempt);
         }
@@ -162,7 +168,7 @@ impl OutageMeter<'_> {
         let mut writes = Vec::new();
         let mut reads = Vec::new();
         for (subject, all) in by_subject.iter().enumerate() {
-            if !all.iter().any(|attempt| self.is_delayed(attempt)) {
+            if !all.iter().any(|attempt| attempt.is_delayed) {
                 continue;
             }
 

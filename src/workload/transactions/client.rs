@@ -14,7 +14,7 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use super::events::describe_for_history;
+use super::events::{describe_completion, describe_invocation};
 use super::generator::TransactionGenerator;
 use super::{
     Step, Transaction, TransactionConfig, TransactionId, TransactionReply, TransactionService,
@@ -22,7 +22,7 @@ use super::{
 };
 use crate::balancing::BalancedRequest;
 use crate::base::{Draw, NodeId, SimDuration, SimTime};
-use crate::history::{Event, Kind};
+use crate::history::{Event, Function, Kind, Value};
 use crate::process::{Client, ClientContext, ClientTimer, Process, RequestId};
 use crate::workload::client::{MAX_REDIRECTS, OperationRoute, RequestRouter};
 use crate::workload::probes::{ProbeDraws, share_write};
@@ -60,6 +60,9 @@ pub struct TransactionClient<S> {
 struct Invocation {
     process: u64,
     steps: Arc<[Step]>,
+    /// The function and the value in the history.
+    f: Function,
+    value: Value,
     /// True for a read after the workload (`clients.read_back`).
     is_final_read: bool,
     /// The node that gets the first request, if the transaction is a probe.
@@ -306,19 +309,30 @@ impl<S> TransactionClient<S> {
         }
 
         let invocation = Invocation {
-            process: self.allocate_process(),
-            steps,
             is_final_read,
-            probed: None,
+            ..self.create_invocation(steps)
         };
         self.invoke(invocation, ctx);
+    }
+
+    fn create_invocation(&mut self, steps: Arc<[Step]>) -> Invocation {
+        let (f, value) = describe_invocation(self.workload, &steps);
+
+        Invocation {
+            process: self.allocate_process(),
+            steps,
+            f,
+            value,
+            is_final_read: false,
+            probed: None,
+        }
     }
 
     fn invoke<P: Process>(&mut self, invocation: Invocation, ctx: &mut ClientContext<P>)
     where
         S: TransactionService<P>,
     {
-        ctx.record(invocation.create_event(self.workload, Kind::Invoke, None, ctx.now()));
+        ctx.record(invocation.create_event(Kind::Invoke, invocation.value.clone(), ctx.now()));
 
         match self.allocate_lane() {
             Some(lane) => self.start_attempt(lane, invocation, ctx),
@@ -459,7 +473,9 @@ impl<S> TransactionClient<S> {
 
         ctx.cancel_timer(timer_of_lane(lane, RETRY));
         ctx.cancel_timer(timer_of_lane(lane, TIMEOUT));
-        ctx.record(invocation.create_event(self.workload, kind, reply, now));
+
+        let value = describe_completion(self.workload, &invocation.steps, &invocation.value, reply);
+        ctx.record(invocation.create_event(kind, value, now));
 
         if let Some(request) = balanced {
             self.router.end_request(request, now);
@@ -510,27 +526,18 @@ impl<S> TransactionClient<S> {
         let steps = self.generator.borrow().read_written_keys(steps);
 
         Some(Invocation {
-            process: self.allocate_process(),
-            steps,
-            is_final_read: false,
             probed: Some(node),
+            ..self.create_invocation(steps)
         })
     }
 }
 
 impl Invocation {
-    fn create_event(
-        &self,
-        workload: TransactionWorkload,
-        kind: Kind,
-        reply: Option<&TransactionReply>,
-        now: SimTime,
-    ) -> Event {
-        let (f, value) = describe_for_history(workload, &self.steps, reply);
+    fn create_event(&self, kind: Kind, value: Value, now: SimTime) -> Event {
         Event {
             process: self.process,
             kind,
-            f,
+            f: self.f.clone(),
             key: None,
             value,
             time: Some(now),

@@ -2,60 +2,79 @@
 
 use super::{Step, StoredValue, TransactionReply, TransactionWorkload};
 use crate::base::SortIndirectly;
-use crate::history::{Event, Focus, Function, Kind, Map, Value, list_with_gaps};
+use crate::history::{Event, Focus, Function, Kind, Map, Text, Value, list_with_gaps};
 
 const TRANSFER: &str = "transfer";
 /// The value of a `fail` that [`TransactionReply::Overdrawn`] has caused.
 const OVERDRAWN: &str = "overdrawn";
 
-/// Returns the function and the value of an event. Only `ok` and `fail` have a `reply`.
-pub(super) fn describe_for_history(
+/// Returns the function and the value of the invocation of `steps`.
+pub(super) fn describe_invocation(
     workload: TransactionWorkload,
     steps: &[Step],
-    reply: Option<&TransactionReply>,
 ) -> (Function, Value) {
-    let results = match reply {
-        Some(TransactionReply::Committed(results)) => Some(results),
-        _ => None,
-    };
-    let key_of = |step: &Step| Value::Int(step.key().into());
-    let result_of = |index: usize| results.map_or(Value::Nil, |all| Value::from(&all[index]));
-
     if workload != TransactionWorkload::Bank {
-        let describe = |(index, step): (usize, &Step)| {
-            let (name, value) = match *step {
-                Step::Read { .. } => ("r", result_of(index)),
-                Step::Write { value, .. } => ("w", value.into()),
-                Step::Append { value, .. } => ("append", value.into()),
-                Step::Add { .. } => unreachable!("only transfers change balances"),
-            };
-            Value::from(vec![name.into(), key_of(step), value])
+        let describe = |step: &Step| match *step {
+            Step::Read { .. } => describe_step("r", *step, Value::Nil),
+            Step::Write { value, .. } => describe_step("w", *step, value.into()),
+            Step::Append { value, .. } => describe_step("append", *step, value.into()),
+            Step::Add { .. } => unreachable!("only transfers change balances"),
         };
-        let described: Vec<Value> = steps.iter().enumerate().map(describe).collect();
+        let described: Vec<Value> = steps.iter().map(describe).collect();
         return (Function::Txn, described.into());
     }
 
-    if let [from, to @ Step::Add { amount, .. }] = steps {
-        let value = match reply {
-            Some(TransactionReply::Overdrawn) => OVERDRAWN.into(),
-            _ => create_map(vec![
-                ("from".into(), key_of(from)),
-                ("to".into(), key_of(to)),
-                ("amount".into(), Value::Int(*amount)),
-            ]),
-        };
-        return (Function::parse(TRANSFER), value);
-    }
-
-    if results.is_none() {
+    let [from, to @ Step::Add { amount, .. }] = *steps else {
         return (Function::Read, Value::Nil);
+    };
+
+    let transfer = create_map(vec![
+        ("from".into(), describe_key(from)),
+        ("to".into(), describe_key(to)),
+        ("amount".into(), Value::Int(amount)),
+    ]);
+    (Function::parse(TRANSFER), transfer)
+}
+
+/// Returns the value of a completion, which shares all that it can with the value `invoked`. Only
+/// `ok` and `fail` have a `reply`.
+pub(super) fn describe_completion(
+    workload: TransactionWorkload,
+    steps: &[Step],
+    invoked: &Value,
+    reply: Option<&TransactionReply>,
+) -> Value {
+    let is_bank = workload == TransactionWorkload::Bank;
+    let is_transfer = is_bank && matches!(steps, [_, Step::Add { .. }]);
+
+    let results = match reply {
+        Some(TransactionReply::Overdrawn) if is_transfer => return OVERDRAWN.into(),
+        Some(TransactionReply::Committed(results)) if !is_transfer => results,
+        _ => return invoked.clone(),
+    };
+
+    if is_bank {
+        let keys = steps.iter().copied().map(describe_key);
+        return create_map(keys.zip(results.iter().map(Value::from)).collect());
     }
 
-    let balances = steps
-        .iter()
-        .enumerate()
-        .map(|(index, step)| (key_of(step), result_of(index)));
-    (Function::Read, create_map(balances.collect()))
+    let describe = |(index, step): (usize, &Step)| match &results[index] {
+        result if step.is_read() && *result != StoredValue::Nil => {
+            describe_step("r", *step, result.into())
+        }
+        _ => invoked.elements_of_list()[index].clone(),
+    };
+    let described: Vec<Value> = steps.iter().enumerate().map(describe).collect();
+    described.into()
+}
+
+#[inline]
+fn describe_step(name: &str, step: Step, value: Value) -> Value {
+    Value::from(vec![name.into(), describe_key(step), value])
+}
+
+fn describe_key(step: Step) -> Value {
+    Value::Int(step.key().into())
 }
 
 fn create_map(entries: Vec<(Value, Value)>) -> Value {
@@ -78,14 +97,14 @@ impl From<&StoredValue> for Value {
 /// An element `[f, key, value]` of the value of a `txn`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RecordedStep<'a> {
-    pub(crate) f: &'a str,
+    pub(crate) f: &'a Text,
     pub(crate) key: &'a Value,
     pub(crate) value: &'a Value,
 }
 
 impl RecordedStep<'_> {
     pub(crate) fn is_read(self) -> bool {
-        matches!(self.f, "r" | "read")
+        matches!(self.f.as_bytes(), b"r" | b"read")
     }
 }
 
@@ -120,7 +139,8 @@ fn has_only_reads(value: &Value) -> bool {
 /// Returns true if the service has given up the transaction that `event` completes. The refusal to
 /// overdraw an account is a proper answer instead.
 pub(crate) fn is_abort(event: &Event) -> bool {
-    event.kind == Kind::Fail && !matches!(&event.value, Value::Text(text) if &**text == OVERDRAWN)
+    event.kind == Kind::Fail
+        && !matches!(&event.value, Value::Text(text) if text.as_bytes() == OVERDRAWN.as_bytes())
 }
 
 /// Returns a text such as `append(3, 9), read(3) → [1,…,8,9]`, or `None` if `value` has no steps.
@@ -138,7 +158,7 @@ pub(crate) fn describe_steps_in_focus(
 
     let describe = |step: &RecordedStep<'_>| {
         let key = step.key.to_short_text();
-        match step.f {
+        match step.f.as_str() {
             _ if step.is_read() && has_results => {
                 format!("read({key}) → {}", abbreviate_list(step.value, focus))
             }

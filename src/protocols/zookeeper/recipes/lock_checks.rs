@@ -59,7 +59,7 @@ impl LockChecks {
 
         for WatchEvent { path, kind } in changes {
             match kind {
-                _ if path.parent_text() != Some(LOCK) => {}
+                _ if path.borrow_parent().map(Path::as_str) != Some(LOCK) => {}
                 EventKind::Created => {
                     checked = self.check_orphans(path, transaction.session, observed);
                     self.queue.push((path.clone(), transaction.session));
