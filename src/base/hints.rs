@@ -2,6 +2,11 @@
 
 use std::mem::ManuallyDrop;
 
+use super::prefetch_memory;
+
+/// The logs and journals of a cluster do not fit into the cache, so a push asks for later memory.
+const PREFETCHED_BYTES: usize = 256;
+
 /// Marks a rare branch, which the compiler then moves out of the way of the frequent code.
 #[cold]
 #[inline(always)]
@@ -25,6 +30,11 @@ impl<T> PushInPlace<T> for Vec<T> {
         while self.len() == self.capacity() {
             grow(self);
         }
+        prefetch_memory(
+            self.as_ptr()
+                .wrapping_add(self.len())
+                .wrapping_byte_add(PREFETCHED_BYTES),
+        );
         self.push(ManuallyDrop::into_inner(value));
     }
 }

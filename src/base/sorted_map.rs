@@ -22,6 +22,12 @@ impl<K, V> Default for SortedMap<K, V> {
 }
 
 impl<K: Ord, V> SortedMap<K, V> {
+    pub(crate) fn with_capacity(count: usize) -> Self {
+        SortedMap {
+            entries: Vec::with_capacity(count),
+        }
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.entries.len()
     }

@@ -153,28 +153,31 @@ impl<P: Process> EngineState<P> {
         !(flags.is_down | flags.may_be_busy)
     }
 
-    /// Returns true if no fault concerns the message between nodes that `entry` stands for.
+    /// Returns true if no fault concerns the message of `entry`, which arrives on `link`.
     #[inline(always)]
-    pub(super) fn can_message_arrive(&self, entry: Entry) -> bool {
-        self.env.all_node_links_open || self.can_arrive_despite_faults(entry.slot, entry.sequence)
+    pub(super) fn can_message_arrive(&self, link: LinkId, entry: Entry) -> bool {
+        self.env.all_node_links_open || self.can_arrive_despite_faults(link, entry)
     }
 
     /// Like `can_message_arrive`, for a request or a response.
     #[inline(always)]
-    pub(super) fn can_client_message_arrive(&self, entry: Entry) -> bool {
-        self.env.all_client_links_open || self.can_arrive_despite_faults(entry.slot, entry.sequence)
+    pub(super) fn can_client_message_arrive(&self, link: LinkId, entry: Entry) -> bool {
+        self.env.all_client_links_open || self.can_arrive_despite_faults(link, entry)
+    }
+
+    #[inline(always)]
+    fn can_arrive_despite_faults(&self, link: LinkId, entry: Entry) -> bool {
+        if self.env.has_holds {
+            self.can_arrive_despite_holds(link, entry.slot, entry.sequence)
+        } else {
+            self.env.is_link_open(link)
+        }
     }
 
     #[inline(never)]
-    fn can_arrive_despite_faults(&self, slot: u32, sequence: u64) -> bool {
-        let event = self.events.get(slot);
-        let link = event.find_network_link().expect("the event is a message");
-
-        if self.env.held.is_idle() {
-            return self.env.network.is_link_open(link);
-        }
-        self.env
-            .is_link_open_despite_holds(link, event.kind(), slot, sequence)
+    fn can_arrive_despite_holds(&self, link: LinkId, slot: u32, sequence: u64) -> bool {
+        let kind = self.events.get(slot).kind();
+        self.env.held.ignores(link, kind, slot, sequence) && self.env.is_link_open(link)
     }
 
     /// `event` equals the event of `entry`. The caller knows its kind, which saves a second dispatch.

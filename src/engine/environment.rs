@@ -51,6 +51,8 @@ pub(super) struct Environment {
     pub(super) all_client_links_open: bool,
     pub(super) message_faults: Vec<ActiveMessageFault>,
     pub(super) held: HeldMessages,
+    /// False if `held` is idle.
+    pub(super) has_holds: bool,
     /// True if the observer needs each sent message. All messages then take the slow path.
     pub(super) reports_sends: bool,
     /// True if message faults or the observer need each sent message.
@@ -157,6 +159,7 @@ impl Environment {
             all_client_links_open: false,
             message_faults: Vec::new(),
             held: HeldMessages::default(),
+            has_holds: false,
             schedule: FaultSchedule::new(config.nodes, config.faults, config.healing),
             effects: FaultEffects::default(),
             exits: Exits::default(),
@@ -209,9 +212,10 @@ impl Environment {
         let has_node_link_faults = !partitions.is_empty() || !link_faults.is_empty();
         let separates_clients = partitions.separates_clients();
 
+        self.has_holds = !self.held.is_idle();
         self.all_node_links_open =
-            partitions.is_empty() && !link_faults.has_stalled_link && self.held.is_idle();
-        self.all_client_links_open = !separates_clients && self.held.is_idle();
+            partitions.is_empty() && !link_faults.has_stalled_link && !self.has_holds;
+        self.all_client_links_open = !separates_clients && !self.has_holds;
 
         let needs_all_sends =
             self.reports_sends || self.injections.is_some() || self.pinner.is_some();
@@ -236,16 +240,10 @@ impl Environment {
         self.client_send_path = choose_path(separates_clients);
     }
 
-    /// Returns true if no fault stops or counts the message in `slot`, which arrives on `link`.
+    /// Keeps the search for faults out of the event loop.
     #[inline(never)]
-    pub(super) fn is_link_open_despite_holds(
-        &self,
-        link: LinkId,
-        kind: &str,
-        slot: u32,
-        sequence: u64,
-    ) -> bool {
-        self.held.ignores(link, kind, slot, sequence) && self.network.is_link_open(link)
+    pub(super) fn is_link_open(&self, link: LinkId) -> bool {
+        self.network.is_link_open(link)
     }
 
     #[inline(always)]

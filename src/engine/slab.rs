@@ -12,13 +12,11 @@ pub(super) struct Slab<T> {
 }
 
 #[derive(Clone, Debug)]
-enum Slot<T> {
-    Used(T),
-    /// The value has just left. The slot is not in the list yet.
-    Emptied,
-    Free {
-        next: u32,
-    },
+struct Slot<T> {
+    value: Option<T>,
+    /// The successor of a free slot in the list. As a variant beside the value, it would cost each
+    /// access a second test.
+    next_free: u32,
 }
 
 /// A slot for a value that does not exist yet. No code that can panic runs between the creation of
@@ -26,14 +24,14 @@ enum Slot<T> {
 #[must_use]
 pub(super) struct EmptySlot<'a, T> {
     pub(super) number: u32,
-    slot: &'a mut Slot<T>,
+    slot: &'a mut Option<T>,
 }
 
 impl<T> EmptySlot<'_, T> {
     #[inline(always)]
     pub(super) fn fill(self, value: T) {
         // `forget` saves the call of a destructor, and leaks nothing, because the slot is empty.
-        std::mem::forget(std::mem::replace(self.slot, Slot::Used(value)));
+        std::mem::forget(self.slot.replace(value));
     }
 }
 
@@ -60,13 +58,14 @@ impl<T> Slab<T> {
             self.add_slot();
         }
 
-        let slot = &mut self.slots[number as usize];
-        let Slot::Free { next } = *slot else {
-            unreachable!("the list of free slots has no used slot")
-        };
-        self.first_free = next;
+        let Slot { value, next_free } = &mut self.slots[number as usize];
+        debug_assert!(value.is_none(), "the list of free slots has no used slot");
+        self.first_free = *next_free;
 
-        EmptySlot { number, slot }
+        EmptySlot {
+            number,
+            slot: value,
+        }
     }
 
     #[cold]
@@ -77,16 +76,15 @@ impl<T> Slab<T> {
             "more than 2^24 events pending at once"
         );
 
-        let next = self.slots.len() as u32 + 1;
-        self.slots.push(Slot::Free { next });
+        self.slots.push(Slot {
+            value: None,
+            next_free: self.slots.len() as u32 + 1,
+        });
     }
 
     #[inline(always)]
     pub(super) fn peek_value(&self, slot: u32) -> Option<&T> {
-        match self.slots.get(slot as usize)? {
-            Slot::Used(value) => Some(value),
-            Slot::Emptied | Slot::Free { .. } => None,
-        }
+        self.slots.get(slot as usize)?.value.as_ref()
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &T> {
@@ -119,19 +117,15 @@ impl<T> Slab<T> {
     }
 
     /// Frees the slot, and returns what `select` takes from its value.
-    ///
-    /// The link to the next free slot overwrites bytes of the value. It is written last, so that
-    /// the compiler can copy the part directly from the slot.
     #[inline(always)]
     pub(super) fn take_part<U>(&mut self, slot: u32, select: impl FnOnce(T) -> U) -> U {
         let stored = &mut self.slots[slot as usize];
-        let Slot::Used(value) = std::mem::replace(stored, Slot::Emptied) else {
+        let Some(value) = stored.value.take() else {
             report_empty_slot(slot)
         };
         let part = select(value);
 
-        let next = std::mem::replace(&mut self.first_free, slot);
-        std::mem::forget(std::mem::replace(stored, Slot::Free { next }));
+        stored.next_free = std::mem::replace(&mut self.first_free, slot);
         part
     }
 }

@@ -420,7 +420,9 @@ impl<P: Process, C: Client<P>> World<P, C> {
         let event = core.events.get(entry.slot);
         match *event {
             Event::Message { from, to, .. }
-                if FAST && core.is_node_idle(to) && core.can_message_arrive(entry) =>
+                if FAST
+                    && core.is_node_idle(to)
+                    && core.can_message_arrive(LinkId::new(from, to), entry) =>
             {
                 event.report_arrival(entry.time, &mut core.env.digest, observer);
                 core.env.count_delivery(entry.time);
@@ -436,7 +438,9 @@ impl<P: Process, C: Client<P>> World<P, C> {
                 self.finish_node_event(to, observer);
             }
             Event::Request { client, to, id, .. }
-                if FAST && core.is_node_idle(to) && core.can_client_message_arrive(entry) =>
+                if FAST
+                    && core.is_node_idle(to)
+                    && core.can_client_message_arrive(LinkId::new(client, to), entry) =>
             {
                 event.report_arrival(entry.time, &mut core.env.digest, observer);
                 core.env.count_delivery(entry.time);
@@ -453,7 +457,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
             }
             Event::Response {
                 from, client, id, ..
-            } if FAST && core.can_client_message_arrive(entry) => {
+            } if FAST && core.can_client_message_arrive(LinkId::new(from, client), entry) => {
                 event.report_arrival(entry.time, &mut core.env.digest, observer);
                 core.env.count_delivery(entry.time);
 
@@ -535,7 +539,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
         let mut event = self.core.events.take(slot);
 
         if let Some(link) = event.find_network_link() {
-            if !self.core.env.held.is_idle() {
+            if self.core.env.has_holds {
                 match self.pass_hold_faults(event, link, slot, sequence, observer) {
                     Some(passed) => event = passed,
                     None => return,

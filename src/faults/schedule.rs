@@ -5,7 +5,7 @@ use std::fmt;
 use super::partitions::explain_ineffective_partition;
 use super::{
     ClockChange, HoldFault, KINDS, MessageEffect, MessageFault, PartitionShape,
-    TargetedMessageFault,
+    TargetedMessageFault, clocks, disks, links, messages, partitions,
 };
 use crate::base::keys::{KeyProblem, Settings, Target};
 use crate::base::{Draw, Latency, NodeId, Probability, SimDuration, SimTime};
@@ -331,7 +331,19 @@ impl When {
 impl FaultAction {
     /// Returns the name of the fault in scenarios, such as `crash`.
     pub(crate) fn kind(&self) -> &'static str {
-        KINDS
+        // Each occurrence of a fault needs its name, and the search through all kinds is slow.
+        let candidates = match self {
+            FaultAction::Disk { .. } => disks::KINDS,
+            FaultAction::Partition(_) | FaultAction::Heal => partitions::KINDS,
+            FaultAction::Messages(_) | FaultAction::TargetedMessages(_) | FaultAction::Hold(_) => {
+                messages::KINDS
+            }
+            FaultAction::Links { .. } => links::KINDS,
+            FaultAction::Clock { .. } => clocks::KINDS,
+            _ => KINDS,
+        };
+
+        candidates
             .iter()
             .find(|kind| (kind.matches)(self))
             .expect("every action has a `FaultKind`")

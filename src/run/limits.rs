@@ -188,7 +188,11 @@ pub(crate) fn estimate_check_bytes(events: &[Event]) -> u64 {
 
 fn count_elements(value: &Value) -> u64 {
     match value {
-        Value::List(list) => list.iter().map(|element| 1 + count_elements(element)).sum(),
+        Value::List(list) => {
+            let is_nested = |element: &&Value| matches!(element, Value::List(_) | Value::Map(_));
+            let nested: u64 = list.iter().filter(is_nested).map(count_elements).sum();
+            list.len() as u64 + nested
+        }
         Value::Map(map) => 2 * map.len() as u64,
         _ => 0,
     }

@@ -6,7 +6,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::determinism::TraceWatcher;
-use super::memory::{EVENTS_PER_CLOCK_READING, MemoryGuard};
+use super::memory::MemoryGuard;
 use super::watchdog::WatchedRun;
 use super::{Interrupt, Interrupted};
 use crate::base::{Digest, ForkedSeed, Seed, SimTime, pluralize};
@@ -22,6 +22,8 @@ use crate::scenario::Scenario;
 /// work is an event.
 const WORK_OF_SHORT_RUN: u64 = 250_000;
 const WORK_PER_CHECK_STEP: u64 = 5_000;
+/// So many events of a built-in protocol take some tens of microseconds.
+const EVENTS_PER_BATCH: usize = 64;
 
 /// Runs `scenario` with `seed`, and turns a panic of the protocol into a failed check `panic`. The
 /// run also ends at the memory limit of the scenario. `run` is a function such as
@@ -51,7 +53,7 @@ fn run_with_guard(
 ) -> Result<Outcome, Interrupted> {
     // After an interrupt, the user would wait for a whole batch of slow events.
     let cost = scenario.workload().cost;
-    let is_batched = watcher.events_per_call() >= EVENTS_PER_CLOCK_READING && !cost.is_slow();
+    let is_batched = watcher.events_per_call() >= EVENTS_PER_BATCH && !cost.is_slow();
 
     // Programs have a timeout of their own, and a trace can wait for its reader.
     let watchdog = interrupt
@@ -63,11 +65,7 @@ fn run_with_guard(
 
     let mut progress = RunInterrupter {
         watched,
-        events_per_call: if is_batched {
-            EVENTS_PER_CLOCK_READING
-        } else {
-            1
-        },
+        events_per_call: if is_batched { EVENTS_PER_BATCH } else { 1 },
         watcher,
         interrupt,
         memory: MemoryGuard::new(scenario.limits.memory_bytes),

@@ -21,7 +21,7 @@ use crate::run::{Cause, LIMITS, Outcome};
 pub(crate) const MEMORY_LIMIT_HINT: &str = "see `limits.memory_bytes`";
 const OUT_OF_MEMORY: &str = "memory";
 /// Reading the clock after each event would slow down the run.
-pub(super) const EVENTS_PER_CLOCK_READING: usize = 16;
+const EVENTS_PER_CLOCK_READING: usize = 16;
 /// The clock advances in ticks of the kernel, which last 1 to 10 ms.
 const MIN_MEASUREMENT_INTERVAL: Duration = Duration::from_micros(3_500);
 

@@ -391,9 +391,11 @@ fn name_kind_without_cause(failing_check: &str, ending: Ending, verdict: Verdict
 fn format_numbers(numbers: impl IntoIterator<Item = Option<u64>>) -> String {
     let mut fields = String::new();
     for number in numbers {
-        fields.push(',');
-        if let Some(number) = number {
-            write!(fields, "{number}").expect("a string accepts all text");
+        match number {
+            None => fields.push(','),
+            // Most counters of a run are 0, and formatting is slow.
+            Some(0) => fields.push_str(",0"),
+            Some(number) => write!(fields, ",{number}").expect("a string accepts all text"),
         }
     }
     fields

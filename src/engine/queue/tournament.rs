@@ -13,7 +13,7 @@ use std::hint::select_unpredictable;
 use super::{NONE, due_time, event_index_in_slab, join_halves};
 
 /// Each doubling adds a step to every update, while the cost of the ladder stays the same.
-/// With 256 slots, the compiler no longer unrolls `replace_leaf`, and sweeps lose a tenth of their speed.
+/// With 256 slots, the compiler no longer unrolls `climb_from_leaf`, and sweeps lose a tenth of their speed.
 pub(super) const MAX_SLOTS: usize = 128;
 const POSITIONS: usize = 2 * MAX_SLOTS;
 const ROOT: usize = 1;
@@ -100,6 +100,18 @@ impl Tournament {
 
     #[inline(never)]
     fn replace_leaf(&mut self, slot: u32, entry: u128) {
+        const USUAL_STEPS: u32 = 5;
+
+        if self.slots >= 1 << USUAL_STEPS {
+            self.climb_from_leaf::<USUAL_STEPS>(slot, entry);
+        } else {
+            self.climb_from_leaf::<0>(slot, entry);
+        }
+    }
+
+    /// The way to the root has at least `MIN_STEPS` steps, which therefore need no test.
+    #[inline(always)]
+    fn climb_from_leaf<const MIN_STEPS: u32>(&mut self, slot: u32, entry: u128) {
         // The remainder changes no position, but saves the checks of the bounds.
         let mut position = (self.slots | slot as usize) % POSITIONS;
         let mut time = due_time(entry);
@@ -110,8 +122,8 @@ impl Tournament {
         rests[position] = rest;
 
         // The compiler unrolls a loop of known length. In other loops it turns selections into branches.
-        for _ in 0..MAX_SLOTS.ilog2() {
-            if position <= ROOT {
+        for step in 0..MAX_SLOTS.ilog2() {
+            if step >= MIN_STEPS && position <= ROOT {
                 break;
             }
 

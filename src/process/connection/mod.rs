@@ -334,7 +334,7 @@ impl<Out: Clone, In> Connection<Out, In> {
         result
     }
 
-    #[inline]
+    #[inline(always)]
     fn accept(&mut self, segment: Segment<In>, emit: &mut dyn FnMut(Segment<Out>)) {
         while self.acknowledged < segment.acknowledged {
             self.acknowledged += 1;
@@ -350,14 +350,28 @@ impl<Out: Clone, In> Connection<Out, In> {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn accept_message(&mut self, number: u64, message: In, emit: &mut dyn FnMut(Segment<Out>)) {
         self.owes_acknowledgement = true;
 
+        if number == self.received + 1 && self.early.is_empty() {
+            self.received = number;
+            self.inbox.push_back(message);
+        } else {
+            self.accept_disordered_message(number, message, emit);
+        }
+    }
+
+    /// The message is a duplicate, follows a gap, or fills one.
+    #[inline(never)]
+    fn accept_disordered_message(
+        &mut self,
+        number: u64,
+        message: In,
+        emit: &mut dyn FnMut(Segment<Out>),
+    ) {
         if number == self.received + 1 {
-            if !self.early.is_empty() {
-                self.losses.on_late_message(number, self.early.len());
-            }
+            self.losses.on_late_message(number, self.early.len());
 
             self.received += 1;
             self.inbox.push_back(message);

@@ -142,7 +142,7 @@ impl<M: StateMachine> Process for Raft<M> {
         Raft::start_with_machine(config, machine, boot, ctx)
     }
 
-    fn on_message(&mut self, from: NodeId, message: MessageOf<M>, ctx: &mut Context<Self>) {
+    fn on_message(&mut self, from: NodeId, mut message: MessageOf<M>, ctx: &mut Context<Self>) {
         if matches!(self.role, Role::Stopped) || self.ignores_vote_request(&message, ctx) {
             return;
         }
@@ -157,7 +157,7 @@ impl<M: StateMachine> Process for Raft<M> {
             Message::AppendEntries {
                 prev_index,
                 prev_term,
-                ref entries,
+                ref mut entries,
                 commit,
                 round,
                 ..
@@ -167,9 +167,10 @@ impl<M: StateMachine> Process for Raft<M> {
                     return self.early.hold(prev_index.0, from, message);
                 }
 
+                let batch_bytes = (entries.len() > 1).then(|| count_entry_bytes(entries));
                 let result = self.on_append_entries(prev_index, prev_term, entries, commit, ctx);
-                if entries.len() > 1 && matches!(result, AppendResult::Matched(_)) {
-                    self.early.on_batch(from, count_entry_bytes(entries), ctx);
+                if let (Some(bytes), AppendResult::Matched(_)) = (batch_bytes, result) {
+                    self.early.on_batch(from, bytes, ctx);
                 }
 
                 // The engine sends this response when the new entries are durable.

@@ -324,12 +324,13 @@ impl<M: StateMachine> Raft<M> {
         }
     }
 
+    /// If the log needs all `entries`, they move into the record on disk.
     #[inline(always)]
     pub(super) fn on_append_entries(
         &mut self,
         prev_index: LogIndex,
         prev_term: Term,
-        entries: &Entries<M::Command>,
+        entries: &mut Entries<M::Command>,
         commit: LogIndex,
         ctx: &mut Context<Self>,
     ) -> AppendResult {
@@ -362,7 +363,12 @@ impl<M: StateMachine> Raft<M> {
         };
 
         if stored < sent.len() {
-            self.store_entries(first.advance_by(stored), entries.skip(stored), commit, ctx);
+            let new = if stored == 0 {
+                std::mem::replace(entries, Entries::None)
+            } else {
+                entries.skip(stored)
+            };
+            self.store_entries(first.advance_by(stored), new, commit, ctx);
         }
 
         assert!(
@@ -669,16 +675,20 @@ impl<M: StateMachine> Raft<M> {
     }
 
     /// `commit` is the commit index when the node appends the entries.
+    #[inline(always)]
     pub(super) fn emit_appended_events(
         &self,
         first: LogIndex,
         commit: LogIndex,
         ctx: &mut Context<Self>,
     ) {
-        if !ctx.has_monitors() {
-            return;
+        if ctx.has_monitors() {
+            self.observe_appended_entries(first, commit, ctx);
         }
+    }
 
+    #[inline(never)]
+    fn observe_appended_entries(&self, first: LogIndex, commit: LogIndex, ctx: &mut Context<Self>) {
         for (i, entry) in self.log.entries_from(first, usize::MAX).iter().enumerate() {
             let index = first.advance_by(i).0;
             ctx.observe(LogEvent::Appended {

@@ -562,7 +562,7 @@ fn answer_request_of_other_epoch(id: TransactionId, epoch: Epoch, server: &mut S
 fn split_into_branches(steps: &Arc<[Step]>, server: &Server) -> Vec<Branch> {
     let find_participant = |step: &Step| server.layout.find_participant(step.key());
 
-    let mut counts: SortedMap<u32, usize> = SortedMap::default();
+    let mut counts: SortedMap<u32, usize> = SortedMap::with_capacity(steps.len());
     for step in steps.iter() {
         *counts.get_or_insert_with(find_participant(step), || 0) += 1;
     }
@@ -622,7 +622,6 @@ impl Undecided {
     /// All branches hold their locks, so a read-only participant may release its locks at the vote.
     fn request_votes(&mut self, txn: TxnId, server: &mut Server) {
         assert!(!self.is_voting, "the voting begins once");
-        debug_assert!(self.is_executed(), "all branches have been executed");
 
         self.is_voting = true;
 
@@ -634,7 +633,8 @@ impl Undecided {
             server.force(Record::Collecting { txn, participants });
         }
 
-        let branches = self.list_branch_ids();
+        let find_id = |branch: &Branch| branch.find_id().expect("the branch has been executed");
+        let branches: Arc<[BranchId]> = self.branches.iter().map(find_id).collect();
         server.report(Event::VotesRequested {
             txn,
             request: self.request,

@@ -1,6 +1,5 @@
 //! The log records of a site, and the state that they build.
 
-use std::collections::VecDeque;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -164,8 +163,9 @@ pub(super) struct Ledger {
     version_bytes: u64,
     /// The branches that have voted yes, and have no outcome.
     pub(super) prepared: SortedMap<TxnId, Arc<PreparedBranch>>,
-    /// The latest finished branches, the oldest first. There are at most `max_outcomes`.
-    outcomes: VecDeque<(TxnId, BranchId, Decision)>,
+    /// The latest finished branches, the oldest first. The ledger remembers only the last
+    /// `max_outcomes` of them. A `VecDeque` would be much slower to copy.
+    outcomes: Vec<(TxnId, BranchId, Decision)>,
     max_outcomes: usize,
     /// No read has had a later snapshot. After a restart, the clock continues here.
     pub(super) clock_bound: Timestamp,
@@ -279,10 +279,15 @@ impl Ledger {
             }
         }
 
-        self.outcomes.push_back((txn, branch, decision));
-        if self.outcomes.len() > self.max_outcomes {
-            self.outcomes.pop_front();
+        self.outcomes.push((txn, branch, decision));
+        let forgotten = self.outcomes.len().saturating_sub(self.max_outcomes);
+        if forgotten > self.max_outcomes / 4 {
+            self.outcomes.drain(..forgotten);
         }
+    }
+
+    fn list_outcomes(&self) -> &[(TxnId, BranchId, Decision)] {
+        &self.outcomes[self.outcomes.len().saturating_sub(self.max_outcomes)..]
     }
 
     fn add_version(&mut self, key: u32, at: Timestamp, value: StoredValue) {
@@ -333,12 +338,15 @@ impl Ledger {
     }
 
     pub(super) fn find_outcome(&self, branch: BranchId) -> Option<Decision> {
-        let (_, _, decision) = self.outcomes.iter().rfind(|(_, id, _)| *id == branch)?;
+        let (_, _, decision) = self
+            .list_outcomes()
+            .iter()
+            .rfind(|(_, id, _)| *id == branch)?;
         Some(*decision)
     }
 
     pub(super) fn remembers_transaction(&self, txn: TxnId) -> bool {
-        self.outcomes.iter().any(|(id, ..)| *id == txn)
+        self.list_outcomes().iter().any(|(id, ..)| *id == txn)
     }
 }
 
@@ -369,7 +377,7 @@ impl StateMachine for Ledger {
         let results = u64::from(count_value_bytes(results));
 
         let prepared: u32 = self.prepared.values().map(|branch| branch.size()).sum();
-        let rows = self.open.len() + self.latest_commits.len() + self.outcomes.len();
+        let rows = self.open.len() + self.latest_commits.len() + self.list_outcomes().len();
         let headers = u64::from(HEADER_BYTES) * (rows as u64 + 2);
 
         self.version_bytes + results + u64::from(prepared) + headers

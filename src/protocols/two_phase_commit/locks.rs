@@ -18,7 +18,7 @@ pub(super) enum LockMode {
 pub(super) type LockSet = Arc<[(u32, LockMode)]>;
 
 pub(super) fn list_needed_locks(steps: &[Step], isolation: Isolation) -> LockSet {
-    let mut locks = SortedMap::default();
+    let mut locks = SortedMap::with_capacity(steps.len());
     for step in steps {
         if !step.is_read() {
             locks.insert(step.key(), LockMode::Exclusive);

@@ -12,7 +12,7 @@ use super::ledger::{Entry, Ledger};
 use super::log::{GroupMessage, GroupRecord, GroupTimer, InGroup, Log};
 use super::message::{Event, Message, Request, Response, Timer};
 use super::participant::Participant;
-use super::server::{Output, Server};
+use super::server::{ImmediateOutput, Output, Server};
 use crate::base::{ClientId, DiskError, NodeId, SimTime, Ticket};
 use crate::monitor::{LogEvent, SlotEvent};
 use crate::process::{
@@ -275,6 +275,17 @@ impl Node {
             log.append(entry, ctx);
         }
 
+        for output in &server.immediate {
+            match *output {
+                ImmediateOutput::Moment(moment, peer) => ctx.report_moment(moment, Some(peer)),
+                ImmediateOutput::SetTimer(timer, after) => {
+                    ctx.set_timer(Either::First(timer), after);
+                }
+                ImmediateOutput::CancelTimer(timer) => ctx.cancel_timer(Either::First(timer)),
+            }
+        }
+        server.immediate.clear();
+
         let durable = log.ledger().count_applied_entries(term);
         while let Some(output) = server.take_output(durable) {
             match output {
@@ -288,8 +299,6 @@ impl Node {
                 }
                 Output::Event(event) => ctx.observe(Observation::Site(event)),
                 Output::Moment(moment, peer) => ctx.report_moment(moment, Some(peer)),
-                Output::SetTimer(timer, after) => ctx.set_timer(Either::First(timer), after),
-                Output::CancelTimer(timer) => ctx.cancel_timer(Either::First(timer)),
             }
         }
     }

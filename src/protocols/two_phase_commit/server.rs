@@ -5,26 +5,31 @@
 //! all records that the server has forced are durable. No other site can therefore see a state that
 //! a restart or a failover could undo, except for the records that need not be forced.
 
-use std::collections::VecDeque;
-
 use super::config::Config;
 use super::ids::{Epoch, Site};
 use super::layout::Layout;
 use super::ledger::{Entry, Ledger, Record};
 use super::message::{Event, Message, Response, Timer};
 use crate::base::keys::Moment;
-use crate::base::{NodeId, SimDuration, SimTime};
+use crate::base::{Fifo, NodeId, SimDuration, SimTime};
 use crate::process::{CauseId, Payload, WaitReason};
 use crate::workload::TransactionId;
 
 /// The maximum number of entries that are not durable yet. Further records share the next entry.
 pub(super) const MAX_PENDING_ENTRIES: u64 = 8;
 
+/// An output that waits for the forced records before it.
 #[derive(Clone, Debug)]
 pub(super) enum Output {
     Send(NodeId, Message, Origin),
     Reply(TransactionId, Response, Origin),
     Event(Event),
+    Moment(&'static Moment, NodeId),
+}
+
+/// An output that waits for no record.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum ImmediateOutput {
     Moment(&'static Moment, NodeId),
     SetTimer(Timer, SimDuration),
     CancelTimer(Timer),
@@ -68,9 +73,9 @@ pub(super) struct Server {
     /// New outputs wait until this number of entries is durable. It is at most `written + 1`.
     barrier: u64,
     /// The outputs that wait, each with its `barrier`, in ascending order.
-    waiting: VecDeque<(u64, Output)>,
-    /// The outputs that wait for no record: timers, and moments before a record is durable.
-    immediate: VecDeque<Output>,
+    waiting: Fifo<(u64, Output)>,
+    /// Timers, and moments before a record is durable. They precede the outputs in `waiting`.
+    pub(super) immediate: Vec<ImmediateOutput>,
     /// The node of each site that has last sent a message, by [`Layout::find_position`].
     leaders: Vec<Option<NodeId>>,
 }
@@ -90,8 +95,8 @@ impl Server {
             needs_entry: false,
             written,
             barrier: 0,
-            waiting: VecDeque::new(),
-            immediate: VecDeque::new(),
+            waiting: Fifo::default(),
+            immediate: Vec::new(),
             leaders: vec![None; layout.list_sites().count()],
         };
 
@@ -168,11 +173,8 @@ impl Server {
     }
 
     /// Returns the next output that may leave the node if `durable` entries are durable.
+    #[inline(always)]
     pub(super) fn take_output(&mut self, durable: u64) -> Option<Output> {
-        if let Some(output) = self.immediate.pop_front() {
-            return Some(output);
-        }
-
         let (barrier, _) = self.waiting.front()?;
         if *barrier > durable {
             return None;
@@ -229,17 +231,18 @@ impl Server {
     /// The moment occurs before the latest forced record is durable.
     pub(super) fn report_moment_now(&mut self, moment: &'static Moment, peer: Site) {
         let peer = self.find_node(peer);
-        self.immediate.push_back(Output::Moment(moment, peer));
+        self.immediate.push(ImmediateOutput::Moment(moment, peer));
     }
 
     pub(super) fn set_timer(&mut self, timer: Timer, after: SimDuration) {
-        self.immediate.push_back(Output::SetTimer(timer, after));
+        self.immediate.push(ImmediateOutput::SetTimer(timer, after));
     }
 
     pub(super) fn cancel_timer(&mut self, timer: Timer) {
-        self.immediate.push_back(Output::CancelTimer(timer));
+        self.immediate.push(ImmediateOutput::CancelTimer(timer));
     }
 
+    #[inline(always)]
     fn push_output(&mut self, output: Output) {
         self.waiting.push_back((self.barrier, output));
     }

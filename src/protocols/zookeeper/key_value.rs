@@ -126,7 +126,9 @@ impl Client<ZooKeeper> for KeyValueClient {
     ) {
         if let Some(session) = &mut self.driver.session {
             session.on_segment(from, segment, &mut Host(ctx));
-            self.take_events(from, ctx);
+            if session.has_events() {
+                self.take_events(from, ctx);
+            }
         }
     }
 
@@ -134,7 +136,9 @@ impl Client<ZooKeeper> for KeyValueClient {
         match &mut self.driver.session {
             Some(session) if timer == SESSION_TIMER => {
                 session.on_timer(&mut Host(ctx));
-                self.take_events(NodeId(0), ctx);
+                if session.has_events() {
+                    self.take_events(NodeId(0), ctx);
+                }
             }
             _ => self.run_workload(ctx, |workload, ctx| workload.on_timer(timer, ctx)),
         }

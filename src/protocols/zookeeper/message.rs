@@ -200,7 +200,7 @@ impl Payload for Message {
         Access::KINDS,
     ];
 
-    #[inline]
+    #[inline(always)]
     fn size(&self) -> u32 {
         match self {
             Message::Election(segment) => segment.size(),

@@ -215,6 +215,10 @@ impl<T> Session<T> {
         self.events.pop_front()
     }
 
+    pub(super) fn has_events(&self) -> bool {
+        !self.events.is_empty()
+    }
+
     /// Handles a segment from `server`.
     pub fn on_segment(
         &mut self,

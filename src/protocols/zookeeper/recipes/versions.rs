@@ -1,5 +1,6 @@
 //! The state of each znode at each zxid of the committed history.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use crate::base::HashTable;
@@ -40,9 +41,10 @@ impl Versions {
     /// Adds the next transaction, and returns its changes.
     pub(super) fn apply(&mut self, transaction: &Transaction) -> Vec<WatchEvent> {
         // The end of a session deletes its ephemeral znodes, whichever of them the leader has listed.
-        let mut transaction = transaction.clone();
-        if let Body::CloseSession(paths) = &mut transaction.body {
-            *paths = self.tree.list_ephemerals_of(transaction.session);
+        let mut transaction = Cow::Borrowed(transaction);
+        if let Body::CloseSession(_) = transaction.body {
+            let paths = self.tree.list_ephemerals_of(transaction.session);
+            transaction.to_mut().body = Body::CloseSession(paths);
         }
         self.tree.apply(&transaction);
 
