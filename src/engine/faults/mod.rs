@@ -188,7 +188,7 @@ impl dyn FaultedWorld + '_ {
         targets.hash(&mut self.env_mut().digest);
         self.report_replaced_link_fault(fault, action);
         self.report(FaultReport::Fault {
-            action: action,
+            action,
             targets: &targets,
             lasts,
         });

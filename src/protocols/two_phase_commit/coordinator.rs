@@ -567,7 +567,7 @@ fn split_into_branches(steps: &Arc<[Step]>, server: &Server) -> Vec<Branch> {
         *counts.get_or_insert_with(find_participant(step), || 0) += 1;
     }
 
-    let create_branch = |(&participant, &count): (&u32, &usize)| {
+    let create_branch = |&participant: &u32, &count: &usize| {
         let is_own = |step: &&Step| find_participant(step) == participant;
         let mut own = steps.iter().filter(is_own);
 
@@ -588,7 +588,7 @@ fn split_into_branches(steps: &Arc<[Step]>, server: &Server) -> Vec<Branch> {
             state: BranchState::Unsent,
         }
     };
-    counts.iter().map(create_branch).collect()
+    counts.map_entries(create_branch)
 }
 
 fn forget(txn: TxnId, server: &mut Server) {

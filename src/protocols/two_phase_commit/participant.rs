@@ -17,7 +17,7 @@ use std::sync::Arc;
 use super::config::{self, Bug, DeadlockHandling, Isolation};
 use super::ids::{BranchId, Decision, Timestamp, TxnId};
 use super::ledger::{PreparedBranch, Record};
-use super::locks::{LockSet, LockTable, list_needed_locks};
+use super::locks::{LockSet, LockTable, WantedLocks, list_needed_locks};
 use super::message::{AbortReason, Event, Message, Timer};
 use super::server::{Origin, Server};
 use crate::base::{NodeId, SortedMap, pluralize};
@@ -237,7 +237,7 @@ impl Participant {
             return;
         };
 
-        let mut wanted = LockTable::default();
+        let mut wanted = WantedLocks::default();
         let mut queue = std::mem::take(&mut self.queue);
 
         queue.retain(|&txn| {
@@ -248,7 +248,7 @@ impl Participant {
                 server.origin = branch.origin;
                 self.execute(txn, server);
             } else if txn != last {
-                wanted.acquire(txn, &branch.locks, 0);
+                wanted.add(&branch.locks);
             }
             waits
         });
@@ -315,7 +315,7 @@ impl Participant {
         );
 
         let branch = self.take_unvoted(txn, server);
-        self.locks.release(txn);
+        self.locks.release(txn, &branch.locks);
 
         let branch = branch.id;
         let decision = Decision::Abort;
@@ -369,7 +369,7 @@ impl Participant {
         let steps = branch.steps.iter().copied().zip(branch.results);
         let writes: Vec<_> = steps.filter(|(step, _)| !step.is_read()).collect();
         if writes.is_empty() && server.config.read_only_votes {
-            self.locks.release(txn);
+            self.locks.release(txn, &branch.locks);
             return vote_read_only(txn, id, server);
         }
 
@@ -418,7 +418,7 @@ impl Participant {
 
         self.clock = self.clock.max(prepared.commit_at);
         if server.config.has_bug(Bug::UnlocksAtVote) {
-            self.locks.release(txn);
+            self.locks.release(txn, &prepared.locks);
         }
 
         let record = Record::Prepare(Arc::new(prepared));
@@ -481,7 +481,7 @@ impl Participant {
             server.write(record);
         }
 
-        self.locks.release(txn);
+        self.locks.release(txn, &prepared.locks);
         server.cancel_timer(Timer::Retry(txn));
         server.report(Event::Finished {
             txn,
