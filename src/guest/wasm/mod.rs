@@ -3,13 +3,14 @@
 //! The program gets arguments, clocks, random numbers, stdin, stdout and stderr. It gets no real
 //! files and no network. It runs as a future on a stack of its own, and each turn polls it once.
 //!
-//! * [`program`] compiles a module with Wasmtime, after two edits with [`binary`].
+//! * [`program`] compiles a module with Wasmtime, after two edits with [`binary`]. [`cache`] keeps the code.
 //! * [`go_runtime`] adapts the scheduler of Go, so that a spinning goroutine does not starve stdin.
 //! * [`fuel`] limits the work of a turn, and shortens the [`jumps`] of Go. [`limits`] limits the memory.
 //! * [`imports`] connects the WASI calls to the [`System`] of an instance.
 //! * [`system`] implements the calls, with [`clock`], [`poll`], [`stdio`], [`files`] and [`memory`].
 
 mod binary;
+mod cache;
 mod clock;
 mod files;
 mod fuel;

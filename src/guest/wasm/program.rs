@@ -1,6 +1,4 @@
 //! Compiles a module to machine code, once for all instances on all threads.
-//!
-//! Wasmtime keeps the code in the user's cache folder, so that later commands only load it.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -8,6 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use wasmtime::{Cache, CacheConfig, Config, Engine, InstancePre, Module};
 
 use super::binary::{self, Reader, START_SECTION, find_section};
+use super::cache::CodeCache;
 use super::fuel;
 use super::go_runtime::{self, Adaptation};
 use super::imports::{self, Host};
@@ -35,15 +34,15 @@ impl Program {
         }
 
         // Without a folder for the cache, each command compiles the module.
-        let cache = Cache::new(CacheConfig::new()).ok();
+        let cache = CodeCache::open(CacheConfig::new());
         let bytes = std::fs::read(path).map_err(|error| error.to_string())?;
-        let program = Arc::new(Program::compile(&bytes, cache)?);
+        let program = Arc::new(Program::compile(&bytes, cache.as_ref())?);
         programs.push((content, Arc::clone(&program)));
 
         Ok(program)
     }
 
-    pub(super) fn compile(original: &[u8], cache: Option<Cache>) -> Result<Program, String> {
+    pub(super) fn compile(original: &[u8], cache: Option<&CodeCache>) -> Result<Program, String> {
         let Some(sections) = original.strip_prefix(binary::HEADER) else {
             return Err("the file is not a WebAssembly module for WASI preview 1".to_owned());
         };
@@ -62,7 +61,8 @@ impl Program {
 
         // A module that takes no meter fails below, or has no entry point.
         let metered = fuel::add_meter(bytes);
-        let engine = create_engine(cache).map_err(|error| format!("{error:#}"))?;
+        let engine = create_engine(cache.map(|cache| cache.wasmtime.clone()));
+        let engine = engine.map_err(|error| format!("{error:#}"))?;
 
         // Only the original has the offsets that the user can look up.
         let module =
@@ -70,6 +70,10 @@ impl Program {
                 let error = Module::validate(&engine, original).err().unwrap_or(error);
                 format!("invalid or unsupported WebAssembly: {error:#}")
             })?;
+
+        if let Some(cache) = cache {
+            cache.add_checksums_to_new_entries();
+        }
 
         Ok(Program {
             linked: imports::link(&module).map_err(|error| format!("{error:#}"))?,
